@@ -84,6 +84,8 @@ pub enum ErrorCode {
     LeaseNotFound,
     /// Another client holds the lock.
     LockHeld,
+    /// The session of the request has ended, or no longer stores the outcome of the request.
+    RequestTooOld,
     /// The cluster has no member with this name or id.
     MemberNotFound,
     /// The cluster already has a member with this name or address.
@@ -142,6 +144,7 @@ impl ErrorCode {
             Self::Conflict => ("conflict", Refused, "Conflict"),
             Self::Refused => ("refused", Refused, "Refused"),
             Self::LeaseNotFound => ("lease_not_found", NotFound, "Lease not found"),
+            Self::RequestTooOld => ("request_too_old", Refused, "Request too old"),
             Self::LockHeld => ("lock_held", Refused, "Lock held by another client"),
             Self::MemberNotFound => ("member_not_found", NotFound, "No such member"),
             Self::MemberExists => ("member_exists", Refused, "Member already exists"),

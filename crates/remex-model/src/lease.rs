@@ -11,10 +11,14 @@ const TTL_MIN: Duration = Duration::from_secs(2);
 /// Longest time to live, as in etcd.
 const TTL_MAX: Duration = Duration::from_secs(9_000_000_000);
 
+/// The lowest id of a client session. A session is a lease, but its id is higher than all ids that clients can choose. So no
+/// client can attach keys to a session, or create an ended session again.
+pub const SESSION_ID_MIN: u64 = 1 << 63;
+
 /// A read of leases.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ReadLeases {
-    /// Reads a page of all leases, ordered by their ids, without their keys.
+    /// Reads a page of all leases, ordered by their ids, without their keys. Omits client sessions.
     All {
         /// Last lease of the previous page; 0 for the first page.
         after: u64,
@@ -85,6 +89,16 @@ pub fn new_lease_id(request_key: Option<&RequestKey>) -> u64 {
         None => RandomState::new().hash_one(()),
     };
     (number >> 1).max(1)
+}
+
+/// Returns a random id for a new client session.
+pub fn new_session_id() -> u64 {
+    SESSION_ID_MIN | new_lease_id(None)
+}
+
+/// Returns the key with which the owner of a lease takes a lock. etcd uses the same key.
+pub fn lock_key(name: &str, lease: u64) -> Key {
+    Key::from(format!("{name}/{lease:x}"))
 }
 
 /// Returns the FNV-1a hash. All versions of Remex must return the same id, so the hasher of the standard

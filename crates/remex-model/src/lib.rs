@@ -45,7 +45,9 @@ pub use context::{Caller, Consistency, Context};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
 pub use key::{Key, KeyRange};
-pub use lease::{Lease, LeasePage, ReadLeases, new_lease_id};
+pub use lease::{
+    Lease, LeasePage, ReadLeases, SESSION_ID_MIN, lock_key, new_lease_id, new_session_id,
+};
 pub use limits::Limits;
 pub use membership::{
     Member, MemberChange, Membership, MembershipChange, MembershipError, QuorumView, VotingRole,

@@ -57,7 +57,7 @@ impl From<Failure> for Error {
                 Self::new(ErrorCode::KeyNotFound, format!("the key `{key}` does not exist"))
             }
             Failure::SessionEnded(session) => {
-                Self::new(ErrorCode::LeaseNotFound, format!("the session {session:x} has ended"))
+                Self::new(ErrorCode::RequestTooOld, format!("the session {session:x} has ended"))
                     .hint("if this was a retry, read the keys to see whether the write was applied")
                     .effect_unknown()
             }
@@ -65,7 +65,7 @@ impl From<Failure> for Error {
                 let detail = format!(
                     "the session {lease:x} no longer stores the outcome of request {number}"
                 );
-                Self::new(ErrorCode::Conflict, detail)
+                Self::new(ErrorCode::RequestTooOld, detail)
                     .hint("give each new request a higher number, and send the same numbers in its retries")
                     .effect_unknown()
             }

@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
-use remex_model::{Key, LeasePage, ReadLeases, Term};
+use remex_model::{Key, LeasePage, ReadLeases, SESSION_ID_MIN, Term};
 
 use crate::error::Fatal;
 use crate::rows;
@@ -159,18 +159,24 @@ pub struct LeaseTime {
 }
 
 impl<E: Engine> State<E> {
-    /// Returns all leases, ordered by id.
+    /// Returns all leases except client sessions, ordered by id.
     pub fn leases(&self) -> impl Iterator<Item = LeaseTime> {
         self.leases_after(0)
     }
 
-    /// Returns the number of leases.
+    /// Returns the number of leases, without client sessions.
     pub fn lease_count(&self) -> usize {
-        self.leases.by_id.len()
+        self.leases.by_id.len() - self.session_count()
+    }
+
+    /// Returns the number of client sessions.
+    pub fn session_count(&self) -> usize {
+        self.leases.by_id.range(SESSION_ID_MIN..).count()
     }
 
     fn leases_after(&self, after: u64) -> impl Iterator<Item = LeaseTime> {
         let leases = self.leases.by_id.range((Bound::Excluded(after), Bound::Unbounded));
+        let leases = leases.take_while(|(lease, _)| **lease < SESSION_ID_MIN);
         leases.filter_map(|(&lease, _)| self.lease(lease))
     }
 

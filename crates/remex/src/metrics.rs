@@ -44,6 +44,12 @@ pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
         "Leases that have not ended.",
         number(leases as u64),
     ));
+    let sessions = replica.as_ref().map_or(0, |replica| read(&replica.state).session_count());
+    metrics.push(Metric::gauge(
+        "remex_sessions",
+        "Client sessions that have not ended.",
+        number(sessions as u64),
+    ));
     process(node_context, &mut metrics);
     metrics
 }

@@ -99,6 +99,16 @@ fn delete(node: &Node, writer: &mut Writer, deletes: usize) {
     }
 }
 
+/// Opens a session and deletes a key in it, like the command line.
+fn delete_in_session(node: &Node) {
+    let mut http = client(node.address());
+    let opened = http.request("POST", "/v1/sessions", &[], b"").unwrap();
+    assert_eq!(opened.status, 201, "{}", opened.text());
+    let key = format!("session={}; request=1", opened.json().unwrap()["id"].as_str().unwrap());
+    let deleted = http.request("DELETE", "/v1/kv/a", &[("Idempotency-Key", &key)], b"").unwrap();
+    assert_eq!(deleted.status, 200, "{}", deleted.text());
+}
+
 /// Waits until status and metrics report that the disk is full, or that it is not.
 fn wait_reported(node: &mut Node, full: bool) {
     let is_right = |reply: &remex_testkit::http::Reply| {
@@ -128,6 +138,7 @@ fn full_disk_refuses_only_puts_until_space_is_free() {
         wait_reported(node, true);
         verify_present(node, &mut writers);
         delete(node, &mut writers[0], DELETES);
+        delete_in_session(node);
 
         node.kill().unwrap();
         node.start().unwrap();

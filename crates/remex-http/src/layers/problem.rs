@@ -166,6 +166,7 @@ fn default_hint(code: ErrorCode) -> &'static str {
         ErrorCode::Conflict => "read the current state before you repeat the request",
         ErrorCode::Refused => "upgrade this node; the field `detail` has the reason",
         ErrorCode::LeaseNotFound => "list the leases: GET /v1/leases",
+        ErrorCode::RequestTooOld => "open a new session: POST /v1/sessions",
         ErrorCode::LockHeld => "wait for the lock with the field `wait` of the request",
         ErrorCode::MemberNotFound => "list the members: GET /v1/cluster/members",
         ErrorCode::MemberExists => {

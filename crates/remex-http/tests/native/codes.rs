@@ -7,7 +7,7 @@ use remex_model::{Error, ErrorCode};
 use crate::server::Server;
 
 /// All error codes, in the order of [`ErrorCode`].
-pub(crate) const ALL: [ErrorCode; 32] = [
+pub(crate) const ALL: [ErrorCode; 33] = [
     ErrorCode::BadRequest,
     ErrorCode::InvalidKey,
     ErrorCode::KeyTooLong,
@@ -40,6 +40,7 @@ pub(crate) const ALL: [ErrorCode; 32] = [
     ErrorCode::Internal,
     ErrorCode::LeaseNotFound,
     ErrorCode::LockHeld,
+    ErrorCode::RequestTooOld,
 ];
 
 /// Returns the position in [`ALL`] and the documented status. A new code does not compile until it is here.
@@ -77,6 +78,7 @@ fn documented(code: ErrorCode) -> (usize, u16) {
         ErrorCode::Internal => (29, 500),
         ErrorCode::LeaseNotFound => (30, 404),
         ErrorCode::LockHeld => (31, 409),
+        ErrorCode::RequestTooOld => (32, 409),
     }
 }
 

@@ -14,7 +14,7 @@ mod acquire;
 mod queue;
 mod wire;
 
-use remex_model::{Error, ErrorCode, Key, KeyRange, Record};
+use remex_model::{Error, ErrorCode, Key, KeyRange, Record, lock_key};
 
 pub(crate) use acquire::acquire;
 pub(crate) use queue::{LockKey, Queue, holder_value, wait_for_holder};
@@ -46,7 +46,7 @@ impl LockName {
 
     /// Returns the key with which a client takes the lock.
     pub(crate) fn key(&self, lease: u64) -> Key {
-        Key::from(format!("{}/{lease:x}", self.0))
+        lock_key(&self.0, lease)
     }
 
     /// Returns the range that contains all keys of the lock. It can also contain other keys.

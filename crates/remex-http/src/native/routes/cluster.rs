@@ -63,6 +63,8 @@ GET POST        /v1/leases          leases: list, grant
 GET DELETE      /v1/leases/{id}     show a lease and its keys, revoke
 POST            /v1/leases/{id}/keepalive      renew a lease
 GET POST DELETE /v1/locks/{name}    show, take or release a lock
+POST            /v1/sessions        open a session, in which a retry is applied once
+DELETE          /v1/sessions/{id}   close a session
 GET             /v1/node            identity and addresses of this node
 GET             /v1/status          state of this node
 GET             /v1/cluster         leader, quorum and members

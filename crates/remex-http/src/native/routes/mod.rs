@@ -15,6 +15,7 @@ mod locks;
 mod long_poll;
 mod members;
 mod node;
+mod sessions;
 mod settings;
 mod transaction;
 mod watch;
@@ -23,7 +24,7 @@ use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::{Request, State};
-use axum::routing::{MethodRouter, any, get, post};
+use axum::routing::{MethodRouter, any, delete, get, post};
 use http::{Method, Uri};
 use remex_model::{Error, ErrorCode};
 
@@ -63,6 +64,8 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
             "/v1/locks/{*name}",
             only(LOCK, get(locks::get).post(locks::acquire).delete(locks::release)),
         )
+        .route("/v1/sessions", only(POST, post(sessions::open)))
+        .route("/v1/sessions/{session}", only("DELETE, OPTIONS", delete(sessions::close)))
         .route("/v1/node", only(READ, get(cluster::node)))
         .route("/v1/status", only(READ, get(cluster::status)))
         .route("/v1/cluster", only(READ, get(cluster::cluster)))

@@ -268,8 +268,7 @@ fn json_field(
 
 /// Parses the id of a lease: up to 16 hexadecimal digits.
 fn lease(text: &str) -> Result<u64, Error> {
-    let is_hexadecimal = text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    u64::from_str_radix(text, 16).ok().filter(|_| is_hexadecimal).ok_or_else(|| {
+    crate::native::lease::parse(text).map_err(|_without_field_name| {
         let detail = format!("`lease` is `{text}`, which is not the id of a lease");
         invalid(detail, "an id has up to 16 hexadecimal digits")
     })

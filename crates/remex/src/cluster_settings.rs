@@ -1,12 +1,15 @@
-//! Stores the first settings of a cluster.
+//! Stores the first settings of a cluster, and checks later changes.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use remex_model::{ClusterVersion, Command, Context, Limits, Setting, Write};
+use remex_model::{
+    ClusterVersion, Command, Context, Error, ErrorCode, Limits, Setting, Settings, Write,
+};
 
 use crate::Config;
+use crate::config::{entry_bytes_max, segment_room};
 use crate::locks::read;
 use crate::node_context::NodeContext;
 
@@ -16,7 +19,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Time limit for storing the first values.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Stores the options of the leader as the first settings of the cluster. Ends when the cluster has settings.
+/// Stores the options of the leader as the first settings of the cluster. Keeps values that a client has set before.
 /// In an existing cluster, waits until the cluster version has risen, because a stored setting would prevent
 /// a downgrade.
 pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
@@ -27,15 +30,21 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         // A new leader may not have applied the entry with the settings yet.
         let context = Context::until(Instant::now() + TIMEOUT);
         let Ok(replica) = requests.wait_readable(&context, None).await else { continue };
-        if !read(&replica.state).settings().values.is_empty() {
+        let stored = Arc::clone(read(&replica.state).settings());
+        let missing = first_values(&node_context.config)
+            .into_iter()
+            .filter(|(setting, _)| stored.get(*setting).is_none());
+        let set =
+            |(setting, value)| Write::Set { setting, prefix: Bytes::new(), value: Some(value) };
+        let writes: Vec<Write> = missing.map(set).collect();
+        if writes.is_empty() {
             warn_about_ignored_options(&node_context);
             return;
         }
         let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
         let is_supported = replica.cluster.membership().version() >= ClusterVersion::LEASES;
         if leads && (is_new || is_supported) {
-            let command =
-                Command { writes: first_values(&node_context.config), ..Command::default() };
+            let command = Command { writes, ..Command::default() };
             if let Err(error) = requests.commit(&context, command).await {
                 tracing::debug!(%error, "cannot store the first settings of the cluster, still retrying");
             }
@@ -43,7 +52,35 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
     }
 }
 
-fn first_values(config: &Config) -> Vec<Write> {
+/// Refuses a higher limit if the largest request would no longer fit into a log segment of this node.
+pub(crate) fn check_entry_size(
+    node_context: &NodeContext,
+    setting: Setting,
+    value: Option<u64>,
+) -> Result<(), Error> {
+    let (config, current) = (&node_context.config, node_context.requests.limits.get());
+    let entry_bytes = |limits| entry_bytes_max(&Config { limits, ..Config::clone(config) });
+    let values = value.map(|value| ((Bytes::new(), setting), value)).into_iter().collect();
+    let bytes = entry_bytes(Settings { values }.limits(&current));
+    let max = segment_room(config.segment_bytes);
+    if bytes <= max || bytes <= entry_bytes(Limits::clone(&current)) {
+        return Ok(());
+    }
+    let detail = format!(
+        "with this `{}`, a log entry can have {bytes} bytes, but a log segment holds at most {max}",
+        setting.name()
+    );
+    Err(Error::new(ErrorCode::BadRequest, detail)
+        .hint("use a lower value, or restart all nodes with a higher --segment-bytes"))
+}
+
+/// Returns the value of a setting in a cluster whose nodes have no options.
+pub(crate) fn default_value(setting: Setting) -> Option<u64> {
+    let mut values = first_values(&Config::new("")).into_iter();
+    values.find(|(other, _)| *other == setting).map(|(_, value)| value)
+}
+
+fn first_values(config: &Config) -> [(Setting, u64); 7] {
     let Limits {
         key_chars_max,
         value_bytes_max,
@@ -52,7 +89,7 @@ fn first_values(config: &Config) -> Vec<Write> {
         transaction_operations_max,
         ..
     } = config.limits;
-    let values = [
+    [
         (Setting::KeyChars, key_chars_max as u64),
         (Setting::ValueBytes, value_bytes_max as u64),
         (Setting::RequestBytes, request_bytes_max as u64),
@@ -60,19 +97,17 @@ fn first_values(config: &Config) -> Vec<Write> {
         (Setting::TransactionOperations, transaction_operations_max as u64),
         (Setting::HistoryAge, config.history_age_ms),
         (Setting::HistoryBytes, config.history_bytes),
-    ];
-    let set = |(setting, value)| Write::Set { setting, prefix: Bytes::new(), value: Some(value) };
-    values.map(set).into()
+    ]
 }
 
 /// Warns if an option of this node differs from the default and from the stored setting.
 fn warn_about_ignored_options(node_context: &NodeContext) {
     let Some(replica) = node_context.requests.ready_replica() else { return };
     let settings = Arc::clone(read(&replica.state).settings());
-    let defaults = first_values(&Config::new(""));
-    for (own, default) in first_values(&node_context.config).into_iter().zip(defaults) {
-        let Write::Set { setting, value: Some(value), .. } = own else { continue };
-        if own != default && settings.get(setting).is_some_and(|stored| stored != value) {
+    for (setting, value) in first_values(&node_context.config) {
+        if default_value(setting) != Some(value)
+            && settings.get(setting).is_some_and(|stored| stored != value)
+        {
             let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());
             tracing::warn!(
                 option = %name, value, stored,

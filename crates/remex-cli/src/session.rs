@@ -61,7 +61,12 @@ impl<'a> Session<'a> {
         timeout: Duration,
     ) -> Result<Response, Error> {
         self.print_verbose(call);
-        self.client.send_within(call, self.time_left(timeout)).await
+        let result = self.client.send_within(call, self.time_left(timeout)).await;
+        // A command has at most one write. If the cluster is unavailable, the client session must end by itself.
+        if !result.as_ref().is_err_and(Error::is_transient) {
+            self.client.close_sessions().await;
+        }
+        result
     }
 
     /// Prints a request as a `curl` command, if `--verbose` is given.

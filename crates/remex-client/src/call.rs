@@ -67,12 +67,9 @@ impl Call {
         self
     }
 
-    /// Returns the call with a new idempotency key. Returns `None` if the call already has one, or is no write
-    /// of keys.
-    pub(crate) fn with_new_key(&self) -> Option<Self> {
-        // 128 random bits, from a different seed in each process, are practically unique.
-        let with_key = || self.clone().idempotency_key(&format!("rx-{:032x}", fastrand::u128(..)));
-        (self.kind == Kind::DataWrite).then(with_key)
+    /// Returns whether the client must add an idempotency key before it can retry the call.
+    pub(crate) fn needs_key(&self) -> bool {
+        self.kind == Kind::DataWrite
     }
 
     /// Returns the path `/v1/kv/{key}`.
@@ -269,15 +266,12 @@ mod tests {
     }
 
     #[test]
-    fn with_new_key_adds_different_keys_to_data_writes_only() {
+    fn only_data_writes_without_a_key_need_one() {
         let write = Call::data_write(Method::PUT, "/v1/kv/a", None);
-        assert!(!write.may_repeat(Outcome::Unknown));
-        let (one, other) = (write.with_new_key().unwrap(), write.with_new_key().unwrap());
-        assert!(one.may_repeat(Outcome::Unknown));
-        assert_ne!(one.headers, other.headers);
-        assert!(write.idempotency_key("k").with_new_key().is_none());
-        assert!(Call::read("/").with_new_key().is_none());
-        assert!(Call::write(Method::POST, "/x").with_new_key().is_none());
+        assert!(write.needs_key() && !write.may_repeat(Outcome::Unknown));
+        assert!(!write.idempotency_key("k").needs_key());
+        assert!(!Call::read("/").needs_key());
+        assert!(!Call::write(Method::POST, "/x").needs_key());
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! The client. It sends calls to its endpoints, and retries where a retry is safe.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -12,10 +12,14 @@ use tokio::time::{Instant, sleep, timeout_at};
 use crate::call::Call;
 use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
 use crate::response::check_status;
+use crate::session::Sessions;
 use crate::{Code, Endpoint, Error, Outcome, Response, retry};
 
 /// The node must respond before the client's timeout. This is the maximum difference between the two limits.
 const RESPONSE_TIME: Duration = Duration::from_millis(500);
+
+/// Minimum time between two searches for the endpoint of the leader.
+const LEADER_SEARCH_PAUSE: Duration = Duration::from_secs(2);
 
 // Rust programs and the command line show this hint, so it must not name a command line option.
 const PORT_HINT: &str =
@@ -31,6 +35,9 @@ pub struct Options {
     pub connect_timeout: Duration,
     /// Number of retries after all endpoints have failed once.
     pub retries: u32,
+    /// Whether writes use client sessions. Without them, the first write needs one request less, but the cluster recognizes
+    /// a retry only among its last 65,536 idempotency keys.
+    pub sessions: bool,
 }
 
 impl Default for Options {
@@ -39,11 +46,12 @@ impl Default for Options {
             timeout: Duration::from_secs(5),
             connect_timeout: Duration::from_secs(2),
             retries: 8,
+            sessions: true,
         }
     }
 }
 
-/// A client of one cluster. Clones share their connections.
+/// A client of one cluster. Clones share their connections and sessions.
 #[derive(Clone, Debug)]
 pub struct Client {
     shared: Arc<Shared>,
@@ -52,8 +60,10 @@ pub struct Client {
 #[derive(Debug)]
 struct Shared {
     pools: Vec<Pool>,
-    /// Position of the endpoint that responded last.
+    /// Position of the endpoint for the first attempt: the leader if it is known, otherwise a node that has responded.
     preferred: AtomicUsize,
+    last_leader_search: Mutex<Option<Instant>>,
+    sessions: Sessions,
     options: Options,
 }
 
@@ -78,7 +88,14 @@ impl Client {
         }
         let pool = |endpoint| Pool::new(endpoint, options.connect_timeout);
         let pools = endpoints.into_iter().map(pool).collect();
-        Ok(Self { shared: Arc::new(Shared { pools, preferred: AtomicUsize::new(0), options }) })
+        let shared = Shared {
+            pools,
+            preferred: AtomicUsize::new(0),
+            last_leader_search: Mutex::default(),
+            sessions: Sessions::default(),
+            options,
+        };
+        Ok(Self { shared: Arc::new(shared) })
     }
 
     /// Creates a client of one node, which does not retry.
@@ -88,13 +105,13 @@ impl Client {
         Self::new(vec![node], options).expect("there is one endpoint")
     }
 
-    /// Returns the endpoints, starting with the endpoint that responded last.
+    /// Returns the endpoints, starting with the endpoint that gets the next call.
     pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.pools().map(|(_, pool)| &pool.endpoint)
     }
 
     /// Sends a call and returns the response. Retries the call where a retry is safe and the options allow it.
-    /// If a write of data may be retried and has no idempotency key, the client adds one.
+    /// If a write of data may be retried and has no idempotency key, the client sends it in a session.
     ///
     /// # Errors
     /// Returns an error if the response has an error status, or if no response arrives in time.
@@ -110,14 +127,55 @@ impl Client {
         let deadline = Instant::now() + timeout;
         let has_others = self.shared.pools.len() > 1;
         let may_retry = self.options().retries > 0 || has_others;
-        let with_key = if may_retry { call.with_new_key() } else { None };
-        let call = with_key.as_ref().unwrap_or(call);
+        if may_retry && call.needs_key() {
+            // The box keeps the futures of all other calls small.
+            let response = Box::pin(self.write_in_session(call, deadline)).await?;
+            self.search_leader(&response);
+            return Ok(response);
+        }
         if has_others && !call.may_repeat(Outcome::Unknown) {
             // A call that must not be repeated has only one attempt. So the client first finds a node that responds.
-            let probe = Call::read("/version");
-            let attempt = |pool, deadline| self.attempt(pool, &probe, deadline);
-            self.send_with_retries(&probe, timeout, attempt).await?;
+            self.send_until(&Call::read("/version"), deadline).await?;
         }
+        self.send_until(call, deadline).await
+    }
+
+    /// If a follower has sent this response, searches the endpoint of the leader in the background. Later calls then need no
+    /// forwarding. The client uses only its own endpoints, because the advertised address of the leader may be unreachable.
+    fn search_leader(&self, response: &Response) {
+        let Some(leader) = response.text("remex-leader") else { return };
+        if self.shared.pools.len() == 1 || response.text("remex-served-by") == Some(leader) {
+            return;
+        }
+        let mut last = self
+            .shared
+            .last_leader_search
+            .lock()
+            .expect("no thread panics while it holds the lock");
+        if last.is_some_and(|last| last.elapsed() < LEADER_SEARCH_PAUSE) {
+            return;
+        }
+        *last = Some(Instant::now());
+        for (position, _) in self.pools().skip(1) {
+            let (client, leader) = (self.clone(), leader.to_owned());
+            tokio::spawn(async move {
+                let (shared, deadline) = (&client.shared, Instant::now() + LEADER_SEARCH_PAUSE);
+                let probed = client
+                    .attempt(&shared.pools[position], &Call::read("/version"), deadline)
+                    .await;
+                if probed.is_ok_and(|response| response.text("remex-served-by") == Some(&leader)) {
+                    shared.preferred.store(position, Ordering::Relaxed);
+                }
+            });
+        }
+    }
+
+    /// Sends a call unchanged, with retries until the deadline.
+    pub(crate) async fn send_until(
+        &self,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Response, Error> {
         let attempt = |pool, deadline| self.attempt(pool, call, deadline);
         let left = deadline.saturating_duration_since(Instant::now());
         self.send_with_retries(call, left, attempt).await
@@ -196,7 +254,9 @@ impl Client {
             };
             let error = match attempt(pool, attempt_deadline).await {
                 Ok(response) => {
-                    self.shared.preferred.store(position, Ordering::Relaxed);
+                    if !errors.is_empty() {
+                        self.shared.preferred.store(position, Ordering::Relaxed);
+                    }
                     return Ok(response);
                 }
                 Err(error) => error,
@@ -288,6 +348,10 @@ impl Client {
         }
         error.problem.endpoint = endpoint.to_string();
         Err(error)
+    }
+
+    pub(crate) fn sessions(&self) -> &Sessions {
+        &self.shared.sessions
     }
 
     pub(crate) fn options(&self) -> &Options {

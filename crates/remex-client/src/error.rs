@@ -34,6 +34,10 @@ impl Code {
     pub const LOCK_HELD: Self = Self(Cow::Borrowed("lock_held"));
     /// The state of the store has changed, so that the request is no longer possible.
     pub const CONFLICT: Self = Self(Cow::Borrowed("conflict"));
+    /// The session of a write has ended, so the cluster cannot tell whether an earlier attempt was applied.
+    pub const REQUEST_TOO_OLD: Self = Self(Cow::Borrowed("request_too_old"));
+    /// A value is not JSON, or does not match its Rust type.
+    pub const INVALID_JSON: Self = Self(Cow::Borrowed("invalid_json"));
     /// The client could not write the received snapshot.
     pub const OUTPUT: Self = Self(Cow::Borrowed("output"));
 

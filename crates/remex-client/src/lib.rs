@@ -1,7 +1,7 @@
 //! A client of the native HTTP API of Remex.
 //!
 //! A [`Client`] has one or more endpoints. Every node answers every request, so one reachable endpoint is
-//! enough. The client keeps connections open, prefers the endpoint that responded last, and retries
+//! enough. The client keeps connections open, prefers the endpoint of the leader, and retries
 //! where a retry is safe.
 //!
 //! Each operation has an options type ([`Get`], [`Put`], [`Delete`], [`DeletePrefix`], [`List`],
@@ -11,8 +11,8 @@
 //! **The client sends a write again only in two cases**:
 //! - The write was certainly not applied: the client sent nothing, or the server responded with
 //!   `outcome: not_applied`.
-//! - The write has an idempotency key, so that the server applies it only once. The client creates such a
-//!   key for every write of data, a new one for each [`Client::send`].
+//! - The write has an idempotency key, so that the server applies it only once. Unless the caller sets
+//!   a key, each [`Client::send`] of a write gets the next request number of a client session.
 //!
 //! If the client cannot know whether a write was applied, the caller gets an [`Error`] with [`Outcome::Unknown`]. Reads
 //! are always retried.
@@ -47,9 +47,12 @@
 //! # }
 //! ```
 //!
+//! With [`Client::cache`], an application can start from its last known values while the cluster is unreachable.
+//!
 //! The client does not support TLS or authentication.
 
 mod batch;
+mod cache;
 mod call;
 mod client;
 mod delete;
@@ -66,12 +69,15 @@ mod pool;
 mod put;
 mod response;
 mod retry;
+mod session;
 mod settings;
 mod snapshot;
 mod transaction;
+mod typed;
 mod watch;
 
 pub use batch::{Batch, BatchResult};
+pub use cache::{Cache, CachedValues};
 pub use call::{Call, shell_quoted};
 pub use client::{Client, Options};
 pub use delete::{Delete, DeletePrefix, Deleted};
@@ -85,11 +91,17 @@ pub use list::{Item, Key, List, Page, Pages};
 pub use lock::{Lock, LockGuard, LockKey, LockState};
 pub use members::{AddMember, ChangeMember, Leader, Members, Transfer};
 pub use nodes::{Cluster, Disk, Member, Node, Quorum};
-pub use put::{Put, PutResult};
+pub use put::{Condition, Put, PutResult};
 pub use response::Response;
 pub use settings::SettingAction;
 pub use snapshot::{SavedSnapshot, Snapshot};
 pub use transaction::{
     Field, Keys, OperationResult, Operations, Relation, Transaction, TransactionResult,
 };
+pub use typed::json;
 pub use watch::{Change, ChangeKind, Watch, WatchEvent, WatchStream};
+
+/// Compiles the programs in the manual as documentation tests.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/how-to/rust-client.md")]
+struct Manual;

@@ -20,7 +20,7 @@ pub struct Put {
     /// stores valid JSON as JSON.
     pub content_type: Option<String>,
     /// Idempotency key, a random text for this one write. The server applies the write once, even if it
-    /// arrives several times. The client creates a key for every write that it may retry. Set a key to
+    /// arrives several times. Without a key, the client sends the write in a session. Set a key to
     /// retry a write yourself, for example after a restart of your program.
     pub idempotency_key: Option<String>,
 }
@@ -43,6 +43,17 @@ impl Put {
             .header_option("content-type", self.content_type.as_deref())
             .body(value))
     }
+}
+
+/// The condition of [`Client::put_if`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Condition {
+    /// The key does not exist.
+    Absent,
+    /// The key exists.
+    Exists,
+    /// The last write to the key has this revision.
+    Revision(u64),
 }
 
 /// The result of writing a key.
@@ -79,6 +90,25 @@ impl Client {
         self.send(&put.call(key, value)?).await?.json()
     }
 
+    /// Writes a key only if the condition holds.
+    ///
+    /// # Errors
+    /// See [`Client::put`].
+    pub async fn put_if(
+        &self,
+        key: &str,
+        value: impl Into<Bytes>,
+        condition: Condition,
+    ) -> Result<PutResult, Error> {
+        let call = Put::default().call(key, value)?;
+        let call = match condition {
+            Condition::Absent => call.header("if-none-match", "*"),
+            Condition::Exists => call.header("if-match", "*"),
+            Condition::Revision(revision) => call.if_revision(Some(revision)),
+        };
+        self.send(&call).await?.json()
+    }
+
     /// Writes a key only if its last write has this revision (compare and set).
     ///
     /// # Errors
@@ -89,7 +119,7 @@ impl Client {
         value: impl Into<Bytes>,
         revision: u64,
     ) -> Result<PutResult, Error> {
-        self.put(key, value, &Put { if_revision: Some(revision), ..Put::default() }).await
+        self.put_if(key, value, Condition::Revision(revision)).await
     }
 
     /// Writes a key only if it does not exist.
@@ -101,6 +131,6 @@ impl Client {
         key: &str,
         value: impl Into<Bytes>,
     ) -> Result<PutResult, Error> {
-        self.put(key, value, &Put { if_absent: true, ..Put::default() }).await
+        self.put_if(key, value, Condition::Absent).await
     }
 }

@@ -11,7 +11,7 @@ pub enum SettingAction {
     Show,
     /// Stores a new value, such as `2h`, `16KiB` or `1000`.
     Set(String),
-    /// Removes the stored value.
+    /// Restores the default, or removes the value for a prefix.
     Unset,
 }
 

@@ -1,5 +1,7 @@
 //! Transactions: conditions select which operations are applied.
 
+use std::ops::Range;
+
 use http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
@@ -43,6 +45,16 @@ impl Operations {
         self.add("put", &json!({ "key": key, "text": text }), true)
     }
 
+    /// Adds a put of a JSON value, and attaches the key to a lease.
+    pub fn put_leased(self, key: &str, value: impl Into<Value>, lease: &str) -> Self {
+        self.add("put", &json!({ "key": key, "value": value.into(), "lease": lease }), true)
+    }
+
+    /// Adds a delete of the keys in a range. The transaction fails if there are more than 10,000.
+    pub fn delete_range(self, range: Range<&str>) -> Self {
+        self.add("delete", &json!({ "start": range.start, "end": range.end }), true)
+    }
+
     /// Adds a delete of a key.
     pub fn delete(self, key: &str) -> Self {
         self.add("delete", &json!({ "key": key }), true)
@@ -61,6 +73,11 @@ impl Operations {
     /// Adds a read of all keys with a prefix.
     pub fn list(self, prefix: &str) -> Self {
         self.add("get", &json!({ "prefix": prefix }), false)
+    }
+
+    /// Adds a read of the keys in a range.
+    pub fn list_range(self, range: Range<&str>) -> Self {
+        self.add("get", &json!({ "start": range.start, "end": range.end }), false)
     }
 
     /// Adds an inner transaction. Its conditions are checked before the first operation of the outer transaction.
@@ -122,6 +139,8 @@ pub enum Keys {
     Key(String),
     /// All keys with this prefix. The condition must hold for each of them.
     Prefix(String),
+    /// All keys in this range. The condition must hold for each of them.
+    Range(Range<String>),
 }
 
 impl From<&str> for Keys {
@@ -209,6 +228,10 @@ impl Transaction {
         };
         match keys.into() {
             Keys::Key(key) => condition["key"] = key.into(),
+            Keys::Range(range) => {
+                condition["start"] = range.start.into();
+                condition["end"] = range.end.into();
+            }
             Keys::Prefix(prefix) => condition["prefix"] = prefix.into(),
         }
         condition["op"] = op.into();

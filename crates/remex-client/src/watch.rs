@@ -1,11 +1,13 @@
 //! Watches: the changes of keys in order, across failures of nodes.
 
 use std::fmt;
+use std::ops::Range;
 use std::time::Duration;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
+use futures_util::stream::{Stream, unfold};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use serde::Deserialize;
@@ -24,13 +26,17 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// Maximum size of the changes of one revision, and of the list of existing keys.
 const EVENT_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Options for watching keys. Without keys and prefixes, all keys are watched.
+/// Options for watching keys. Without keys, prefixes and a range, all keys are watched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Watch {
     /// Keys to watch.
     pub keys: Vec<String>,
     /// Prefixes of the keys to watch.
     pub prefixes: Vec<String>,
+    /// A range of keys to watch.
+    pub range: Option<Range<String>>,
+    /// The kinds of changes to report. If the list is empty, all changes are reported.
+    pub kinds: Vec<ChangeKind>,
     /// The first revision to report. The default is the revision after the current one.
     pub from: Option<u64>,
     /// Begin with an event that contains all existing keys. Cannot be combined with [`Watch::from`].
@@ -65,7 +71,11 @@ impl Watch {
         let call = Call::read("/v1/watch").header("accept", "application/x-ndjson");
         let call = ranges.fold(call, |call, (name, value)| call.query(name, value));
         let is_new = position.is_none();
-        call.query_option("from", self.from.filter(|_| is_new))
+        let kinds: Vec<String> = self.kinds.iter().map(ToString::to_string).collect();
+        call.query_option("start", self.range.as_ref().map(|range| &range.start))
+            .query_option("end", self.range.as_ref().map(|range| &range.end))
+            .query_option("types", (!kinds.is_empty()).then(|| kinds.join(",")))
+            .query_option("from", self.from.filter(|_| is_new))
             .query_option("initial", (self.initial && is_new).then_some(""))
             .query_option("prev", self.previous.then_some(""))
             .query("heartbeat", HEARTBEAT)
@@ -277,6 +287,17 @@ impl WatchStream {
                 return Ok(WatchEvent { is_initial, ..event });
             }
         }
+    }
+
+    /// Returns the results of [`WatchStream::next`] as a [`Stream`]. The stream continues after a temporary error, and ends
+    /// after any other error.
+    pub fn into_stream(self) -> impl Stream<Item = Result<WatchEvent, Error>> + Send + Unpin {
+        Box::pin(unfold(Some(self), |stream| async {
+            let mut stream = stream?;
+            let result = stream.next().await;
+            let continues = result.as_ref().err().is_none_or(Error::is_transient);
+            Some((result, continues.then_some(stream)))
+        }))
     }
 
     /// Returns the last revision whose changes [`WatchStream::next`] has returned. It also increases while no watched key

@@ -117,12 +117,14 @@ pub use peer_protocol::port::PeerPort;
 pub use remex_model as model;
 pub use remex_model::{
     ClusterView, Effect, Error, ErrorCode, Field, Key, KeyRange, Lease, Limits, MemberRole,
-    MemberView, NodeId, NodeInfo, NodeRole, NodeStatus, Relation, Retry, Revision, Value,
+    MemberView, NodeId, NodeInfo, NodeRole, NodeStatus, Relation, Retry, Revision, Setting,
+    Settings, Value,
 };
 pub use remex_replica::Fatal;
 pub use store::{
     Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Entry, KeptLease,
-    Listing, Operations, Pages, Receipt, Status, Store, Transaction, TransactionResult, json,
+    Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store, Transaction,
+    TransactionResult, json,
 };
 
 /// Compiles the programs in the manual as documentation tests.

@@ -59,7 +59,7 @@ impl Elect {
         print(&LockKey { key, lease, revision: guard.revision(), value }, format)?;
         tokio::select! {
             _signal = signals.next() => {
-                release(guard, globals).await;
+                release(guard, &session).await;
                 Ok(())
             }
             () = guard.lost(guard.ttl() / 3) => {

@@ -41,7 +41,7 @@ pub(crate) struct Settings {
     /// Change the setting only for the keys with this prefix
     #[arg(long, value_name = "PREFIX", requires = "name")]
     prefix: Option<String>,
-    /// Remove the stored value
+    /// Restore the default, or remove the value for --prefix
     #[arg(long, requires = "name")]
     unset: bool,
 }

@@ -5,7 +5,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Change, Watch as WatchOptions, WatchEvent, WatchStream};
+use remex_client::{Change, ChangeKind, Watch as WatchOptions, WatchEvent, WatchStream};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 
@@ -33,12 +33,24 @@ Examples:
   remex watch --prefix app/ --from 42 -o json | jq -r .key
   remex watch app/config --exec 'cat > app.json && systemctl reload app'")]
 pub(crate) struct Watch {
-    /// The key
-    #[arg(required_unless_present = "prefix")]
-    key: Option<String>,
-    /// Watch all keys that start with this prefix
-    #[arg(long, value_name = "P", conflicts_with = "key")]
-    prefix: Option<String>,
+    /// The keys
+    #[arg(required_unless_present_any = ["prefix", "start"])]
+    key: Vec<String>,
+    /// Watch all keys that start with this prefix; can be repeated
+    #[arg(long, value_name = "P")]
+    prefix: Vec<String>,
+    /// Watch the range of keys that begins with this key
+    #[arg(long, value_name = "KEY", requires = "end")]
+    start: Option<String>,
+    /// End of the range; this key is excluded
+    #[arg(long, value_name = "KEY", requires = "start")]
+    end: Option<String>,
+    /// Report only these kinds of changes: put, delete, expire
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = change_kind)]
+    types: Vec<ChangeKind>,
+    /// Also print the previous value of each key
+    #[arg(long, conflicts_with = "exec")]
+    prev: bool,
     /// Start with the changes of this revision instead of the next change
     #[arg(long, value_name = "R", value_parser = crate::cli::revision)]
     from: Option<u64>,
@@ -56,11 +68,13 @@ impl Watch {
             output::choose(globals.output, &[Format::Table, Format::Ndjson, Format::Json])?;
         let session = Session::open(globals)?;
         let watch = WatchOptions {
-            keys: self.key.into_iter().collect(),
-            prefixes: self.prefix.into_iter().collect(),
+            keys: self.key,
+            prefixes: self.prefix,
+            range: self.start.zip(self.end).map(|(start, end)| start..end),
+            kinds: self.types,
             from: self.from,
             initial: self.initial,
-            previous: false,
+            previous: self.prev,
         };
         session.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
@@ -73,6 +87,11 @@ impl Watch {
         }
         Ok(())
     }
+}
+
+fn change_kind(text: &str) -> Result<ChangeKind, &'static str> {
+    let mut kinds = [ChangeKind::Put, ChangeKind::Delete, ChangeKind::Expire].into_iter();
+    kinds.find(|kind| kind.to_string() == text).ok_or("it must be put, delete or expire")
 }
 
 /// Waits for the next event. Returns `None` at `end`. While no node can continue the watch, prints the reason and retries.
@@ -120,9 +139,11 @@ fn print(event: &WatchEvent, format: Format) -> Result<(), Failure> {
 }
 
 fn row(change: &Change) -> String {
-    let Change { revision, kind, key, value, .. } = change;
+    let Change { revision, kind, key, value, previous, .. } = change;
     let value = value.as_ref().map_or("", |value| value.get());
-    let row = format!("{revision:<8}  {kind:<6}  {key}  {value}");
+    let previous = previous.as_ref().and_then(|item| item.value.as_ref());
+    let previous = previous.map(|value| format!("  (was {value})")).unwrap_or_default();
+    let row = format!("{revision:<8}  {kind:<6}  {key}  {value}{previous}");
     format!("{}\n", output::on_a_line(row.trim_end(), usize::MAX))
 }
 

@@ -1,4 +1,4 @@
-//! An HTTP server that sends prepared responses in a fixed order.
+//! An HTTP server that sends prepared responses in a fixed order. Like an old node, it has no client sessions.
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
@@ -77,8 +77,13 @@ fn next(
         let connection = kept.take();
         let mut connection =
             connection.unwrap_or_else(|| BufReader::new(listener.accept().unwrap().0));
-        if let Some(request) = read(&mut connection) {
-            return (connection, request);
+        while let Some(request) = read(&mut connection) {
+            if !request.starts_with("POST /v1/sessions") {
+                return (connection, request);
+            }
+            let unknown =
+                "HTTP/1.1 404 Not Found\r\ncontent-length: 20\r\n\r\n{\"code\":\"not_found\"}";
+            connection.get_mut().write_all(unknown.as_bytes()).unwrap();
         }
     }
 }

@@ -64,3 +64,20 @@ fn watch_ends_if_command_fails() {
 fn watch_exits_with_6_if_no_node_can_be_reached() {
     run(&["watch", "a", "-e", "127.0.0.1:1", "--retries", "0"]).expect(6, "");
 }
+
+#[test]
+fn watch_sends_ranges_and_filters_and_prints_previous_value() {
+    let event = r#"{"type":"put","key":"a","value":2,"revision":6,"prev":{"key":"a","value":1,"revision":3}}"#;
+    let server = ScriptedServer::start(vec![
+        reply(OPEN, &format!("{event}\n")),
+        reply("410 Gone", COMPACTED),
+    ]);
+    let command = "watch a b --prefix p --start s --end t --types put,expire --prev -o table -e";
+    let arguments: Vec<&str> = command.split(' ').chain([&*server.url]).collect();
+    run(&arguments).expect(3, "6         put     a  2  (was 1)\n");
+    let request = &server.finish()[0];
+    assert!(
+        request.contains("?key=a&key=b&prefix=p&start=s&end=t&types=put%2Cexpire&prev&"),
+        "{request}"
+    );
+}

@@ -206,7 +206,8 @@ async fn client_tries_next_endpoint_if_one_does_not_respond() {
     let hung = Script::start(vec![Step::Silence]);
     let good = Script::start(vec![Step::Reply("200 OK", WRITTEN)]);
     let list = Endpoint::parse_list(&format!("{},{}", hung.address, good.address)).unwrap();
-    let client = Client::new(list, Options { retries: 0, ..Options::default() }).unwrap();
+    let client =
+        Client::new(list, Options { retries: 0, sessions: false, ..Options::default() }).unwrap();
     client.put("a", "1", &Put::default()).await.unwrap();
     drop(client);
     let (hung, good) = (hung.seen().await, good.seen().await);
@@ -273,7 +274,8 @@ async fn error_has_fields_of_error_response() {
 async fn timeout_leaves_outcome_of_write_unknown() {
     for (write, outcome) in [(true, Outcome::Unknown), (false, Outcome::NotApplied)] {
         let script = Script::start(vec![Step::Silence]);
-        let options = Options { timeout: Duration::from_millis(50), ..Options::default() };
+        let options =
+            Options { timeout: Duration::from_millis(50), sessions: false, ..Options::default() };
         let list = Endpoint::parse_list(&script.address).unwrap();
         let client = Client::new(list, options).unwrap();
         let error = if write {

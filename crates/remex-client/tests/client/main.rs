@@ -7,6 +7,7 @@ mod cluster;
 mod cuts;
 mod leases;
 mod locks;
+mod sessions;
 mod watch;
 
 use std::net::TcpListener;
@@ -14,8 +15,14 @@ use std::time::Duration;
 
 use remex_client::{Client, Endpoint, Options};
 
+/// Creates a client without sessions, so that a script needs only the responses to the calls of its test.
 fn client(endpoints: &str, retries: u32) -> Client {
-    let options = Options { timeout: Duration::from_secs(30), retries, ..Options::default() };
+    let options = Options {
+        timeout: Duration::from_secs(30),
+        retries,
+        sessions: false,
+        ..Options::default()
+    };
     Client::new(Endpoint::parse_list(endpoints).unwrap(), options).unwrap()
 }
 

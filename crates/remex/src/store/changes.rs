@@ -7,6 +7,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use futures_util::stream::{Stream, unfold};
 use remex_model::{
     Error, ErrorCode, Key, KeyRange, Revision, RevisionChanges, Value, Watcher as _,
 };
@@ -103,17 +104,24 @@ impl Store {
 impl ChangeStream {
     /// Restricts the stream to one key.
     pub fn of_key(self, key: impl Into<Key>) -> Self {
-        self.of_range(KeyRange::single(&key.into()))
+        self.of_ranges([KeyRange::single(&key.into())])
     }
 
     /// Restricts the stream to all keys with a prefix.
     pub fn of_prefix(self, prefix: impl Into<Key>) -> Self {
-        self.of_range(KeyRange::prefix(prefix.into().bytes().clone()))
+        self.of_ranges([KeyRange::prefix(prefix.into().bytes().clone())])
     }
 
-    fn of_range(mut self, range: KeyRange) -> Self {
-        self.watcher = self.node_context.watch_ranges(vec![range], self.position().next());
+    /// Restricts the stream to the keys in any of these ranges. Replaces an earlier restriction.
+    pub fn of_ranges(mut self, ranges: impl IntoIterator<Item = KeyRange>) -> Self {
+        let ranges = ranges.into_iter().filter(|range| !range.is_empty()).collect();
+        self.watcher = self.node_context.watch_ranges(ranges, self.position().next());
         self
+    }
+
+    /// Returns the results of [`ChangeStream::next`] as a [`Stream`].
+    pub fn into_stream(self) -> impl Stream<Item = Result<ChangeSet, Error>> + Send + Unpin {
+        Box::pin(unfold(self, |mut stream| async { Some((stream.next().await?, stream)) }))
     }
 
     /// Returns the last revision that the stream has processed. `store.changes(position.next())` continues

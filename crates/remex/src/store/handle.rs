@@ -209,11 +209,16 @@ impl Store {
     pub(super) fn members_context(&self) -> Context<'static> {
         Context::until(after(self.deadlines.members))
     }
+
+    /// Returns a handle whose reads are linearizable, even if this handle is from [`Store::stale`].
+    pub(super) fn linearizable(&self) -> Self {
+        Self { consistency: Consistency::Linearizable, ..self.clone() }
+    }
 }
 
 /// Returns the time at which `timeout` has passed. Longer timeouts than a year count as a year, because an
 /// [`Instant`] can overflow.
-fn after(timeout: Duration) -> Instant {
+pub(super) fn after(timeout: Duration) -> Instant {
     const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
     Instant::now() + timeout.min(YEAR)
 }

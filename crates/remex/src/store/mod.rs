@@ -10,8 +10,10 @@ mod changes;
 mod entry;
 mod handle;
 mod lease;
+mod lock;
 mod members;
 mod read;
+mod settings;
 mod transaction;
 mod write;
 
@@ -21,5 +23,6 @@ pub use changes::{Change, ChangeSet, ChangeStream};
 pub use entry::{Entry, Receipt, json};
 pub use handle::{Status, Store};
 pub use lease::KeptLease;
+pub use lock::{Lock, LockGuard};
 pub use read::{Listing, Pages};
 pub use transaction::{Applied, Operations, Transaction, TransactionResult};

@@ -25,7 +25,12 @@ impl Operations {
 
     /// Adds a write that sets a key.
     pub fn put(self, key: impl Into<Key>, value: impl Into<Value>) -> Self {
-        self.write(Write::Put { key: key.into(), value: value.into(), lease: 0 })
+        self.put_leased(key, value, 0)
+    }
+
+    /// Adds a write that sets a key, and attaches the key to a lease.
+    pub fn put_leased(self, key: impl Into<Key>, value: impl Into<Value>, lease: u64) -> Self {
+        self.write(Write::Put { key: key.into(), value: value.into(), lease })
     }
 
     /// Adds a write that deletes a key.

@@ -6,6 +6,8 @@ mod data;
 mod events;
 mod leases;
 mod life;
+mod locks;
+mod settings;
 
 use std::path::Path;
 use std::time::{Duration, Instant};

@@ -75,12 +75,12 @@ impl Lock {
         let mut process = match Process::start(&self.name, &self.command, &guard) {
             Ok(process) => process,
             Err(failure) => {
-                release(guard, globals).await;
+                release(guard, &session).await;
                 return Err(failure);
             }
         };
         let ended = supervise(&mut process, &guard, &mut signals, globals).await;
-        release(guard, globals).await;
+        release(guard, &session).await;
         match ended? {
             0 => Ok(()),
             code => Err(Failure::silent(Exit::OfCommand(code))),
@@ -122,13 +122,14 @@ async fn supervise(
 }
 
 /// Releases a lock. An error does not change the exit code, because the lock also ends without this request.
-pub(super) async fn release(guard: LockGuard, globals: &Globals) {
+pub(super) async fn release(guard: LockGuard, session: &Session<'_>) {
     let ttl = guard.ttl();
-    if let Err(error) = guard.release().await {
-        globals.note(&format!(
+    match guard.release().await {
+        Ok(()) => session.client.close_sessions().await,
+        Err(error) => session.globals.note(&format!(
             "cannot release the lock, so it ends in up to {ttl:?}: {}",
             error.problem.detail
-        ));
+        )),
     }
 }
 

@@ -48,7 +48,11 @@ impl Signals {
     ) -> Result<LockGuard, Failure> {
         let mut received = None;
         let stop = async { received = Some(self.next().await) };
-        match (client.lock_until(name, lock, stop).await?, received) {
+        let taken = client.lock_until(name, lock, stop).await;
+        if !matches!(taken, Ok(Some(_))) {
+            client.close_sessions().await;
+        }
+        match (taken?, received) {
             (Some(guard), _) => Ok(guard),
             (None, signal) => Err(Failure::silent(Exit::of_signal(signal.unwrap_or(Signal::INT)))),
         }

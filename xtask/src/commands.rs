@@ -107,7 +107,7 @@ pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
     cargo("crash", &[&test, filter.as_slice(), &quietly].concat(), &variables)
 }
 
-/// Runs the tests that compare Remex with other programs, which must be installed.
+/// Runs the tests that need other programs: etcd, curl and Python.
 ///
 /// # Errors
 /// Fails if a test fails, a program is not installed, or an argument is unknown.
@@ -116,7 +116,9 @@ pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
     let (filter, variables) = parse_options(arguments, &options)?;
     let test = ["test", "--locked", "--package", "remex-state", "--test", "state", "--"];
     let ignored = ["--ignored", "--nocapture"];
-    cargo("acceptance", &[&test, filter.as_slice(), &ignored].concat(), &variables)
+    cargo("acceptance", &[&test, filter.as_slice(), &ignored].concat(), &variables)?;
+    let test = ["test", "--locked", "--package", "remex-cli", "--test", "cluster", "--"];
+    cargo("documents", &[&test[..], &["documents::"], &ignored].concat(), &[])
 }
 
 /// Builds an earlier commit, and upgrades a cluster from it to the current program while clients

@@ -14,7 +14,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   failover [ARGS]       measure failover and restart times, also of etcd if it is installed (--etcd PATH)
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
-  acceptance [ARGS]     compare transactions and leases with a real etcd (--seed N, --operations N)
+  acceptance [ARGS]     compare with a real etcd (--seed N, --operations N); run the examples of the documents
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed

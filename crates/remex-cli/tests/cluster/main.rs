@@ -7,11 +7,13 @@
     reason = "clippy allows unwrap in test functions, but not in their helper functions"
 )]
 
+mod client;
 mod cluster_creation;
 mod configuration;
 mod dev;
 mod disk_copies;
 mod disk_damage;
+mod documents;
 mod first_start;
 mod http;
 mod joining;
@@ -26,6 +28,8 @@ mod monitoring;
 mod partitions;
 mod recovery;
 mod rolling_restart;
+mod sessions;
+mod settings;
 mod shutdown;
 mod slow_disks;
 mod snapshots;
@@ -131,6 +135,18 @@ fn wait_voters(cluster: &Cluster, node: usize, names: &[&str]) {
         }
         assert!(deadline.pause(), "members are not {names:?}: {last}\n{}", cluster.log_tails());
     }
+}
+
+/// Waits until a new cluster has stored its first settings. It then has the cluster version for sessions.
+fn wait_for_settings(node: &Node) {
+    wait_for("first settings", || node.get("/v1/settings/max-key-chars").unwrap().status == 200);
+}
+
+/// Kills all nodes, starts them again, and waits until they are ready.
+fn restart_all(cluster: &mut Cluster) {
+    cluster.nodes_mut().iter_mut().for_each(|node| node.kill().unwrap());
+    cluster.nodes_mut().iter_mut().for_each(|node| node.start().unwrap());
+    cluster.wait_ready().unwrap();
 }
 
 fn node_id(node: &Node) -> String {

@@ -1,0 +1,71 @@
+//! Settings of the cluster are equal on all nodes, whatever options the nodes have.
+
+use remex_testkit::cluster::{Cluster, Node};
+
+use crate::{
+    expect_success, prepare, put, restart_all, run_on, start, start_small, wait_for,
+    wait_for_settings,
+};
+
+fn settings(node: &Node, arguments: &str) {
+    let arguments: Vec<&str> = ["settings"].into_iter().chain(arguments.split(' ')).collect();
+    expect_success(run_on(node, &arguments));
+}
+
+fn assert_value_limit(cluster: &Cluster, bytes: usize) {
+    for node in cluster.nodes() {
+        // After this write, the node has applied all earlier changes of the settings.
+        put(node, "a", "1");
+        let status = |bytes| {
+            node.client().request("PUT", "/v1/kv/a", &[], &vec![b'v'; bytes]).unwrap().status
+        };
+        assert_eq!([status(bytes), status(bytes + 1)], [200, 413], "{}", node.name());
+    }
+}
+
+#[test]
+fn limit_is_equal_on_nodes_with_different_options() {
+    let mut cluster = prepare(3);
+    for (number, node) in (1..).zip(cluster.nodes_mut()) {
+        node.set_variables(vec![("REMEX_MAX_VALUE_BYTES".to_owned(), format!("{number}00"))]);
+    }
+    restart_all(&mut cluster);
+    // An early change of one setting must not prevent the first values of the others.
+    settings(&cluster.nodes()[0], "history-age 1h");
+    wait_for_settings(&cluster.nodes()[0]);
+    let first = cluster.nodes()[0].get("/v1/settings/max-value-bytes").unwrap().json().unwrap();
+    assert_value_limit(&cluster, first["value"].as_u64().unwrap().try_into().unwrap());
+
+    settings(&cluster.nodes()[1], "max-value-bytes 20KiB");
+    assert_value_limit(&cluster, 20 * 1024);
+    restart_all(&mut cluster);
+    assert_value_limit(&cluster, 20 * 1024);
+    settings(&cluster.nodes()[2], "max-value-bytes --unset");
+    assert_value_limit(&cluster, 16 * 1024);
+}
+
+#[test]
+fn retention_applies_to_prefix_or_to_store() {
+    for limit in ["history-revisions 2", "history-age 1s", "history-bytes 1KiB"] {
+        let cluster = start(1);
+        let node = &cluster.nodes()[0];
+        settings(node, &format!("{limit} --prefix log/"));
+        let status = |key: &str| {
+            ["log/a", "other"].iter().for_each(|key| put(node, key, &"v".repeat(1000)));
+            node.get(&format!("/v1/kv/{key}?rev=3")).unwrap().status
+        };
+        wait_for(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
+        assert_eq!(status("other"), 200, "{limit}");
+        settings(node, limit);
+        wait_for(&format!("effect of {limit} on the store"), || status("other") == 410);
+    }
+}
+
+#[test]
+fn limit_that_exceeds_log_segment_is_refused() {
+    let cluster = start_small(1);
+    for name in ["max-request-bytes", "max-value-bytes"] {
+        let output = run_on(&cluster.nodes()[0], &["settings", name, "1500KiB"]);
+        assert!(output.stderr.contains("a log segment holds at most"), "{output:?}");
+    }
+}

@@ -12,6 +12,7 @@ use crate::Config;
 use crate::config::{entry_bytes_max, segment_room};
 use crate::locks::read;
 use crate::node_context::NodeContext;
+use crate::recovery::StorageSizes;
 
 /// Interval at which the leader checks whether the settings have values.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -62,7 +63,9 @@ pub(crate) fn check_entry_size(
     let entry_bytes = |limits| entry_bytes_max(&Config { limits, ..Config::clone(config) });
     let values = value.map(|value| ((Bytes::new(), setting), value)).into_iter().collect();
     let bytes = entry_bytes(Settings { values }.limits(&current));
-    let max = segment_room(config.segment_bytes);
+    // A node with a small disk uses smaller segments than its option says.
+    let sizes = StorageSizes::of(config, &node_context.directory);
+    let max = segment_room(sizes.map_or(config.segment_bytes, |sizes| sizes.segment_bytes));
     if bytes <= max || bytes <= entry_bytes(Limits::clone(&current)) {
         return Ok(());
     }
@@ -71,7 +74,7 @@ pub(crate) fn check_entry_size(
         setting.name()
     );
     Err(Error::new(ErrorCode::BadRequest, detail)
-        .hint("use a lower value, or restart all nodes with a higher --segment-bytes"))
+        .hint("use a lower value, or first restart all nodes with this limit as an option"))
 }
 
 /// Returns the value of a setting in a cluster whose nodes have no options.

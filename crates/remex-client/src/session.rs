@@ -89,7 +89,8 @@ impl Client {
             return self.send_until(&call.clone().idempotency_key(&key), deadline).await;
         };
         session.number += 1;
-        let key = format!("session={}; request={}", session.id, session.number);
+        // Older nodes with cluster version 3 require the field `first`.
+        let key = format!("session={0}; request={1}; first={1}", session.id, session.number);
         let sent_at = Instant::now();
         let result = self.send_until(&call.clone().idempotency_key(&key), deadline).await;
         match &result {

@@ -41,7 +41,7 @@ async fn every_kind_of_write_has_one_number_in_all_its_attempts() {
     let mut expected = vec![OPEN.to_owned()];
     for (number, write) in (1..).zip(writes) {
         client.send(&write).await.unwrap();
-        expected.extend(vec![format!("session=a1; request={number}"); 2]);
+        expected.extend(vec![format!("session=a1; request={number}; first={number}"); 2]);
     }
     client.close_sessions().await;
     expected.push("DELETE /v1/sessions/a1 HTTP/1.1".to_owned());
@@ -57,7 +57,10 @@ async fn write_of_ended_session_is_not_repeated_in_the_next_session() {
     let error = client.send(&put()).await.unwrap_err();
     assert_eq!((error.code, error.outcome), (Code::REQUEST_TOO_OLD, Outcome::Unknown));
     client.send(&put()).await.unwrap();
-    assert_eq!(keys(script).await[2..], ["session=a1; request=1", OPEN, "session=b2; request=1"]);
+    assert_eq!(
+        keys(script).await[2..],
+        ["session=a1; request=1; first=1", OPEN, "session=b2; request=1; first=1"]
+    );
 }
 
 #[tokio::test]

@@ -1,13 +1,13 @@
 //! Retention: how long history is kept.
 //!
-//! Applying an entry can increase the oldest readable revision. Two limits determine it: the age of
-//! older revisions, by the times in the log, and the size of the history. Compaction removes the
-//! rows of older revisions.
+//! Applying an entry can increase the oldest readable revision. Three limits determine it: the age of
+//! older revisions, by the times in the log, their number, and the size of the history. Compaction
+//! removes the rows of older revisions.
 //!
 //! At intervals, a *mark* stores the current revision, its time, and the total size of the history.
-//! Only a revision with a mark can become the oldest readable one. Marks are about a thousandth of
-//! each limit apart, so their number is limited. Retention has no influence on the outcome of
-//! commands, so nodes may have different limits.
+//! The limits of age and size remove history up to a mark; the limit for the number of revisions is
+//! exact. Marks are about a thousandth of each limit apart, so their number is limited. Retention has
+//! no influence on the outcome of commands, so nodes may have different limits.
 //!
 //! The times in the log come from the clocks of the leaders, and a clock can jump by days. So one
 //! log entry increases the age of the history by at most a small part of the limit ([`AGE_STEPS`]).
@@ -132,17 +132,19 @@ impl History {
         if revision > last.revision && due {
             self.marks.push_back(Mark { revision, time_ms: now_ms, bytes: self.bytes });
         }
+        let first = Revision(revision.next().get().saturating_sub(retention.revisions_max.max(1)));
         while let Some(&mark) = self.marks.front() {
             let large = self.bytes - self.oldest.bytes > retention.history_bytes_max;
             let old = now_ms.saturating_sub(mark.time_ms) >= retention.history_age_ms;
-            let long =
-                revision.get() - self.oldest.revision.get() >= retention.revisions_max.max(1);
+            let long = mark.revision <= first;
             if !large && !old && !long {
                 break;
             }
             self.oldest = mark;
             self.marks.pop_front();
         }
+        // Marks from before a change of the limit can be far apart, so this limit must not depend on them.
+        self.oldest.revision = self.oldest.revision.max(first);
     }
 
     /// Makes the current revision the oldest readable one.
@@ -199,6 +201,17 @@ mod tests {
             assert!(step < 1463 || kept >= 102_400 - 300, "step {step} keeps only {kept}");
         }
         assert!(history.marks.len() <= 1026);
+    }
+
+    #[test]
+    fn new_limit_keeps_its_number_of_revisions() {
+        let mut history = History::new(Revision(1));
+        for revision in 2..=2000 {
+            history.advance(Revision(revision), 0, &Retention::default());
+        }
+        let retention = Retention { revisions_max: 1000, ..Retention::default() };
+        history.advance(Revision(2000), 0, &retention);
+        assert_eq!(history.oldest(), Revision(1001));
     }
 
     const DAY_MS: u64 = 24 * 60 * 60 * 1000;

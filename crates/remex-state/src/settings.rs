@@ -149,7 +149,17 @@ impl StoredSettings {
                 |a: &KeyRange, b: &KeyRange| a.end.as_ref().is_some_and(|end| *end <= b.start);
             !is_before(range, &other) && !is_before(&other, range)
         };
-        let prefixes = self.prefixes.iter().filter(|(prefix, _)| overlaps(prefix));
+        let covers = |prefix: &&Bytes| {
+            let ends_within = |end| range.end.as_ref().is_some_and(|own| *own <= end);
+            range.start.starts_with(prefix)
+                && KeyRange::prefix((*prefix).clone()).end.is_none_or(ends_within)
+        };
+        // If a prefix contains the whole range, the limits of shorter prefixes apply to none of its keys.
+        let length_min = self.prefixes.keys().rfind(covers).map_or(0, Bytes::len);
+        let prefixes = self
+            .prefixes
+            .iter()
+            .filter(|(prefix, _)| prefix.len() >= length_min && overlaps(prefix));
         prefixes.map(|(_, history)| history.oldest()).max()
     }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use remex_consensus::{ChangeRefusal, Core, Marks, Message};
 use remex_model::{Index, Membership, NodeId, Outcome};
 
-use crate::{AppliedEntry, Difference, LogRequest, NeededLog, Space, Storage, StorageJob};
+use crate::{AppliedEntry, Bug, Difference, LogRequest, NeededLog, Space, Storage, StorageJob};
 
 /// The code that connects a replica to its disks, its peers and its clients. `R` identifies the
 /// client that waits for a response.
@@ -89,51 +89,4 @@ pub enum Job<S: Storage> {
     },
     /// The snapshot is no longer needed: stop the fetch, and remove fetched data.
     DropSnapshot,
-}
-
-/// Bugs that the simulator activates, to test that it detects them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bug {
-    /// Deliberate bug for simulator tests: a follower acknowledges an entry before it has synced
-    /// the entry.
-    FollowerAcksUnsynced,
-    /// Deliberate bug for simulator tests: a leader counts its own copy of an entry before it has
-    /// synced the entry.
-    LeaderCountsUnsynced,
-    /// Deliberate bug for simulator tests: a client gets the outcome of a write from before the
-    /// restart.
-    SessionIgnored,
-    /// Deliberate bug for simulator tests: the log is trimmed up to the last applied entry,
-    /// although the engine does not contain it yet.
-    TrimmedTooFar,
-    /// Deliberate bug for simulator tests: the log does not keep the entries that a lagging member
-    /// needs.
-    LaggingForgotten,
-    /// Deliberate bug for simulator tests: the node drops its history although its disk is not
-    /// full.
-    HistoryDropped,
-    /// Deliberate bug for simulator tests: a read gets a response before the replica has applied
-    /// the entries that the read must see.
-    ReadBeforeApplied,
-    /// Deliberate bug for simulator tests: a request that has timed out gets no response.
-    ExpiryForgotten,
-    /// Deliberate bug for simulator tests: changes that did not fit on a full disk are never
-    /// written again.
-    FlushNotRepeated,
-    /// Deliberate bug for simulator tests: a fetched snapshot is removed instead of installed.
-    SnapshotIgnored,
-    /// Deliberate bug for simulator tests: old entries that a lagging member needs are never read
-    /// from the log.
-    FetchForgotten,
-    /// Deliberate bug for simulator tests: a leader with a full disk keeps its leadership, although
-    /// another voter has disk space.
-    FullLeaderStays,
-    /// Deliberate bug for simulator tests: a node with a full disk does not stop before its changes
-    /// are in the engine.
-    StopNeedsSpace,
-    /// Deliberate bug for simulator tests: the leader makes no batches for leases, so they end only if there
-    /// are other writes.
-    LeaseTimeStops,
-    /// Deliberate bug for simulator tests: leases end by the wall clock, which can jump.
-    LeasesUseWallClock,
 }

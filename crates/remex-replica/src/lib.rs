@@ -7,6 +7,7 @@
 //! two hosts of the same code.
 //!
 //! When a replica ends, [`Step`] describes what the node does next, for example a repair of its data.
+//! The module [`watch`] passes the applied changes to the clients that watch their keys.
 //!
 //! # Invariants
 //!
@@ -24,6 +25,7 @@
 
 mod admission;
 mod apply;
+mod bug;
 mod checkpoints;
 mod convert;
 mod ending;
@@ -41,13 +43,15 @@ mod space;
 mod storage;
 mod transfer;
 mod vitals;
+pub mod watch;
 
 pub use self::admission::{Admission, PeerClaim, PeerRefusal, RefusedNode};
 pub use self::apply::{AppliedEntry, EntryEffect};
+pub use self::bug::Bug;
 pub use self::checkpoints::{Checkpoint, Checkpoints, Difference};
 pub use self::convert::{ReadError, entry_from_log, hard_state_from_log};
 pub use self::ending::{Damage, Damaged, Ending};
-pub use self::host::{Bug, Host, Job, Response};
+pub use self::host::{Host, Job, Response};
 pub use self::input::{Input, Now};
 pub use self::life_cycle::{Fatal, Step};
 pub use self::log_writer::{LogDone, LogRequest, LogWrite, LogWriter};

@@ -24,7 +24,7 @@ use crate::request_handler::RequestHandler;
 use crate::status::PublishedStatus;
 use crate::storage::SnapshotDir;
 use crate::supervisor::{self, GenerationSlot};
-use crate::watch::Hub;
+use crate::watch::{Hub, run_hub};
 use crate::{Config, Fatal, OpenError, data_dirs, listener};
 
 /// Longest time that a stopping leader waits until another node is the leader.
@@ -82,7 +82,7 @@ impl Node {
             requests: Arc::new(requests),
             membership_service,
             status: Arc::new(PublishedStatus::default()),
-            hub: Arc::new(Hub::default()),
+            hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::random::id()?))),
             meters,
             started: Instant::now(),
             config,
@@ -100,7 +100,7 @@ impl Node {
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
         tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
         tasks.spawn(store_first_values(Arc::clone(&node_context)));
-        tasks.spawn(Arc::clone(&node_context.hub).run());
+        tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
         let (peer_port, transferred) = PeerPort::new();
         tasks.spawn(listener::run(
             socket,

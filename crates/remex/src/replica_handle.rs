@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use remex_engine::LsmEngine;
 use remex_model::{
-    Context, Effect, Error, ErrorCode, KeyRange, LeasePage, List, ListResponse, Outcome,
-    ReadLeases, Revision, Transaction,
+    Context, Effect, Error, ErrorCode, LeasePage, List, ListResponse, Outcome, ReadLeases,
+    Revision, Transaction,
 };
+use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
-use remex_state::{ChangePage, ReadError};
+use remex_state::ReadError;
 use tokio::sync::oneshot;
 
 use crate::cluster::Cluster;
@@ -17,6 +18,7 @@ use crate::driver_inbox::{DriverInbox, Input};
 use crate::forward_timeout::ForwardTimeout;
 use crate::locks::read;
 use crate::snapshots::SnapshotServer;
+use crate::watch::Cursor;
 
 /// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
 /// it.
@@ -74,18 +76,9 @@ impl ReplicaHandle {
         read.map_err(|error| self.cannot_read(&error))
     }
 
-    /// Reads a page of changes and the newest revision. See [`remex_state::State::changes_within`].
-    pub(crate) fn changes(
-        &self,
-        ranges: &[KeyRange],
-        after: Revision,
-        changes_max: usize,
-    ) -> Result<(ChangePage, Revision), ChangesError> {
-        let read = {
-            let state = read(&self.state);
-            let page = state.changes_within(ranges, after, changes_max);
-            page.map(|page| (page, state.revision()))
-        };
+    /// Reads the next changes of a watch from the stored history.
+    pub(crate) fn changes(&self, cursor: &Cursor) -> Result<HistoryPage, ChangesError> {
+        let read = cursor.read(&read(&self.state));
         if self.snapshot_server.is_closed() {
             return Err(ChangesError::GenerationEnded);
         }

@@ -84,14 +84,11 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     fn applied(&mut self, applied: &AppliedEntry) {
         match &applied.effect {
             EntryEffect::Commands(applied) => {
-                let before = self.status.revision();
                 self.status.set_revision(applied.revision);
                 if let Some(settings) = &applied.settings {
                     self.limits.apply(settings);
                 }
-                if self.hub.is_watched() {
-                    self.hub.publish(before, applied.revision, applied.changes.clone());
-                }
+                self.hub.publish(&applied.changes);
                 if tracing::enabled!(target: WRITES, Level::DEBUG) {
                     applied.changes.iter().for_each(log_write);
                 }

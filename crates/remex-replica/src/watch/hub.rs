@@ -7,30 +7,24 @@ use std::sync::{Arc, Mutex};
 use bytes::Bytes;
 use remex_model::{Change, Key, KeyRange, Revision, RevisionChanges};
 use remex_state::Change as Applied;
-use tokio::sync::Notify;
 
 use super::index::RangeIndex;
 use super::subscription::Subscription;
-use crate::locks::lock;
-
-/// Maximum size of the changes that wait to be passed to the watchers. If there are more, the watchers read
-/// them from the stored history.
-const QUEUE_BYTES_MAX: usize = 16 * 1024 * 1024;
-
-/// Number of compared key ranges and notified watchers after which the hub lets other tasks run. This takes
-/// about 0.1 ms.
-const STEPS_MAX: u64 = 1000;
+use super::{Options, Signal, lock};
+use crate::Bug;
 
 /// Estimated memory of a change without its value.
 const CHANGE_BYTES: usize = 256;
 
-#[derive(Debug, Default)]
-pub(crate) struct Hub {
+/// The watchers of one node. The hub exists as long as the process, even while the replica restarts.
+#[derive(Debug)]
+pub struct Hub<S> {
+    pub(super) options: Options,
     queue: Mutex<Queue>,
     /// Whether changes were published since the last call of [`Hub::wake`].
     has_news: AtomicBool,
-    published: Notify,
-    live: Mutex<Live>,
+    published: S,
+    live: Mutex<Live<S>>,
     distributed: AtomicU64,
     watchers: AtomicU64,
 }
@@ -44,7 +38,7 @@ struct Queue {
 
 /// All changes between two revisions.
 #[derive(Debug)]
-pub(crate) struct Batch {
+struct Batch {
     after: Revision,
     through: Revision,
     changes: Vec<Applied>,
@@ -57,59 +51,82 @@ impl Batch {
     }
 }
 
-#[derive(Debug, Default)]
-struct Live {
-    subscriptions: BTreeMap<u64, Arc<Subscription>>,
-    index: RangeIndex<Arc<Subscription>>,
+#[derive(Debug)]
+struct Live<S> {
+    subscriptions: BTreeMap<u64, Arc<Subscription<S>>>,
+    index: RangeIndex<Arc<Subscription<S>>>,
     next_id: u64,
     /// The last revision whose changes were passed to the watchers.
     distributed: Revision,
 }
 
-impl Hub {
-    /// Returns whether there are watchers, so that the driver must call [`Hub::publish`]. The driver calls
-    /// this after it has changed the state, and a watcher subscribes before it reads the state. So no watcher
-    /// misses a change.
-    pub(crate) fn is_watched(&self) -> bool {
-        self.watchers() > 0
+impl<S: Signal> Hub<S> {
+    /// Creates a hub without watchers.
+    pub fn new(options: Options) -> Self {
+        let live = Live {
+            subscriptions: BTreeMap::new(),
+            index: RangeIndex::new(options.seed),
+            next_id: 0,
+            distributed: Revision::default(),
+        };
+        Self {
+            options,
+            queue: Mutex::default(),
+            has_news: AtomicBool::new(false),
+            published: S::default(),
+            live: Mutex::new(live),
+            distributed: AtomicU64::new(0),
+            watchers: AtomicU64::new(0),
+        }
     }
 
-    pub(crate) fn watchers(&self) -> u64 {
+    /// Returns the signal after which the host must call [`Hub::distribute_next`] until the queue is empty.
+    pub fn signal(&self) -> &S {
+        &self.published
+    }
+
+    /// Returns the number of open watches.
+    pub fn watchers(&self) -> u64 {
         self.watchers.load(Ordering::Relaxed)
     }
 
     /// Number of watchers that read the stored history, because they started in the past or are too slow.
-    pub(crate) fn slow_watchers(&self) -> usize {
+    pub fn slow_watchers(&self) -> usize {
         let live = lock(&self.live);
         live.subscriptions.values().filter(|subscription| !subscription.is_live()).count()
     }
 
-    /// Queues the changes of the revisions after `after` up to `through`. The caller must call [`Hub::wake`]
-    /// afterwards.
-    pub(crate) fn publish(&self, after: Revision, through: Revision, changes: Vec<Applied>) {
-        if through > after {
-            self.push(Batch { after, through, bytes: bytes(&changes), changes });
+    /// Queues the changes of a log entry if there are watchers. The caller must call [`Hub::wake`] afterwards.
+    ///
+    /// The state must already contain the changes. A watcher subscribes before it reads the state, so no
+    /// watcher misses a change.
+    pub fn publish(&self, changes: &[Applied]) {
+        if self.watchers() > 0
+            && let (Some(first), Some(last)) = (changes.first(), changes.last())
+        {
+            let (after, through) = (Revision(first.revision.get() - 1), last.revision);
+            self.push(Batch { after, through, bytes: bytes(changes), changes: changes.to_vec() });
         }
     }
 
     /// Makes all watchers read the stored history up to this revision, because another state has replaced the
     /// state of the node.
-    pub(crate) fn restart(&self, revision: Revision) {
+    pub fn restart(&self, revision: Revision) {
         self.push(Batch::empty(revision));
         self.wake();
     }
 
     /// Wakes the task that passes changes to the watchers, if there are new changes. The driver calls this
     /// once for many entries, after it has responded to its clients.
-    pub(crate) fn wake(&self) {
+    pub fn wake(&self) {
         if self.has_news.swap(false, Ordering::Relaxed) {
-            self.published.notify_one();
+            self.published.notify();
         }
     }
 
     fn push(&self, mut batch: Batch) {
         let mut queue = lock(&self.queue);
-        if queue.bytes + batch.bytes > QUEUE_BYTES_MAX {
+        if queue.bytes + batch.bytes > self.options.queue_bytes_max {
             // The queue is full. An empty batch makes all watchers read the stored history up to this
             // revision.
             (*queue, batch) = (Queue::default(), Batch::empty(batch.through));
@@ -120,54 +137,41 @@ impl Hub {
         self.has_news.store(true, Ordering::Relaxed);
     }
 
-    /// Passes published changes to the watchers while the node runs.
-    pub(crate) async fn run(self: Arc<Self>) {
-        let mut steps = 0;
-        loop {
-            self.published.notified().await;
-            while let Some(batch) = self.take() {
-                steps += self.distribute(batch);
-                if steps > STEPS_MAX {
-                    steps = 0;
-                    tokio::task::yield_now().await;
-                }
-            }
-        }
-    }
-
-    pub(crate) fn take(&self) -> Option<Batch> {
+    fn take(&self) -> Option<Batch> {
         let mut queue = lock(&self.queue);
         let batch = queue.batches.pop_front()?;
         queue.bytes -= batch.bytes;
         Some(batch)
     }
 
-    /// Passes changes to their watchers. Returns the effort: the number of compared key ranges and notified
-    /// watchers.
-    pub(crate) fn distribute(&self, batch: Batch) -> u64 {
+    /// Passes the changes of the oldest queued entry to their watchers. Returns the number of compared key
+    /// ranges and notified watchers, or `None` if the queue is empty.
+    pub fn distribute_next(&self) -> Option<u64> {
+        let batch = self.take()?;
         let mut live = lock(&self.live);
         let mut steps = 0;
-        if batch.after > live.distributed {
+        if batch.after > live.distributed && !self.options.has_bug(Bug::WatchGapIgnored) {
             let (distributed, missed) = (live.distributed, batch.after);
             live.subscriptions.values().for_each(|it| it.miss(distributed, missed));
             live.distributed = missed;
         }
-        for changes in batch.changes.chunk_by(|a, b| a.revision == b.revision) {
+        let splits = self.options.has_bug(Bug::WatchSplitsRevision);
+        for changes in batch.changes.chunk_by(|a, b| a.revision == b.revision && !splits) {
             // After a restart, the driver thread applies the last log entries again. Their changes were
             // already passed to the watchers.
             if changes[0].revision > live.distributed {
-                steps += live.distribute(changes);
+                steps += live.distribute(changes, &self.options);
                 live.distributed = changes[0].revision;
             }
         }
         live.distributed = live.distributed.max(batch.through);
         self.distributed.store(live.distributed.get(), Ordering::Release);
-        steps
+        Some(steps)
     }
 
     /// Adds a watcher. It first reads the stored history after this revision, and receives new changes
     /// directly later.
-    pub(crate) fn subscribe(&self, ranges: Vec<KeyRange>, after: Revision) -> Arc<Subscription> {
+    pub(super) fn subscribe(&self, ranges: Vec<KeyRange>, after: Revision) -> Arc<Subscription<S>> {
         let mut live = lock(&self.live);
         live.next_id += 1;
         let subscription = Arc::new(Subscription::new(live.next_id, ranges, after));
@@ -179,7 +183,7 @@ impl Hub {
         subscription
     }
 
-    pub(crate) fn unsubscribe(&self, subscription: &Subscription) {
+    pub(super) fn unsubscribe(&self, subscription: &Subscription<S>) {
         let mut live = lock(&self.live);
         for range in &subscription.ranges {
             live.index.remove(range, subscription.id);
@@ -191,9 +195,9 @@ impl Hub {
     /// Passes new changes directly to this watcher, which has read the stored history until now. The watcher
     /// must have read all changes up to the revision `newest`. Returns false if later changes were already
     /// distributed, which the watcher must read first.
-    pub(crate) fn go_live(&self, subscription: &Subscription, newest: Revision) -> bool {
+    pub(super) fn go_live(&self, subscription: &Subscription<S>, newest: Revision) -> bool {
         let live = lock(&self.live);
-        let is_reached = newest >= live.distributed;
+        let is_reached = newest >= live.distributed || self.options.has_bug(Bug::WatchLiveTooEarly);
         if is_reached {
             subscription.go_live(newest);
         }
@@ -201,7 +205,7 @@ impl Hub {
     }
 
     /// See [`remex_model::Watcher::position`].
-    pub(crate) fn position(&self, subscription: &Subscription) -> Revision {
+    pub(super) fn position(&self, subscription: &Subscription<S>) -> Revision {
         // The last distributed revision must be read before the buffer of the watcher. Otherwise, the buffer
         // could miss changes up to this revision.
         let distributed = Revision(self.distributed.load(Ordering::Acquire));
@@ -209,10 +213,10 @@ impl Hub {
     }
 }
 
-impl Live {
+impl<S: Signal> Live<S> {
     /// Passes the changes of one revision to their watchers. Returns the number of compared key ranges and
     /// notified watchers.
-    fn distribute(&self, applied: &[Applied]) -> u64 {
+    fn distribute(&self, applied: &[Applied], options: &Options) -> u64 {
         // A watched key range can contain several of the changes. Its watchers get all of them at once.
         let mut groups = BTreeMap::new();
         let (mut changes, mut steps) = (Vec::new(), 0);
@@ -231,7 +235,7 @@ impl Live {
         }
         let changes = Arc::new(RevisionChanges { revision: applied[0].revision, changes });
         for subscription in groups.into_values().flat_map(BTreeMap::values) {
-            subscription.push(&changes, self.distributed);
+            subscription.push(&changes, self.distributed, options);
             steps += 1;
         }
         steps
@@ -240,7 +244,7 @@ impl Live {
 
 /// Copies a key and its value for the watchers. The original shares memory with its log entry, which a slow
 /// watcher would keep in memory.
-pub(crate) fn copy(change: &Applied) -> Change {
+pub(super) fn copy(change: &Applied) -> Change {
     let key = Key::new(Bytes::copy_from_slice(change.key.as_bytes()));
     let record = change.record.clone().map(|mut record| {
         record.value.bytes = Bytes::copy_from_slice(&record.value.bytes);

@@ -4,24 +4,20 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex};
 
 use remex_model::{Key, KeyRange, Revision, RevisionChanges};
-use tokio::sync::Notify;
 
-use crate::locks::lock;
-
-/// Maximum size of the changes that wait for one watcher. A watcher that reads too slowly continues with the
-/// stored history.
-pub(crate) const BUFFER_BYTES_MAX: usize = 64 * 1024;
+use super::{Options, Signal, lock};
+use crate::Bug;
 
 /// Estimated memory of a change without its key and value.
 const CHANGE_BYTES: usize = 128;
 
 #[derive(Debug)]
-pub(crate) struct Subscription {
-    pub(crate) id: u64,
-    pub(crate) ranges: Vec<KeyRange>,
+pub(super) struct Subscription<S> {
+    pub(super) id: u64,
+    pub(super) ranges: Vec<KeyRange>,
     buffer: Mutex<Buffer>,
     /// Signalled when the buffer is no longer empty, or when the watcher must read the stored history again.
-    pub(crate) changed: Notify,
+    pub(super) changed: S,
 }
 
 #[derive(Debug, Default)]
@@ -37,41 +33,48 @@ struct Buffer {
 
 /// Result of reading the buffer of a watcher.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub enum Next {
     /// The changes of the next revision.
     Changes(Arc<RevisionChanges>),
-    /// The buffer of the watcher is empty. [`Subscription::changed`] signals the next change.
+    /// The buffer of the watcher is empty. [`super::Cursor::signal`] reports the next change.
     Wait,
     /// The buffer of the watcher is empty, and gets no new changes. The watcher must read the stored history
     /// after this revision.
     ReadAfter(Revision),
 }
 
-impl Subscription {
-    pub(crate) fn new(id: u64, ranges: Vec<KeyRange>, after: Revision) -> Self {
+impl<S: Signal> Subscription<S> {
+    pub(super) fn new(id: u64, ranges: Vec<KeyRange>, after: Revision) -> Self {
         let buffer = Buffer { through: after, ..Buffer::default() };
-        Self { id, ranges, buffer: Mutex::new(buffer), changed: Notify::new() }
+        Self { id, ranges, buffer: Mutex::new(buffer), changed: S::default() }
     }
 
-    pub(crate) fn is_live(&self) -> bool {
+    pub(super) fn is_live(&self) -> bool {
         lock(&self.buffer).is_live
     }
 
-    pub(crate) fn concerns(&self, key: &Key) -> bool {
+    pub(super) fn concerns(&self, key: &Key) -> bool {
         self.ranges.iter().any(|range| range.contains(key.as_bytes()))
     }
 
     /// Adds the changes of one revision to the buffer. Some of them may belong to other watchers.
     /// `distributed` is the last revision whose changes were passed to the watchers before.
-    pub(crate) fn push(&self, changes: &Arc<RevisionChanges>, distributed: Revision) {
+    pub(super) fn push(
+        &self,
+        changes: &Arc<RevisionChanges>,
+        distributed: Revision,
+        options: &Options,
+    ) {
         let mut buffer = lock(&self.buffer);
-        if !buffer.is_live || changes.revision <= buffer.through {
+        let is_known =
+            changes.revision <= buffer.through && !options.has_bug(Bug::WatchRepeatsChanges);
+        if !buffer.is_live || is_known {
             return;
         }
         let bytes = bytes(changes);
         let was_empty = buffer.revisions.is_empty();
-        if buffer.bytes + bytes > BUFFER_BYTES_MAX {
-            buffer.is_live = false;
+        if buffer.bytes + bytes > options.buffer_bytes_max {
+            buffer.is_live = options.has_bug(Bug::WatchOverflowIgnored);
             buffer.through = buffer.through.max(distributed);
         } else {
             buffer.revisions.push_back(Arc::clone(changes));
@@ -79,14 +82,14 @@ impl Subscription {
             buffer.through = changes.revision;
         }
         drop(buffer);
-        if was_empty {
-            self.changed.notify_one();
+        if was_empty && !options.has_bug(Bug::WatcherNotWoken) {
+            self.changed.notify();
         }
     }
 
     /// Makes the watcher read the changes after `distributed` up to `missed` from the stored history, because
     /// they were not added to its buffer.
-    pub(crate) fn miss(&self, distributed: Revision, missed: Revision) {
+    pub(super) fn miss(&self, distributed: Revision, missed: Revision) {
         let mut buffer = lock(&self.buffer);
         if !buffer.is_live || buffer.through >= missed {
             return;
@@ -94,18 +97,18 @@ impl Subscription {
         buffer.is_live = false;
         buffer.through = buffer.through.max(distributed);
         drop(buffer);
-        self.changed.notify_one();
+        self.changed.notify();
     }
 
     /// Lets the buffer of the watcher receive all changes after this revision.
-    pub(crate) fn go_live(&self, after: Revision) {
+    pub(super) fn go_live(&self, after: Revision) {
         let mut buffer = lock(&self.buffer);
         buffer.is_live = true;
         buffer.through = after;
     }
 
     /// Removes the next revision from the buffer.
-    pub(crate) fn take(&self) -> Next {
+    pub(super) fn take(&self) -> Next {
         let mut buffer = lock(&self.buffer);
         match buffer.revisions.pop_front() {
             Some(changes) => {
@@ -119,7 +122,7 @@ impl Subscription {
 
     /// Returns the last revision up to which the watcher has returned all changes. `distributed` is the last
     /// revision whose changes were passed to the watchers.
-    pub(crate) fn position(&self, distributed: Revision) -> Revision {
+    pub(super) fn position(&self, distributed: Revision) -> Revision {
         let buffer = lock(&self.buffer);
         match buffer.revisions.front() {
             Some(next) => Revision(next.revision.get() - 1),

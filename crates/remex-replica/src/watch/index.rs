@@ -6,7 +6,7 @@
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
-use std::hash::{BuildHasher, RandomState};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
 use bytes::Bytes;
 use remex_model::KeyRange;
@@ -14,8 +14,8 @@ use remex_model::KeyRange;
 #[derive(Debug)]
 pub(super) struct RangeIndex<T> {
     root: Link<T>,
-    /// Creates the random priorities of the tree nodes, which keep the tree balanced.
-    priorities: RandomState,
+    /// Determines the random priorities of the tree nodes, which keep the tree balanced.
+    seed: u64,
 }
 
 /// The subscriptions that watch one range, by id.
@@ -35,16 +35,15 @@ struct Node<T> {
     right: Link<T>,
 }
 
-impl<T> Default for RangeIndex<T> {
-    fn default() -> Self {
-        Self { root: None, priorities: RandomState::new() }
-    }
-}
-
 impl<T> RangeIndex<T> {
+    pub(super) fn new(seed: u64) -> Self {
+        Self { root: None, seed }
+    }
+
     /// Adds a subscription to a range.
     pub(super) fn insert(&mut self, range: &KeyRange, id: u64, subscription: T) {
-        let priority = self.priorities.hash_one((&range.start, &range.end));
+        let hasher = BuildHasherDefault::<DefaultHasher>::new();
+        let priority = hasher.hash_one((self.seed, &range.start, &range.end));
         insert(&mut self.root, range, priority, id, subscription);
     }
 

@@ -2,15 +2,16 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::task::{Context, Wake, Waker};
 
 use bytes::Bytes;
 use remex_model::{Key, KeyRange, Record, Revision, Value};
 use remex_state::Change;
 
-use super::Hub;
 use super::index::RangeIndex;
-use super::subscription::{BUFFER_BYTES_MAX, Next, Subscription};
+use super::{Next, Options, Signal};
+
+type Hub = super::Hub<WakeUps>;
+type Subscription = super::subscription::Subscription<WakeUps>;
 
 /// A random number generator with a fixed seed.
 struct Random(u64);
@@ -44,7 +45,7 @@ fn exactly(key: &Bytes) -> KeyRange {
 #[test]
 fn index_finds_the_same_ranges_as_a_list() {
     let mut random = Random(7);
-    let (mut index, mut list) = (RangeIndex::default(), Vec::new());
+    let (mut index, mut list) = (RangeIndex::new(1), Vec::new());
     for id in 0..3000_u64 {
         let range = random.range(500);
         index.insert(&range, id, id);
@@ -88,9 +89,9 @@ fn put(revision: u64, key: Bytes, value: usize) -> Change {
 
 /// Passes the changes of one revision to their watchers. Returns the number of compared key ranges and
 /// notified watchers.
-fn write(hub: &Hub, revision: u64, changes: Vec<Change>) -> u64 {
-    hub.publish(Revision(revision - 1), Revision(revision), changes);
-    std::iter::from_fn(|| hub.take()).map(|batch| hub.distribute(batch)).sum()
+fn write(hub: &Hub, changes: &[Change]) -> u64 {
+    hub.publish(changes);
+    std::iter::from_fn(|| hub.distribute_next()).sum()
 }
 
 /// Subscribes to a range from the next revision on.
@@ -112,7 +113,7 @@ fn next(subscription: &Subscription) -> Option<u64> {
 /// other keys.
 fn steps_per_write(watchers: u64) -> u64 {
     const WRITES: u64 = 500;
-    let (hub, mut random) = (Hub::default(), Random(watchers));
+    let (hub, mut random) = (Hub::new(Options::new(1)), Random(watchers));
     let idle: Vec<_> = (0..watchers)
         .map(|number| {
             let key = key(2 * number);
@@ -127,7 +128,7 @@ fn steps_per_write(watchers: u64) -> u64 {
     let mut steps = 0;
     for revision in 2..2 + WRITES {
         let key = key(2 * random.below(watchers) + 1);
-        steps += write(&hub, revision, vec![put(revision, key, 1)]);
+        steps += write(&hub, &[put(revision, key, 1)]);
     }
     for subscription in idle {
         assert_eq!(next(&subscription), None, "nothing was written to its keys");
@@ -146,62 +147,56 @@ fn write_cost_grows_with_logarithm_of_idle_watchers() {
 #[derive(Default)]
 struct WakeUps(AtomicUsize);
 
-impl Wake for WakeUps {
-    fn wake(self: Arc<Self>) {
+impl Signal for WakeUps {
+    fn notify(&self) {
         self.0.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 #[test]
 fn write_wakes_only_watchers_of_its_key() {
-    let hub = Hub::default();
+    let hub = Hub::new(Options::new(1));
     let watchers: Vec<_> =
         (0..10_000).map(|number| follow(&hub, exactly(&key(number)), 1)).collect();
-    let wake_ups = Arc::new(WakeUps::default());
-    let waker = Waker::from(Arc::clone(&wake_ups));
-    let mut waiting: Vec<_> =
-        watchers.iter().map(|watcher| Box::pin(watcher.changed.notified())).collect();
-    for wait in &mut waiting {
-        assert!(wait.as_mut().poll(&mut Context::from_waker(&waker)).is_pending());
-    }
+    let wake_ups = || watchers.iter().map(|it| it.changed.0.load(Ordering::Relaxed)).sum::<usize>();
     for revision in 2..1002 {
-        write(&hub, revision, vec![put(revision, key(10_000 + revision), 1)]);
+        write(&hub, &[put(revision, key(10_000 + revision), 1)]);
     }
-    assert_eq!(wake_ups.0.load(Ordering::Relaxed), 0, "after writes to other keys");
-    write(&hub, 1002, vec![put(1002, key(7), 1)]);
-    assert_eq!(wake_ups.0.load(Ordering::Relaxed), 1, "after a write to one watched key");
+    assert_eq!(wake_ups(), 0, "after writes to other keys");
+    write(&hub, &[put(1002, key(7), 1)]);
+    assert_eq!(wake_ups(), 1, "after a write to one watched key");
 }
 
 #[test]
 fn watchers_of_one_range_cost_other_writes_one_step() {
-    let hub = Hub::default();
+    let hub = Hub::new(Options::new(1));
     let watchers: Vec<_> = (0..10_000).map(|_| follow(&hub, KeyRange::prefix("app/"), 1)).collect();
-    assert_eq!(write(&hub, 2, vec![put(2, "other".into(), 1)]), 1);
-    assert!(write(&hub, 3, vec![put(3, "app/a".into(), 1)]) > 10_000);
+    assert_eq!(write(&hub, &[put(2, "other".into(), 1)]), 1);
+    assert!(write(&hub, &[put(3, "app/a".into(), 1)]) > 10_000);
     for watcher in &watchers {
         assert_eq!((next(watcher), next(watcher)), (Some(3), None));
         hub.unsubscribe(watcher);
     }
-    assert!(!hub.is_watched());
+    assert_eq!(hub.watchers(), 0);
 }
 
 #[test]
 fn slow_watcher_continues_from_history() {
-    let hub = Hub::default();
+    let hub = Hub::new(Options::new(1));
     let slow = follow(&hub, KeyRange::prefix("a"), 1);
     let mut revision = 1;
     while slow.is_live() {
         revision += 1;
-        write(&hub, revision, vec![put(revision, "a".into(), 10_000)]);
+        write(&hub, &[put(revision, "a".into(), 10_000)]);
         assert!(revision < 20, "the buffer is bounded");
     }
     assert_eq!(hub.slow_watchers(), 1);
     let buffered = revision - 1;
     assert!(
-        buffered * 10_000 > BUFFER_BYTES_MAX as u64 / 2,
+        buffered * 10_000 > hub.options.buffer_bytes_max as u64 / 2,
         "{buffered} revisions fill the buffer"
     );
-    write(&hub, revision + 1, vec![put(revision + 1, "a".into(), 1)]);
+    write(&hub, &[put(revision + 1, "a".into(), 1)]);
     for expected in 2..=buffered {
         assert_eq!(hub.position(&slow), Revision(expected - 1));
         assert_eq!(next(&slow), Some(expected));
@@ -212,40 +207,40 @@ fn slow_watcher_continues_from_history() {
     // revision.
     assert!(!hub.go_live(&slow, Revision(revision)));
     assert!(hub.go_live(&slow, Revision(revision + 1)));
-    write(&hub, revision + 2, vec![put(revision + 2, "a".into(), 1)]);
+    write(&hub, &[put(revision + 2, "a".into(), 1)]);
     assert_eq!(next(&slow), Some(revision + 2));
 }
 
 #[test]
 fn watcher_reads_history_after_gap() {
-    let hub = Hub::default();
+    let hub = Hub::new(Options::new(1));
     let watcher = follow(&hub, KeyRange::prefix("a"), 1);
-    write(&hub, 2, vec![put(2, "b".into(), 1)]);
+    write(&hub, &[put(2, "b".into(), 1)]);
     assert_eq!(hub.position(&watcher), Revision(2), "progress without changes");
     // The node installs a snapshot, which replaces its state and skips revisions.
     hub.restart(Revision(50));
     // This watcher has already read the new state, so it has missed nothing.
     let newer = follow(&hub, KeyRange::prefix("a"), 50);
-    write(&hub, 51, vec![put(51, "a".into(), 1)]);
+    write(&hub, &[put(51, "a".into(), 1)]);
     assert!(matches!(watcher.take(), Next::ReadAfter(Revision(2))));
     assert_eq!((next(&newer), next(&newer)), (Some(51), None));
     // The driver applies the last log entries again after a restart. The watcher must not get their changes
     // twice.
     hub.restart(Revision(49));
-    write(&hub, 50, vec![put(50, "a".into(), 1)]);
-    write(&hub, 51, vec![put(51, "a".into(), 1)]);
-    write(&hub, 52, vec![put(52, "a".into(), 1)]);
+    write(&hub, &[put(50, "a".into(), 1)]);
+    write(&hub, &[put(51, "a".into(), 1)]);
+    write(&hub, &[put(52, "a".into(), 1)]);
     assert_eq!((next(&newer), next(&newer)), (Some(52), None));
 }
 
 #[test]
 fn overlapping_ranges_get_a_revision_once() {
-    let hub = Hub::default();
+    let hub = Hub::new(Options::new(1));
     let ranges = vec![KeyRange::prefix("a"), KeyRange::prefix("ab"), KeyRange::prefix("x")];
     let watcher = hub.subscribe(ranges, Revision(1));
     assert!(hub.go_live(&watcher, Revision(1)));
     let keys = ["abc", "other", "x", "ab"];
-    write(&hub, 2, keys.iter().map(|&key| put(2, key.into(), 1)).collect());
+    write(&hub, &keys.map(|key| put(2, key.into(), 1)));
     let Next::Changes(changes) = watcher.take() else { panic!("there are changes") };
     let keys: Vec<_> = changes.changes.iter().map(|change| change.key.as_text()).collect();
     assert_eq!(keys, [Some("abc"), Some("x"), Some("ab")]);

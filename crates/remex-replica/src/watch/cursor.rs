@@ -1,0 +1,132 @@
+//! The position of one watcher in the stored history or in the new changes.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use remex_engine::Engine;
+use remex_model::{KeyRange, Revision, RevisionChanges};
+use remex_state::{ChangePage, ReadError, State};
+
+use super::Signal;
+use super::hub::{Hub, copy};
+use super::subscription::{Next, Subscription};
+use crate::Bug;
+
+/// Returns each revision that changed a watched key once and in order. Drop the cursor to end the watch.
+#[derive(Debug)]
+pub struct Cursor<S: Signal> {
+    hub: Arc<Hub<S>>,
+    subscription: Arc<Subscription<S>>,
+    /// Changes that the watcher has read from the stored history, but not returned yet.
+    history: VecDeque<Arc<RevisionChanges>>,
+    /// The revision after which the watcher must read the stored history. `None` while the watcher receives
+    /// new changes directly.
+    read_after: Option<Revision>,
+}
+
+/// Changes that [`Cursor::read`] has read from the stored history.
+#[derive(Debug)]
+pub struct HistoryPage {
+    after: Revision,
+    page: ChangePage,
+    /// The revision of the state during the read.
+    newest: Revision,
+}
+
+impl<S: Signal> Cursor<S> {
+    /// Opens a watch of these ranges that starts with the revision `from`.
+    pub fn new(hub: Arc<Hub<S>>, ranges: Vec<KeyRange>, from: Revision) -> Self {
+        // Revision 1 is the empty store, so the first possible change has revision 2.
+        let after = Revision(from.get().saturating_sub(1).max(1));
+        let subscription = hub.subscribe(ranges, after);
+        Self { hub, subscription, history: VecDeque::new(), read_after: Some(after) }
+    }
+
+    /// Returns the watched ranges.
+    pub fn ranges(&self) -> &[KeyRange] {
+        &self.subscription.ranges
+    }
+
+    /// Returns the signal that the host waits for after [`Next::Wait`].
+    pub fn signal(&self) -> &S {
+        &self.subscription.changed
+    }
+
+    /// Returns the next changes if they are in memory. Otherwise returns what the host must do first.
+    pub fn take(&mut self) -> Next {
+        if let Some(changes) = self.history.pop_front() {
+            return Next::Changes(changes);
+        }
+        match self.read_after.map_or_else(|| self.subscription.take(), Next::ReadAfter) {
+            Next::Changes(changes) => Next::Changes(self.select_watched(changes)),
+            Next::Wait => Next::Wait,
+            Next::ReadAfter(revision) => Next::ReadAfter(*self.read_after.insert(revision)),
+        }
+    }
+
+    /// Reads the stored history after [`Next::ReadAfter`]. The host unlocks the state, and then passes the
+    /// page to [`Cursor::accept`].
+    ///
+    /// # Errors
+    /// Returns an error if the next changes are no longer stored, or if the engine fails.
+    pub fn read<E: Engine>(&self, state: &State<E>) -> Result<HistoryPage, ReadError> {
+        let (mut after, newest, options) = (self.position(), state.revision(), &self.hub.options);
+        if options.has_bug(Bug::CompactionHidden) {
+            after = after.max(state.oldest_revision());
+        }
+        if options.has_bug(Bug::CompactionInvented) && after < newest {
+            return Err(ReadError::Compacted { oldest: newest });
+        }
+        let page = state.changes_within(self.ranges(), after, options.page_changes)?;
+        Ok(HistoryPage { after, page, newest })
+    }
+
+    /// Continues with a page of the history. After the newest revision, the watcher receives new changes
+    /// directly.
+    ///
+    /// Returns false if the watch has made no progress, so that the host must pause before the next read. This
+    /// happens after the node has replaced its state by an older state.
+    pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> bool {
+        let through = page.through;
+        let is_live = through >= newest && self.hub.go_live(&self.subscription, through);
+        self.history = revisions(page);
+        self.read_after = (!is_live).then_some(through);
+        is_live || through > after
+    }
+
+    /// See [`remex_model::Watcher::position`].
+    pub fn position(&self) -> Revision {
+        match (self.history.front(), self.read_after) {
+            (Some(next), _) => Revision(next.revision.get() - 1),
+            (None, Some(revision)) => revision,
+            (None, None) => self.hub.position(&self.subscription),
+        }
+    }
+
+    /// Returns only the changes to keys that this watcher watches. The other changes of the same revision
+    /// belong to other watchers.
+    fn select_watched(&self, changes: Arc<RevisionChanges>) -> Arc<RevisionChanges> {
+        if changes.changes.iter().all(|change| self.subscription.concerns(&change.key)) {
+            return changes;
+        }
+        let mine = changes.changes.iter().filter(|change| self.subscription.concerns(&change.key));
+        let (revision, changes) = (changes.revision, mine.cloned().collect());
+        Arc::new(RevisionChanges { revision, changes })
+    }
+}
+
+impl<S: Signal> Drop for Cursor<S> {
+    fn drop(&mut self) {
+        self.hub.unsubscribe(&self.subscription);
+    }
+}
+
+/// Groups changes by their revision.
+fn revisions(page: ChangePage) -> VecDeque<Arc<RevisionChanges>> {
+    let revisions = page.changes.chunk_by(|a, b| a.revision == b.revision);
+    let group = |changes: &[remex_state::Change]| {
+        let (revision, changes) = (changes[0].revision, changes.iter().map(copy).collect());
+        Arc::new(RevisionChanges { revision, changes })
+    };
+    revisions.map(group).collect()
+}

@@ -34,6 +34,7 @@ pub struct ServerState {
     pub(crate) traffic: Traffic,
     pub(crate) streams: Arc<Streams>,
     pub(crate) encoded_events: native::EncodedEvents,
+    pub(crate) watch_pacing: native::Pacing,
     pub(crate) memory: Arc<RequestMemory>,
     /// One permit for each snapshot that may be sent at the same time.
     pub(crate) snapshots: Arc<Semaphore>,
@@ -58,6 +59,7 @@ impl ServerState {
             traffic: Traffic::default(),
             streams: Arc::new(Streams::new(options.streams_max)),
             encoded_events: native::EncodedEvents::default(),
+            watch_pacing: native::Pacing::default(),
             memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
             snapshots: Arc::new(Semaphore::new(options.snapshots_max)),
             options,

@@ -1,5 +1,7 @@
 //! The clients of a benchmark. Each one sends one request after the other.
 
+use std::convert::Infallible;
+use std::io;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
@@ -14,6 +16,7 @@ use super::plan::{Plan, RequestWriter};
 use super::recorder::Recorder;
 use super::report::Report;
 use super::servers::ServerUsage;
+use super::watchers::Watcher;
 
 /// Pause of a client before it connects again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
@@ -70,9 +73,12 @@ pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
     for number in 0..run.plan.clients {
         clients.spawn(client(Arc::clone(&run), number));
     }
-    let mut progress = JoinSet::new();
+    let mut background = JoinSet::new();
+    for number in 0..run.plan.watchers {
+        background.spawn(watcher(Arc::clone(&run), number));
+    }
     if show_progress {
-        progress.spawn(print_progress(Arc::clone(&run), start));
+        background.spawn(print_progress(Arc::clone(&run), start));
     }
     let endpoints = run.plan.endpoints.clone();
     let usage_before = tokio::spawn(async move {
@@ -87,7 +93,7 @@ pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
         true => usage_before.await.ok().flatten().zip(ServerUsage::read(&run.plan.endpoints).await),
         false => None,
     };
-    progress.shutdown().await;
+    background.shutdown().await;
     let rejected = run.rejected.get().cloned();
     let backlog = clock.map(|(arrivals, thread)| {
         // If a request was rejected, the benchmark ends early and does not wait for the thread that sets the due times.
@@ -166,6 +172,22 @@ async fn client(run: Arc<Run>, number: usize) {
             }
         }
     }
+}
+
+/// Counts the events of one watch until the task is canceled.
+async fn watcher(run: Arc<Run>, number: usize) {
+    let (endpoint, begin) =
+        (&run.plan.endpoints[number % run.plan.endpoints.len()], Instant::now());
+    let count_events = async || -> io::Result<Infallible> {
+        let mut watcher = Watcher::open(endpoint, &run.plan.prefix).await?;
+        loop {
+            watcher.next_put().await?;
+            run.recorder().events += u64::from(run.measured.contains(&Instant::now()));
+        }
+    };
+    let Err(error) = count_events().await;
+    let detail = format!("a watch on {endpoint} failed: {error}");
+    run.recorder().failed("watch_failed".to_owned(), detail, begin.elapsed());
 }
 
 /// Sends a request, and connects first if necessary. Returns whether the key exists.

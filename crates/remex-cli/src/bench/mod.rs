@@ -15,6 +15,7 @@ mod plan;
 mod recorder;
 mod report;
 mod servers;
+mod watchers;
 
 pub(crate) use load::run;
 pub(crate) use plan::Plan;

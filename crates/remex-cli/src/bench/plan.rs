@@ -28,6 +28,10 @@ pub(crate) struct Plan {
     #[arg(long, value_name = "N", default_value_t = 16,
         value_parser = RangedU64ValueParser::<usize>::new().range(1..=100_000))]
     pub(crate) clients: usize,
+    /// Number of further connections that each watch all keys of the benchmark
+    #[arg(long, value_name = "N", default_value_t = 0,
+        value_parser = RangedU64ValueParser::<usize>::new().range(0..=100_000))]
+    pub(crate) watchers: usize,
     /// Send R requests per second (open loop)
     #[arg(long, value_name = "R", value_parser = rate)]
     pub(crate) rate: Option<f64>,
@@ -147,6 +151,7 @@ mod tests {
             operation: Operation::Mixed,
             endpoints: Endpoint::parse_list("h:1").unwrap(),
             clients: 1,
+            watchers: 0,
             rate: None,
             duration: Duration::from_secs(1),
             warmup: Duration::ZERO,

@@ -20,6 +20,8 @@ pub(crate) struct Recorder {
     pub(crate) failures: Histogram<u64>,
     /// Number of reads whose key did not exist.
     pub(crate) not_found: u64,
+    /// Number of events that all watchers have received.
+    pub(crate) events: u64,
     /// Number of failed requests by error code.
     pub(crate) errors: BTreeMap<String, u64>,
     /// Longest time without a successful response.
@@ -39,6 +41,7 @@ impl Recorder {
             writes: latencies.clone(),
             failures: latencies,
             not_found: 0,
+            events: 0,
             errors: BTreeMap::new(),
             gap_max: Duration::ZERO,
             last_success: begin,

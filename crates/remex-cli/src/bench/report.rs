@@ -27,6 +27,9 @@ pub(crate) struct Report {
     /// Successful requests during the measurement.
     pub(crate) ops: u64,
     ops_per_s: f64,
+    /// Events that all watchers together have received per second. `None` without watchers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    events_per_s: Option<f64>,
     /// Number of reads whose key did not exist.
     not_found: u64,
     /// Number of failed requests by error code.
@@ -117,7 +120,7 @@ impl Report {
             mixed.then(|| Part { ops: histogram.len(), latency_ms: Latency::of(histogram) })
         };
         #[expect(clippy::cast_precision_loss, reason = "a run has fewer than 2^53 requests")]
-        let ops_count = ops as f64;
+        let (ops_count, events) = (ops as f64, recorder.events as f64);
         let ops_per_s = (ops_count / seconds * 10.0).round() / 10.0;
         Self {
             operation: operation.get_name().to_owned(),
@@ -130,6 +133,7 @@ impl Report {
             consistency: if plan.stale { "stale" } else { "linearizable" },
             ops,
             ops_per_s,
+            events_per_s: (plan.watchers > 0).then(|| (events / seconds).round()),
             not_found: recorder.not_found,
             errors: recorder.errors.clone(),
             errors_latency_ms: (!recorder.failures.is_empty())
@@ -170,6 +174,9 @@ impl Report {
         }
         let heading = ["", "OPS/S", "P50 MS", "P90 MS", "P99 MS", "P99.9 MS", "MAX MS"];
         let mut text = output::table(&heading, rows);
+        if let Some(rate) = self.events_per_s {
+            text.push_str(&format!("events per second, to all watchers together: {rate}\n"));
+        }
         text.push_str(&format!("longest time without a response: {} ms\n", self.gap_max_ms));
         if let Some(ServerCost { cpu_us_per_op, thread_switches_per_op }) = &self.servers {
             text.push_str(&format!(

@@ -36,7 +36,7 @@ mod wire;
 
 pub(crate) use path::{is_key, is_long_poll};
 pub(crate) use routes::handle_key;
-pub(crate) use watch::EncodedEvents;
+pub(crate) use watch::{EncodedEvents, Pacing};
 
 use crate::protocol::{Availability, Protocol};
 

@@ -4,6 +4,7 @@
 //! - `events`: the events, as server-sent events or as NDJSON.
 //! - `stream`: reads the changes of the node and sends their events.
 //! - `encoded_events`: encoded events that several watches send.
+//! - `pacing`: limits how often all watches write to their connections.
 //! - `written_body`: a response body that an asynchronous function writes.
 //!
 //! Invariants:
@@ -16,11 +17,13 @@
 
 mod encoded_events;
 mod events;
+mod pacing;
 mod request;
 mod stream;
 mod written_body;
 
 pub(crate) use encoded_events::EncodedEvents;
 pub(crate) use events::Format;
+pub(crate) use pacing::Pacing;
 pub(crate) use request::WatchRequest;
 pub(crate) use stream::{draining, event_stream};

@@ -10,7 +10,7 @@ use remex_model::{
     Change, Consistency, Error, ErrorCode, Get, Key, List, ReadOptions, Revision, RevisionChanges,
     Watcher,
 };
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use super::encoded_events::SelectionName;
 use super::events::{ChangeType, Previous};
@@ -77,7 +77,7 @@ impl EventStream {
         let heartbeat = self.request.heartbeat;
         let mut heartbeats = interval_at(Instant::now() + heartbeat, heartbeat);
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut had_leader = true;
+        let (mut had_leader, mut has_written) = (true, false);
         while !shared.is_draining() {
             tokio::select! {
                 biased;
@@ -85,6 +85,14 @@ impl EventStream {
                     let changes = changes?;
                     self.write_changes(&changes).await?;
                     *sent = Some(changes.revision);
+                    has_written = true;
+                }
+                // No further change is ready, so the HTTP library writes the events to the connection.
+                () = std::future::ready(()), if has_written => {
+                    has_written = false;
+                    if let Some(end) = shared.watch_pacing.after_write(Instant::now()) {
+                        sleep_until(end).await;
+                    }
                 }
                 () = &mut drained => break,
                 _ = heartbeats.tick() => {

@@ -107,6 +107,28 @@ pub struct Options {
     pub on_request: Vec<&'static Protocol>,
 }
 
+/// Number of open files that clients cannot use. The node needs them for its data, its peers and health checks.
+const RESERVED_FILES: usize = 1024;
+
+impl Options {
+    /// Lowers the limits for connections and streams if the process cannot open enough files for them.
+    pub(crate) fn limit_to_open_files(&mut self, files_max: u64) {
+        let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
+        let for_clients = files_max - RESERVED_FILES.min(files_max / 2);
+        if self.connections_max.saturating_add(self.streams_max) <= for_clients {
+            return;
+        }
+        self.streams_max = self.streams_max.min(for_clients / 3 * 2);
+        self.connections_max = self.connections_max.min(for_clients - self.streams_max);
+        tracing::info!(
+            open_files = files_max,
+            connections = self.connections_max,
+            watches = self.streams_max,
+            "this node accepts fewer connections than usual, because its limit for open files (`ulimit -n`) is low"
+        );
+    }
+}
+
 impl Default for Options {
     fn default() -> Self {
         Self {

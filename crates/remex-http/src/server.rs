@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use hyper_util::server::graceful::GracefulShutdown;
 use rustix::net::sockopt;
+use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::activity::Activity;
@@ -61,9 +62,12 @@ impl From<TcpListener> for Listener {
 /// continues.
 pub async fn serve(
     listeners: impl IntoIterator<Item = Listener>,
-    config: ServerConfig,
+    mut config: ServerConfig,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<()> {
+    if let Some(files_max) = getrlimit(Resource::Nofile).current {
+        config.options.limit_to_open_files(files_max);
+    }
     let shared = Arc::new(ServerState::new(config));
     let mut sockets: Vec<Socket> =
         listeners.into_iter().map(|listener| open(listener, &shared)).collect();

@@ -35,6 +35,7 @@ Output formats: table (default on a terminal), json (default otherwise).
 Examples:
   remex bench put
   remex bench get --fill --clients 128
+  remex bench put --clients 1 --watchers 1000
   remex bench mixed --rate 5000 --read-ratio 0.8 --duration 1m
   remex bench put -e http://127.0.0.1:7480,http://127.0.0.1:7490,http://127.0.0.1:7500
   remex del --prefix bench/ --yes")]
@@ -59,6 +60,7 @@ impl Bench {
         if self.fill {
             fill(&session, &plan).await?;
         }
+        super::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let report = bench::run(plan, show_progress).await;
         if let Some(rejected) = report.rejected {

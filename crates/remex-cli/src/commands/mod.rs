@@ -90,6 +90,15 @@ fn runtime(builder: &mut Builder) -> Result<Runtime, Failure> {
     })
 }
 
+/// Raises the limit for open files to the highest allowed value. The usual limit of 1,024 allows few connections.
+fn raise_open_files_limit() {
+    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+    let maximum = getrlimit(Resource::Nofile).maximum;
+    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
+        tracing::debug!(%error, "cannot raise the limit for open files");
+    }
+}
+
 /// Checks that a snapshot can be read. A missing file is a usage error, not a damaged snapshot. A snapshot is
 /// read several times, so it cannot be a pipe.
 fn check_snapshot_file(file: &Path) -> Result<(), Failure> {

@@ -146,6 +146,7 @@ fn run_server(
     }
     foreign_files::check(&server.node.data_dir, &layers.files())
         .map_err(|failure| logged(failure, format))?;
+    super::raise_open_files_limit();
     let workers = server.worker_threads.unwrap_or_else(|| {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         // One CPU core is left for the thread that runs Raft.

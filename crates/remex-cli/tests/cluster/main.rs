@@ -23,6 +23,7 @@ mod load;
 mod locks;
 mod log_levels;
 mod lost_quorum;
+mod many_clients;
 mod members;
 mod monitoring;
 mod partitions;

@@ -155,7 +155,15 @@ impl Node {
     /// See [`Node::start`].
     pub fn start_with_file_limit(&mut self, kib: u32) -> anyhow::Result<()> {
         // The unit of `ulimit -f` is 512 bytes in a POSIX shell.
-        let script = format!("ulimit -c 0; ulimit -f {}; exec \"$0\" \"$@\"", 2 * kib);
+        self.start_after(&format!("ulimit -c 0; ulimit -f {}", 2 * kib))
+    }
+
+    /// Starts the node from a shell that runs these commands first.
+    ///
+    /// # Errors
+    /// See [`Node::start`].
+    pub fn start_after(&mut self, commands: &str) -> anyhow::Result<()> {
+        let script = format!("{commands}; exec \"$0\" \"$@\"");
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &script]).arg(&self.binary);
         self.launch(shell)

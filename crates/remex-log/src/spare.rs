@@ -14,7 +14,7 @@ const FILL_BYTES: usize = 1024 * 1024;
 
 /// The file is synced after this number of bytes, so that syncs of the log on the same disk are not
 /// delayed for long.
-const FILL_SYNC_BYTES: u64 = 8 * 1024 * 1024;
+const FILL_SYNC_BYTES: u64 = 1024 * 1024;
 
 /// A file that can become a segment.
 #[derive(Debug)]

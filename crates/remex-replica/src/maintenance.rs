@@ -27,6 +27,13 @@ const FLUSH_AGE_MAX: Duration = Duration::from_secs(60);
 /// at the same time.
 const FLUSH_SLOT_MS: u64 = 500;
 
+/// Longest pause of a long write while a flush is late.
+const WRITE_PAUSE_MAX: Duration = Duration::from_millis(500);
+
+/// A flush that takes longer may hang. Then writes no longer pause, so that a leader reaches its
+/// memory limit and is replaced.
+const FLUSH_TIME_MAX: Duration = Duration::from_secs(5);
+
 /// The node drops its history if the disk has been full for this time. A compaction may fill the
 /// disk for a shorter time. This is also the interval between attempts to write to a full disk.
 const FULL_AGE: Duration = Duration::from_secs(1);
@@ -110,6 +117,16 @@ impl<S: Storage, R> Replica<S, R> {
     /// Returns the first entry of the log, and the size of the log on disk in bytes.
     pub fn log_extent(&self) -> (Index, u64) {
         (self.log_first_index, self.maintenance.log_bytes)
+    }
+
+    /// Returns how long the host should delay each long write, because writes are faster than
+    /// flushes. Otherwise the replica would soon be [blocked](Self::is_blocked) for all clients.
+    pub fn write_pause(&self) -> Duration {
+        let Maintenance { flush_has_failed, flushed_at, .. } = self.maintenance;
+        if flush_has_failed || self.now - flushed_at > FLUSH_TIME_MAX {
+            return Duration::ZERO;
+        }
+        write_pause(self.buffer_bytes, self.settings.buffer_bytes_max)
     }
 
     /// Starts the maintenance jobs that are due.
@@ -299,5 +316,22 @@ impl<S: Storage, R> Replica<S, R> {
             self.flush(host);
         }
         false
+    }
+}
+
+/// Returns the pause of a long write. The pause grows within the last third of the memory limit.
+fn write_pause(buffer_bytes: usize, buffer_bytes_max: usize) -> Duration {
+    let used_share = buffer_bytes as f64 / buffer_bytes_max.max(1) as f64;
+    WRITE_PAUSE_MAX.mul_f64((3.0 * used_share - 2.0).clamp(0.0, 1.0).powi(3))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn writes_pause_only_near_the_memory_limit() {
+        let pauses_ms = [0, 64, 80, 96, 200].map(|bytes| write_pause(bytes, 96).as_millis());
+        assert_eq!(pauses_ms, [0, 0, 62, 500, 500]);
     }
 }

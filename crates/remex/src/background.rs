@@ -33,8 +33,8 @@ const SCRUB_SLICES: usize = 8;
 /// Pause between two complete checks of all engine files.
 const SCRUB_PAUSE: Duration = Duration::from_secs(3600);
 
-/// Niceness (Unix priority) of the background threads. On a busy machine they still get about a tenth of the
-/// CPU time, which is more than they needed in all measurements.
+/// Niceness (Unix priority) of compaction and checksums. On a busy machine they still get about a tenth of the
+/// CPU time. Flushes keep the normal priority, because writes wait for a late flush.
 const NICE: i32 = 10;
 
 /// Longest time that a stopping node waits for its background threads. A compaction is not interrupted and
@@ -61,14 +61,14 @@ impl BackgroundThreads {
     ) -> std::io::Result<(Self, mpsc::Sender<StorageJob<NodeStorage>>)> {
         let mut background = Self::default();
         let compacted = Arc::clone(engine);
-        let compaction = background.spawn("remex-compact", inbox, move || {
+        let compaction = background.spawn("remex-compact", Some(NICE), inbox, move || {
             let is_disk_full = status.values().disk.full;
             snapshot_server.remove_unused(is_disk_full);
             compact(&compacted, is_disk_full)
         })?;
         let (jobs, received) = mpsc::channel::<StorageJob<NodeStorage>>();
         let results = Arc::clone(inbox);
-        background.spawn("remex-flush", inbox, move || {
+        background.spawn("remex-flush", None, inbox, move || {
             while let Ok(job) = received.recv() {
                 let is_flush = matches!(job, StorageJob::Flush { .. });
                 if let Some(done) = job.run(&storage)? {
@@ -82,7 +82,9 @@ impl BackgroundThreads {
             Ok(PAUSE)
         })?;
         let (scrubbed, mut scrub) = (Arc::clone(engine), None);
-        background.spawn("remex-scrub", inbox, move || verify_checksums(&scrubbed, &mut scrub))?;
+        background.spawn("remex-scrub", Some(NICE), inbox, move || {
+            verify_checksums(&scrubbed, &mut scrub)
+        })?;
         Ok((background, jobs))
     }
 
@@ -91,6 +93,7 @@ impl BackgroundThreads {
     fn spawn(
         &mut self,
         name: &str,
+        nice: Option<i32>,
         inbox: &Arc<DriverInbox>,
         mut step: impl FnMut() -> Result<Duration, Ending> + Send + 'static,
     ) -> std::io::Result<SyncSender<()>> {
@@ -99,7 +102,9 @@ impl BackgroundThreads {
         let inbox = Arc::clone(inbox);
         thread::Builder::new().name(name.to_owned()).spawn(move || {
             let _ending: mpsc::Sender<()> = ending;
-            lower_priority();
+            if let Some(nice) = nice {
+                lower_priority(nice);
+            }
             loop {
                 let pause = match step() {
                     Ok(pause) => pause,
@@ -132,9 +137,9 @@ impl BackgroundThreads {
 
 /// Lowers the priority of the calling thread, so that the driver and client requests run first. On other
 /// systems than Linux, the call would change the whole process, so it does nothing there.
-fn lower_priority() {
+fn lower_priority(nice: i32) {
     if cfg!(target_os = "linux")
-        && let Err(error) = rustix::process::setpriority_process(None, NICE)
+        && let Err(error) = rustix::process::setpriority_process(None, nice)
     {
         tracing::debug!(reason = %error, "cannot lower the priority of a background thread");
     }

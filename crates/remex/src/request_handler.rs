@@ -19,7 +19,7 @@ use crate::meters::Meters;
 use crate::no_leader::no_leader;
 use crate::node_limits::NodeLimits;
 use crate::replica_handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
-use crate::request_queue::{ActiveRequest, RequestQueue};
+use crate::request_queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 
 /// Disk space that a write needs, as a multiple of its size. It is written to the log first and to the engine
 /// later.
@@ -130,7 +130,7 @@ impl RequestHandler {
             .hint("use another node; to see what this node waits for, run: remex status")
             .retry_after(1000)
         };
-        self.wait(context, self.next_replica(), late).await
+        Box::pin(self.wait(context, self.next_replica(), late)).await
     }
 
     /// Waits for a running replica without a deadline.
@@ -181,7 +181,14 @@ impl RequestHandler {
         loop {
             let replica = self.wait_for_replica(context).await?;
             if version > ClusterVersion::FIRST {
-                self.membership_service.require_version(version, context.deadline).await?;
+                Box::pin(self.membership_service.require_version(version, context.deadline))
+                    .await?;
+            }
+            if command.len() > SHORT_WRITE_BYTES_MAX {
+                let pause = replica.cluster.status.values().write_pause;
+                if !pause.is_zero() {
+                    tokio::time::sleep(pause.min(remaining_time(context)? / 2)).await;
+                }
             }
             if needs_disk_space && !replica.reserve_disk_space(DISK_BYTES_FACTOR * command.len()) {
                 return Err(no_space(&replica));
@@ -268,7 +275,7 @@ impl RequestHandler {
                     .hint("retry, or use another node")
                     .retry_after(100)
             };
-            self.wait(context, reached, late).await?;
+            Box::pin(self.wait(context, reached, late)).await?;
         }
         Ok(replica)
     }

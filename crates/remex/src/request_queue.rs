@@ -7,20 +7,37 @@
 //! If many requests wait, the node does not even read the bodies of further long writes. These writes wait outside of
 //! the queue, where they need little memory. So a client with a short request waits only for the requests in the queue.
 //!
+//! Long writes can use only a part of the limit, so that they leave capacity for reads and short writes.
+//!
 //! The limit adapts to the speed of the cluster: slow responses lower the limit, and fast responses raise the limit if
 //! requests wait.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use remex_model::{Error, ErrorCode};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
+use crate::locks::lock;
+
 /// Response time of the replica above which the limit falls. A cluster with members around the world is faster.
-const SLOW: Duration = Duration::from_secs(1);
+const SLOW: Duration = Duration::from_millis(500);
 
 /// The lowest limit, in bytes. A node starts with this limit.
 const ACTIVE_BYTES_MIN: usize = 2 * 1024 * 1024;
+
+/// A command with more bytes is a long write.
+pub(crate) const SHORT_WRITE_BYTES_MAX: usize = 4 * 1024;
+
+/// Size of the long writes that the replica handles at the same time, in bytes.
+const LONG_WRITES_BYTES_MAX: usize = ACTIVE_BYTES_MIN / 4 * 3;
+
+/// The node is overloaded if every request has had to wait during this time. Bursts and elections are shorter.
+const BURST_MAX: Duration = Duration::from_secs(2);
+
+/// Maximum time that a request waits on an overloaded node.
+const OVERLOADED_WAIT_MAX: Duration = Duration::from_millis(100);
 
 /// Size of the waiting requests above which long writes wait outside of the queue, in bytes.
 const WAITING_BYTES_MAX: usize = ACTIVE_BYTES_MIN;
@@ -50,6 +67,12 @@ pub(crate) struct RequestQueue {
     admitted: Semaphore,
     /// Number of rejected long writes.
     rejected: AtomicUsize,
+    /// When the last long write was rejected.
+    rejected_at: Mutex<Option<Instant>>,
+    /// One permit for each byte of long writes that the replica may handle.
+    long_writes: Semaphore,
+    /// Since when every request has had to wait for permits of `active`.
+    busy_since: Mutex<Option<Instant>>,
 }
 
 /// A request that the replica may handle. Drop it after the response.
@@ -58,6 +81,7 @@ pub(crate) struct ActiveRequest<'a> {
     queue: &'a RequestQueue,
     begin: Instant,
     permit: SemaphorePermit<'a>,
+    _long_write: Option<SemaphorePermit<'a>>,
     _counted: Counted<'a>,
 }
 
@@ -84,21 +108,27 @@ impl RequestQueue {
             bytes_max,
             admitted: Semaphore::new(0),
             rejected: AtomicUsize::new(0),
+            rejected_at: Mutex::default(),
+            long_writes: Semaphore::new(LONG_WRITES_BYTES_MAX),
+            busy_since: Mutex::default(),
         }
     }
 
     /// Waits until the queue is short enough for a long write. `remaining` is the time until the deadline of the request.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`] if the queue is too long for [`CAPACITY_TIME_MAX`] or half of the remaining time.
+    /// [`ErrorCode::Overloaded`] if the queue stays too long. The write waits for at most [`CAPACITY_TIME_MAX`].
     pub(crate) async fn wait_for_capacity(&self, remaining: Duration) -> Result<(), Error> {
         if !self.is_long() {
             return Ok(());
         }
-        let limit = CAPACITY_TIME_MAX.min(remaining / 2);
+        let limit =
+            if self.rejects_long_writes() { OVERLOADED_WAIT_MAX } else { CAPACITY_TIME_MAX };
+        let limit = limit.min(remaining / 2);
         match tokio::time::timeout(limit, self.admitted.acquire()).await {
             Ok(permit) => permit.expect("the semaphore is never closed").forget(),
             Err(_elapsed) if self.is_long() => {
+                *lock(&self.rejected_at) = Some(Instant::now());
                 let number = self.rejected.fetch_add(1, Ordering::Relaxed);
                 return Err(
                     too_slow(limit).retry_after(RETRY_PAUSES_MS[number % RETRY_PAUSES_MS.len()])
@@ -107,6 +137,11 @@ impl RequestQueue {
             Err(_elapsed) => {}
         }
         Ok(())
+    }
+
+    /// Returns whether the node has just rejected a long write. Then further long writes wait only briefly.
+    fn rejects_long_writes(&self) -> bool {
+        lock(&self.rejected_at).is_some_and(|at| at.elapsed() < BURST_MAX)
     }
 
     /// Returns whether so many requests wait that the replica has enough work without further ones.
@@ -135,20 +170,34 @@ impl RequestQueue {
     ) -> Result<ActiveRequest<'_>, Error> {
         let bytes = command_bytes + REQUEST_BYTES;
         let counted = self.count(bytes)?;
-        let permits = u32::try_from(bytes.min(ACTIVE_BYTES_MIN)).expect("the limit fits");
+        let permits = u32::try_from(bytes.min(LONG_WRITES_BYTES_MAX)).expect("the limit fits");
+        let (mut limit, mut long_write) = (remaining / 2, None);
+        if command_bytes > SHORT_WRITE_BYTES_MAX {
+            if self.rejects_long_writes() {
+                limit = limit.min(CAPACITY_TIME_MAX);
+            }
+            let begin = Instant::now();
+            // Requests rarely wait. The boxes keep the future of all other requests small.
+            long_write = Some(Box::pin(wait(&self.long_writes, permits, limit)).await?);
+            limit = limit.saturating_sub(begin.elapsed());
+        }
         let permit = match self.active.try_acquire_many(permits) {
-            Ok(permit) => permit,
-            // Requests rarely wait. The box keeps the future of all other requests small.
-            Err(_) => Box::pin(self.wait(permits, remaining / 2)).await?,
+            Ok(permit) => {
+                *lock(&self.busy_since) = None;
+                permit
+            }
+            Err(_) => {
+                Box::pin(wait(&self.active, permits, self.wait_max(limit, Instant::now()))).await?
+            }
         };
-        Ok(ActiveRequest { queue: self, begin: Instant::now(), permit, _counted: counted })
+        let begin = Instant::now();
+        Ok(ActiveRequest { queue: self, begin, permit, _long_write: long_write, _counted: counted })
     }
 
-    async fn wait(&self, permits: u32, limit: Duration) -> Result<SemaphorePermit<'_>, Error> {
-        match tokio::time::timeout(limit, self.active.acquire_many(permits)).await {
-            Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
-            Err(_elapsed) => Err(too_slow(limit)),
-        }
+    /// Returns how long a request may wait for the replica: for `limit`, unless the node is overloaded.
+    fn wait_max(&self, limit: Duration, now: Instant) -> Duration {
+        let is_overloaded = now - *lock(&self.busy_since).get_or_insert(now) > BURST_MAX;
+        if is_overloaded { OVERLOADED_WAIT_MAX.min(limit) } else { limit }
     }
 
     fn count(&self, bytes: usize) -> Result<Counted<'_>, Error> {
@@ -197,6 +246,17 @@ impl Drop for ActiveRequest<'_> {
     }
 }
 
+async fn wait(
+    semaphore: &Semaphore,
+    permits: u32,
+    limit: Duration,
+) -> Result<SemaphorePermit<'_>, Error> {
+    match tokio::time::timeout(limit, semaphore.acquire_many(permits)).await {
+        Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
+        Err(_elapsed) => Err(too_slow(limit)),
+    }
+}
+
 fn too_slow(limit: Duration) -> Error {
     let ms = limit.as_millis();
     overloaded(format!("the cluster is too slow for all requests: this one waited for {ms} ms"))
@@ -220,7 +280,10 @@ mod tests {
     #[tokio::test]
     async fn request_waits_for_earlier_ones_or_is_rejected_without_effect() {
         let queue = RequestQueue::new(usize::MAX);
-        let active = queue.enter(ACTIVE_BYTES_MIN, LONG).await.unwrap();
+        let mut active = Vec::new();
+        for _ in 0..ACTIVE_BYTES_MIN / REQUEST_BYTES {
+            active.push(queue.enter(0, NO_TIME).await.unwrap());
+        }
         let error = queue.enter(0, NO_TIME).await.unwrap_err();
         assert_eq!((error.code, error.effect), (ErrorCode::Overloaded, Effect::None));
         let end_active = async {
@@ -261,6 +324,24 @@ mod tests {
         assert_eq!(error.code, ErrorCode::Overloaded);
         drop(active);
         assert_eq!(queue.bytes.load(Ordering::Relaxed), 0);
+    }
+
+    #[tokio::test]
+    async fn requests_wait_long_during_burst_but_briefly_during_overload() {
+        let (queue, now) = (RequestQueue::new(usize::MAX), Instant::now());
+        assert_eq!(queue.wait_max(LONG, now), LONG);
+        assert_eq!(queue.wait_max(LONG, now + 2 * BURST_MAX), OVERLOADED_WAIT_MAX);
+        queue.enter(0, LONG).await.unwrap();
+        assert_eq!(queue.wait_max(LONG, now + 3 * BURST_MAX), LONG);
+    }
+
+    #[tokio::test]
+    async fn long_writes_leave_capacity_for_short_requests() {
+        let queue = RequestQueue::new(usize::MAX);
+        let _long = queue.enter(10 * ACTIVE_BYTES_MIN, LONG).await.unwrap();
+        let error = queue.enter(SHORT_WRITE_BYTES_MAX + 1, NO_TIME).await.unwrap_err();
+        assert_eq!(error.code, ErrorCode::Overloaded);
+        queue.enter(SHORT_WRITE_BYTES_MAX, NO_TIME).await.unwrap();
     }
 
     #[tokio::test]

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use remex_consensus::{Leadership, Progress, Role};
 use remex_model::{DiskUsage, Index, Membership, NodeId, Revision};
@@ -24,6 +24,8 @@ pub(crate) struct StatusValues {
     pub(crate) progress: Vec<Progress>,
     /// Number of requests without a result.
     pub(crate) pending: u64,
+    /// See [`remex_replica::Replica::write_pause`].
+    pub(crate) write_pause: Duration,
     pub(crate) log_first: Index,
     pub(crate) log_bytes: u64,
     pub(crate) disk: DiskUsage,

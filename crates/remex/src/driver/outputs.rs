@@ -199,6 +199,7 @@ impl OutputHandler {
         self.status.update(|snapshot| {
             set_positions(snapshot, core);
             snapshot.pending = replica.pending() as u64;
+            snapshot.write_pause = replica.write_pause();
             if let Some(progress) = progress {
                 snapshot.progress = progress;
                 (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();

@@ -16,6 +16,9 @@ use crate::request_lines::RequestLines;
 /// Size of one read from the socket while request lines are escaped, in bytes.
 const CHUNK_BYTES: usize = 4 * 1024;
 
+/// Up to this size, copying the parts of a response for the system call `send` costs less than `writev`.
+const JOINED_BYTES_MAX: usize = 8 * 1024;
+
 /// The byte stream of a client connection.
 #[derive(Debug)]
 pub(crate) struct ClientStream {
@@ -99,6 +102,12 @@ impl Write for ClientStream {
         context: &mut Context<'_>,
         parts: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
+        let length = parts.iter().map(|part| part.len()).sum();
+        if length <= JOINED_BYTES_MAX {
+            let mut joined = Vec::with_capacity(length);
+            parts.iter().for_each(|part| joined.extend_from_slice(part));
+            return self.poll_write(context, &joined);
+        }
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
         self.record(written)
     }

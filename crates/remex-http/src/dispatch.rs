@@ -143,7 +143,7 @@ impl Dispatch {
                 return self.handle(request, connection).await;
             }
             let memory = &self.shared.memory;
-            match memory.reserve(connection, bytes, || self.shared.deadline()).await {
+            match Box::pin(memory.reserve(connection, bytes, || self.shared.deadline())).await {
                 Ok(reservation) => {
                     let request = request.map(|body| RequestBody::new(body, connection));
                     reservation.attach(self.handle(request, connection).await)
@@ -225,7 +225,8 @@ impl Dispatch {
             return native::handle_key(&self.shared, request).await.into_response();
         }
         request.extensions_mut().insert(Arc::clone(connection));
-        let Ok(response) = TowerToHyperService::new(self.routes.clone()).call(request).await;
+        let Ok(response) =
+            Box::pin(TowerToHyperService::new(self.routes.clone()).call(request)).await;
         response
     }
 }

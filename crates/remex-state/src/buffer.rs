@@ -8,6 +8,7 @@
 //! entries ([`Buffer::bytes`]). Records from an earlier buffer are copied, because they would keep
 //! the entries of that buffer in memory.
 
+use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 
@@ -142,10 +143,33 @@ pub(crate) struct Effect {
     pub(crate) is_repeated: bool,
 }
 
+/// A key in the write buffer. The order is that of its bytes.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct ChainKey {
+    /// The first bytes, padded with zeros. Most comparisons end here, and so avoid a cache miss in a log entry.
+    head: [u64; 4],
+    pub(crate) bytes: Bytes,
+}
+
+impl ChainKey {
+    fn new(bytes: Bytes) -> Self {
+        let mut padded = [[0; 8]; 4];
+        let length = bytes.len().min(size_of_val(&padded));
+        padded.as_flattened_mut()[..length].copy_from_slice(&bytes[..length]);
+        Self { head: padded.map(u64::from_be_bytes), bytes }
+    }
+}
+
+impl Borrow<Bytes> for ChainKey {
+    fn borrow(&self) -> &Bytes {
+        &self.bytes
+    }
+}
+
 /// The write buffer of the store: applied changes that are not in the engine yet.
 #[derive(Debug, Default)]
 pub(crate) struct Buffer {
-    pub(crate) chains: BTreeMap<Bytes, Chain>,
+    pub(crate) chains: BTreeMap<ChainKey, Chain>,
     /// The keys that each revision has changed, in the order of their first writes.
     pub(crate) log: Vec<ChangeLine>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
@@ -155,6 +179,11 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
+    /// Returns the versions of a key, if the buffer contains the key.
+    pub(crate) fn chain(&self, key: &Bytes) -> Option<&Chain> {
+        self.chains.get(&ChainKey::new(key.clone()))
+    }
+
     /// Writes a key. If the buffer does not contain the key, `below` reads its record from an
     /// earlier buffer or from the engine. `make` gets the previous record and returns the new
     /// version, or `None` to leave the key unchanged. Then the result is `None` too.
@@ -165,10 +194,10 @@ impl Buffer {
         make: impl FnOnce(Option<&Record>) -> Option<Version>,
     ) -> Result<Option<Effect>, Fatal> {
         let line_key = key.clone();
-        let entry = self.chains.entry(key);
+        let entry = self.chains.entry(ChainKey::new(key));
         let previous = match &entry {
             Entry::Occupied(entry) => entry.get().latest.record().cloned(),
-            Entry::Vacant(entry) => below(entry.key())?,
+            Entry::Vacant(entry) => below(&entry.key().bytes)?,
         };
         let Some(latest) = make(previous.as_ref()) else { return Ok(None) };
         let revision = latest.revision();
@@ -203,6 +232,24 @@ impl Buffer {
         for (lease, is_attached) in [(from, false), (to, true)] {
             if lease != 0 && self.leased.insert((lease, key.clone()), is_attached).is_none() {
                 self.bytes += LINE_BYTES;
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn chain_keys_have_the_order_of_their_bytes() {
+        let endings: [&[u8]; 6] = [b"", b"\0", b"\0\0", b"\0a", b"a", b"\xff"];
+        let with_length =
+            |length| endings.map(|end| Bytes::from([&vec![b'k'; length], end].concat()));
+        let keys = [0, 7, 8, 30, 31, 32, 33].map(with_length).concat();
+        for a in &keys {
+            for b in &keys {
+                assert_eq!(ChainKey::new(a.clone()).cmp(&ChainKey::new(b.clone())), a.cmp(b));
             }
         }
     }

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use remex_engine::{Engine, EngineError, RowSink};
 use remex_model::Index;
 
-use crate::buffer::{Buffer, Version};
+use crate::buffer::{Buffer, ChainKey, Version};
 use crate::error::Fatal;
 use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
@@ -150,7 +150,7 @@ impl<E: Engine> FrozenBuffer<E> {
         let oldest = self.meta.history.oldest();
         self.meta.encode(&mut value);
         sink.put(&[rows::META], &value)?;
-        for (name, chain) in &self.buffer.chains {
+        for (ChainKey { bytes: name, .. }, chain) in &self.buffer.chains {
             rows::current_key(name, &mut key);
             match &chain.latest {
                 Version::Put(record) => {
@@ -163,7 +163,7 @@ impl<E: Engine> FrozenBuffer<E> {
                 Version::Deleted(_) => {}
             }
         }
-        for (name, chain) in &self.buffer.chains {
+        for (ChainKey { bytes: name, .. }, chain) in &self.buffer.chains {
             let oldest =
                 oldest_of_key(&self.tables.prefix_limits, name).unwrap_or_default().max(oldest);
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {

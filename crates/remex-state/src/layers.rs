@@ -25,7 +25,11 @@ pub(crate) struct LowerLayers<E> {
 
 impl<E: Engine> LowerLayers<E> {
     /// Returns the record of a key at an available revision. `None` means the newest revision.
-    pub(crate) fn record(&self, key: &[u8], at: Option<Revision>) -> Result<Option<Record>, Fatal> {
+    pub(crate) fn record(
+        &self,
+        key: &Bytes,
+        at: Option<Revision>,
+    ) -> Result<Option<Record>, Fatal> {
         let record_cache = self.record_cache.get(key);
         if let Some(record) =
             record_cache.filter(|record| at.is_none_or(|at| record.mod_revision <= at))
@@ -46,7 +50,7 @@ impl<E: Engine> LowerLayers<E> {
     }
 
     /// Returns the newest record of a key as a copy, which does not keep log entries in memory.
-    pub(crate) fn base(&self, key: &[u8]) -> Result<Option<Record>, Fatal> {
+    pub(crate) fn base(&self, key: &Bytes) -> Result<Option<Record>, Fatal> {
         if let Some(record) = self.record_cache.get(key) {
             return Ok(Some(record));
         }
@@ -57,8 +61,8 @@ impl<E: Engine> LowerLayers<E> {
         }
     }
 
-    fn look_up_frozen(&self, key: &[u8], at: Option<Revision>) -> Lookup<&Record> {
-        let chain = self.frozen.as_ref().and_then(|frozen| frozen.chains.get(key));
+    fn look_up_frozen(&self, key: &Bytes, at: Option<Revision>) -> Lookup<&Record> {
+        let chain = self.frozen.as_ref().and_then(|frozen| frozen.chain(key));
         chain.map_or(Lookup::Unknown, |chain| chain.at(at))
     }
 }

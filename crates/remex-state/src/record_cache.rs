@@ -10,10 +10,8 @@
 use bytes::Bytes;
 use quick_cache::sync::{Cache, DefaultLifecycle};
 use quick_cache::{OptionsBuilder, Weighter};
-use remex_model::Record;
+use remex_model::{Record, Value};
 use rustc_hash::FxBuildHasher;
-
-use crate::layers::owned;
 
 /// Memory of a cached record without key and value, in bytes.
 const ENTRY_BYTES: usize = 192;
@@ -64,7 +62,10 @@ impl RecordCache {
         if record.value.bytes.len() > VALUE_BYTES_MAX {
             cache.remove(key);
         } else {
-            cache.insert(Bytes::copy_from_slice(key), owned(record.clone()));
+            // Key and value share one allocation, so reading them causes fewer cache misses.
+            let mut bytes = Bytes::from([key, &record.value.bytes].concat());
+            let key = bytes.split_to(key.len());
+            cache.insert(key, Record { value: Value { bytes, ..record.value }, ..*record });
         }
     }
 

@@ -26,6 +26,12 @@ impl ForwardTimeout {
     /// did not respond.
     pub(crate) async fn expired(self, status: &PublishedStatus, local: NodeId) -> NodeId {
         let Some(limit) = self.limit else { return std::future::pending().await };
+        // Most nodes have no forward timeout. The box keeps the future of their requests small.
+        Box::pin(Self::leader_stays(limit, status, local)).await
+    }
+
+    /// Waits until the same other node has been the leader for the time `limit`, and returns its id.
+    async fn leader_stays(limit: Duration, status: &PublishedStatus, local: NodeId) -> NodeId {
         let mut leaderships = status.watch_values();
         loop {
             let led =

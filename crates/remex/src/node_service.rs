@@ -88,14 +88,16 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             requests.limits.get().admit_command(&command)?;
+            // The boxes keep the future of a put small, which is copied several times.
             match &mut command.writes[..] {
                 [Write::Transaction(transaction)] if transaction.is_read_only() => {
                     let transaction = std::mem::take(&mut **transaction);
-                    let replica = requests.wait_readable(context, None).await?;
-                    replica.read_transaction(transaction).await
+                    let replica = Box::pin(requests.wait_readable(context, None)).await?;
+                    Box::pin(replica.read_transaction(transaction)).await
                 }
                 [Write::DeleteRange { range }] => {
-                    requests.delete_range(context, range.clone(), command.request_key).await
+                    Box::pin(requests.delete_range(context, range.clone(), command.request_key))
+                        .await
                 }
                 [Write::Set { setting, prefix, value }] if prefix.is_empty() => {
                     // Without a stored value, each node would use its own option.

@@ -42,8 +42,8 @@ impl CurrentRequest {
     }
 
     /// Runs the handler of the request.
-    pub(crate) async fn run<T>(self, handler: impl Future<Output = T>) -> T {
-        CURRENT.scope(self, handler).await
+    pub(crate) fn run<T>(self, handler: impl Future<Output = T>) -> impl Future<Output = T> {
+        CURRENT.scope(self, handler)
     }
 
     /// Returns the request id together with a deadline, for calls of `Service` and `Admin`.

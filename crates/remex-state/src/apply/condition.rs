@@ -46,7 +46,7 @@ impl<E: Engine> State<E> {
         key: &Bytes,
         fetched: &'a mut Fetched,
     ) -> Result<Option<&'a Record>, Fatal> {
-        if let Some(chain) = self.active.chains.get(key) {
+        if let Some(chain) = self.active.chain(key) {
             return Ok(chain.latest.record());
         }
         if !fetched.contains_key(key) {

@@ -13,7 +13,7 @@ use remex_engine::{Direction, Engine};
 use remex_model::{Key, KeyRange, Order, Record, Revision};
 
 use super::past::{StoredHistory, stored_current};
-use crate::buffer::{Buffer, Lookup};
+use crate::buffer::{Buffer, ChainKey, Lookup};
 use crate::error::Fatal;
 use crate::state::State;
 
@@ -141,7 +141,7 @@ fn copy(
             Order::Ascending => chains.next(),
             Order::Descending => chains.next_back(),
         };
-        let Some((key, chain)) = next else { break };
+        let Some((ChainKey { bytes: key, .. }, chain)) = next else { break };
         match chain.at(at) {
             Lookup::Record(record) => found.push((key.clone(), Lookup::Record(record.clone()))),
             Lookup::Absent => found.push((key.clone(), Lookup::Absent)),

@@ -30,11 +30,11 @@ impl<E: Engine> State<E> {
     /// engine fails.
     pub fn get(&self, key: &Key, at: Option<Revision>) -> Result<GetResponse, ReadError> {
         let (revision, at) = self.readable(at, || self.oldest_in(&KeyRange::only(key)))?;
-        let chain = self.active.chains.get(key.as_bytes());
+        let chain = self.active.chain(key.bytes());
         let record = match chain.map_or(Lookup::Unknown, |chain| chain.at(at)) {
             Lookup::Record(record) => Some(record.clone()),
             Lookup::Absent => None,
-            Lookup::Unknown => self.lower.record(key.as_bytes(), at)?,
+            Lookup::Unknown => self.lower.record(key.bytes(), at)?,
         };
         Ok(GetResponse { revision, record })
     }

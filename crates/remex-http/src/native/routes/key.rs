@@ -31,7 +31,7 @@ pub(crate) async fn handle(
     match parts.method {
         Method::GET | Method::HEAD => get(shared, &parts).await,
         Method::PUT => put(shared, &parts, body).await,
-        Method::PATCH => set_lease(shared, &parts, body).await,
+        Method::PATCH => Box::pin(set_lease(shared, &parts, body)).await,
         Method::DELETE => delete(shared, &parts).await,
         _ => response::other_method(&parts.method, "GET, HEAD, PUT, PATCH, DELETE, OPTIONS"),
     }

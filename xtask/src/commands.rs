@@ -66,7 +66,9 @@ pub fn golden(arguments: &[&str]) -> anyhow::Result<()> {
 /// Fails if a seed violates an invariant. The simulator prints how to replay it.
 pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
     let run = ["run", "--profile", "dist", "--locked", "--package", "remex-sim", "--"];
-    cargo("simulator", &[run.as_slice(), arguments].concat(), &[])
+    // A panic must end only its seed, so that `--keep-going` can run the other seeds.
+    let variables = [("CARGO_PROFILE_DIST_PANIC", "unwind")];
+    cargo("simulator", &[run.as_slice(), arguments].concat(), &variables)
 }
 
 /// Builds `remex` and runs a benchmark that is an example of `remex-testkit`.

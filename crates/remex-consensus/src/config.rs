@@ -22,6 +22,8 @@ pub struct Config {
     pub retry_ticks: u64,
     /// Ticks after which a leader repeats the snapshot offer to a follower that needs a snapshot.
     pub snapshot_retry_ticks: u64,
+    /// Election timeouts after which a leader whose disk hangs transfers its leadership.
+    pub hung_disk_timeouts: u64,
     /// The leader combines proposals in one log entry up to about this size, in bytes.
     pub entry_bytes_max: usize,
     /// Limit for the entries in one message to a follower, in bytes.
@@ -46,6 +48,7 @@ impl Config {
             heartbeat_ticks: 2,
             retry_ticks: 6,
             snapshot_retry_ticks: 20,
+            hung_disk_timeouts: 1,
             entry_bytes_max: 256 * 1024,
             message_bytes_max: 1024 * 1024,
             inflight_messages_max: 64,

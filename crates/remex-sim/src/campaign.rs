@@ -22,6 +22,8 @@ pub struct Campaign {
     pub threads: usize,
     /// A known bug that is added to every run.
     pub bug: Option<PlantedBug>,
+    /// Whether the remaining seeds still run after a seed has failed.
+    pub keep_going: bool,
 }
 
 /// Combined result of all runs.
@@ -39,15 +41,17 @@ pub struct Summary {
     pub undecided: u64,
     /// Sum of the event counters of all runs.
     pub coverage: Coverage,
+    /// Number of failed runs.
+    pub failures: u64,
     /// The failed run with the smallest seed.
     pub failed: Option<Report>,
 }
 
 impl Campaign {
-    /// Runs the seeds until one fails or all have run. After a failure, no larger seed starts, but
+    /// Runs the seeds. Without [`Campaign::keep_going`], no larger seed starts after a failure, but
     /// smaller seeds that are already running complete. So the result contains the smallest seed
-    /// that failed. Calls `ended` after each run.
-    pub fn run(&self, ended: impl Fn(&Summary) + Sync) -> Summary {
+    /// that failed. Calls `ended` after each run, with its report and the sum of the earlier runs.
+    pub fn run(&self, ended: impl Fn(&Report, &Summary) + Sync) -> Summary {
         let next = AtomicU64::new(self.seeds.start);
         let stop = AtomicU64::new(self.seeds.end);
         let summary = Mutex::new(Summary::default());
@@ -60,12 +64,12 @@ impl Campaign {
                             break;
                         }
                         let report = self.run_one(seed);
-                        if report.violation.is_some() {
+                        if report.violation.is_some() && !self.keep_going {
                             stop.fetch_min(seed, Ordering::Relaxed);
                         }
                         let mut summary = summary.lock().unwrap_or_else(PoisonError::into_inner);
+                        ended(&report, &summary);
                         summary.add(report);
-                        ended(&summary);
                     }
                 });
             }
@@ -92,6 +96,7 @@ impl Campaign {
 impl Summary {
     fn add(&mut self, report: Report) {
         self.seeds += 1;
+        self.failures += u64::from(report.violation.is_some());
         self.steps += report.steps;
         self.virtual_us += report.virtual_us;
         self.operations += report.operations as u64;

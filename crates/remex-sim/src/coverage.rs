@@ -169,6 +169,30 @@ coverage! {
     leases_renewed,
     /// Keys that were deleted because the time of their lease had passed.
     leased_keys_ended,
+    /// Leases that a client revoked.
+    leases_revoked,
+    /// Transactions whose comparisons were true.
+    transactions_succeeded,
+    /// Transactions with a false comparison.
+    transactions_failed,
+    /// Log entries that changed the settings of the cluster.
+    settings_changed,
+    /// Requests that were refused because their session had ended.
+    sessions_ended,
+    /// Requests of a session that received the stored outcome.
+    session_requests_repeated,
+    /// Late copies of requests that their session refused as too old.
+    session_requests_too_old,
+    /// Watches that were opened or resumed.
+    watches_opened,
+    /// Revisions that watchers received.
+    watched_revisions,
+    /// Watches that returned from their buffer to the stored history.
+    watches_lagging,
+    /// Watches that stayed open while their node installed a snapshot.
+    watches_across_snapshots,
+    /// Watches that ended because their next changes were no longer stored.
+    watches_compacted,
     /// Client requests that succeeded.
     completed,
     /// Writes whose condition was not met.

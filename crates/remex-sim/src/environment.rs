@@ -29,6 +29,10 @@ pub(crate) enum SimEvent {
     RequestTimeout(RequestId),
     /// A client starts its next operation.
     NextOperation { client: usize },
+    /// A watcher takes its next step.
+    Watch { watcher: usize },
+    /// The watch hub of a node passes changes to its watchers.
+    Distribute { node: usize },
     /// The next random fault begins.
     InjectFault,
     /// All messages in the network are lost.

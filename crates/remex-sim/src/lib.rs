@@ -23,7 +23,7 @@
 //! # Missing
 //!
 //! The simulator does not cover two nodes that use copies of one disk, the creation of a cluster,
-//! watches, and writes that a node refuses because its disk is full.
+//! and the disk space that snapshots need.
 
 /// Defines an enum, and the list `ALL` of its values.
 macro_rules! listed_enum {
@@ -63,6 +63,7 @@ mod settings;
 mod simulation;
 mod trace;
 mod violation;
+mod watcher;
 
 pub use self::campaign::{Campaign, Summary};
 pub use self::coverage::Coverage;

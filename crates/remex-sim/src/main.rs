@@ -19,7 +19,7 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 #[command(name = "remex-sim", after_help = EXAMPLES)]
 struct Arguments {
     /// Replays this seed only.
-    #[arg(conflicts_with_all = ["seeds", "first", "threads"])]
+    #[arg(conflicts_with_all = ["seeds", "first", "threads", "keep_going"])]
     seed: Option<u64>,
     /// Prints every event of the run.
     #[arg(long, requires = "seed")]
@@ -33,6 +33,9 @@ struct Arguments {
     /// Number of seeds that run at the same time.
     #[arg(long, default_value_t = 2)]
     threads: usize,
+    /// Prints each violation immediately, and continues with the next seed.
+    #[arg(long)]
+    keep_going: bool,
     /// Adds a known bug to every run; the simulator must find it.
     #[arg(long, value_name = "NAME", value_parser = parse_plant)]
     plant: Option<PlantedBug>,
@@ -41,13 +44,13 @@ struct Arguments {
 const EXAMPLES: &str = "\
 Examples:
   cargo xtask sim --seeds 2000            run 2,000 seeds, stop at the first violation
-  cargo xtask sim --seeds 500 --first 10000
+  cargo xtask sim --seeds 500 --first 10000 --keep-going
   cargo xtask sim 4711 --trace            run one seed and print all events
   cargo xtask sim --plant vote-not-synced";
 
 fn parse_plant(name: &str) -> Result<PlantedBug, String> {
     PlantedBug::from_name(name).ok_or_else(|| {
-        let names: Vec<String> = PlantedBug::ALL.iter().map(ToString::to_string).collect();
+        let names: Vec<String> = PlantedBug::all().map(|bug| bug.to_string()).collect();
         format!("unknown bug {name:?}; the known bugs are: {}", names.join(", "))
     })
 }
@@ -109,10 +112,15 @@ fn run_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
         .checked_add(arguments.seeds)
         .context("--first plus --seeds is larger than the largest seed")?;
     let seeds = arguments.first..end;
-    let campaign = Campaign { seeds, threads: arguments.threads, bug: arguments.plant };
+    let Arguments { threads, plant: bug, keep_going, .. } = *arguments;
+    let campaign = Campaign { seeds, threads, bug, keep_going };
     let begun = Instant::now();
     let shows_progress = io::stderr().is_terminal();
-    let summary = campaign.run(|so_far| {
+    let summary = campaign.run(|report, so_far| {
+        if keep_going && report.violation.is_some() {
+            // If the output fails, the summary fails too and returns the error.
+            drop(print_result(&mut io::stdout().lock(), Some(report), arguments));
+        }
         if shows_progress && so_far.seeds.is_multiple_of(25) {
             let rate = per_second(so_far.steps, begun);
             let line = format!("\r{} of {} seeds, {rate} steps/s ", so_far.seeds, arguments.seeds);
@@ -122,6 +130,10 @@ fn run_many(arguments: &Arguments) -> anyhow::Result<ExitCode> {
     });
     let mut out = io::stdout().lock();
     summarize(&mut out, &summary, begun)?;
+    if keep_going && summary.failures > 0 {
+        writeln!(out, "{} seeds have a violation", summary.failures)?;
+        return Ok(ExitCode::FAILURE);
+    }
     print_result(&mut out, summary.failed.as_ref(), arguments)
 }
 

@@ -8,7 +8,7 @@ use std::fmt::{self, Write as _};
 use remex_replica::Bug;
 
 macro_rules! planted_bugs {
-    ($($(#[$doc:meta])* $name:ident,)*; $($replica:ident,)*) => {
+    ($($(#[$doc:meta])* $name:ident,)*) => {
         /// A known bug that the simulator can plant in its nodes.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum PlantedBug {
@@ -18,9 +18,10 @@ macro_rules! planted_bugs {
         }
 
         impl PlantedBug {
-            /// All known bugs.
-            pub const ALL: &[Self] =
-                &[$(Self::$name,)* $(Self::Replica(Bug::$replica),)*];
+            /// Returns all known bugs.
+            pub fn all() -> impl Iterator<Item = Self> {
+                [$(Self::$name,)*].into_iter().chain(Bug::ALL.iter().copied().map(Self::Replica))
+            }
         }
     };
 }
@@ -78,29 +79,22 @@ planted_bugs! {
     /// Planted bug: a member receives a snapshot that ends before the log entry that the member
     /// needs.
     SnapshotTooOld,
-    ;
-    // The following bugs are planted in the replica, not in the simulated host and storage.
-    FollowerAcksUnsynced,
-    LeaderCountsUnsynced,
-    SessionIgnored,
-    TrimmedTooFar,
-    LaggingForgotten,
-    HistoryDropped,
-    ReadBeforeApplied,
-    ExpiryForgotten,
-    FlushNotRepeated,
-    SnapshotIgnored,
-    FetchForgotten,
-    FullLeaderStays,
-    StopNeedsSpace,
-    LeaseTimeStops,
-    LeasesUseWallClock,
+    /// Planted bug: a snapshot contains no outcomes of client sessions.
+    SessionsLeftOut,
+    /// Planted bug: a snapshot contains no settings of the cluster.
+    SettingsLeftOut,
+    /// Planted bug: a node proposes a transaction without its comparisons.
+    ComparisonsLeftOut,
+    /// Planted bug: a node reports only the first change of a log entry.
+    ChangesLeftOut,
+    /// Planted bug: a leader whose disk hangs keeps its leadership.
+    HungLeaderStays,
 }
 
 impl PlantedBug {
     /// Returns the planted bug with this name.
     pub fn from_name(name: &str) -> Option<Self> {
-        Self::ALL.iter().copied().find(|bug| bug.to_string() == name)
+        Self::all().find(|bug| bug.to_string() == name)
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use remex_consensus::Config;
 use remex_model::NodeId;
+use remex_replica::watch;
 use remex_state::Retention;
 
 use crate::rng::{PerMyriad, Rng};
@@ -50,11 +51,26 @@ settings! {
         value_bytes_max: usize = rng.pick(&[16, 16, 200, 2_000]),
         /// Whether some writes have a request key, so that clients can retry them safely.
         request_keys: bool = rng.chance(5_000),
-        /// Whether the cluster version supports leases, and a client uses them.
+        /// Whether the cluster version supports leases, and a client uses them. Transactions,
+        /// sessions and settings need the same cluster version.
         leases: bool = rng.chance(7_000),
+        transactions: bool = leases && rng.chance(7_000),
+        /// Whether clients number their writes in sessions.
+        sessions: bool = leases && rng.chance(5_000),
+        /// Whether clients change the limits of the history.
+        changes_settings: bool = leases && rng.chance(5_000),
+        watchers: usize = rng.pick(&[0, 1, 2, 4]),
+        watch: watch::Options = watch::Options {
+            queue_bytes_max: rng.pick(&[1_000, 16 << 20]),
+            buffer_bytes_max: rng.pick(&[500, 5_000, 64 << 10]),
+            page_changes: rng.pick(&[1, 8, 64]),
+            ..watch::Options::new(rng.number())
+        },
+        /// Mean delay until the watch hub of a node runs.
+        hub_delay_us: u64 = rng.pick(&[50, 5_000, 100_000]),
         retention: Retention = Retention {
-            history_bytes_max: rng.pick(&[0, 1_000, u64::MAX]),
-            history_age_ms: rng.pick(&[0, 1_000, 1_000_000]),
+            history_bytes_max: rng.pick(&[0, 1_000, u64::MAX, u64::MAX]),
+            history_age_ms: rng.pick(&[0, 1_000, 1_000_000, 1_000_000]),
             ..Retention::UNLIMITED
         },
         /// Size of the log that a node keeps for lagging followers, in bytes.

@@ -9,7 +9,8 @@ const THREADS: usize = 2;
 const SEEDS_MAX: u64 = 1_000;
 
 fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
-    Campaign { seeds: first..first + seeds, threads: THREADS, bug }.run(|_| {})
+    Campaign { seeds: first..first + seeds, threads: THREADS, bug, keep_going: false }
+        .run(|_, _| {})
 }
 
 #[test]
@@ -45,187 +46,17 @@ fn trace_output_does_not_change_run() {
     assert_eq!(run(7, None, Some(lines)).trace_hash, run(7, None, None).trace_hash);
 }
 
-fn assert_bug_is_found(bug: PlantedBug) {
-    let summary = run_seeds(0, SEEDS_MAX, Some(bug));
-    assert!(summary.failed.is_some(), "{bug} was not found in {SEEDS_MAX} seeds");
+#[test]
+fn every_planted_bug_is_found() {
+    let is_missed = |bug: &PlantedBug| run_seeds(0, SEEDS_MAX, Some(*bug)).failed.is_none();
+    let missed: Vec<_> = PlantedBug::all().filter(is_missed).collect();
+    assert_eq!(missed, [], "these bugs were not found in {SEEDS_MAX} seeds");
 }
 
 #[test]
-fn follower_ack_before_sync_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::FollowerAcksUnsynced));
-}
-
-#[test]
-fn leader_commit_before_own_sync_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::LeaderCountsUnsynced));
-}
-
-#[test]
-fn unsynced_vote_is_found() {
-    assert_bug_is_found(PlantedBug::VoteNotSynced);
-}
-
-#[test]
-fn read_without_quorum_is_found() {
-    assert_bug_is_found(PlantedBug::ReadWithoutQuorum);
-}
-
-#[test]
-fn second_proposal_after_timeout_is_found() {
-    assert_bug_is_found(PlantedBug::ExpiredProposedAgain);
-}
-
-#[test]
-fn wrong_not_applied_response_is_found() {
-    assert_bug_is_found(PlantedBug::ExpiredToldNotApplied);
-}
-
-#[test]
-fn response_to_wrong_client_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::SessionIgnored));
-}
-
-#[test]
-fn recovery_that_truncates_valid_entry_is_found() {
-    assert_bug_is_found(PlantedBug::TailCutTooFar);
-}
-
-#[test]
-fn reused_session_is_found() {
-    assert_bug_is_found(PlantedBug::SessionReused);
-}
-
-#[test]
-fn removal_of_needed_log_segment_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::TrimmedTooFar));
-}
-
-#[test]
-fn removal_of_entries_for_lagging_member_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::LaggingForgotten));
-}
-
-#[test]
-fn learner_counted_as_voter_is_found() {
-    assert_bug_is_found(PlantedBug::LearnerCounts);
-}
-
-#[test]
-fn lost_commit_index_is_found() {
-    assert_bug_is_found(PlantedBug::CommitNotKept);
-}
-
-#[test]
-fn snapshot_without_request_keys_is_found() {
-    assert_bug_is_found(PlantedBug::RequestsLeftOut);
-}
-
-#[test]
-fn snapshot_with_wrong_members_is_found() {
-    assert_bug_is_found(PlantedBug::SnapshotOfOtherMembers);
-}
-
-#[test]
-fn snapshot_that_clears_later_entries_is_found() {
-    assert_bug_is_found(PlantedBug::SnapshotForgetsTail);
-}
-
-#[test]
-fn accepted_outdated_disk_is_found() {
-    assert_bug_is_found(PlantedBug::OldDiskAdmitted);
-}
-
-#[test]
-fn believed_false_report_is_found() {
-    assert_bug_is_found(PlantedBug::FalseMarkBelieved);
-}
-
-#[test]
-fn empty_node_with_old_id_is_found() {
-    assert_bug_is_found(PlantedBug::WipedKeepsId);
-}
-
-#[test]
-fn removed_node_that_keeps_running_is_found() {
-    assert_bug_is_found(PlantedBug::RemovedNotTold);
-}
-
-#[test]
-fn history_removed_too_early_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::HistoryDropped));
-}
-
-#[test]
-fn skipped_flush_is_found() {
-    assert_bug_is_found(PlantedBug::FlushSkipped);
-}
-
-#[test]
-fn incomplete_snapshot_is_found() {
-    assert_bug_is_found(PlantedBug::PartInstalled);
-}
-
-#[test]
-fn transfer_with_wrong_offset_is_found() {
-    assert_bug_is_found(PlantedBug::PieceMisplaced);
-}
-
-#[test]
-fn outdated_snapshot_is_found() {
-    assert_bug_is_found(PlantedBug::SnapshotTooOld);
-}
-
-#[test]
-fn read_before_apply_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::ReadBeforeApplied));
-}
-
-#[test]
-fn request_without_response_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::ExpiryForgotten));
-}
-
-#[test]
-fn missing_flush_retry_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::FlushNotRepeated));
-}
-
-#[test]
-fn snapshot_that_is_never_installed_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::SnapshotIgnored));
-}
-
-#[test]
-fn missing_old_entries_are_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::FetchForgotten));
-}
-
-#[test]
-fn leader_with_full_disk_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::FullLeaderStays));
-}
-
-#[test]
-fn stop_that_waits_for_disk_space_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::StopNeedsSpace));
-}
-
-#[test]
-fn data_deleted_too_early_is_found() {
-    assert_bug_is_found(PlantedBug::RejoinedTooEarly);
-}
-
-#[test]
-fn repaired_node_with_old_id_is_found() {
-    assert_bug_is_found(PlantedBug::RepairedKeepsId);
-}
-
-#[test]
-fn lease_that_never_ends_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::LeaseTimeStops));
-}
-
-#[test]
-fn lease_that_ends_after_clock_jump_is_found() {
-    assert_bug_is_found(PlantedBug::Replica(Bug::LeasesUseWallClock));
+fn campaign_continues_after_failure() {
+    let bug = Some(PlantedBug::Replica(Bug::FollowerAcksUnsynced));
+    let summary = Campaign { seeds: 50..70, threads: 1, bug, keep_going: true }.run(|_, _| {});
+    assert_eq!(summary.seeds, 20);
+    assert!(summary.failures > 1, "{} seeds failed", summary.failures);
 }

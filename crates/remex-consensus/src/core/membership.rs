@@ -272,7 +272,8 @@ impl Core {
     /// responses. It also reads the entries for lagging members from this disk.
     pub(super) fn transfer_from_hung_disk(&mut self) {
         let election_ticks = self.config.election_ticks as u64;
-        let hangs = |held: &HeldMessages| self.now - held.since >= election_ticks;
+        let hung_ticks = election_ticks.saturating_mul(self.config.hung_disk_timeouts);
+        let hangs = |held: &HeldMessages| self.now - held.since >= hung_ticks;
         let is_due =
             self.now.is_multiple_of(election_ticks) && self.held.front().is_some_and(hangs);
         let persisted = Index(self.raft.raft.raft_log.persisted);

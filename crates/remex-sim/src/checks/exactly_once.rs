@@ -1,30 +1,43 @@
 //! Check: no proposal is applied twice, and no value is written twice. A write that was sent again
 //! takes effect once, whether a node forwarded it again or the client retried it with a request key
-//! (Raft paper, §8).
+//! or in a session (Raft paper, §8). A retry has the outcome of the first attempt.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use remex_model::{Batch, Command, Index, Outcome, ProposalId, Write};
+use remex_model::{
+    Batch, Command, Failure, Index, Outcome, ProposalId, RequestKey, Write, WriteResult, Written,
+};
 
-use crate::violation::CheckResult;
+use crate::coverage::Coverage;
+use crate::violation::{BrokenInvariant, CheckResult};
 
 const NAME: &str = "exactly_once";
+
+/// The writes of a command that took effect, and their results.
+pub(super) type Executed<'a> = (Vec<Write>, &'a Written);
 
 /// Proposals and values that were applied, from the first node that applied each entry.
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
     proposals: BTreeMap<ProposalId, Index>,
     values: BTreeSet<Bytes>,
+    /// The first outcome of each request.
+    requests: BTreeMap<RequestKey, Outcome>,
+    /// For each session, the first request whose outcome the client may still need.
+    first_open: BTreeMap<u64, u64>,
 }
 
 impl ExactlyOnce {
-    pub(crate) fn check(
+    /// Checks the commands of an entry. Returns the commands that took effect.
+    pub(crate) fn check<'a>(
         &mut self,
         index: Index,
         batch: Batch,
-        outcomes: &[(ProposalId, Outcome)],
-    ) -> CheckResult {
+        outcomes: &'a [(ProposalId, Outcome)],
+        coverage: &mut Coverage,
+    ) -> Result<Vec<Executed<'a>>, BrokenInvariant> {
+        let mut executed = Vec::new();
         let (commands, count) = (batch.commands.len(), outcomes.len());
         ensure!(commands == count, NAME, "entry {index}: {commands} commands, {count} outcomes");
         for (proposed, (id, outcome)) in batch.commands.into_iter().zip(outcomes) {
@@ -33,19 +46,65 @@ impl ExactlyOnce {
                 let detail = format!("{id:?} was applied with entry {before} and entry {index}");
                 return Err((NAME, detail));
             }
-            let Outcome::Written(written) = outcome else { continue };
-            if written.repeated {
-                continue;
-            }
             let command = Command::decode(proposed.command)
                 .map_err(|error| (NAME, format!("entry {index}: {error}")))?;
-            for write in command.writes {
-                let Write::Put { value, .. } = write else { continue };
-                let text = String::from_utf8_lossy(&value.bytes).into_owned();
-                let is_new = self.values.insert(value.bytes);
-                ensure!(is_new, NAME, "{text:?} was written twice, again at {index}");
+            if let Some(key) = command.request_key {
+                self.check_request(key, outcome, coverage)?;
             }
+            let Outcome::Written(written @ Written { repeated: false, .. }) = outcome else {
+                continue;
+            };
+            for write in &command.writes {
+                let Write::Put { value, .. } = write else { continue };
+                let is_new = self.values.insert(value.bytes.clone());
+                ensure!(is_new, NAME, "{value:?} was written twice, again at {index}");
+            }
+            executed.push((command.writes, written));
         }
+        Ok(executed)
+    }
+
+    fn check_request(
+        &mut self,
+        key: RequestKey,
+        outcome: &Outcome,
+        coverage: &mut Coverage,
+    ) -> CheckResult {
+        let is_repeated = matches!(outcome, Outcome::Written(Written { repeated: true, .. }));
+        if let RequestKey::Session(request) = &key {
+            // The check of the leases decides whether the session may have ended.
+            if let Outcome::Failed { failure: Failure::SessionEnded(_), .. } = outcome {
+                coverage.sessions_ended += 1;
+                return Ok(());
+            }
+            let first_open = self.first_open.entry(request.lease).or_default();
+            let is_old = request.number < *first_open;
+            let is_refused =
+                matches!(outcome, Outcome::Failed { failure: Failure::RequestTooOld(_), .. });
+            ensure!(is_old == is_refused, NAME, "{request:?} after {first_open}: {outcome:?}");
+            if is_old {
+                coverage.session_requests_too_old += 1;
+                return Ok(());
+            }
+            *first_open = request.first_open.max(*first_open);
+            coverage.session_requests_repeated += u64::from(is_repeated);
+        }
+        let first = self.requests.get(&key);
+        let is_right = match (first, outcome) {
+            (None, _) => !is_repeated,
+            (Some(Outcome::Written(first)), Outcome::Written(again)) => {
+                is_repeated && (first.revision, branch(first)) == (again.revision, branch(again))
+            }
+            (Some(first), again) => first == again,
+        };
+        ensure!(is_right, NAME, "{key:?} had the outcome {first:?}, and now has {outcome:?}");
+        self.requests.entry(key).or_insert_with(|| outcome.clone());
         Ok(())
     }
+}
+
+/// Returns the branch that a transaction has taken.
+fn branch(written: &Written) -> Option<bool> {
+    let [WriteResult::Transaction(result)] = &written.results[..] else { return None };
+    Some(result.succeeded)
 }

@@ -1,88 +1,160 @@
-//! Check: history stays readable during its retention time, whatever the clocks of the leaders
-//! show. Only a node with a full disk may remove history earlier.
+//! Check: every node has the settings that the log contains. History stays readable within the limits
+//! of these settings, whatever the clocks of the leaders show. Only a node with a full disk may remove
+//! history earlier.
+//!
+//! The check does not compute sizes. So any history may be removed while its size is limited.
 
+use std::collections::BTreeMap;
+
+use bytes::Bytes;
 use remex_consensus::Entry;
-use remex_model::{Index, NodeId, Revision, Term};
-use remex_state::Retention;
+use remex_engine::Engine;
+use remex_model::{Index, KeyRange, NodeId, Revision, Setting, Settings, Write};
+use remex_state::{Retention, State};
 
-use super::NodeProgress;
 use crate::violation::CheckResult;
+
+const NAME: &str = "history_retention";
 
 /// The replicated clock can run at twice the speed of real time, and each entry after a clock jump
 /// adds a small step. So history may be removed after this fraction of its retention time.
 const AGE_PART: u64 = 4;
 
-/// The age of each revision. It counts from the time at which a leader proposed the entry, not from
-/// the commit.
 #[derive(Debug, Default)]
 pub(crate) struct HistoryRetention {
-    /// Minimum age of removed history in milliseconds. 0 if the size of the history is limited.
-    age_ms_min: u64,
+    /// The limits that apply without a setting.
+    options: Retention,
+    /// The settings after each entry that has changed them.
+    settings: Vec<(Index, Settings)>,
     /// Revisions in ascending order. Each has the time in microseconds at which its entry was
     /// proposed, or an earlier time.
     reached: Vec<(Revision, u64)>,
-    /// The last entry that any node has applied.
+    /// The last entry with commands that any node has applied.
     applied: Index,
-    /// The highest term of each log entry, and the time in microseconds at which the first node
-    /// appended the entry with this term.
-    appended: Vec<(Term, u64)>,
-    /// A node with a full disk has removed all history before this revision.
-    dropped: Revision,
+    /// The time in microseconds at which the first node appended an entry with each index.
+    appended: Vec<u64>,
+    /// For each prefix that has ever had a limit, the revision before which history may be removed.
+    removable: BTreeMap<Bytes, Revision>,
+    /// The same revision for all keys.
+    removable_in_store: Revision,
 }
 
 impl HistoryRetention {
-    pub(crate) fn new(retention: Retention) -> Self {
-        let reached = vec![(Revision(1), 0)];
-        let is_limited = retention.history_bytes_max != u64::MAX;
-        let age_ms_min = if is_limited { 0 } else { retention.history_age_ms / AGE_PART };
-        Self { age_ms_min, reached, dropped: Revision(1), ..Self::default() }
+    pub(crate) fn new(options: Retention) -> Self {
+        let settings = vec![(Index(0), Settings::default())];
+        Self { options, settings, removable_in_store: Revision(1), ..Self::default() }
     }
 
     /// Records that a node appends entries to its log.
     pub(crate) fn appended(&mut self, entries: &[Entry], now_us: u64) {
-        for entry in entries {
-            let position = position(entry.index);
-            if self.appended.len() <= position {
-                self.appended.resize(position + 1, (Term(0), now_us));
-            }
-            let first = &mut self.appended[position];
-            if first.0 < entry.term {
-                *first = (entry.term, now_us);
-            }
-        }
+        let length = entries.last().map_or(0, |entry| position(entry.index) + 1);
+        self.appended.resize(length.max(self.appended.len()), now_us);
     }
 
     /// Records that a node with a full disk has removed its history. Other nodes may receive this
     /// state as a snapshot.
     pub(crate) fn dropped(&mut self, revision: Revision) {
-        self.dropped = self.dropped.max(revision);
+        self.allow(&Bytes::new(), revision);
     }
 
-    /// Checks the oldest revision that a node can read.
-    pub(crate) fn check(
+    /// Records the writes of an entry when the first node has applied the entry.
+    pub(super) fn applied<'a>(
         &mut self,
-        node: NodeId,
-        oldest: Revision,
-        progress: NodeProgress,
+        index: Index,
+        revision: Revision,
+        writes: impl Iterator<Item = &'a Write>,
         now_us: u64,
-    ) -> CheckResult {
-        if self.reached.last().is_some_and(|&(last, _)| last < progress.revision) {
-            let proposed_us = self
-                .appended
-                .get(position(self.applied.next()))
-                .map_or(now_us, |&(_, appended_us)| appended_us);
-            self.reached.push((progress.revision, proposed_us));
+    ) {
+        self.applied = index;
+        self.reached.push((revision, self.appended[position(index)]));
+        for write in writes {
+            let Write::Set { setting, prefix, value } = write else { continue };
+            let age_ms = self.limits(prefix).history_age_ms;
+            self.allow(prefix, self.inherited(prefix));
+            let mut settings = self.settings_at(index).clone();
+            match value {
+                Some(value) => settings.values.insert((prefix.clone(), *setting), *value),
+                None => settings.values.remove(&(prefix.clone(), *setting)),
+            };
+            self.settings.push((index, settings));
+            // Under the higher limit, a clock jump may have added more than the new limit to all ages.
+            if self.limits(prefix).history_age_ms < age_ms {
+                self.allow(prefix, revision);
+            }
         }
-        self.applied = self.applied.max(progress.applied);
-        if oldest <= self.dropped || self.age_ms_min == 0 {
-            return Ok(());
+        let prefixes: Vec<_> = self.removable.keys().cloned().collect();
+        for prefix in prefixes.iter().chain([&Bytes::new()]) {
+            self.allow(prefix, self.expired(&self.limits(prefix), revision, now_us));
+            self.allow(prefix, self.inherited(prefix));
         }
-        let position = self.reached.partition_point(|&(reached, _)| reached < oldest);
-        let age_ms = (now_us - self.reached[position].1) / 1000;
+    }
+
+    fn allow(&mut self, prefix: &Bytes, revision: Revision) {
+        let removable = match prefix.is_empty() {
+            true => &mut self.removable_in_store,
+            false => self.removable.entry(prefix.clone()).or_default(),
+        };
+        *removable = revision.max(*removable);
+    }
+
+    /// Returns the removable history of the next shorter prefix, unless this prefix has its own limits.
+    fn inherited(&self, prefix: &Bytes) -> Revision {
+        let has_limits =
+            self.settings_at(self.applied).values.keys().any(|(other, _)| other == prefix);
+        match prefix.split_last() {
+            Some((_, shorter)) if !has_limits => self.removable_of(shorter),
+            _ => Revision(0),
+        }
+    }
+
+    fn removable_of(&self, key: &[u8]) -> Revision {
+        let longest = self.removable.iter().rfind(|(prefix, _)| key.starts_with(prefix));
+        longest.map_or(Revision(0), |(_, revision)| *revision).max(self.removable_in_store)
+    }
+
+    /// Returns the revision before which the history of some keys in a range may be removed. The range
+    /// must not continue after the end of the prefix in which it starts.
+    pub(super) fn removable_in(&self, range: &KeyRange) -> Revision {
+        let inner = self.removable.iter().filter(|(prefix, _)| range.contains(prefix));
+        inner.map(|(_, revision)| *revision).fold(self.removable_of(&range.start), Revision::max)
+    }
+
+    fn settings_at(&self, index: Index) -> &Settings {
+        let found = self.settings.iter().rfind(|(since, _)| *since <= index);
+        &found.expect("the first settings have index 0").1
+    }
+
+    fn limits(&self, prefix: &Bytes) -> Retention {
+        let unset = if prefix.is_empty() { self.options } else { Retention::UNLIMITED };
+        let values = &self.settings_at(self.applied).values;
+        let get = |setting, unset| *values.get(&(prefix.clone(), setting)).unwrap_or(&unset);
+        Retention {
+            history_bytes_max: get(Setting::HistoryBytes, unset.history_bytes_max),
+            history_age_ms: get(Setting::HistoryAge, unset.history_age_ms),
+            revisions_max: get(Setting::HistoryRevisions, unset.revisions_max),
+        }
+    }
+
+    /// Returns the revision before which the history may be outside of these limits.
+    fn expired(&self, limits: &Retention, newest: Revision, now_us: u64) -> Revision {
+        if limits.history_bytes_max != u64::MAX {
+            return newest;
+        }
+        let age_ms = limits.history_age_ms / AGE_PART;
+        let old = self.reached.partition_point(|(_, at_us)| (now_us - at_us) / 1000 >= age_ms);
+        let by_age = self.reached[..old].last().map_or(Revision(0), |(revision, _)| *revision);
+        by_age.max(Revision(newest.next().get().saturating_sub(limits.revisions_max)))
+    }
+
+    /// Checks the settings of a node, and the oldest revision that the node can read.
+    pub(crate) fn check<E: Engine>(&self, node: NodeId, state: &State<E>) -> CheckResult {
+        let (settings, expected) = (&**state.settings(), self.settings_at(state.applied()));
+        ensure!(settings == expected, NAME, "node {node} has {settings:?} instead of {expected:?}");
+        let (oldest, limit) = (state.oldest_revision(), self.removable_in_store);
         ensure!(
-            age_ms >= self.age_ms_min,
-            "history_retention",
-            "node {node} has removed all history before revision {oldest} after only {age_ms} ms"
+            oldest <= limit,
+            NAME,
+            "node {node} keeps revisions from {oldest}, not from {limit}"
         );
         Ok(())
     }

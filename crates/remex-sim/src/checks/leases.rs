@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use remex_model::{Key, Outcome, WriteResult};
+use remex_model::{Failure, Key, Outcome, WriteResult};
 use remex_state::Applied;
 
 use crate::violation::CheckResult;
@@ -91,6 +91,12 @@ impl Leases {
             self.end(id, now_us)?;
         }
         for (_, outcome) in &applied.outcomes {
+            // A session has no keys, so only a refused request shows that the session has ended.
+            if let Outcome::Failed { failure: Failure::SessionEnded(id), .. } = *outcome {
+                let session = self.leases.entry(id).or_default();
+                session.ended_us.get_or_insert(now_us);
+                session.check_early(id)?;
+            }
             let Outcome::Written(written) = outcome else { continue };
             if let Some(&WriteResult::Lease { lease, ttl_ms }) = written.results.first()
                 && !written.repeated

@@ -21,12 +21,14 @@ mod memberships;
 mod monotonic_progress;
 mod promises_are_synced;
 mod quorum_durability;
+mod replay;
 mod state_machine_safety;
 mod synced_survives;
+mod watches;
 
 use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Role};
-use remex_model::{Batch, Index, Membership, NodeId, Outcome, ProposalId, Revision, Term};
-use remex_state::Retention;
+use remex_model::{Batch, Index, Membership, NodeId, Revision, Term};
+use remex_state::{Applied, Retention};
 
 pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
 pub(crate) use self::batches::check as check_batch;
@@ -34,6 +36,7 @@ pub(crate) use self::committed_log::CommittedLog;
 pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
 pub(crate) use self::lost_disks::LostDisks;
 pub(crate) use self::memberships::Memberships;
+pub(crate) use self::watches::ExpectedWatch;
 
 use self::election_safety::ElectionSafety;
 use self::equal_records::EqualRecords;
@@ -42,9 +45,11 @@ use self::history_retention::HistoryRetention;
 use self::leases::Leases;
 use self::log_matching::LogMatching;
 use self::monotonic_progress::MonotonicProgress;
+use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
+use crate::coverage::Coverage;
 use crate::node_ids::ByNode;
-use crate::violation::CheckResult;
+use crate::violation::{BrokenInvariant, CheckResult};
 
 #[derive(Debug, Default)]
 pub(crate) struct Checks {
@@ -65,6 +70,7 @@ pub(crate) struct Checks {
     pub(crate) wrong_state: Option<NodeId>,
     pub(crate) history: HistoryRetention,
     pub(crate) leases: Leases,
+    pub(crate) replay: Replay,
 }
 
 impl Checks {
@@ -234,21 +240,35 @@ impl Checks {
     pub(crate) fn applied(
         &mut self,
         node: NodeId,
-        entry: &Entry,
-        outcomes: &[(ProposalId, Outcome)],
+        index: Index,
         state_hash: u64,
-    ) -> Result<bool, crate::violation::BrokenInvariant> {
+    ) -> Result<bool, BrokenInvariant> {
         if self.wrong_state == Some(node) {
             return Ok(false);
         }
-        let first = self.state_machine.check_state(node, entry.index, state_hash)?;
-        if first && entry.kind == EntryKind::Data && !entry.data.is_empty() {
+        self.state_machine.check_state(node, index, state_hash)
+    }
+
+    /// Checks the outcomes and the changes of an entry when the first node has applied the entry.
+    pub(crate) fn commands_applied(
+        &mut self,
+        entry: &Entry,
+        applied: &Applied,
+        now_us: u64,
+        coverage: &mut Coverage,
+    ) -> CheckResult {
+        let (index, outcomes) = (entry.index, &applied.outcomes);
+        let mut executed = Vec::new();
+        if !entry.data.is_empty() {
             let batch = Batch::decode(entry.data.clone())
-                .map_err(|error| ("codec", format!("entry {}: {error}", entry.index)))?;
-            self.acknowledged.applied(entry.index, &batch, outcomes);
-            self.exactly_once.check(entry.index, batch, outcomes)?;
+                .map_err(|error| ("codec", format!("entry {index}: {error}")))?;
+            self.acknowledged.applied(index, &batch, outcomes);
+            executed = self.exactly_once.check(index, batch, outcomes, coverage)?;
         }
-        Ok(first)
+        self.replay.check(&executed, &applied.changes)?;
+        let writes = executed.iter().flat_map(|(writes, _)| writes);
+        self.history.applied(index, applied.revision, writes, now_us);
+        self.leases.applied(applied, now_us)
     }
 
     /// Checks the committed entries of a node, and that its progress never goes back.

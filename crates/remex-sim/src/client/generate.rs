@@ -1,10 +1,11 @@
 //! Generates the random operations of a client.
 
 use bytes::Bytes;
-use remex_model::{Command, Key, Predicate, RequestKey, Value, Write};
+use remex_model::{Command, Key, Predicate, Setting, Value, Write};
 use remex_testkit::linearizability::Op;
 
-use super::{Client, ClientKind, ClientRequest, Operation};
+use super::transaction::to_transaction;
+use super::{Client, ClientKind, ClientRequest, Operation, PREFIXES};
 use crate::environment::Environment;
 
 const BATCH_KEYS: usize = 3;
@@ -21,6 +22,21 @@ impl Client {
                 0 => Self::get(key_name(keys_left - 1), env),
             };
         }
+        if settings.sessions && self.session.is_none() {
+            return self.open_session(env);
+        }
+        let other_write = match self.rng.below(100) {
+            0..10 if settings.transactions => Some(self.transaction(1, env)),
+            10..16 if settings.changes_settings => Some(self.change_setting()),
+            _ => None,
+        };
+        if let Some(write) = other_write {
+            return self.write(
+                Vec::new(),
+                Command { writes: vec![write], ..Command::default() },
+                env,
+            );
+        }
         let key = key_name(self.rng.below(settings.keys));
         match self.rng.below(100) {
             0..40 => Self::get(key, env),
@@ -32,6 +48,17 @@ impl Client {
             }
             _ => self.compare_and_set(key, env),
         }
+    }
+
+    /// Sets or removes a limit of the history, for all keys or for a prefix.
+    fn change_setting(&mut self) -> Write {
+        let (setting, values) = match self.rng.below(5) {
+            0 => (Setting::HistoryBytes, [0, 1_000, u64::MAX]),
+            1 => (Setting::HistoryAge, [0, 1_000, 1_000_000]),
+            _ => (Setting::HistoryRevisions, [1, 10, 100]),
+        };
+        let value = self.rng.chance(6_000).then(|| self.rng.pick(&values));
+        Write::Set { setting, prefix: self.rng.pick(&PREFIXES).into(), value }
     }
 
     fn get(key: String, env: &Environment) -> Operation {
@@ -84,12 +111,11 @@ impl Client {
         mut command: Command,
         env: &Environment,
     ) -> Operation {
-        let has_request_key = env.settings.request_keys && self.rng.chance(5_000);
-        if has_request_key {
-            self.values += 1;
-            let name = format!("request {} {}", self.number, self.values);
-            command.request_key = Some(RequestKey::Text(Bytes::from(name)));
+        if env.settings.transactions && !ops.is_empty() && self.rng.chance(3_000) {
+            command = to_transaction(command);
         }
+        command.request_key = self.next_request_key(env);
+        let has_request_key = command.request_key.is_some();
         let request = ClientRequest::Write(command.to_bytes());
         let call_at = env.now_us;
         Operation { call_at, ops, request, attempts: 0, may_be_applied: false, has_request_key }

@@ -1,6 +1,6 @@
 //! A client that holds a lease with some keys, renews it for a while, and then lets it end.
 
-use remex_model::{Command, Failure, Key, Outcome, Value, Write};
+use remex_model::{Command, Failure, Key, Outcome, Value, Write, WriteResult};
 
 use super::{Client, ClientKind, Operation};
 use crate::environment::Environment;
@@ -20,12 +20,15 @@ pub(super) struct HeldLease {
 }
 
 impl Client {
-    /// Grants or renews a lease, attaches another key to it, or forgets it.
+    /// Grants or renews a lease, attaches another key to it, revokes it, or forgets it.
     pub(super) fn generate_lease_operation(&mut self, env: &mut Environment) -> Operation {
         let held = self.lease().filter(|_| !self.rng.chance(1_000));
         let (mut lease, writes) = match held {
             Some(lease) if self.rng.chance(7_000) => {
                 (lease, vec![Write::RenewLease { lease: lease.id }])
+            }
+            Some(lease) if self.rng.chance(1_000) => {
+                (lease, vec![Write::RevokeLease { lease: lease.id }])
             }
             Some(lease) => (lease, vec![self.put_leased(lease.id, env)]),
             None => {
@@ -63,12 +66,14 @@ impl Client {
         let operation = self.current.take().expect("the client has an operation");
         let lease = self.lease().expect("the client has sent a request for its lease");
         match outcome {
+            Outcome::Written(it) if matches!(it.results[..], [WriteResult::Deleted { .. }]) => {
+                env.coverage.leases_revoked += 1;
+                self.kind = ClientKind::LeaseHolder(None);
+            }
             Outcome::Written(_) => {
                 env.coverage.leases_renewed += u64::from(lease.starts);
                 if lease.starts {
-                    let has_wrong_clocks = env.settings.faults.kinds.contains(&Fault::ClockRate);
-                    let rate_max = CLOCK_RATES_MAX[usize::from(!has_wrong_clocks)];
-                    env.checks.leases.confirmed(lease.id, operation.call_at, rate_max)?;
+                    confirm(lease.id, &operation, env)?;
                 }
             }
             Outcome::Failed { failure: Failure::LeaseNotFound(_), .. } => {
@@ -81,4 +86,11 @@ impl Client {
         self.schedule_next(env);
         Ok(())
     }
+}
+
+/// Records that the cluster has confirmed an operation that starts the time to live of a lease.
+pub(super) fn confirm(lease: u64, operation: &Operation, env: &mut Environment) -> CheckResult {
+    let has_wrong_clocks = env.settings.faults.kinds.contains(&Fault::ClockRate);
+    let rate_max = CLOCK_RATES_MAX[usize::from(!has_wrong_clocks)];
+    env.checks.leases.confirmed(lease, operation.call_at, rate_max)
 }

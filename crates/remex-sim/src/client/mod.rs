@@ -3,24 +3,30 @@
 //!
 //! A client runs one operation at a time. If a request certainly had no effect, the client retries
 //! it through another node. If a write may have been applied, the client retries it only with a
-//! request key. Every write has a unique value, so that the history check can tell writes apart.
+//! request key or in a session. Every write has a unique value, so that the history check can tell
+//! writes apart.
 
 mod generate;
 mod lease;
 mod request;
 mod response;
+mod session;
+mod transaction;
 
 pub(crate) use self::request::{ClientRequest, ClientResponse, RequestId};
 
 use std::collections::BTreeMap;
 
-use remex_model::Revision;
+use remex_model::{Revision, SessionRequest};
 use remex_testkit::linearizability::{Event, Op, Outcome};
 
 use self::lease::HeldLease;
 use crate::environment::{Environment, SimEvent};
 use crate::rng::Rng;
 use crate::violation::CheckResult;
+
+/// Prefixes of the keys that clients watch, and for which they limit the history.
+pub(crate) const PREFIXES: [&str; 5] = ["", "key-", "key-0", "txn/", "txn/a"];
 
 const ATTEMPTS_MAX: u32 = 6;
 
@@ -57,6 +63,8 @@ pub(crate) struct Client {
     attempt: u64,
     known_values: BTreeMap<String, KnownValue>,
     values: u64,
+    /// The last request in the session of the client.
+    session: Option<SessionRequest>,
     /// Time limit for one operation. A slower response violates an invariant.
     limit_us: u64,
     history: Vec<Event>,
@@ -72,6 +80,7 @@ impl Client {
             attempt: 0,
             known_values: BTreeMap::new(),
             values: 0,
+            session: None,
             limit_us: u64::MAX,
             history: Vec::new(),
         }
@@ -122,7 +131,9 @@ impl Client {
         if self.current.is_some() || (env.faults_ended && !self.is_waiting()) {
             return;
         }
-        self.current = Some(self.generate_operation(env));
+        let mut operation = self.generate_operation(env);
+        self.maybe_send_late_copy(&mut operation, env);
+        self.current = Some(operation);
         self.send(env);
     }
 
@@ -198,6 +209,11 @@ impl Client {
             self.send(env);
             return;
         }
+        self.give_up(env);
+    }
+
+    /// Ends the current operation without a result.
+    fn give_up(&mut self, env: &mut Environment) {
         let operation = self.current.take().expect("the client has an operation");
         if let ClientKind::LeaseHolder(lease) = &mut self.kind {
             // The cluster may never have granted the lease.

@@ -1,9 +1,11 @@
 //! Checks the responses that a client receives, and records them.
 
-use remex_model::{GetResponse, Outcome as Applied, WriteResult};
+use remex_model::{
+    Failure, GetResponse, OperationResult, Outcome as Applied, WriteResult, Written,
+};
 use remex_testkit::linearizability::{Op, Outcome};
 
-use super::{Client, ClientKind};
+use super::{Client, ClientKind, Operation};
 use crate::environment::Environment;
 use crate::violation::CheckResult;
 
@@ -16,31 +18,47 @@ impl Client {
         response: &Applied,
         env: &mut Environment,
     ) -> CheckResult {
+        if let Applied::Failed { failure: Failure::SessionEnded(_), .. } = response {
+            self.session = None;
+            self.give_up(env);
+            return Ok(());
+        }
         let operation = self.current.take().expect("the client has an operation");
+        self.update_session(&operation, response, env)?;
         let written = match response {
-            Applied::Written(written) => written,
-            Applied::KeyReused { .. } => {
-                let detail = format!("the node reports a new request key as used: {operation:?}");
-                return Err((NAME, detail));
-            }
-            Applied::Failed { failure, .. } => {
+            Applied::Written(written) => flatten(written, env),
+            Applied::Refused(_) => None,
+            Applied::KeyReused { .. } | Applied::Failed { .. } => {
                 return Err((
                     NAME,
-                    format!("a possible write failed ({failure:?}): {operation:?}"),
+                    format!("a possible write failed ({response:?}): {operation:?}"),
                 ));
             }
-            Applied::Refused(_) => {
-                let [(key, Op::CompareAndSet { .. })] = &operation.ops[..] else {
-                    let detail = format!("a write without a condition was refused: {operation:?}");
-                    return Err((NAME, detail));
-                };
+        };
+        match (written, &operation.ops[..]) {
+            // The replay of the log checks the writes that are not part of the history.
+            (_, []) => {}
+            (Some(written), _) => self.record_written(operation, &written, env)?,
+            (None, [(key, Op::CompareAndSet { .. })]) => {
                 env.coverage.refused += 1;
                 self.known_values.remove(key);
                 self.record(operation, Some(env.now_us), |_| Outcome::Refused);
-                self.schedule_next(env);
-                return Ok(());
             }
-        };
+            (None, _) => {
+                let detail = format!("a write without a condition was refused: {operation:?}");
+                return Err((NAME, detail));
+            }
+        }
+        self.schedule_next(env);
+        Ok(())
+    }
+
+    fn record_written(
+        &mut self,
+        operation: Operation,
+        written: &Written,
+        env: &mut Environment,
+    ) -> CheckResult {
         env.coverage.completed += 1;
         env.coverage.responses_deduplicated += u64::from(written.repeated);
         let misfit = || (NAME, format!("the response {written:?} does not fit {operation:?}"));
@@ -70,7 +88,6 @@ impl Client {
             revision: Some(revision.get()),
             existed: existed[position],
         });
-        self.schedule_next(env);
         Ok(())
     }
 
@@ -100,4 +117,19 @@ impl Client {
         self.schedule_next(env);
         Ok(())
     }
+}
+
+/// Replaces the result of a transaction by the results of its writes. Returns `None` if a comparison
+/// was false.
+fn flatten(written: &Written, env: &mut Environment) -> Option<Written> {
+    let [WriteResult::Transaction(transaction)] = &written.results[..] else {
+        return Some(written.clone());
+    };
+    env.coverage.transactions_succeeded += u64::from(transaction.succeeded);
+    env.coverage.transactions_failed += u64::from(!transaction.succeeded);
+    let results = transaction.results.iter().filter_map(|result| match result {
+        OperationResult::Write(result) => Some(result.clone()),
+        OperationResult::Read(_) => None,
+    });
+    transaction.succeeded.then(|| Written { results: results.collect(), ..*written })
 }

@@ -4,18 +4,18 @@
 use std::sync::{Arc, PoisonError};
 
 use bytes::Bytes;
-use remex_consensus::{ChangeRefusal, Core, HardState, Marks, Message, RaftMessage, Role};
+use remex_consensus::{ChangeRefusal, Core, Entry, HardState, Marks, Message, RaftMessage, Role};
 use remex_engine::MemoryEngine;
 use remex_model::{Index, Key, NodeId, Outcome};
 use remex_replica::{
     AppliedEntry, Bug, Difference, EntryEffect, Host, Job, LogRequest, LogWrite, NeededLog,
     Response, SharedState, Space, StorageJob,
 };
-use remex_state::AppliedMembership;
+use remex_state::{Applied, AppliedMembership};
 
 use super::process::{PendingRequest, Process, Requester, RetriedMessage, reply};
 use super::storage::duration;
-use super::{NodeEvent, SimulatedStorage};
+use super::{Hub, NodeEvent, SimulatedStorage, hub};
 use crate::client::{ClientRequest, ClientResponse, RequestId};
 use crate::environment::Environment;
 use crate::planted_bug::PlantedBug;
@@ -27,6 +27,7 @@ const LONGEST_ENTRY: u64 = 8_000;
 pub(super) struct SimulatedHost<'a> {
     pub(super) process: &'a mut Process,
     pub(super) state: &'a SharedState<MemoryEngine>,
+    pub(super) hub: &'a Hub,
     pub(super) storage: &'a SimulatedStorage,
     pub(super) env: &'a mut Environment,
     /// The first invariant that was violated in this turn.
@@ -190,6 +191,8 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
         for (to, bytes) in std::mem::take(&mut self.process.outbox) {
             self.process.transmit(to, bytes, self.env);
         }
+        self.hub.wake();
+        hub::schedule(self.hub, self.process.machine, self.env);
     }
 
     fn applied(&mut self, applied: &AppliedEntry) {
@@ -201,31 +204,28 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
         }
         let (process, env) = (&mut *self.process, &mut *self.env);
         env.trace.record([2, entry.index.get(), *state_hash]);
-        let outcomes = match effect {
-            EntryEffect::Commands(applied) => &applied.outcomes[..],
-            EntryEffect::Membership(_) => &[],
-        };
         let leads = process.leads();
         let checked = env
             .checks
             .applying(process.id, entry, leads)
-            .and_then(|()| env.checks.applied(process.id, entry, outcomes, *state_hash));
+            .and_then(|()| env.checks.applied(process.id, entry.index, *state_hash));
         let first = *checked.as_ref().unwrap_or(&false);
         env.coverage.committed += u64::from(first);
         env.coverage.applied += 1;
         env.coverage.applied_again += u64::from(entry.index <= process.applied_before);
         self.check(checked.map(drop));
-        if let EntryEffect::Commands(applied) = effect
-            && first
-        {
-            let ended = applied.changes.iter().filter(|change| change.is_expired).count();
-            self.env.coverage.leased_keys_ended += ended as u64;
-            let checked = self.env.checks.leases.applied(applied, self.env.now_us);
-            self.check(checked);
-        }
-        if let EntryEffect::Membership(applied) = effect {
-            self.env.coverage.changes_applied += u64::from(first && applied.accepted.is_ok());
-            self.changed_members(entry.index, applied);
+        match effect {
+            EntryEffect::Commands(applied) => {
+                self.hub.publish(&applied.changes);
+                if first {
+                    let checked = check_commands(entry, applied, self.env);
+                    self.check(checked);
+                }
+            }
+            EntryEffect::Membership(applied) => {
+                self.env.coverage.changes_applied += u64::from(first && applied.accepted.is_ok());
+                self.changed_members(entry.index, applied);
+            }
         }
     }
 
@@ -302,6 +302,21 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
     fn has_bug(&self, bug: Bug) -> bool {
         self.env.bug == Some(PlantedBug::Replica(bug))
     }
+}
+
+/// Checks the effects of an entry that no other node has applied before.
+fn check_commands(entry: &Entry, applied: &Applied, env: &mut Environment) -> CheckResult {
+    let Environment { checks, coverage, now_us, .. } = env;
+    coverage.leased_keys_ended +=
+        applied.changes.iter().filter(|change| change.is_expired).count() as u64;
+    coverage.settings_changed += u64::from(applied.settings.is_some());
+    if env.bug == Some(PlantedBug::ChangesLeftOut) {
+        let changes = applied.changes.iter().take(1).cloned().collect();
+        let applied =
+            Applied { changes, outcomes: applied.outcomes.clone(), settings: None, ..*applied };
+        return checks.commands_applied(entry, &applied, *now_us, coverage);
+    }
+    checks.commands_applied(entry, applied, *now_us, coverage)
 }
 
 /// Checks that a message with several entries does not exceed the size limit.

@@ -9,6 +9,7 @@ mod disk_faults;
 mod exit;
 mod false_reports;
 mod host;
+mod hub;
 mod log;
 mod peers;
 mod process;
@@ -17,12 +18,15 @@ mod snapshot;
 mod start;
 mod storage;
 
+use std::sync::Arc;
+
 use remex_consensus::{Marks, Message};
 use remex_model::{Index, NodeId};
 use remex_replica::{Input, PeerRefusal, Step, StorageJob, VITALS_TAG};
 
 use self::disk_faults::Backup;
 pub(crate) use self::exit::ExitReason;
+pub(crate) use self::hub::{Flag, Hub};
 pub(crate) use self::running::{Running, TICK_US};
 pub(crate) use self::storage::SimulatedStorage;
 
@@ -82,6 +86,8 @@ pub(crate) struct Node {
     applied_before: Index,
     /// The last entry that the engine contained when the process last ended.
     durable_before: Index,
+    /// The watch hub of the process. It outlasts the installation of a snapshot and a repair.
+    pub(crate) hub: Option<Arc<Hub>>,
     running: Option<Box<Running>>,
 }
 
@@ -100,6 +106,7 @@ impl Node {
             fetch_interrupted: false,
             applied_before: Index(0),
             durable_before: Index(0),
+            hub: None,
             running: None,
             rng,
         }

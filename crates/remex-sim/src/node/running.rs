@@ -1,6 +1,6 @@
 //! Runs the replica of a simulated node, and checks the node after each call of `Replica::turn`.
 
-use std::sync::{PoisonError, RwLockReadGuard};
+use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
 use remex_consensus::Core;
@@ -14,7 +14,7 @@ use remex_state::State;
 use super::clock::Clock;
 use super::host::SimulatedHost;
 use super::process::{PendingRequest, Process, Requester, reply};
-use super::{ExitReason, NodeEvent, NodeInput, SimulatedStorage};
+use super::{ExitReason, Hub, NodeEvent, NodeInput, SimulatedStorage};
 use crate::checks::NodeProgress;
 use crate::client::{ClientRequest, ClientResponse, RequestId};
 use crate::environment::Environment;
@@ -45,6 +45,7 @@ pub(crate) struct Running {
     pub(crate) replica: Replica<SimulatedStorage, Requester>,
     pub(crate) process: Process,
     pub(super) state: SharedState<MemoryEngine>,
+    pub(crate) hub: Arc<Hub>,
     pub(crate) clock: Clock,
     /// A buffer that is reused for the inputs of `Replica::turn`.
     pub(super) spare_inputs: Vec<NodeInput>,
@@ -64,7 +65,7 @@ impl Running {
         self.replica.core()
     }
 
-    pub(super) fn state(&self) -> RwLockReadGuard<'_, State<MemoryEngine>> {
+    pub(crate) fn state(&self) -> RwLockReadGuard<'_, State<MemoryEngine>> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -82,7 +83,7 @@ impl Running {
     pub(crate) fn request(
         &mut self,
         request_id: RequestId,
-        request: ClientRequest,
+        mut request: ClientRequest,
         env: &mut Environment,
     ) {
         if let ClientRequest::Read(key) = &request
@@ -95,6 +96,9 @@ impl Running {
         if self.replica.refuses_puts() && has_put(&request) {
             env.coverage.puts_refused += 1;
             return reply(request_id, ClientResponse::NotApplied, env);
+        }
+        if env.bug == Some(PlantedBug::ComparisonsLeftOut) {
+            remove_comparisons(&mut request);
         }
         self.process.request(request_id, request, env);
     }
@@ -216,6 +220,7 @@ impl Running {
         let mut host = SimulatedHost {
             process: &mut self.process,
             state: &self.state,
+            hub: &self.hub,
             storage: &self.storage,
             env,
             broken: None,
@@ -279,8 +284,11 @@ impl Running {
         env.print(|| format!("n{machine}    {core:?}"));
         env.checks.turn_ended(id, progress, self.process.leads())?;
         env.checks.records.check(id, &state)?;
-        let oldest = state.oldest_revision();
-        env.checks.history.check(id, oldest, progress, env.now_us)
+        // The checks do not record the entries that a node with a wrong state applies first.
+        if env.checks.wrong_state == Some(id) {
+            return Ok(());
+        }
+        env.checks.history.check(id, &state)
     }
 
     /// Checks that the only voter of a cluster is the leader, because no other node can become one.
@@ -338,7 +346,16 @@ impl Running {
 fn has_put(request: &ClientRequest) -> bool {
     let ClientRequest::Write(command) = request else { return false };
     let command = Command::decode(command.clone()).expect("the client has encoded the command");
-    command.writes.iter().any(|write| matches!(write, Write::Put { .. }))
+    command.writes.iter().any(Write::needs_disk_space)
+}
+
+fn remove_comparisons(request: &mut ClientRequest) {
+    let ClientRequest::Write(bytes) = request else { return };
+    let mut command = Command::decode(bytes.clone()).expect("the client has encoded the command");
+    if let [Write::Transaction(transaction)] = &mut command.writes[..] {
+        transaction.comparisons.clear();
+    }
+    *bytes = command.to_bytes();
 }
 
 impl Process {

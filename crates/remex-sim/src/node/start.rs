@@ -15,7 +15,7 @@ use remex_replica::{
 use super::clock::Clock;
 use super::process::Process;
 use super::running::{Running, TICK};
-use super::{ExitReason, Node, SimulatedStorage};
+use super::{ExitReason, Node, SimulatedStorage, hub};
 use crate::checks::EntryDigest;
 use crate::environment::Environment;
 use crate::planted_bug::PlantedBug;
@@ -37,13 +37,13 @@ impl Node {
         if self.rng.chance(env.settings.disk.power_cut_in_recovery) {
             self.storage.log.cut_power_at(self.rng.between(1, CHANGES_MAX));
         }
-        let (recovery, mut start) = self.recover(id, env)?;
-        apply_start_bugs(env.bug, &mut start);
         let session = match env.bug {
             Some(PlantedBug::SessionReused) => self.machine as u64 + 1,
             Some(_) | None => self.rng.number(),
         };
-        let config = Config { id, session, ..env.settings.core.clone() };
+        let (recovery, mut start) = self.recover(id, session, env)?;
+        let mut config = Config { id, session, ..env.settings.core.clone() };
+        apply_start_bugs(env.bug, &mut config, &mut start);
         let core = Core::new(config, start)
             .map_err(|error| ("start", format!("node {}: {error}", self.machine)))?;
         self.has_log = true;
@@ -58,6 +58,7 @@ impl Node {
     fn recover(
         &mut self,
         id: NodeId,
+        session: u64,
         env: &mut Environment,
     ) -> Result<(Recovery<SimulatedStorage>, InitialState), NodeError> {
         let storage = self.storage.clone();
@@ -65,11 +66,11 @@ impl Node {
             let (cut, mut files) = (env.settings.disk.power_cut_in_recovery, storage.files());
             let steps = if files.snapshot.is_some() { INSTALL_STEPS } else { 0 };
             (files.steps_left, files.is_cut) = ((0..steps).find(|_| self.rng.chance(cut)), false);
-            files.forgets_requests = env.bug == Some(PlantedBug::RequestsLeftOut);
+            files.bug = env.bug;
             let has_wrong_members = env.bug == Some(PlantedBug::SnapshotOfOtherMembers);
             files.wrong_members = has_wrong_members.then(|| env.initial_membership.clone());
         }
-        let opened = Recovery::open(&storage, self.recovery_options(id, env));
+        let opened = Recovery::open(&storage, self.recovery_options(id, session, env));
         let mut recovery = opened.map_err(|error| self.classify_recovery_error(&error, env))?;
         let recovered = &recovery.log_end;
         env.coverage.torn_tails += u64::from(recovered.truncated_tail.is_some());
@@ -99,6 +100,8 @@ impl Node {
         let is_installed = matches!(recovery.installation, Installation::Done(_));
         if is_installed {
             env.coverage.snapshots_installed += 1;
+            env.coverage.watches_across_snapshots +=
+                self.hub.as_ref().map_or(0, |hub| hub.watchers());
             env.checks.installed(id, applied, term, state.hash(), &state.membership())?;
         }
         let clears_log = recovery.log_fit().is_ok_and(|fit| fit == LogFit::Superseded);
@@ -156,6 +159,9 @@ impl Node {
         if !core.membership().is_empty() {
             vitals.marks.keep_members(core.membership());
         }
+        let hub = Arc::clone(self.hub.get_or_insert_with(|| hub::create(env)));
+        hub.restart(state.revision());
+        hub::schedule(&hub, self.machine, env);
         let state = Arc::new(RwLock::new(state));
         let process = Process {
             machine: self.machine,
@@ -181,6 +187,7 @@ impl Node {
         let running = Running {
             replica: Replica::new(core, engine, Arc::clone(&state), settings, Duration::ZERO),
             process,
+            hub,
             state,
             // The simulated clock runs up to two percent too fast or too slow.
             clock: Clock::new(env.now_us, env.rng.between(980, 1_020)),
@@ -197,7 +204,7 @@ impl Node {
         self.running = Some(Box::new(running));
     }
 
-    fn recovery_options(&mut self, id: NodeId, env: &Environment) -> RecoveryOptions {
+    fn recovery_options(&mut self, id: NodeId, session: u64, env: &Environment) -> RecoveryOptions {
         let is_founder = id.get() <= env.settings.initial_nodes as u64;
         RecoveryOptions {
             cluster: CLUSTER,
@@ -206,6 +213,7 @@ impl Node {
             state: remex_state::Options {
                 buffer_bytes_max: env.settings.disk.buffer_bytes,
                 retention: env.settings.retention,
+                session: Some(session),
                 ..remex_state::Options::default()
             },
             log: self.log_options(id, env),
@@ -270,7 +278,10 @@ impl Node {
 }
 
 /// Simulates known bugs of the recovery, to test whether the checks of the simulator find them.
-fn apply_start_bugs(bug: Option<PlantedBug>, start: &mut InitialState) {
+fn apply_start_bugs(bug: Option<PlantedBug>, config: &mut Config, start: &mut InitialState) {
+    if bug == Some(PlantedBug::HungLeaderStays) {
+        config.hung_disk_timeouts = u64::MAX;
+    }
     if bug == Some(PlantedBug::TailCutTooFar) {
         start.entries.pop();
         let last = start.entries.last().map_or(start.applied, |entry| entry.index);

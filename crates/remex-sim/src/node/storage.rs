@@ -2,6 +2,7 @@
 //! before its end cancels it.
 
 use std::io;
+use std::ops::Bound::Unbounded;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
@@ -28,6 +29,10 @@ const STATE_HASH: usize = 33;
 /// Offsets of two numbers in the row `meta`: the oldest stored idempotency key and the next one.
 const FIRST_REQUEST: std::ops::Range<usize> = 41..49;
 const NEXT_REQUEST: std::ops::Range<usize> = 49..57;
+
+/// First byte of the rows with the sessions and with the settings.
+const SESSIONS_TABLE: u8 = 7;
+const SETTINGS_TABLE: u8 = 8;
 
 /// Size of a block that is written to the wrong position.
 const BLOCK_BYTES: usize = 4096;
@@ -56,8 +61,8 @@ pub(super) struct Files {
     pub(super) steps_left: Option<u64>,
     /// Whether the power has failed while the node installed a snapshot.
     pub(super) is_cut: bool,
-    /// Whether a simulated bug removes the stored idempotency keys from a snapshot.
-    pub(super) forgets_requests: bool,
+    /// A simulated bug, which may remove rows from a snapshot.
+    pub(super) bug: Option<PlantedBug>,
     /// The members that a simulated bug writes into a snapshot.
     pub(super) wrong_members: Option<Membership>,
 }
@@ -246,11 +251,16 @@ impl Storage for SimulatedStorage {
         files.step()?;
         let engine = MemoryEngine::new();
         snapshot::import(&engine, snapshot, files.wrong_members.clone())?;
-        if files.forgets_requests {
-            // The row contains the numbers of the oldest and of the next idempotency key. If both
-            // are equal, no idempotency key is stored.
-            let forget = |row: &mut [u8]| row.copy_within(NEXT_REQUEST, FIRST_REQUEST.start);
-            change_first_row(&engine, forget)?;
+        match files.bug {
+            Some(PlantedBug::RequestsLeftOut) => {
+                // The row contains the numbers of the oldest and of the next idempotency key. If both
+                // are equal, no idempotency key is stored.
+                let forget = |row: &mut [u8]| row.copy_within(NEXT_REQUEST, FIRST_REQUEST.start);
+                change_first_row(&engine, forget)?;
+            }
+            Some(PlantedBug::SessionsLeftOut) => remove_table(&engine, SESSIONS_TABLE)?,
+            Some(PlantedBug::SettingsLeftOut) => remove_table(&engine, SETTINGS_TABLE)?,
+            Some(_) | None => {}
         }
         files.engine = Arc::new(engine);
         Ok(files.step()?)
@@ -268,7 +278,6 @@ fn change_first_row(
     engine: &MemoryEngine,
     change: impl FnOnce(&mut [u8]),
 ) -> Result<bool, EngineError> {
-    use std::ops::Bound::Unbounded;
     let Some(row) = engine.scan(Unbounded, Unbounded, Direction::Forward).next() else {
         return Ok(false);
     };
@@ -277,6 +286,13 @@ fn change_first_row(
     change(&mut row);
     engine.ingest(&mut |sink| sink.put(&key, &row))?;
     Ok(true)
+}
+
+fn remove_table(engine: &MemoryEngine, table: u8) -> Result<(), EngineError> {
+    let mut rows: Vec<_> =
+        engine.scan(Unbounded, Unbounded, Direction::Forward).collect::<Result<_, _>>()?;
+    rows.retain(|(key, _)| key[0] == table);
+    engine.ingest(&mut |sink| rows.iter().try_for_each(|(key, _)| sink.delete(key)))
 }
 
 impl Node {

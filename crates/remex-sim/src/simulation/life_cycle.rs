@@ -59,7 +59,10 @@ impl Simulation {
     pub(super) fn end_run(&mut self, node: usize, reason: ExitReason) {
         self.nodes[node].count(&reason, &mut self.env);
         let pause = match reason.is_process_exit() || reason == ExitReason::PowerCut {
-            true => self.env.rng.with_mean(self.env.settings.faults.down_us),
+            true => {
+                self.close_watches(node);
+                self.env.rng.with_mean(self.env.settings.faults.down_us)
+            }
             false => self.env.rng.between(1, 10_000),
         };
         self.schedule_step(node, reason.next_step(), pause);
@@ -146,6 +149,7 @@ impl Simulation {
             env.checks.mark_gone(id);
         }
         env.node_ids.remove(machine);
+        self.close_watches(machine);
         self.nodes[machine].lose_disk();
     }
 

@@ -12,6 +12,7 @@ mod life_cycle;
 mod membership;
 mod recovery;
 mod scenario;
+mod watches;
 
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -34,6 +35,7 @@ use crate::rng::Rng;
 use crate::settings::Settings;
 use crate::trace::{Trace, TraceOutput};
 use crate::violation::{BrokenInvariant, CheckResult, NodeError, Violation};
+use crate::watcher::Watcher;
 
 /// Maximum number of events in one simulation. The limit ends loops in which no time passes.
 const STEPS_MAX: u64 = 20_000_000;
@@ -96,6 +98,7 @@ pub fn run(seed: u64, bug: Option<PlantedBug>, output: Option<TraceOutput>) -> R
 struct Simulation {
     nodes: Vec<Node>,
     clients: Vec<Client>,
+    watchers: Vec<Watcher>,
     env: Environment,
     steps: u64,
     /// The node that keeps a fault while the others must serve.
@@ -121,6 +124,8 @@ impl Simulation {
         if settings.leases {
             clients.push(Client::lease_holder(settings.clients, rng.fork()));
         }
+        let watchers =
+            (0..settings.watchers).map(|watcher| Watcher::new(watcher, rng.fork())).collect();
         let env = Environment {
             now_us: 0,
             queue: EventQueue::new(),
@@ -139,6 +144,7 @@ impl Simulation {
         Self {
             nodes,
             clients,
+            watchers,
             env,
             steps: 0,
             impaired: None,
@@ -158,6 +164,10 @@ impl Simulation {
             let pause = self.env.rng.with_mean(1_000_000);
             self.env.after(pause, SimEvent::NextOperation { client });
         }
+        for watcher in 0..self.watchers.len() {
+            let pause = self.env.rng.with_mean(1_000_000);
+            self.env.after(pause, SimEvent::Watch { watcher });
+        }
         let (load_us, every_us) = (self.env.settings.load_us, self.env.settings.faults.every_us);
         self.env.after(every_us, SimEvent::InjectFault);
         self.env.after(load_us, SimEvent::StopFaults);
@@ -165,7 +175,7 @@ impl Simulation {
             self.steps += 1;
             self.env.now_us = at_us;
             self.step(event)?;
-            if self.env.faults_ended && self.has_recovered() {
+            if self.env.faults_ended && self.has_recovered() && self.check_watchers()? {
                 if let Some(node) = self.impaired {
                     self.recover_impaired(node);
                 } else if !self.next_scenario()? {
@@ -218,6 +228,12 @@ impl Simulation {
                 return self.clients[request_id.client].handle_response(request_id, None, env);
             }
             SimEvent::NextOperation { client } => self.clients[client].start_next(env),
+            SimEvent::Watch { watcher } => {
+                if let Some(watcher) = self.watchers.get_mut(watcher) {
+                    return watcher.step(&self.nodes, env);
+                }
+            }
+            SimEvent::Distribute { node } => self.distribute(node),
             SimEvent::DropMessages => env.network.drop_all(),
             SimEvent::InjectFault => self.start_fault(),
             SimEvent::TakeStep { node, number } => {

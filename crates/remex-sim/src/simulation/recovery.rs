@@ -92,6 +92,7 @@ impl Simulation {
                     has_leader
                         && running.core().progress().iter().all(is_served)
                         && running.applied() == checks.committed_log.last()
+                        && running.state().lease_count() == 0
                         && running.process.snapshot_fetch.is_none()
                         && !running.process.flushes.is_refused
                 };
@@ -119,6 +120,10 @@ impl Simulation {
         detail.push_str(&format!(" {:?};", self.env.checks.memberships.latest()));
         let waiting = self.clients.iter().filter(|client| client.is_waiting()).count();
         detail.push_str(&format!(" {waiting} clients are still waiting"));
+        for watcher in &self.watchers {
+            detail.push_str(&format!("; {:?} on {:?}", watcher.expected, watcher.node()));
+        }
+        detail.push_str(&format!("; revision {}", self.env.checks.replay.revision()));
         ("liveness", detail)
     }
 }

@@ -80,7 +80,7 @@ listed_enum! {
         /// The syncs of all disks are slow.
         SlowDisks,
         HungDisk,
-        /// A follower is down for so long that it may need a snapshot.
+        /// A follower is down, or reaches only other followers, for so long that it may need a snapshot.
         CatchUp,
         /// The disk of the leader is full for some time.
         FullDisk,
@@ -143,6 +143,7 @@ impl Simulation {
         if self.has_lost_disk() {
             return Ok(false);
         }
+        self.watchers.clear();
         self.check_scenario()?;
         let begun = self.scenarios.begun;
         let scenario = match begun {
@@ -272,7 +273,13 @@ impl Simulation {
                 self.scenarios.needs_no_snapshot = age >= Duration::from_secs(2);
                 self.env.settings.faults.down_us = DOWN_US;
                 self.env.settings.value_bytes_max = 2_000;
-                self.crash(follower, ExitReason::Killed);
+                if self.env.rng.chance(5_000) {
+                    self.crash(follower, ExitReason::Killed);
+                } else {
+                    let until_us = self.env.now_us + DOWN_US;
+                    self.env.network.cut(leader, follower, until_us);
+                    self.env.network.cut(follower, leader, until_us);
+                }
                 self.probe_node(leader, COMPARED_WRITES, u64::MAX, 1);
             }
             Scenario::WrongState => {

@@ -1,0 +1,60 @@
+//! Check: a watch returns exactly the changes of its keys in the replay of the log. All changes of a
+//! revision arrive together, and the revisions arrive in order.
+
+use remex_model::{Change, KeyRange, Revision, RevisionChanges};
+
+use super::Checks;
+use crate::violation::CheckResult;
+
+const NAME: &str = "watches";
+
+/// The progress of one watch, as its client has observed it.
+#[derive(Debug, Default)]
+pub(crate) struct ExpectedWatch {
+    pub(crate) ranges: Vec<KeyRange>,
+    /// The client has received all changes up to this revision.
+    pub(crate) through: Revision,
+}
+
+impl ExpectedWatch {
+    fn next(&self, checks: &Checks) -> Option<RevisionChanges> {
+        let is_watched = |change: &&Change| {
+            self.ranges.iter().any(|range| range.contains(change.key.as_bytes()))
+        };
+        checks.replay.after(self.through).iter().find_map(|all| {
+            let changes: Vec<_> = all.changes.iter().filter(is_watched).cloned().collect();
+            (!changes.is_empty()).then_some(RevisionChanges { revision: all.revision, changes })
+        })
+    }
+
+    /// Checks the next revision that the client receives.
+    pub(crate) fn check_changes(
+        &mut self,
+        changes: &RevisionChanges,
+        checks: &Checks,
+    ) -> CheckResult {
+        let expected = self.next(checks);
+        let is_expected = expected.as_ref() == Some(changes);
+        ensure!(is_expected, NAME, "{self:?} returns {changes:?} instead of {expected:?}");
+        self.through = changes.revision;
+        Ok(())
+    }
+
+    /// Checks that a client misses nothing and receives nothing twice if it resumes after this position.
+    pub(crate) fn check_position(&mut self, position: Revision, checks: &Checks) -> CheckResult {
+        let is_right = position == self.through
+            || (self.through..=checks.replay.revision()).contains(&position)
+                && self.next(checks).is_none_or(|next| next.revision > position);
+        ensure!(is_right, NAME, "{self:?} reports the wrong position {position}");
+        self.through = position;
+        Ok(())
+    }
+
+    /// Checks the error `compacted`: the watch must need history that a node was allowed to remove.
+    pub(crate) fn check_compacted(&self, oldest: Revision, checks: &Checks) -> CheckResult {
+        let is_removable = |range| oldest <= checks.history.removable_in(range);
+        let is_justified = self.through < oldest && self.ranges.iter().any(is_removable);
+        ensure!(is_justified, NAME, "{self:?} is compacted up to {oldest} without a reason");
+        Ok(())
+    }
+}

@@ -57,11 +57,18 @@ impl Watcher {
     }
 
     async fn wait(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        let mut has_read = false;
         loop {
             match self.cursor.take() {
                 Next::Changes(changes) => return Ok(changes),
                 Next::Wait => self.cursor.signal().wait().await,
-                Next::ReadAfter(revision) => self.read(revision).await?,
+                Next::ReadAfter(revision) => {
+                    // A long history without watched keys must not block the requests of other clients.
+                    if std::mem::replace(&mut has_read, true) {
+                        tokio::task::yield_now().await;
+                    }
+                    self.read(revision).await?;
+                }
             }
         }
     }

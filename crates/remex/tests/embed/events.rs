@@ -300,3 +300,19 @@ async fn follow(store: Store, last: u64) -> Vec<ChangeSet> {
     }
     seen
 }
+
+#[tokio::test]
+async fn search_in_history_lets_other_tasks_run() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = alone(folder.path()).await;
+    for _ in 0..5 {
+        let batch = (0..64).fold(Batch::new(), |batch, key| batch.put(key.to_string(), "other"));
+        store.batch(batch).await.unwrap();
+    }
+    store.put("watched", "1").await.unwrap();
+    let mut changes = store.changes(Revision(0)).of_prefix("watched");
+    let other_task = tokio::spawn(async {});
+    assert_eq!(next(&mut changes).await.1, [put("watched", "1")]);
+    assert!(other_task.is_finished());
+    store.close().await.unwrap();
+}

@@ -51,7 +51,8 @@ impl Mark {
         term < self.term || last_index < self.index
     }
 
-    /// Returns whether the cluster can have reached this position since it was at `earlier`.
+    /// Returns whether this term and log index exceed those of `earlier` by at most `TERM_STEP_MAX`
+    /// and `ENTRIES_MISSED_MAX`. A larger increase is implausible. Lower values are accepted.
     #[must_use]
     pub fn is_reachable_from(&self, earlier: Self) -> bool {
         self.term.get().saturating_sub(earlier.term.get()) <= TERM_STEP_MAX

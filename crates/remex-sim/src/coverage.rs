@@ -45,8 +45,8 @@ coverage! {
     applied_again,
     /// Power failures of single machines.
     power_cuts,
-    /// Power failures right after an election, or during a sync, a membership change or a snapshot
-    /// transfer.
+    /// Number of simulated power failures right after an election, or during a sync, a membership
+    /// change or a snapshot transfer.
     power_cuts_at_critical_moments,
     /// Nodes that kept a fault while the other nodes had to serve.
     impaired,

@@ -100,7 +100,8 @@ impl<E: Engine> State<E> {
     /// Removes a written buffer from memory, and increases [`State::durable`].
     ///
     /// # Panics
-    /// Panics if the buffer was not written, or is not the frozen buffer of this state.
+    /// Panics if the write buffer `frozen` has not been written to the storage engine yet.
+    /// Also panics if `frozen` is not the buffer that this `State` is currently flushing.
     pub fn finish_flush(&mut self, frozen: FrozenBuffer<E>) -> FlushedBuffer {
         assert!(frozen.written.load(Ordering::Acquire), "the buffer must be written first");
         let current = self.lower.frozen.take();

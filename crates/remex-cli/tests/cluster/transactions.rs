@@ -102,7 +102,8 @@ fn transaction_with_idempotency_key_is_applied_once() {
         (&second["revision"], &second["results"][0]),
         (&first["revision"], &first["results"][0])
     );
-    // The stored result has no values.
+    // The response that is stored for an idempotency key omits the values that were read.
+    // So the `get` of the retried transaction returns no items.
     assert_eq!(second["results"][1], json!({"get": {"items": [], "more": true}}));
     let (status, response) = send(node, &headers, r#"{"then":[{"delete":{"key":"a"}}]}"#);
     assert_eq!((status, &response["code"]), (409, &json!("conflict")));

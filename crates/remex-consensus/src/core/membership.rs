@@ -126,8 +126,8 @@ impl Core {
         let change = conf_change(&self.membership, &after);
         let pending = self.raft.raft.pending_conf_index;
         self.raft.propose_conf_change(context, change).map_err(|_dropped| {
-            // The Raft library has stored the index of the rejected change, and would wait for this
-            // change forever.
+            // The Raft library marks a membership change as pending even if it rejects the change.
+            // Restore the previous index, or the rejected change would block later changes.
             self.raft.raft.pending_conf_index = pending;
             ChangeRefusal::Busy
         })

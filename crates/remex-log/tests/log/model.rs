@@ -21,7 +21,8 @@ impl Model {
         self.entries.retain(|entry| entry.index <= last);
     }
 
-    /// Whether a log has this content, except for released entries.
+    /// Returns whether `log` has the same entries and hard state as this model. Entries up to the
+    /// index `trimmed` may be missing, because log compaction may have deleted them.
     pub(crate) fn matches<D: Disk>(&self, log: &Log<D>, trimmed: u64) -> bool {
         let (first, last) = (log.first_index(), log.last_index());
         let limit = trimmed.max(self.base.index) + 1;

@@ -32,8 +32,8 @@ fn trim_keeps_requested_bytes() {
         trim(&mut log, 25, keep_bytes).unwrap();
         let kept = everything(&log).len() as u64;
         assert!(kept == 25 || kept * GROUP_BYTES >= keep_bytes, "{kept} for {keep_bytes}");
-        // Releasing one more segment would leave less than `keep_bytes` bytes, unless only the last
-        // segment is left.
+        // Trimming deletes as many log segments as possible. Either only the last segment is left,
+        // or deleting one more segment would leave fewer than `keep_bytes` bytes.
         assert!(
             kept <= GROUPS || kept.saturating_sub(GROUPS) * GROUP_BYTES < keep_bytes,
             "{kept} for {keep_bytes}"

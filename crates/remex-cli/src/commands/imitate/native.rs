@@ -61,8 +61,8 @@ pub(super) fn check_ports(plan: &Plan, options: &ServeOptions) -> Result<(), Fai
             own.node_id
         );
         return Err(Failure::new(Exit::Failure, message).remedy(format!(
-            "use the same port in the file and in the options. If port {own_port} is published as \
-             {address}, add --{advertise} {scheme}{address}"
+            "use the same port in {path} and on the command line. If {address} is forwarded to \
+             port {own_port} of this node, add --{advertise} {scheme}{address}"
         )));
     }
     Ok(())

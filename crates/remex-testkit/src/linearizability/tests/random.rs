@@ -147,7 +147,8 @@ fn long_history_is_checked_completely() {
     }
 }
 
-/// Most responses are lost. The search must not try all sets of these writes.
+/// Most writes have an unknown outcome, because their responses are lost. The linearizability
+/// checker must finish without trying every subset of these writes.
 #[test]
 fn history_with_many_unknown_outcomes_is_decided() {
     for seed in 0..20 {

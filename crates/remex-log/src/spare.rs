@@ -113,6 +113,15 @@ impl<D: Disk> Log<D> {
         })
     }
 
+    /// Makes new segments large enough for an entry of this size, until the log is opened again.
+    pub fn enlarge_segments(&mut self, entry_bytes: usize) {
+        let missing = (entry_bytes as u64).saturating_sub(self.options.entry_bytes_max());
+        if missing > 0 {
+            self.options.segment_bytes =
+                (self.options.segment_size() + missing).next_power_of_two();
+        }
+    }
+
     /// Adds a spare file that a [`SpareJob`] of this log has created.
     pub fn add_spare(&mut self, spare: Spare<D>) {
         self.spares.push(Spare { spare_jobs: None, ..spare });
@@ -140,6 +149,14 @@ impl<D: Disk> Log<D> {
     /// Creates spare files until the log has `count` of them. Returns [`LogError::Full`] on a full
     /// disk, and the log then stays unchanged.
     pub(crate) fn reserve_spares(&mut self, count: usize) -> Result<(), LogError> {
+        // Files from before [`Log::enlarge_segments`] are too small.
+        let bytes = self.options.segment_size();
+        for spare in self.spares.extract_if(.., |spare| spare.bytes < bytes) {
+            self.disk
+                .remove(&spare.name)
+                .map_err(failed("remove", &spare.name))
+                .map_err(full_or_io)?;
+        }
         while self.spares.len() < count {
             let name = self.next_spare_name();
             let spare = make(&*self.disk, name, self.options.segment_size()).map_err(full_or_io)?;

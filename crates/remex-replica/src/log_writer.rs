@@ -145,6 +145,8 @@ impl<D: Disk> LogWriter<D> {
         let mut last = None;
         while let Some(write) = self.waiting.front() {
             let entries: Vec<LogEntry> = write.entries.iter().cloned().map(entry_to_log).collect();
+            // The limits of the cluster can allow larger entries than the options of this node.
+            entries.iter().for_each(|entry| self.log.enlarge_segments(entry.data.len()));
             match self.log.append(write.hard_state.map(hard_state_to_log), &entries) {
                 Ok(()) => last = Some(write.number),
                 Err(LogError::Full(_)) => break,

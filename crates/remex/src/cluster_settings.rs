@@ -1,18 +1,14 @@
-//! Stores the first settings of a cluster, and checks later changes.
+//! Stores the first settings of a cluster.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use remex_model::{
-    ClusterVersion, Command, Context, Error, ErrorCode, Limits, Setting, Settings, Write,
-};
+use remex_model::{ClusterVersion, Command, Context, Limits, Setting, Write};
 
 use crate::Config;
-use crate::config::{entry_bytes_max, segment_room};
 use crate::locks::read;
 use crate::node_context::NodeContext;
-use crate::recovery::StorageSizes;
 
 /// Interval at which the leader checks whether the settings have values.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -51,30 +47,6 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
             }
         }
     }
-}
-
-/// Refuses a higher limit if the largest request would no longer fit into a log segment of this node.
-pub(crate) fn check_entry_size(
-    node_context: &NodeContext,
-    setting: Setting,
-    value: Option<u64>,
-) -> Result<(), Error> {
-    let (config, current) = (&node_context.config, node_context.requests.limits.get());
-    let entry_bytes = |limits| entry_bytes_max(&Config { limits, ..Config::clone(config) });
-    let values = value.map(|value| ((Bytes::new(), setting), value)).into_iter().collect();
-    let bytes = entry_bytes(Settings { values }.limits(&current));
-    // A node with a small disk uses smaller segments than its option says.
-    let sizes = StorageSizes::of(config, &node_context.directory);
-    let max = segment_room(sizes.map_or(config.segment_bytes, |sizes| sizes.segment_bytes));
-    if bytes <= max || bytes <= entry_bytes(Limits::clone(&current)) {
-        return Ok(());
-    }
-    let detail = format!(
-        "with this `{}`, a log entry can have {bytes} bytes, but a log segment holds at most {max}",
-        setting.name()
-    );
-    Err(Error::new(ErrorCode::BadRequest, detail)
-        .hint("use a lower value, or first restart all nodes with this limit as an option"))
 }
 
 /// Returns the value of a setting in a cluster whose nodes have no options.

@@ -7,7 +7,7 @@ use remex_model::{
     Outcome, ReadLeases, ResultFuture, Service, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
-use crate::cluster_settings::{check_entry_size, default_value};
+use crate::cluster_settings::default_value;
 use crate::locks::read;
 use crate::node_context::NodeContext;
 use crate::watcher::{Watcher, compacted};
@@ -102,7 +102,6 @@ impl Service for NodeContext {
                 [Write::Set { setting, prefix, value }] if prefix.is_empty() => {
                     // Without a stored value, each node would use its own option.
                     *value = value.or_else(|| default_value(*setting));
-                    check_entry_size(self, *setting, *value)?;
                     requests.commit(context, command).await
                 }
                 _ => requests.commit(context, command).await,

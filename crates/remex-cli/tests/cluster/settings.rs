@@ -62,10 +62,12 @@ fn retention_applies_to_prefix_or_to_store() {
 }
 
 #[test]
-fn limit_that_exceeds_log_segment_is_refused() {
-    let cluster = start_small(1);
-    for name in ["max-request-bytes", "max-value-bytes"] {
-        let output = run_on(&cluster.nodes()[0], &["settings", name, "1500KiB"]);
-        assert!(output.stderr.contains("a log segment holds at most"), "{output:?}");
-    }
+fn value_larger_than_log_segment_survives_restart() {
+    let (mut cluster, value) = (start_small(1), "v".repeat(1_500_000));
+    settings(&cluster.nodes()[0], "max-value-bytes 1500KiB");
+    put(&cluster.nodes()[0], "large", &value);
+    cluster.node(0).kill().unwrap();
+    cluster.node(0).start().unwrap();
+    cluster.wait_ready().unwrap();
+    assert!(crate::get(&cluster.nodes()[0], "large") == value);
 }

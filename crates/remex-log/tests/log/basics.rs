@@ -291,3 +291,20 @@ fn read_only_log_changes_no_files() {
     let other = Options::new(Owner { cluster: 1, node: 1 }, 1);
     assert!(matches!(ReadOnlyLog::open(read_only(), other), Err(OpenError::Owner { .. })));
 }
+
+#[test]
+fn enlarged_segment_keeps_large_entry_after_restart_with_small_segments() {
+    let disk = MemoryDisk::new(1);
+    let (mut log, _) = open(&disk, 1).unwrap();
+    fill(&mut log, 1..=3, 1);
+    let small_spare = log.spare_job().unwrap().run().unwrap();
+    let large = [entry(4, 1, 3 * usize::try_from(small(0).entry_bytes_max()).unwrap())];
+    log.enlarge_segments(large[0].data.len());
+    log.add_spare(small_spare);
+    log.append(None, &large).unwrap();
+    log.sync().unwrap();
+    drop(log);
+    let (mut log, _) = open(&disk, 2).unwrap();
+    fill(&mut log, 5..=50, 1);
+    assert_eq!(log.read(4, 5, 0).unwrap(), large);
+}

@@ -178,6 +178,13 @@ pub enum Write {
         /// The new value. `None` removes the stored value.
         value: Option<u64>,
     },
+    /// Stores the first value of a setting for all keys. Keeps an existing value.
+    SetFirst {
+        /// The setting.
+        setting: Setting,
+        /// The value.
+        value: u64,
+    },
 }
 
 impl Command {
@@ -361,7 +368,7 @@ impl Write {
             | Self::GrantLease { .. }
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }
-            | Self::Set { .. } => false,
+            | Self::Set { .. } | Self::SetFirst { .. } => false,
         }
     }
 
@@ -373,7 +380,10 @@ impl Write {
             Self::DeleteRange { range } => range.data_bytes(),
             Self::Transaction(transaction) => transaction.data_bytes(),
             Self::Set { prefix, .. } => prefix.len(),
-            Self::GrantLease { .. } | Self::RenewLease { .. } | Self::RevokeLease { .. } => 0,
+            Self::GrantLease { .. }
+            | Self::RenewLease { .. }
+            | Self::RevokeLease { .. }
+            | Self::SetFirst { .. } => 0,
         }
     }
 
@@ -415,6 +425,11 @@ impl Write {
                 encoder.u8(8);
                 encoder.u64(*lease);
             }
+            Self::SetFirst { setting, value } => {
+                encoder.u8(10);
+                encoder.u8(setting.number());
+                encoder.u64(*value);
+            }
             Self::Set { setting, prefix, value } => {
                 encoder.u8(9);
                 encoder.u8(setting.number());
@@ -454,6 +469,10 @@ impl Write {
                     false => None,
                 },
             }),
+            10 => Ok(Self::SetFirst {
+                setting: Setting::from_number(decoder.u8("setting")?)?,
+                value: decoder.u64("value of the setting")?,
+            }),
             other => Err(DecodeError::unknown("kind of write", other)),
         }
     }
@@ -482,6 +501,7 @@ mod tests {
                 Write::GrantLease { lease: 5, ttl_ms: 6000 },
                 Write::RenewLease { lease: 5 },
                 Write::RevokeLease { lease: 5 },
+                Write::SetFirst { setting: Setting::KeyChars, value: 8 },
                 Write::Set { setting: Setting::HistoryAge, prefix: "a/".into(), value: Some(7) },
                 Write::Set { setting: Setting::KeyChars, prefix: Bytes::new(), value: None },
             ],

@@ -145,6 +145,7 @@ impl Limits {
             | Write::GrantLease { .. }
             | Write::RenewLease { .. }
             | Write::RevokeLease { .. } => Ok(()),
+            Write::SetFirst { setting, value } => setting.check(*value),
             Write::Set { setting, prefix, value } => {
                 if !prefix.is_empty() && !setting.is_history() {
                     let name = setting.name();
@@ -193,9 +194,11 @@ impl Limits {
 /// first of several writes.
 fn separate(write: &Write) -> Option<&'static str> {
     match write {
-        Write::Put { .. } | Write::Delete { .. } | Write::SetLease { .. } | Write::Set { .. } => {
-            None
-        }
+        Write::Put { .. }
+        | Write::Delete { .. }
+        | Write::SetLease { .. }
+        | Write::Set { .. }
+        | Write::SetFirst { .. } => None,
         Write::DeleteRange { .. } => Some("range delete"),
         Write::Transaction(_) => Some("transaction"),
         Write::GrantLease { .. } | Write::RenewLease { .. } | Write::RevokeLease { .. } => {

@@ -93,7 +93,8 @@ impl Limits {
             Write::GrantLease { .. }
             | Write::RenewLease { .. }
             | Write::RevokeLease { .. }
-            | Write::Set { .. } => {
+            | Write::Set { .. }
+            | Write::SetFirst { .. } => {
                 let detail =
                     "a transaction cannot change a setting, or grant, renew or revoke a lease";
                 Err(Error::new(ErrorCode::BadRequest, detail)

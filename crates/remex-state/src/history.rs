@@ -94,6 +94,16 @@ impl History {
         Self { oldest: Mark { revision, ..Mark::default() }, ..Self::default() }
     }
 
+    /// Returns a copy for a prefix. The share of the prefix in earlier changes is unknown, so they count as empty.
+    pub(crate) fn without_sizes(&self) -> Self {
+        let empty = |mark: &Mark| Mark { bytes: 0, ..*mark };
+        Self {
+            bytes: 0,
+            oldest: empty(&self.oldest),
+            marks: self.marks.iter().map(empty).collect(),
+        }
+    }
+
     /// Returns the oldest readable revision.
     pub(crate) fn oldest(&self) -> Revision {
         self.oldest.revision

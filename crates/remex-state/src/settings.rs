@@ -86,7 +86,7 @@ impl StoredSettings {
         let prefix = id.0;
         if !self.prefixes.contains_key(&prefix) && settings.prefixes().any(|it| *it == prefix) {
             let outer = self.prefixes.iter().rev().find(|(outer, _)| prefix.starts_with(outer));
-            let history = outer.map_or(store, |(_, history)| history).clone();
+            let history = outer.map_or(store, |(_, history)| history).without_sizes();
             self.prefixes.insert(prefix, history);
         }
     }
@@ -96,7 +96,9 @@ impl StoredSettings {
     pub(crate) fn forget_prefixes(&mut self, oldest: Revision) {
         let Self { settings, prefixes, removed, .. } = self;
         prefixes.retain(|prefix, history| {
-            let is_limited = settings.prefixes().any(|limited| limited == prefix);
+            let is_limited = Setting::ALL
+                .iter()
+                .any(|it| it.is_history() && settings.values.contains_key(&(prefix.clone(), *it)));
             let is_kept = is_limited || history.oldest() > oldest;
             if !is_kept {
                 removed.insert(prefix.clone());

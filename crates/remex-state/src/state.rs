@@ -30,6 +30,8 @@ pub struct Options {
     pub recent_bytes_max: usize,
     /// The limits of the history. They may differ between nodes.
     pub retention: Retention,
+    /// Size of the history that fits on the disk. It also limits the setting of the cluster.
+    pub history_disk_bytes: u64,
     /// Maximum number of stored idempotency keys. It influences the outcome of commands, so it **must
     /// be the same on all nodes**. Therefore `remex serve` has no option for it.
     pub request_keys_max: usize,
@@ -47,6 +49,7 @@ impl Default for Options {
             buffer_bytes_max: 32 << 20,
             recent_bytes_max: 48 << 20,
             retention: Retention::default(),
+            history_disk_bytes: u64::MAX,
             request_keys_max: 65_536,
             request_bytes_max: 32 << 20,
             session: None,

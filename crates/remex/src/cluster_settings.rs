@@ -3,7 +3,6 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use remex_model::{ClusterVersion, Command, Context, Limits, Setting, Write};
 
 use crate::Config;
@@ -31,8 +30,7 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         let missing = first_values(&node_context.config)
             .into_iter()
             .filter(|(setting, _)| stored.get(*setting).is_none());
-        let set =
-            |(setting, value)| Write::Set { setting, prefix: Bytes::new(), value: Some(value) };
+        let set = |(setting, value)| Write::SetFirst { setting, value };
         let writes: Vec<Write> = missing.map(set).collect();
         if writes.is_empty() {
             warn_about_ignored_options(&node_context);

@@ -62,7 +62,7 @@ pub(crate) struct StorageSizes {
     pub(crate) buffer_bytes: usize,
     /// Size of the log that is kept for lagging members.
     pub(crate) log_keep_bytes: u64,
-    /// Maximum size of the history.
+    /// Size of the history that fits on the disk.
     pub(crate) history_bytes: u64,
     /// Settings of the engine's compaction.
     pub(crate) engine: LsmOptions,
@@ -92,7 +92,7 @@ impl StorageSizes {
             segment_bytes: log.scale(config.segment_bytes, segment_bytes_min(config)),
             buffer_bytes: usize::try_from(buffer_bytes).unwrap_or(config.buffer_bytes),
             log_keep_bytes: log.scale(config.log_keep_bytes, 0),
-            history_bytes: engine.history(config.history_bytes),
+            history_bytes: engine.history(u64::MAX),
             engine: options,
         })
     }
@@ -144,7 +144,7 @@ pub(crate) fn open(
 
 fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) -> RecoveryOptions {
     let retention = Retention {
-        history_bytes_max: sizes.history_bytes,
+        history_bytes_max: parameters.config.history_bytes,
         history_age_ms: parameters.config.history_age_ms,
         ..Retention::UNLIMITED
     };
@@ -157,6 +157,7 @@ fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) ->
         state: StateOptions {
             buffer_bytes_max: sizes.buffer_bytes,
             retention,
+            history_disk_bytes: sizes.history_bytes,
             session: Some(parameters.session),
             ..StateOptions::default()
         },

@@ -138,7 +138,10 @@ impl Replay {
             Write::Transaction(transaction) => {
                 operations(transaction, result).try_for_each(|it| self.execute(it))?;
             }
-            Write::GrantLease { .. } | Write::RenewLease { .. } | Write::Set { .. } => {}
+            Write::GrantLease { .. }
+            | Write::RenewLease { .. }
+            | Write::Set { .. }
+            | Write::SetFirst { .. } => {}
             Write::SetLease { .. } => unreachable!("simulated clients attach keys with a put"),
         }
         Ok(())

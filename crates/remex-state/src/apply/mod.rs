@@ -132,7 +132,9 @@ impl<E: Engine> State<E> {
     }
 
     fn retention(&self) -> Retention {
-        self.settings.retention(&Bytes::new(), self.options.retention)
+        let retention = self.settings.retention(&Bytes::new(), self.options.retention);
+        let history_bytes_max = retention.history_bytes_max.min(self.options.history_disk_bytes);
+        Retention { history_bytes_max, ..retention }
     }
 
     /// Checks that an entry is the next one, and that no earlier entry has failed.

@@ -162,7 +162,10 @@ impl<E: Engine> State<E> {
         };
         Ok(match write {
             Write::Put { lease, .. } => lease_exists(*lease),
-            Write::Delete { .. } | Write::DeleteRange { .. } | Write::Set { .. } => Ok(()),
+            Write::Delete { .. }
+            | Write::DeleteRange { .. }
+            | Write::Set { .. }
+            | Write::SetFirst { .. } => Ok(()),
             Write::SetLease { key, lease } => match self.current(key.bytes(), fetched)? {
                 Some(_) => lease_exists(*lease),
                 None => Err(Failure::KeyNotFound(key.clone())),

@@ -120,6 +120,10 @@ impl<E: Engine> RevisionWriter<'_, E> {
                 None => WriteResult::Lease { lease, ttl_ms: 0 },
             }),
             Write::RevokeLease { lease } => self.revoke(lease),
+            Write::SetFirst { setting, value } => {
+                let value = self.state.settings().get(setting).or(Some(value));
+                self.write(Write::Set { setting, prefix: Bytes::new(), value }, branches)
+            }
             Write::Set { setting, prefix, value } => {
                 self.state.meta.digest.setting(setting, &prefix, value);
                 let State { settings, meta, .. } = &mut *self.state;

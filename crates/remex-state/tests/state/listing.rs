@@ -12,12 +12,12 @@ use crate::batch;
 /// Number of deleted keys in the write buffer. A list request copies fewer keys at a time.
 const DELETED: usize = 3000;
 
-fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) {
+pub(crate) fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) {
     let command = Command { writes, ..Command::default() };
     state.apply(state.applied().next(), Term(1), batch(0, &[command])).unwrap();
 }
 
-fn put(key: &str, value: &str) -> Write {
+pub(crate) fn put(key: &str, value: &str) -> Write {
     Write::Put { key: key.into(), value: Value::raw(value.to_owned()), lease: 0 }
 }
 

@@ -13,6 +13,7 @@ mod model;
 mod random;
 mod retries;
 mod scripts;
+mod settings;
 mod snapshot;
 mod transactions;
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use remex_model::{Key, KeyRange, Revision};
-use remex_replica::watch::{Cursor, HistoryPage, Next};
+use remex_replica::watch::{Accepted, Cursor, HistoryPage, Next};
 use remex_state::ReadError;
 
 use crate::checks::ExpectedWatch;
@@ -145,7 +145,7 @@ impl Watcher {
         let Some(Connection { node, cursor, page, was_live }) = &mut self.connection else {
             return Ok(Some(RETRY_US));
         };
-        if page.take().is_some_and(|page| !cursor.accept(page)) {
+        if page.take().is_some_and(|page| cursor.accept(page) != Accepted::Progress) {
             return Ok(Some(RETRY_US));
         }
         loop {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use remex_model::{
     Effect, Error, ErrorCode, KeyRange, ResultFuture, Revision, RevisionChanges, Watcher as Port,
 };
-use remex_replica::watch::Next;
+use remex_replica::watch::{Accepted, Next};
 
 use crate::replica_handle::{ChangesError, stopped};
 use crate::request_handler::RequestHandler;
@@ -77,9 +77,14 @@ impl Watcher {
     async fn read(&mut self, after: Revision) -> Result<(), Error> {
         let page = self.sources.requests.next_replica().await.changes(&self.cursor);
         match page.map(|page| self.cursor.accept(page)) {
-            Ok(true) => return Ok(()),
+            Ok(Accepted::Progress) => return Ok(()),
+            Ok(Accepted::NoMemory) => {
+                let detail = "slow watches use all memory of this node for large revisions";
+                let hint = "continue on another node after the last revision";
+                return Err(Error::new(ErrorCode::Overloaded, detail).hint(hint).retry_after(1000));
+            }
             Err(ChangesError::Compacted { oldest }) => return Err(compacted(after, oldest)),
-            Ok(false) | Err(ChangesError::GenerationEnded) => {}
+            Ok(Accepted::NoProgress) | Err(ChangesError::GenerationEnded) => {}
         }
         // The node is replacing its state. For a moment, the new state may be older than the position of the
         // watcher.

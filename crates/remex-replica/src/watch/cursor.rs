@@ -7,9 +7,9 @@ use remex_engine::Engine;
 use remex_model::{KeyRange, Revision, RevisionChanges};
 use remex_state::{ChangePage, ReadError, State};
 
-use super::Signal;
 use super::hub::{Hub, copy};
-use super::subscription::{Next, Subscription};
+use super::subscription::{Next, Subscription, bytes};
+use super::{Signal, lock};
 use crate::Bug;
 
 /// Returns each revision that changed a watched key once and in order. Drop the cursor to end the watch.
@@ -31,6 +31,17 @@ pub struct HistoryPage {
     page: ChangePage,
     /// The revision of the state during the read.
     newest: Revision,
+}
+
+/// The result of [`Cursor::accept`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Accepted {
+    /// The watch continues.
+    Progress,
+    /// The node has replaced its state by an older state. The host must pause before the next read.
+    NoProgress,
+    /// Slow watchers use all memory for large revisions. The position of this watch is unchanged.
+    NoMemory,
 }
 
 impl<S: Signal> Cursor<S> {
@@ -83,15 +94,21 @@ impl<S: Signal> Cursor<S> {
 
     /// Continues with a page of the history. After the newest revision, the watcher receives new changes
     /// directly.
-    ///
-    /// Returns false if the watch has made no progress, so that the host must pause before the next read. This
-    /// happens after the node has replaced its state by an older state.
-    pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> bool {
+    pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> Accepted {
         let through = page.through;
+        let mut history = revisions(page);
+        for changes in &mut history {
+            let bytes = bytes(changes);
+            if bytes > self.hub.options.buffer_bytes_max
+                && !lock(&self.hub.large_revisions).share(changes, bytes)
+            {
+                return Accepted::NoMemory;
+            }
+        }
         let is_live = through >= newest && self.hub.go_live(&self.subscription, through);
-        self.history = revisions(page);
+        self.history = history;
         self.read_after = (!is_live).then_some(through);
-        is_live || through > after
+        if is_live || through > after { Accepted::Progress } else { Accepted::NoProgress }
     }
 
     /// See [`remex_model::Watcher::position`].

@@ -9,6 +9,7 @@ use remex_model::{Change, Key, KeyRange, Revision, RevisionChanges};
 use remex_state::Change as Applied;
 
 use super::index::RangeIndex;
+use super::large_revisions::LargeRevisions;
 use super::subscription::Subscription;
 use super::{Options, Signal, lock};
 use crate::Bug;
@@ -20,6 +21,7 @@ const CHANGE_BYTES: usize = 256;
 #[derive(Debug)]
 pub struct Hub<S> {
     pub(super) options: Options,
+    pub(super) large_revisions: Mutex<LargeRevisions>,
     queue: Mutex<Queue>,
     /// Whether changes were published since the last call of [`Hub::wake`].
     has_news: AtomicBool,
@@ -71,6 +73,7 @@ impl<S: Signal> Hub<S> {
         };
         Self {
             options,
+            large_revisions: Mutex::default(),
             queue: Mutex::default(),
             has_news: AtomicBool::new(false),
             published: S::default(),

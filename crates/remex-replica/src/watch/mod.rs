@@ -15,13 +15,14 @@
 mod cursor;
 mod hub;
 mod index;
+mod large_revisions;
 mod subscription;
 #[cfg(test)]
 mod tests;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-pub use self::cursor::{Cursor, HistoryPage};
+pub use self::cursor::{Accepted, Cursor, HistoryPage};
 pub use self::hub::Hub;
 pub use self::subscription::Next;
 use crate::Bug;

@@ -132,7 +132,7 @@ impl<S: Signal> Subscription<S> {
     }
 }
 
-fn bytes(changes: &RevisionChanges) -> usize {
+pub(super) fn bytes(changes: &RevisionChanges) -> usize {
     let value = |change: &remex_model::Change| {
         change.record.as_ref().map_or(0, |record| record.value.bytes.len())
     };

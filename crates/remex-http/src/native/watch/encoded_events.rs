@@ -14,13 +14,16 @@ const BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Estimated memory of an entry without its events.
 const ENTRY_BYTES: usize = 128;
 
+/// A revision, and the position of the first change in one part of its events.
+type PartId = (Revision, usize);
+
 /// The events of the newest revisions, for each selection of a watch.
 #[derive(Debug, Default)]
 pub(crate) struct EncodedEvents(Mutex<Entries>);
 
 #[derive(Debug, Default)]
 struct Entries {
-    events: BTreeMap<(Revision, SelectionName), Bytes>,
+    events: BTreeMap<(PartId, SelectionName), Bytes>,
     bytes: usize,
 }
 
@@ -35,14 +38,14 @@ impl From<&Selection> for SelectionName {
 }
 
 impl EncodedEvents {
-    pub(super) fn get(&self, revision: Revision, selection: &SelectionName) -> Option<Bytes> {
-        self.entries().events.get(&(revision, selection.clone())).cloned()
+    pub(super) fn get(&self, part: PartId, selection: &SelectionName) -> Option<Bytes> {
+        self.entries().events.get(&(part, selection.clone())).cloned()
     }
 
-    /// Stores the events of a revision. Removes the events of the oldest revisions if there are too many.
-    pub(super) fn insert(&self, revision: Revision, selection: &SelectionName, events: &Bytes) {
+    /// Stores the events of a part. Removes the events of the oldest revisions if there are too many.
+    pub(super) fn insert(&self, part: PartId, selection: &SelectionName, events: &Bytes) {
         let mut entries = self.entries();
-        let replaced = entries.events.insert((revision, selection.clone()), events.clone());
+        let replaced = entries.events.insert((part, selection.clone()), events.clone());
         entries.bytes += size(selection, events);
         entries.bytes -= replaced.map_or(0, |replaced| size(selection, &replaced));
         while entries.bytes > BYTES_MAX
@@ -72,11 +75,14 @@ mod tests {
             (EncodedEvents::default(), SelectionName("a".into()), SelectionName("b".into()));
         let events = Bytes::from(vec![b'x'; BYTES_MAX / 10]);
         for revision in (1..=100).map(Revision) {
-            cache.insert(revision, &a, &events);
-            cache.insert(revision, &a, &events.slice(1..));
+            cache.insert((revision, 0), &a, &events);
+            cache.insert((revision, 0), &a, &events.slice(1..));
         }
-        assert_eq!(cache.get(Revision(100), &a), Some(events.slice(1..)));
-        assert_eq!((cache.get(Revision(100), &b), cache.get(Revision(91), &a)), (None, None));
+        assert_eq!(cache.get((Revision(100), 0), &a), Some(events.slice(1..)));
+        assert_eq!(
+            (cache.get((Revision(100), 0), &b), cache.get((Revision(91), 0), &a)),
+            (None, None)
+        );
         let entries = cache.entries();
         assert_eq!(entries.events.len(), 9);
         assert_eq!(entries.bytes, 9 * (ENTRY_BYTES + "a".len() + events.len() - 1));

@@ -29,8 +29,12 @@ const EXISTING_KEYS_FIRST: usize = 4;
 /// reads them.
 const EXISTING_BYTES: usize = 64 * 1024;
 
-/// Size of the events after which a part of the stream ends. Parts are larger only because of a single change.
-const PART_BYTES: usize = 256 * 1024;
+/// Estimated size of the events after which a part of the stream ends. A client that does not read keeps a few parts
+/// in memory.
+const PART_BYTES: usize = 16 * 1024;
+
+/// Estimated size of an event without key and value.
+const EVENT_BYTES: usize = 128;
 
 /// Returns a body with the events of a watch that was just opened.
 pub(crate) fn event_stream(
@@ -140,29 +144,51 @@ impl EventStream {
     /// Writes the events of one revision.
     async fn write_changes(&self, changes: &RevisionChanges) -> Result<(), Error> {
         let (revision, selection) = (changes.revision, &self.request.selection);
-        let encoded = &self.shared.encoded_events;
-        if let Some(events) = encoded.get(revision, &self.selection_name) {
-            self.out.write(events).await;
-            return Ok(());
+        let is_selected = |change: &Change| selection.types.contains(&ChangeType::of(change));
+        let Some(last) = changes.changes.iter().rposition(is_selected) else { return Ok(()) };
+        let (encoded, changes) = (&self.shared.encoded_events, &changes.changes[..=last]);
+        let mut start = 0;
+        while start <= last {
+            let end = start + self.part_length(&changes[start..]);
+            let part = match encoded.get((revision, start), &self.selection_name) {
+                Some(part) => part,
+                None => {
+                    let mut part = Vec::new();
+                    for position in (start..end).filter(|it| is_selected(&changes[*it])) {
+                        let change = &changes[position];
+                        let previous = self.previous(revision, &change.key).await?;
+                        selection.format.change(
+                            &mut part,
+                            change,
+                            revision,
+                            &previous,
+                            position == last,
+                        );
+                    }
+                    let part = Bytes::from(part);
+                    encoded.insert((revision, start), &self.selection_name, &part);
+                    part
+                }
+            };
+            self.out.write(part).await;
+            start = end;
         }
-        let is_selected = |change: &&Change| selection.types.contains(&ChangeType::of(change));
-        let mut selected = changes.changes.iter().filter(is_selected).peekable();
-        let (mut part, mut is_whole) = (Vec::new(), true);
-        while let Some(change) = selected.next() {
-            let previous = self.previous(revision, &change.key).await?;
-            let is_last = selected.peek().is_none();
-            selection.format.change(&mut part, change, revision, &previous, is_last);
-            if part.len() >= PART_BYTES && !is_last {
-                self.out.write(std::mem::take(&mut part)).await;
-                is_whole = false;
-            }
-        }
-        let part = Bytes::from(part);
-        if is_whole {
-            encoded.insert(revision, &self.selection_name, &part);
-        }
-        self.out.write(part).await;
         Ok(())
+    }
+
+    /// Returns how many of these changes belong to the next part. Equal watches get equal parts.
+    fn part_length(&self, changes: &[Change]) -> usize {
+        // The size of a previous value is unknown before it is read.
+        if self.request.selection.has_previous {
+            return 1;
+        }
+        let mut bytes = 0;
+        let fills_part = |change: &Change| {
+            let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
+            bytes += EVENT_BYTES + change.key.as_bytes().len() + value_bytes;
+            bytes >= PART_BYTES
+        };
+        changes.iter().position(fills_part).map_or(changes.len(), |position| position + 1)
     }
 
     /// Reads the record that a change has replaced.

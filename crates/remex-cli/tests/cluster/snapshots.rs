@@ -111,9 +111,10 @@ fn interrupted_snapshot_transfer_is_resumed() {
         }
         cluster.wait_ready().unwrap();
         let node = &cluster.nodes()[lagging];
+        // The node can be ready before the transfer has begun, but a read waits for the snapshot.
+        assert_eq!(get(node, &format!("filler/{:04}", FILLER_KEYS - 1)).len(), 15_000);
         let log = node.logs().stderr().unwrap()[log_length..].to_owned();
         resumed += usize::from(log.contains("continuing an interrupted download"));
-        assert_eq!(get(node, &format!("filler/{:04}", FILLER_KEYS - 1)).len(), 15_000);
         put(node, "round", &round.to_string());
         for node in cluster.nodes() {
             assert_eq!(get(node, "round"), round.to_string());

@@ -1,7 +1,7 @@
 //! Proposes empty writes, so that leases end in time.
 //!
 //! The state ends leases only while it applies a batch, by the clock of the leader in this batch. So the leader
-//! proposes an empty write when a lease ends, and every few seconds while there are leases. Without a quorum,
+//! proposes an empty write when a lease ends, and every second while there are leases. Without a quorum,
 //! the write is not committed, and no lease ends.
 
 use std::sync::PoisonError;

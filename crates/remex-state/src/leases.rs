@@ -27,7 +27,7 @@ use crate::state::State;
 
 /// While there are leases, the leader makes a batch at least once in this time. A change of the leader loses
 /// only the time since the last batch.
-const BATCH_INTERVAL_MS: u64 = 5_000;
+const BATCH_INTERVAL_MS: u64 = 1_000;
 
 /// Two batches of one leader advance the lease clock by at most this many milliseconds.
 const STEP_MS_MAX: u64 = 60_000;

@@ -5,7 +5,7 @@ use remex_testkit::cluster::{Cluster, Node};
 use crate::{expect_success, get, put, run_on, start, text_at, wait_for};
 
 /// The remaining time of a lease can increase by this much after a change of the leader.
-const LOST_MS: u64 = 5_500;
+const LOST_MS: u64 = 1_500;
 
 /// Grants a lease through any node, and attaches a key to it.
 fn grant(cluster: &Cluster, ttl: &str, key: &str) -> String {

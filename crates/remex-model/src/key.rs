@@ -89,12 +89,6 @@ impl KeyRange {
         Self { start, end }
     }
 
-    /// Returns the range that contains only this key.
-    pub fn only(key: &Key) -> Self {
-        let end = [key.as_bytes(), &[0]].concat();
-        Self { start: key.bytes().clone(), end: Some(end.into()) }
-    }
-
     /// Returns the key if the range contains exactly one possible key.
     pub fn as_key(&self) -> Option<Key> {
         let start = self.end.as_ref()?.strip_suffix(&[0])?;

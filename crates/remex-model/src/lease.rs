@@ -98,7 +98,18 @@ pub fn new_session_id() -> u64 {
 
 /// Returns the key with which the owner of a lease takes a lock. etcd uses the same key.
 pub fn lock_key(name: &str, lease: u64) -> Key {
-    Key::from(format!("{name}/{lease:x}"))
+    Key::from(format!("{}{lease:x}", lock_prefix(name)))
+}
+
+/// Returns the prefix of all keys of a lock. Other keys can also have this prefix: see [`is_lock_key`].
+pub fn lock_prefix(name: &str) -> String {
+    format!("{name}/")
+}
+
+/// Returns whether a key with this lease is in the queue of a lock. The key with the lowest create revision holds the lock.
+/// Without this check, the key `app/config` would hold the lock `app` forever.
+pub fn is_lock_key(name: &str, key: &Key, lease: u64) -> bool {
+    lease != 0 && *key == lock_key(name, lease)
 }
 
 /// Returns the FNV-1a hash. All versions of Remex must return the same id, so the hasher of the standard

@@ -279,7 +279,7 @@ mod tests {
         let json = Field::Json { pointer: "/a/0".to_owned(), operand: Bytes::from_static(b"1") };
         let put = Write::Put { key: Key::from("k"), value: Value::json("1"), lease: 7 };
         let read = List {
-            range: KeyRange::only(&"k".into()),
+            range: KeyRange::single(&"k".into()),
             limit: 3,
             order: Order::Descending,
             keys_only: true,

@@ -169,7 +169,7 @@ fn check_branch(operations: &[Operation]) -> Result<Written, Error> {
     let mut written = Written::default();
     for write in writes() {
         match write {
-            Write::Delete { key } => written.deletes.push(KeyRange::only(key)),
+            Write::Delete { key } => written.deletes.push(KeyRange::single(key)),
             Write::DeleteRange { range } => written.deletes.push(range.clone()),
             _ => {}
         }

@@ -184,7 +184,7 @@ impl Watcher {
 fn random_range(rng: &mut Rng) -> KeyRange {
     match rng.below(8) {
         0 => KeyRange::all(),
-        1 => KeyRange::only(&Key::from("key-0")),
+        1 => KeyRange::single(&Key::from("key-0")),
         2 => KeyRange { start: "key-1".into(), end: Some("key-4".into()) },
         3 => KeyRange::prefix("leased-"),
         _ => KeyRange::prefix(rng.pick(&PREFIXES)),

@@ -56,7 +56,7 @@ impl Client {
 
     fn range(&mut self) -> KeyRange {
         match self.rng.chance(5_000) {
-            true => KeyRange::only(&Key::from(self.rng.pick(&KEYS))),
+            true => KeyRange::single(&Key::from(self.rng.pick(&KEYS))),
             false => KeyRange::prefix(self.rng.pick(&["txn/", "txn/a"])),
         }
     }
@@ -71,7 +71,7 @@ pub(super) fn to_transaction(command: Command) -> Command {
             Predicate::Absent => (Relation::Equal, Field::Version(0)),
             Predicate::Value(value) => (Relation::Equal, Field::Value(value)),
         };
-        Comparison { range: KeyRange::only(&condition.key), relation, field }
+        Comparison { range: KeyRange::single(&condition.key), relation, field }
     });
     let then = command.writes.into_iter().map(Operation::Write).collect();
     let transaction =

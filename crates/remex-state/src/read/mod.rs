@@ -29,7 +29,7 @@ impl<E: Engine> State<E> {
     /// Returns an error if the revision is no longer available or does not exist yet, or if the
     /// engine fails.
     pub fn get(&self, key: &Key, at: Option<Revision>) -> Result<GetResponse, ReadError> {
-        let (revision, at) = self.readable(at, || self.oldest_in(&KeyRange::only(key)))?;
+        let (revision, at) = self.readable(at, || self.oldest_in(&KeyRange::single(key)))?;
         let chain = self.active.chain(key.bytes());
         let record = match chain.map_or(Lookup::Unknown, |chain| chain.at(at)) {
             Lookup::Record(record) => Some(record.clone()),

@@ -215,6 +215,6 @@ fn comparison(rng: &mut Rng, model: &Model) -> Comparison {
     };
     let relations = [Relation::Equal, Relation::NotEqual, Relation::Less, Relation::Greater];
     let relation = relations[rng.usize(..4)];
-    let range = if rng.u8(..3) == 0 { range(rng) } else { KeyRange::only(&key) };
+    let range = if rng.u8(..3) == 0 { range(rng) } else { KeyRange::single(&key) };
     Comparison { range, relation, field }
 }

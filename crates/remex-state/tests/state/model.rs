@@ -130,7 +130,7 @@ impl Model {
             }
             Write::Delete { key } => {
                 let previous = self.get(key.bytes(), NEWEST);
-                let count = self.delete(&KeyRange::only(key), false, |_| true);
+                let count = self.delete(&KeyRange::single(key), false, |_| true);
                 Ok(deleted(count, previous.filter(|_| count > 0)))
             }
             Write::DeleteRange { range } => Ok(deleted(self.delete(range, false, |_| true), None)),

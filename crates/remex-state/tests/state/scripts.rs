@@ -416,7 +416,7 @@ fn parse_comparison(text: &str) -> Comparison {
     let words: Vec<&str> = text.split_whitespace().collect();
     let range = match words[0].strip_suffix('*') {
         Some(prefix) => KeyRange::prefix(prefix.to_owned()),
-        None => KeyRange::only(&words[0].into()),
+        None => KeyRange::single(&words[0].into()),
     };
     let relation = match words[2] {
         "=" => Relation::Equal,

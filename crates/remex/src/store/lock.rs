@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use remex_model::{Error, ErrorCode, Key, Revision, Value, lock_key};
+use remex_model::{Error, ErrorCode, Key, Revision, Value, is_lock_key, lock_key, lock_prefix};
 use tokio::time::timeout_at;
 
 use super::entry::quoted;
@@ -94,8 +94,8 @@ impl Store {
 
     /// Returns the keys of a lock, in the order in which they get the lock.
     async fn lock_queue(&self, name: &str) -> Result<Listing, Error> {
-        let mut queue = self.list(format!("{name}/")).await?;
-        queue.entries.retain(|entry| entry.lease != 0 && entry.key == lock_key(name, entry.lease));
+        let mut queue = self.list(lock_prefix(name)).await?;
+        queue.entries.retain(|entry| is_lock_key(name, &entry.key, entry.lease));
         queue.entries.sort_by_key(|entry| entry.create_revision);
         Ok(queue)
     }

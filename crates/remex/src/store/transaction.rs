@@ -45,7 +45,7 @@ impl Operations {
 
     /// Adds a read of a key.
     pub fn get(self, key: impl Into<Key>) -> Self {
-        self.read(KeyRange::only(&key.into()), 1)
+        self.read(KeyRange::single(&key.into()), 1)
     }
 
     /// Adds a read of the first `limit` keys with a prefix.
@@ -102,24 +102,24 @@ impl Transaction {
 
     /// Adds the condition that a key does not exist.
     pub fn if_absent(self, key: impl Into<Key>) -> Self {
-        self.compare(KeyRange::only(&key.into()), Relation::Equal, Field::Version(0))
+        self.compare(KeyRange::single(&key.into()), Relation::Equal, Field::Version(0))
     }
 
     /// Adds the condition that a key exists.
     pub fn if_exists(self, key: impl Into<Key>) -> Self {
-        self.compare(KeyRange::only(&key.into()), Relation::NotEqual, Field::Version(0))
+        self.compare(KeyRange::single(&key.into()), Relation::NotEqual, Field::Version(0))
     }
 
     /// Adds the condition that the last write to a key was at this revision.
     pub fn if_revision(self, key: impl Into<Key>, revision: Revision) -> Self {
         let field = Field::ModRevision(revision.get());
-        self.compare(KeyRange::only(&key.into()), Relation::Equal, field)
+        self.compare(KeyRange::single(&key.into()), Relation::Equal, field)
     }
 
     /// Adds the condition that a key exists and that its value has exactly these bytes.
     pub fn if_value(self, key: impl Into<Key>, value: impl Into<Value>) -> Self {
         let field = Field::Value(value.into().bytes);
-        self.compare(KeyRange::only(&key.into()), Relation::Equal, field)
+        self.compare(KeyRange::single(&key.into()), Relation::Equal, field)
     }
 
     /// Adds any other condition. It must hold for each existing key in the range.

@@ -14,7 +14,7 @@ mod acquire;
 mod queue;
 mod wire;
 
-use remex_model::{Error, ErrorCode, Key, KeyRange, Record, lock_key};
+use remex_model::{Error, ErrorCode, Key, KeyRange, Record, is_lock_key, lock_key, lock_prefix};
 
 pub(crate) use acquire::acquire;
 pub(crate) use queue::{LockKey, Queue, holder_value, wait_for_holder};
@@ -51,13 +51,12 @@ impl LockName {
 
     /// Returns the range that contains all keys of the lock. It can also contain other keys.
     fn range(&self) -> KeyRange {
-        KeyRange::prefix(format!("{}/", self.0))
+        KeyRange::prefix(lock_prefix(&self.0))
     }
 
-    /// Returns whether a key in the range belongs to the lock. Without this check, the key `app/config` would hold the lock
-    /// `app` forever.
+    /// Returns whether a key in the range belongs to the lock.
     pub(crate) fn has(&self, key: &Key, record: &Record) -> bool {
-        record.lease != 0 && *key == self.key(record.lease)
+        is_lock_key(&self.0, key, record.lease)
     }
 }
 

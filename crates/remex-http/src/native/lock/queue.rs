@@ -108,7 +108,7 @@ async fn wait_for_change(
     queue: &Queue,
 ) -> Result<(), Error> {
     let range = match &queue.previous {
-        Some(previous) => KeyRange::only(&previous.key),
+        Some(previous) => KeyRange::single(&previous.key),
         None => name.range(),
     };
     let changed = async {

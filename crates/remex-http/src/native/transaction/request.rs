@@ -169,7 +169,7 @@ fn range(fields: [Option<&str>; 4]) -> Result<KeyRange, Error> {
     let bytes = |text: &str| Bytes::copy_from_slice(text.as_bytes());
     match fields {
         [Some(key), None, None, None] => {
-            key_text(key.as_bytes()).map(|key| KeyRange::only(&Key::from(key)))
+            key_text(key.as_bytes()).map(|key| KeyRange::single(&Key::from(key)))
         }
         [None, Some(prefix), None, None] => Ok(KeyRange::prefix(bytes(prefix))),
         [None, None, Some(start), end] => Ok(KeyRange { start: bytes(start), end: end.map(bytes) }),
@@ -329,7 +329,7 @@ mod tests {
         let comparison = |condition: &str| {
             let transaction = convert(&format!(r#"{{"if":[{condition}]}}"#)).unwrap();
             let [comparison] = &transaction.comparisons[..] else { panic!("{transaction:?}") };
-            assert_eq!(comparison.range, KeyRange::only(&"a".into()));
+            assert_eq!(comparison.range, KeyRange::single(&"a".into()));
             (comparison.relation, comparison.field.clone())
         };
         let json = |pointer: &str, operand: &'static str| Field::Json {

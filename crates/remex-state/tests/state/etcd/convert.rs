@@ -214,7 +214,7 @@ fn range(body: &Json) -> Result<KeyRange, Refused> {
     let (start, end) = (bytes(body, "key"), bytes(body, "range_end"));
     match &end[..] {
         _ if start.is_empty() => Err("key is not provided"),
-        b"" => Ok(KeyRange::only(&Key::new(start))),
+        b"" => Ok(KeyRange::single(&Key::new(start))),
         b"\0" => Ok(KeyRange { start, end: None }),
         _ => Ok(KeyRange { start, end: Some(end) }),
     }

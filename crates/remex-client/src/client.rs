@@ -140,7 +140,7 @@ impl Client {
         self.send_until(call, deadline).await
     }
 
-    /// If a follower has sent this response, searches the endpoint of the leader in the background. Later calls then need no
+    /// If a follower has sent this response, searches for the endpoint of the leader in the background. Later calls then need no
     /// forwarding. The client uses only its own endpoints, because the advertised address of the leader may be unreachable.
     fn search_leader(&self, response: &Response) {
         let Some(leader) = response.text("remex-leader") else { return };

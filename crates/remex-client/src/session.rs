@@ -14,7 +14,7 @@ use crate::{Call, Client, Code, Error, Response};
 
 /// A session is not used again after this time without a confirmed write.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// Range of the time for which a session outlives the start of its last write. Within the range, this is [`crate::Options::timeout`].
+/// A session must exist while the client retries a write. It allows [`crate::Options::timeout`] for retries, within these limits.
 const RETRY_TIME: (Duration, Duration) = (Duration::from_secs(90), Duration::from_secs(3600));
 /// Maximum number of idle sessions. Further sessions end after their time to live.
 const IDLE_MAX: usize = 4096;
@@ -38,7 +38,7 @@ struct Session {
     id: String,
     /// Number of the last write.
     number: u64,
-    /// The cluster has renewed the session after this time.
+    /// Time at which the client sent the last request that renewed the session.
     renewed_at: Instant,
 }
 

@@ -317,7 +317,7 @@ impl OperationResult {
 }
 
 impl Client {
-    /// Executes a transaction. A condition that does not hold is no error: [`TransactionResult::succeeded`] is then
+    /// Executes a transaction. A condition that does not hold is not an error: [`TransactionResult::succeeded`] is then
     /// false.
     ///
     /// # Errors

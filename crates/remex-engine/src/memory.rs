@@ -163,7 +163,7 @@ impl RowSink for Run {
     }
 }
 
-/// Iterator over a shared map. It searches the next key after the previous one for each row.
+/// Iterator over a shared map. It searches for the next key after the previous one for each row.
 struct Scan {
     rows: Arc<Map>,
     start: Bound<Bytes>,

@@ -49,7 +49,7 @@ pub(crate) struct Sessions {
     unwritten: BTreeSet<RowId>,
 }
 
-/// The new value of a row in the table. `None` deletes the row.
+/// The new value of a row in the table. [`SessionRow::Removed`] deletes the row.
 #[derive(Debug)]
 pub(crate) enum SessionRow {
     First(u64),

@@ -178,7 +178,7 @@ fn every_failed_read_is_reported() {
                 if failed_call.file.is_empty() { "the directory" } else { &failed_call.file };
             let failure = match result {
                 Ok(()) => {
-                    // An unreadable spare file is no error, because the log never uses its content.
+                    // An unreadable spare file is not an error, because the log never uses its content.
                     assert!(
                         failed_call.file.ends_with(".spare"),
                         "the error of {failed_call:?} was ignored"

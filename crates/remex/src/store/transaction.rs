@@ -231,7 +231,7 @@ fn wrong_result() -> Error {
 }
 
 impl Store {
-    /// Executes a transaction. A condition that does not hold is no error: [`TransactionResult::succeeded`] is then
+    /// Executes a transaction. A condition that does not hold is not an error: [`TransactionResult::succeeded`] is then
     /// false. A transaction without writes is as fast as a read.
     ///
     /// # Errors

@@ -64,7 +64,7 @@ pub(crate) async fn one(
             let text = body::bytes(&shared, &parts, body).await?;
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
             let value = setting.unit().parse(text).map_err(|reason| {
-                let detail = format!("`{text}` is no value for `{name}`: {reason}");
+                let detail = format!("`{text}` is not a valid value for `{name}`: {reason}");
                 Error::new(ErrorCode::BadRequest, detail).hint(VALUE_HINT)
             })?;
             let settings = layers::settings(&shared).await?;

@@ -63,9 +63,9 @@ impl Index {
 }
 
 impl Revision {
-    /// Returns the revision after this one.
+    /// Returns the revision after this one. Saturates at `u64::MAX`, which a client can send but no store reaches.
     pub const fn next(self) -> Self {
-        Self(self.0 + 1)
+        Self(self.0.saturating_add(1))
     }
 }
 

@@ -172,3 +172,14 @@ fn resumed_leader_serves_no_stale_read() {
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[old], "color"), "red");
 }
+
+#[test]
+fn read_can_wait_for_the_highest_revision() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    crate::put(node, "a", "1");
+    for (path, status) in [("kv/a", 200), ("kv/missing", 404), ("locks/a", 200)] {
+        let reply = node.get(&format!("/v1/{path}?wait=1ms&after={}", u64::MAX)).unwrap();
+        assert_eq!(reply.status, status, "{path}: {}", reply.text());
+    }
+}

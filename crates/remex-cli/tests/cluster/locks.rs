@@ -45,6 +45,14 @@ fn post(node: &Node, name: &str, headers: &[(&str, &str)], body: &str) -> (u16, 
     (reply.status, reply.json().unwrap())
 }
 
+/// Sends a request for the lock `jobs` without waiting for the response.
+fn begin_post(node: &Node, body: &str) -> TcpStream {
+    let mut stream = TcpStream::connect(node.address()).unwrap();
+    let head = "POST /v1/locks/jobs HTTP/1.1\r\nHost: h\r\nContent-Length";
+    stream.write_all(format!("{head}: {}\r\n\r\n{body}", body.len()).as_bytes()).unwrap();
+    stream
+}
+
 fn delete(node: &Node, target: &str) -> u16 {
     node.client().request("DELETE", target, &[], b"").unwrap().status
 }
@@ -94,13 +102,8 @@ fn client_that_stops_waiting_leaves_no_key_and_no_lease() {
     let node = &cluster.nodes()[0];
     let (_, holder) = post(node, "jobs", &[], "");
     // The client disconnects.
-    let mut stream = TcpStream::connect(node.address()).unwrap();
     let body = r#"{"wait":"10m"}"#;
-    let head = format!(
-        "POST /v1/locks/jobs HTTP/1.1\r\nHost: h\r\nContent-Length: {}\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(format!("{head}{body}").as_bytes()).unwrap();
+    let stream = begin_post(node, body);
     wait_for("waiting client", || waiters(node, "jobs") == 1);
     drop(stream);
     wait_for("removed key", || waiters(node, "jobs") == 0);
@@ -118,6 +121,38 @@ fn client_that_stops_waiting_leaves_no_key_and_no_lease() {
     let lease = holder["lease"].as_str().unwrap();
     assert_eq!(delete(node, &format!("/v1/locks/jobs?lease={lease}")), 200);
     wait_for_empty_store(node);
+}
+
+#[test]
+fn abandoned_request_keeps_the_key_of_another_request_with_its_lease() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    assert_eq!(post(node, "jobs", &[], r#"{"ttl":"1h"}"#).0, 200);
+    node.client().request("POST", "/v1/leases", &[], br#"{"ttl":"1h","id":"2a"}"#).unwrap();
+    let body = r#"{"wait":"10m","lease":"2a"}"#;
+    let _retry = begin_post(node, body);
+    wait_for("waiting client", || waiters(node, "jobs") == 1);
+    let before = lock_state(node, "jobs");
+    let delayed = begin_post(node, body);
+    wait_for("second write", || lock_state(node, "jobs")["revision"] != before["revision"]);
+    drop(delayed);
+    wait_for("end of the request", || node.metric("remex_http_streams", "").unwrap() == Some(1.0));
+    assert_eq!(lock_state(node, "jobs")["waiters"], before["waiters"]);
+    // A refused request removes the key, because the lease has never held the lock.
+    assert_eq!(post(node, "jobs", &[], r#"{"lease":"2a"}"#).0, 409);
+    assert_eq!(waiters(node, "jobs"), 0);
+}
+
+#[test]
+fn waiting_request_renews_its_lease_according_to_the_granted_time() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    assert_eq!(post(node, "jobs", &[], r#"{"ttl":"1h"}"#).0, 200);
+    let index = || node.metric("remex_applied_index", "").unwrap().unwrap();
+    let before = index();
+    assert_eq!(post(node, "jobs", &[], r#"{"ttl":"0","wait":"500ms"}"#).0, 409);
+    let entries = index() - before;
+    assert!(entries < 20.0, "{entries} log entries");
 }
 
 #[test]

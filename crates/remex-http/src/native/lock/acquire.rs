@@ -47,7 +47,7 @@ pub(crate) enum Lease {
 /// The result for the client: its key, and the revision of the store.
 type Acquired = Result<(LockKey, Revision), Error>;
 
-/// Takes a lock. If the client gets an error or disconnects, its key and a new lease are removed.
+/// Takes a lock. If the client gets an error or disconnects, a new key and a new lease are removed.
 pub(crate) async fn acquire(
     shared: &Arc<ServerState>,
     request: Request,
@@ -59,7 +59,7 @@ pub(crate) async fn acquire(
         Lease::New { .. } => new_lease_id(None),
     };
     let shared = Arc::clone(shared);
-    let attempt = Attempt { shared, request, lease, written: None, _stream: stream };
+    let attempt = Attempt { shared, request, lease, removal: None, _stream: stream };
     // The server drops this function if the client disconnects. The task still removes the key.
     tokio::spawn(CurrentRequest::get().run(attempt.run(client)));
     result.await.unwrap_or_else(|_closed| {
@@ -73,8 +73,9 @@ struct Attempt {
     shared: Arc<ServerState>,
     request: Request,
     lease: u64,
-    /// The revision at which this attempt has written the key.
-    written: Option<Revision>,
+    /// The command that removes the key of an existing lease. Other requests with this lease have the same key, and may
+    /// have granted the lock. The conditions of the command exclude this case. `None` if the key must remain.
+    removal: Option<Command>,
     /// The limit for streams also limits the number of attempts, until their keys are removed.
     _stream: Stream,
 }
@@ -107,16 +108,18 @@ impl Attempt {
             writes.insert(0, Write::grant_lease(self.lease, ttl)?);
         }
         let written = self.write(writes).await?;
-        self.written = Some(written.revision);
         let Some(&WriteResult::Put { create_revision: revision, .. }) = written.results.last()
         else {
             let detail = "the result of the write does not match its operation";
             return Err(Error::new(ErrorCode::Internal, detail));
         };
+        let delete = Command::delete(key.clone())
+            .only_if(key.clone(), Predicate::Revision(written.revision));
+        self.removal = (revision == written.revision).then(|| delete.clone());
         let after = Revision(revision.get() - 1);
         let queue = tokio::select! {
             queue = wait_for_holder(&self.shared, &name, after, end) => queue?,
-            error = self.keep_alive() => return Err(error),
+            error = self.keep_alive(&written) => return Err(error),
             () = client.closed() => {
                 return Err(Error::new(ErrorCode::Timeout, "the client has disconnected"));
             }
@@ -129,7 +132,12 @@ impl Attempt {
                 }
                 Ok((holder.clone(), queue.revision))
             }
-            Some(holder) if holder.revision <= after => Err(self.held(&queue, holder).await?),
+            Some(holder) if holder.revision <= after => {
+                // While the earlier holder exists, no request can have granted the lock to this lease.
+                let is_unchanged = Predicate::Revision(holder.mod_revision);
+                self.removal.get_or_insert(delete.only_if(holder.key.clone(), is_unchanged));
+                Err(self.held(&queue, holder).await?)
+            }
             _ => {
                 let detail =
                     format!("the key of the lease {} was deleted", lease::text(self.lease));
@@ -140,10 +148,13 @@ impl Attempt {
     }
 
     /// Renews a new lease forever. Returns an error if the lease no longer exists.
-    async fn keep_alive(&self) -> Error {
-        let Lease::New { ttl } = self.request.lease else { return std::future::pending().await };
+    async fn keep_alive(&self, written: &Written) -> Error {
+        // The granted time to live can be longer than the requested time.
+        let [WriteResult::Lease { ttl_ms, .. }, ..] = written.results[..] else {
+            return std::future::pending().await;
+        };
         loop {
-            tokio::time::sleep(ttl / 3).await;
+            tokio::time::sleep(Duration::from_millis(ttl_ms) / 3).await;
             match self.write(vec![Write::RenewLease { lease: self.lease }]).await {
                 Err(error) if error.code == ErrorCode::LeaseNotFound => return error,
                 // After another error, the lease may still exist. The next renewal shows whether it does.
@@ -188,16 +199,12 @@ impl Attempt {
     }
 
     async fn try_remove(&self) -> Result<(), Error> {
-        let command = match (self.request.lease, self.written) {
+        let command = match (self.request.lease, &self.removal) {
             (Lease::New { .. }, _) => {
                 let writes = vec![Write::RevokeLease { lease: self.lease }];
                 Command { writes, ..Command::default() }
             }
-            // A later request of the same client may have written the key again. The key then belongs to that request.
-            (Lease::Existing(lease), Some(written)) => {
-                let key = self.request.name.key(lease);
-                Command::delete(key.clone()).only_if(key, Predicate::Revision(written))
-            }
+            (Lease::Existing(_), Some(removal)) => removal.clone(),
             (Lease::Existing(_), None) => return Ok(()),
         };
         let removed = layers::write(&self.shared, command);

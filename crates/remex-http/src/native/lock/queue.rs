@@ -24,6 +24,8 @@ pub(crate) struct LockKey {
     pub(crate) revision: Revision,
     pub(crate) key: Key,
     pub(crate) lease: u64,
+    /// The revision of the last write to the key.
+    pub(super) mod_revision: Revision,
 }
 
 /// The keys of a lock at one revision.
@@ -84,7 +86,8 @@ async fn read(shared: &ServerState, name: &LockName, after: Revision) -> Result<
         let last = page.items.last().filter(|_| page.more).map(|item| item.key.clone());
         for item in page.items.into_iter().filter(|item| name.has(&item.key, &item.record)) {
             let (revision, lease) = (item.record.create_revision, item.record.lease);
-            let key = LockKey { revision, key: item.key, lease };
+            let key =
+                LockKey { revision, key: item.key, lease, mod_revision: item.record.mod_revision };
             if revision <= after && queue.previous.as_ref().is_none_or(|previous| *previous < key) {
                 queue.previous = Some(key.clone());
             }

@@ -38,6 +38,8 @@ pub enum Failure {
     RequestTooOld(SessionRequest),
     /// The ranges that a transaction deletes or compares have more than [`Write::DELETE_RANGE_KEYS_MAX`] keys together.
     TooManyKeys,
+    /// A transaction compares more than [`crate::Transaction::JSON_BYTES_MAX`] bytes as JSON.
+    TooMuchJson,
 }
 
 impl From<Failure> for Error {
@@ -68,6 +70,12 @@ impl From<Failure> for Error {
                 Self::new(ErrorCode::RequestTooOld, detail)
                     .hint("give each new request a higher number, and send the same numbers in its retries")
                     .effect_unknown()
+            }
+            Failure::TooMuchJson => {
+                let max = crate::Transaction::JSON_BYTES_MAX;
+                let detail = format!("the transaction compares more than {max} bytes of JSON");
+                Self::new(ErrorCode::RequestTooLarge, detail)
+                    .hint("compare fewer values, or compare their revisions")
             }
             Failure::TooManyKeys => {
                 let max = Write::DELETE_RANGE_KEYS_MAX;

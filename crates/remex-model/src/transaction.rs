@@ -115,6 +115,9 @@ impl Transaction {
     /// Transactions can contain transactions, up to this depth.
     pub const DEPTH_MAX: u32 = 8;
 
+    /// Maximum total size of the values and operands that a transaction compares as JSON. It is part of the log format.
+    pub const JSON_BYTES_MAX: usize = 16 << 20;
+
     /// Returns the operations of both branches.
     pub fn operations(&self) -> impl Iterator<Item = &Operation> {
         self.then.iter().chain(&self.otherwise)

@@ -1,4 +1,4 @@
-//! Checks a transaction when a request arrives. The rules are those of etcd.
+//! Checks a transaction when a request arrives. The rules are those of etcd, with an additional limit for the total size.
 
 use std::collections::BTreeSet;
 
@@ -9,10 +9,20 @@ use crate::{
     Write,
 };
 
+/// Limit for all comparisons and operations of a transaction and its inner transactions, as a multiple of
+/// [`Limits::transaction_operations_max`]. A node applies nothing else during a transaction.
+const TOTAL_FACTOR: usize = 4;
+
 impl Limits {
     /// Checks the operations, keys and values of a transaction.
     pub(crate) fn admit_transaction(&self, transaction: &Transaction) -> Result<(), Error> {
         self.admit_branches(transaction, self.transaction_operations_max, 1, "")?;
+        let (total, max) = (count_all(transaction), TOTAL_FACTOR * self.transaction_operations_max);
+        if total > max {
+            return Err(too_large(format!(
+                "the transaction has {total} conditions and operations in total, the limit is {max}"
+            )));
+        }
         check_branches(transaction).map(drop)
     }
 
@@ -39,8 +49,7 @@ impl Limits {
             } else {
                 detail
             };
-            return Err(Error::new(ErrorCode::RequestTooLarge, detail)
-                .hint("split the transaction, or raise the cluster setting max-txn-ops"));
+            return Err(too_large(detail));
         }
         for (position, comparison) in comparisons.iter().enumerate() {
             let admitted =
@@ -126,6 +135,20 @@ impl Transaction {
         Error::new(ErrorCode::BadRequest, detail)
             .hint("nest fewer transactions, or send several of them")
     }
+}
+
+/// Counts comparisons and operations, including those of inner transactions.
+fn count_all(transaction: &Transaction) -> usize {
+    let operations = transaction.operations().map(|operation| match operation {
+        Operation::Write(Write::Transaction(inner)) => 1 + count_all(inner),
+        Operation::Write(_) | Operation::Read(_) => 1,
+    });
+    transaction.comparisons.len() + operations.sum::<usize>()
+}
+
+fn too_large(detail: String) -> Error {
+    Error::new(ErrorCode::RequestTooLarge, detail)
+        .hint("split the transaction, or raise the cluster setting max-txn-ops")
 }
 
 /// Adds the position of a comparison or operation to its error.
@@ -255,5 +278,13 @@ mod tests {
         };
         assert_eq!(check(nested(100, 28)), Ok(()));
         assert_eq!(check(nested(100, 29)), Err(ErrorCode::RequestTooLarge));
+    }
+
+    #[test]
+    fn inner_transactions_share_a_total_limit() {
+        let mut operations = vec![inner(vec![delete("a"); 8], vec![delete("a"); 7]); 32];
+        assert_eq!(check(operations.clone()), Ok(()));
+        operations.push(put("b"));
+        assert_eq!(check(operations), Err(ErrorCode::RequestTooLarge));
     }
 }

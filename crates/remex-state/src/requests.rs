@@ -223,6 +223,7 @@ fn encode_outcome(outcome: &Outcome, encoder: &mut Encoder<'_>) {
                 Failure::LeaseExists(lease) => (1, &lease.to_le_bytes()[..]),
                 Failure::KeyNotFound(key) => (2, key.as_bytes()),
                 Failure::TooManyKeys => (3, &[][..]),
+                Failure::TooMuchJson => (4, &[][..]),
                 Failure::SessionEnded(_) | Failure::RequestTooOld(_) => {
                     unreachable!("only outcomes of applied commands are stored")
                 }
@@ -306,6 +307,7 @@ fn decode_failure(decoder: &mut Decoder) -> Result<Failure, DecodeError> {
         1 => Ok(Failure::LeaseExists(lease()?)),
         2 => Ok(Failure::KeyNotFound(Key::new(detail))),
         3 => Ok(Failure::TooManyKeys),
+        4 => Ok(Failure::TooMuchJson),
         other => Err(DecodeError::unknown("kind of failure", other)),
     }
 }

@@ -6,13 +6,11 @@ use std::cmp::Ordering;
 use remex_engine::Engine;
 use remex_model::{
     Comparison, Failure, Field, Item, KeyRange, List, ListResponse, Operation, OperationResult,
-    Order, Outcome, Record, Relation, Transaction, TransactionResult, Value, Write, WriteResult,
-    Written,
+    Outcome, Record, Relation, Transaction, TransactionResult, Value, Write, WriteResult, Written,
 };
 
 use super::condition::Fetched;
 use crate::error::{Fatal, ReadError};
-use crate::read::Bounds;
 use crate::state::State;
 
 /// Maximum size of all keys and values that one transaction returns, in bytes.
@@ -30,9 +28,26 @@ struct Preparation {
     branches: Branches,
     /// Number of keys in the ranges that were compared or will be deleted.
     keys: u64,
+    /// Size of the values and operands that were compared as JSON.
+    json_bytes: usize,
 }
 
 impl Preparation {
+    /// Returns whether a comparison is true for a key. Returns a failure above the limit for JSON, which is slow to parse.
+    fn compare(
+        &mut self,
+        comparison: &Comparison,
+        record: Option<&Record>,
+    ) -> Result<bool, Failure> {
+        if let (Field::Json { pointer, operand }, Some(record)) = (&comparison.field, record) {
+            self.json_bytes += pointer.len() + operand.len() + record.value.bytes.len();
+            if self.json_bytes > Transaction::JSON_BYTES_MAX {
+                return Err(Failure::TooMuchJson);
+            }
+        }
+        Ok(holds(comparison, record))
+    }
+
     /// Counts a key. Returns a failure above the limit for all ranges of a command.
     fn count_key(&mut self) -> Result<(), Failure> {
         self.keys += 1;
@@ -224,10 +239,9 @@ impl<E: Engine> State<E> {
         range: &KeyRange,
         preparation: &mut Preparation,
     ) -> Result<Result<(), Failure>, Fatal> {
-        for found in self.merge(Bounds::of(range), Order::Ascending, None, usize::MAX) {
-            if found?.1.is_some()
-                && let Err(failure) = preparation.count_key()
-            {
+        for found in self.records(range) {
+            found?;
+            if let Err(failure) = preparation.count_key() {
                 return Ok(Err(failure));
             }
         }
@@ -241,13 +255,13 @@ impl<E: Engine> State<E> {
         preparation: &mut Preparation,
     ) -> Result<Result<bool, Failure>, Fatal> {
         if let Some(key) = comparison.range.as_key() {
-            return Ok(Ok(holds(comparison, self.current(key.bytes(), fetched)?)));
+            return Ok(preparation.compare(comparison, self.current(key.bytes(), fetched)?));
         }
         let mut is_empty = true;
-        for found in self.merge(Bounds::of(&comparison.range), Order::Ascending, None, usize::MAX) {
-            let Some(record) = found?.1 else { continue };
-            if !holds(comparison, Some(&record)) {
-                return Ok(Ok(false));
+        for found in self.records(&comparison.range) {
+            let result = preparation.compare(comparison, Some(&found?.1));
+            if result != Ok(true) {
+                return Ok(result);
             }
             is_empty = false;
             if let Err(failure) = preparation.count_key() {

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    Key, KeyRange, Operation, OperationResult, Order, Record, Revision, TransactionResult, Value,
-    Write, WriteResult,
+    Key, KeyRange, Operation, OperationResult, Record, Revision, TransactionResult, Value, Write,
+    WriteResult,
 };
 
 use super::Change;
@@ -16,7 +16,6 @@ use crate::buffer::{Buffer, ChangeKind, Effect, Version};
 use crate::error::Fatal;
 use crate::layers::owned;
 use crate::leases::Lease;
-use crate::read::Bounds;
 use crate::state::State;
 
 /// Size of a row in `history` without key and value, as counted for retention.
@@ -254,15 +253,9 @@ impl<E: Engine> RevisionWriter<'_, E> {
     }
 
     fn delete_range(&mut self, range: KeyRange) -> Result<WriteResult, Fatal> {
-        let bounds = Bounds::of(&range);
         let max =
             usize::try_from(Write::DELETE_RANGE_KEYS_MAX).expect("the limit fits into 32 bits");
-        let found = self.state.merge(bounds, Order::Ascending, None, usize::MAX);
-        let existing = found.filter_map(|found| match found {
-            Ok((key, record)) => record.map(|record| Ok((key, record))),
-            Err(error) => Some(Err(error)),
-        });
-        let found = existing.take(max).collect::<Result<Vec<_>, Fatal>>()?;
+        let found = self.state.records(&range).take(max).collect::<Result<Vec<_>, Fatal>>()?;
         let mut count = 0;
         for (key, record) in found {
             count += u64::from(self.delete(key, Some(record))?.is_some());

@@ -6,8 +6,7 @@ use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{Item, Key, List, ListResponse, Record, Revision};
 
-use super::Bounds;
-use super::merge::Merge;
+use super::merge::{Bounds, Merge};
 use crate::error::ReadError;
 use crate::state::State;
 

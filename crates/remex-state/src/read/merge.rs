@@ -17,6 +17,9 @@ use crate::buffer::{Buffer, ChainKey, Lookup};
 use crate::error::Fatal;
 use crate::state::State;
 
+/// Number of keys that [`State::records`] copies from each write buffer at a time.
+const PAGE_KEYS: usize = 256;
+
 /// A key in a write buffer or in the engine, with its record at the requested revision.
 pub(super) type Found = Result<(Bytes, Lookup<Record>), Fatal>;
 
@@ -89,6 +92,28 @@ pub(crate) struct Merge {
 }
 
 impl<E: Engine> State<E> {
+    /// Returns the existing keys of a range in ascending order. Copies the write buffers in pages, so stopping early is cheap.
+    pub(crate) fn records(
+        &self,
+        range: &KeyRange,
+    ) -> impl Iterator<Item = Result<(Bytes, Record), Fatal>> {
+        let page = move |after: Option<Key>| {
+            let bounds = Bounds::of(range).after(after.as_ref(), Order::Ascending);
+            self.merge(bounds, Order::Ascending, None, PAGE_KEYS)
+        };
+        let mut merge = page(None);
+        std::iter::from_fn(move || {
+            loop {
+                match merge.next() {
+                    Some(Ok((key, Some(record)))) => return Some(Ok((key, record))),
+                    Some(Ok((_, None))) => {}
+                    Some(Err(error)) => return Some(Err(error)),
+                    None => merge = page(Some(Key::new(merge.covered.take()?))),
+                }
+            }
+        })
+    }
+
     /// Merges the keys within the bounds at a revision. `None` means the newest revision. Copies at
     /// most `buffered_max` keys from each buffer. If a buffer has more keys, the merge ends early.
     pub(crate) fn merge(
@@ -184,6 +209,14 @@ impl Iterator for Merge {
             Ok(key) => key,
             Err(error) => return Some(Err(error)),
         };
+        // The copy of the active buffer can extend beyond the last key that was copied from the frozen buffer.
+        let is_beyond = |last: &Bytes| match self.order {
+            Order::Ascending => key > *last,
+            Order::Descending => key < *last,
+        };
+        if self.covered.as_ref().is_some_and(is_beyond) {
+            return None;
+        }
         let mut answer = Lookup::Unknown;
         for layer in &mut self.layers {
             let here = |found: &Found| matches!(found, Ok((other, _)) if *other == key);

@@ -20,7 +20,6 @@ use crate::state::State;
 
 pub use changes::ChangePage;
 pub use list::list;
-pub(crate) use merge::Bounds;
 
 impl<E: Engine> State<E> {
     /// Reads a key at the newest or the requested revision.

@@ -1,11 +1,11 @@
-//! Tests of reads in transactions: their size limit, and which nodes execute them.
+//! Tests of the limits of commands, and of the reads in transactions.
 
 use std::sync::Arc;
 
 use remex_engine::MemoryEngine;
 use remex_model::{
-    ClusterVersion, Command, KeyRange, List, ListResponse, Operation, OperationResult, Outcome,
-    Term, Transaction, Value, Write, WriteResult,
+    ClusterVersion, Command, Comparison, Failure, Field, KeyRange, List, ListResponse, Operation,
+    OperationResult, Outcome, Relation, Term, Transaction, Value, Write, WriteResult,
 };
 use remex_state::{Options, State};
 
@@ -81,4 +81,39 @@ fn node_skips_reads_of_other_sessions() {
         assert_eq!(results.len(), 2);
         assert_eq!(pages(results).len(), reads, "session {session:?}");
     }
+}
+
+fn failure(outcome: Outcome) -> Option<Failure> {
+    if let Outcome::Failed { failure, .. } = outcome { Some(failure) } else { None }
+}
+
+#[test]
+fn json_comparisons_share_one_size_limit() {
+    let mut state = state(Options::default());
+    apply(&mut state, vec![put("a", 1 << 20)]);
+    for range in [KeyRange::single(&"a".into()), KeyRange::all()] {
+        let field = Field::Json { pointer: String::new(), operand: "1".into() };
+        let comparison = Comparison { range, relation: Relation::NotEqual, field };
+        for (count, expected) in [(15, None), (16, Some(Failure::TooMuchJson))] {
+            let comparisons = vec![comparison.clone(); count];
+            let transaction = Transaction { comparisons, ..Transaction::default() };
+            assert_eq!(failure(state.read_transaction(transaction).unwrap()), expected);
+        }
+    }
+}
+
+#[test]
+fn range_in_both_write_buffers_has_each_key_once() {
+    let mut state = state(Options::default());
+    apply(&mut state, (0..1000).map(|number| put(&format!("m{number}"), 1)).collect());
+    let _flush = state.freeze().unwrap();
+    apply(&mut state, vec![put("a", 1), put("z", 1)]);
+    for order in [remex_model::Order::Ascending, remex_model::Order::Descending] {
+        let list = List { limit: 1, count_max: 2000, order, ..List::default() };
+        assert_eq!(state.list(&list).unwrap().count, Some(1002));
+    }
+    let delete = transaction(vec![Operation::Write(Write::DeleteRange { range: KeyRange::all() })]);
+    let outcome = apply(&mut state, vec![Write::Transaction(Box::new(delete))]);
+    let deleted = WriteResult::Deleted { count: 1002, previous: None };
+    assert_eq!(results(outcome), [OperationResult::Write(deleted)]);
 }

@@ -125,7 +125,7 @@ impl Client {
         let renewed_at = Instant::now();
         match self.send_until(&call, deadline).await.and_then(|response| response.json()) {
             Ok(Opened { id }) => Ok(Some(Session { id, number: 0, renewed_at })),
-            // The node does not know the path, or the cluster version is too low.
+            // The node does not know the path, the cluster version is too low, or the cluster has too many sessions.
             Err(error) if matches!(error.status, Some(404 | 409)) => {
                 self.sessions().lock().refused_at = Some(Instant::now());
                 Ok(None)

@@ -11,6 +11,15 @@ const TTL_MIN: Duration = Duration::from_secs(2);
 /// Longest time to live, as in etcd.
 const TTL_MAX: Duration = Duration::from_secs(9_000_000_000);
 
+/// Longest time to live of a client session. Sessions are not listed, so an operator cannot close a forgotten session.
+const SESSION_TTL_MAX: Duration = Duration::from_secs(2 * 3600);
+
+/// Maximum number of leases, which every node keeps in memory. It is part of the log format.
+pub const LEASES_MAX: usize = 2_000_000;
+
+/// Maximum number of client sessions, in addition to [`LEASES_MAX`]. It is part of the log format.
+pub const SESSIONS_MAX: usize = 100_000;
+
 /// The lowest id of a client session. A session is a lease, but its id is higher than all ids that clients can choose. So no
 /// client can attach keys to a session, or create an ended session again.
 pub const SESSION_ID_MIN: u64 = 1 << 63;
@@ -64,13 +73,18 @@ impl Write {
     /// Returns a write that creates a lease. Raises a time to live of less than 2 seconds to 2 seconds.
     ///
     /// # Errors
-    /// Returns an error if the time to live is longer than 9,000,000,000 seconds.
+    /// Returns an error if the time to live is longer than 9,000,000,000 seconds, or than 2 hours for a session.
     pub fn grant_lease(lease: u64, ttl: Duration) -> Result<Self, Error> {
-        if ttl > TTL_MAX {
-            let (seconds, max) = (ttl.as_secs(), TTL_MAX.as_secs());
+        let (max, hint) = match lease {
+            SESSION_ID_MIN.. => {
+                (SESSION_TTL_MAX, "use a shorter time to live; each write renews the session")
+            }
+            _ => (TTL_MAX, "use a shorter time to live, or store the key without one"),
+        };
+        if ttl > max {
+            let (seconds, max) = (ttl.as_secs(), max.as_secs());
             let detail = format!("the time to live is {seconds} s, the limit is {max} s");
-            return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint("use a shorter time to live, or store the key without one"));
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint(hint));
         }
         let ttl_ms = u64::try_from(ttl.max(TTL_MIN).as_millis()).expect("the limit fits");
         Ok(Self::GrantLease { lease, ttl_ms })
@@ -143,5 +157,12 @@ mod tests {
         assert_ne!(id("a"), id("b"));
         assert_ne!(new_lease_id(None), new_lease_id(None));
         assert!((0..100).all(|_| (1..=u64::MAX / 2).contains(&new_lease_id(None))));
+    }
+
+    #[test]
+    fn session_lives_at_most_two_hours() {
+        let grant = |seconds| Write::grant_lease(SESSION_ID_MIN, Duration::from_secs(seconds));
+        assert!(grant(7200).is_ok());
+        assert_eq!(grant(7201).unwrap_err().code, ErrorCode::BadRequest);
     }
 }

@@ -46,8 +46,8 @@ pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
 pub use key::{Key, KeyRange};
 pub use lease::{
-    Lease, LeasePage, ReadLeases, SESSION_ID_MIN, is_lock_key, lock_key, lock_prefix, new_lease_id,
-    new_session_id,
+    LEASES_MAX, Lease, LeasePage, ReadLeases, SESSION_ID_MIN, SESSIONS_MAX, is_lock_key, lock_key,
+    lock_prefix, new_lease_id, new_session_id,
 };
 pub use limits::Limits;
 pub use membership::{

@@ -40,6 +40,10 @@ pub enum Failure {
     TooManyKeys,
     /// A transaction compares more than [`crate::Transaction::JSON_BYTES_MAX`] bytes as JSON.
     TooMuchJson,
+    /// The store already has [`crate::LEASES_MAX`] leases.
+    TooManyLeases,
+    /// The store already has [`crate::SESSIONS_MAX`] client sessions.
+    TooManySessions,
 }
 
 impl From<Failure> for Error {
@@ -70,6 +74,21 @@ impl From<Failure> for Error {
                 Self::new(ErrorCode::RequestTooOld, detail)
                     .hint("give each new request a higher number, and send the same numbers in its retries")
                     .effect_unknown()
+            }
+            Failure::TooManyLeases => {
+                let detail =
+                    format!("the cluster has reached its limit of {} leases", crate::LEASES_MAX);
+                Self::new(ErrorCode::Conflict, detail)
+                    .hint("revoke unused leases, or attach several keys to one lease")
+            }
+            // After a conflict, the Rust client writes without a session.
+            Failure::TooManySessions => {
+                let detail = format!(
+                    "the cluster has reached its limit of {} sessions",
+                    crate::SESSIONS_MAX
+                );
+                Self::new(ErrorCode::Conflict, detail)
+                    .hint("close unused sessions, or write without a session")
             }
             Failure::TooMuchJson => {
                 let max = crate::Transaction::JSON_BYTES_MAX;

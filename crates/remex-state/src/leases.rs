@@ -19,7 +19,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
-use remex_model::{Key, LeasePage, ReadLeases, SESSION_ID_MIN, Term};
+use remex_model::{
+    Failure, Key, LEASES_MAX, LeasePage, ReadLeases, SESSION_ID_MIN, SESSIONS_MAX, Term,
+};
 
 use crate::error::Fatal;
 use crate::rows;
@@ -65,6 +67,8 @@ impl Clock {
 pub(crate) struct Leases {
     pub(crate) clock: Clock,
     by_id: BTreeMap<u64, Lease>,
+    /// Number of client sessions in `by_id`.
+    sessions: usize,
     /// The end of each lease with its id.
     by_end: BTreeSet<(u64, u64)>,
     /// Leases that have changed since the last call of [`Leases::take_unwritten`].
@@ -98,6 +102,15 @@ impl Leases {
         self.by_id.contains_key(&lease)
     }
 
+    /// Returns a failure if a new lease or session with this id would exceed its limit.
+    pub(crate) fn check_capacity(&self, id: u64) -> Result<(), Failure> {
+        match id >= SESSION_ID_MIN {
+            true if self.sessions >= SESSIONS_MAX => Err(Failure::TooManySessions),
+            false if self.by_id.len() - self.sessions >= LEASES_MAX => Err(Failure::TooManyLeases),
+            _ => Ok(()),
+        }
+    }
+
     /// Advances the lease clock to the time of a batch.
     pub(crate) fn advance(&mut self, term: Term, steady_ms: u64) {
         if steady_ms > 0 {
@@ -123,12 +136,14 @@ impl Leases {
 
     fn insert(&mut self, id: u64, lease: Lease) {
         self.by_id.insert(id, lease);
+        self.sessions += usize::from(id >= SESSION_ID_MIN);
         self.by_end.insert((lease.end_ms, id));
         self.unwritten.insert(id);
     }
 
     pub(crate) fn remove(&mut self, id: u64) -> Option<Lease> {
         let lease = self.by_id.remove(&id)?;
+        self.sessions -= usize::from(id >= SESSION_ID_MIN);
         self.by_end.remove(&(lease.end_ms, id));
         self.unwritten.insert(id);
         Some(lease)
@@ -171,7 +186,7 @@ impl<E: Engine> State<E> {
 
     /// Returns the number of client sessions.
     pub fn session_count(&self) -> usize {
-        self.leases.by_id.range(SESSION_ID_MIN..).count()
+        self.leases.sessions
     }
 
     fn leases_after(&self, after: u64) -> impl Iterator<Item = LeaseTime> {

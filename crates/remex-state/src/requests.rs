@@ -224,6 +224,8 @@ fn encode_outcome(outcome: &Outcome, encoder: &mut Encoder<'_>) {
                 Failure::KeyNotFound(key) => (2, key.as_bytes()),
                 Failure::TooManyKeys => (3, &[][..]),
                 Failure::TooMuchJson => (4, &[][..]),
+                Failure::TooManyLeases => (5, &[][..]),
+                Failure::TooManySessions => (6, &[][..]),
                 Failure::SessionEnded(_) | Failure::RequestTooOld(_) => {
                     unreachable!("only outcomes of applied commands are stored")
                 }
@@ -308,6 +310,8 @@ fn decode_failure(decoder: &mut Decoder) -> Result<Failure, DecodeError> {
         2 => Ok(Failure::KeyNotFound(Key::new(detail))),
         3 => Ok(Failure::TooManyKeys),
         4 => Ok(Failure::TooMuchJson),
+        5 => Ok(Failure::TooManyLeases),
+        6 => Ok(Failure::TooManySessions),
         other => Err(DecodeError::unknown("kind of failure", other)),
     }
 }

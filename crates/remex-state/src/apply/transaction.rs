@@ -188,7 +188,7 @@ impl<E: Engine> State<E> {
             Write::GrantLease { lease, .. } if self.leases.exists(*lease) => {
                 Err(Failure::LeaseExists(*lease))
             }
-            Write::GrantLease { .. } => Ok(()),
+            Write::GrantLease { lease, .. } => self.leases.check_capacity(*lease),
             Write::RenewLease { lease } | Write::RevokeLease { lease }
                 if !self.leases.exists(*lease) =>
             {

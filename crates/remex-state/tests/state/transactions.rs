@@ -4,8 +4,9 @@ use std::sync::Arc;
 
 use remex_engine::MemoryEngine;
 use remex_model::{
-    ClusterVersion, Command, Comparison, Failure, Field, KeyRange, List, ListResponse, Operation,
-    OperationResult, Outcome, Relation, Term, Transaction, Value, Write, WriteResult,
+    ClusterVersion, Command, Comparison, Failure, Field, KeyRange, LEASES_MAX, List, ListResponse,
+    Operation, OperationResult, Outcome, Relation, SESSION_ID_MIN, SESSIONS_MAX, Term, Transaction,
+    Value, Write, WriteResult,
 };
 use remex_state::{Options, State};
 
@@ -116,4 +117,24 @@ fn range_in_both_write_buffers_has_each_key_once() {
     let outcome = apply(&mut state, vec![Write::Transaction(Box::new(delete))]);
     let deleted = WriteResult::Deleted { count: 1002, previous: None };
     assert_eq!(results(outcome), [OperationResult::Write(deleted)]);
+}
+
+#[test]
+fn sessions_and_leases_have_separate_limits() {
+    let mut state = state(Options::default());
+    let mut run = |writes| failure(apply(&mut state, writes));
+    let grant = |lease| Write::GrantLease { lease, ttl_ms: 2_000 };
+    for (first, max, expected) in [
+        (SESSION_ID_MIN, SESSIONS_MAX, Failure::TooManySessions),
+        (1, LEASES_MAX, Failure::TooManyLeases),
+    ] {
+        let end = first + max as u64;
+        for lease in first..end {
+            assert_eq!(run(vec![grant(lease)]), None);
+        }
+        assert_eq!(run(vec![grant(end)]), Some(expected));
+        assert_eq!(run(vec![Write::RenewLease { lease: first }]), None);
+        assert_eq!(run(vec![Write::RevokeLease { lease: first }]), None);
+        assert_eq!(run(vec![grant(end)]), None);
+    }
 }

@@ -129,7 +129,10 @@ fn text_of_failure(failure: &Failure) -> Refused {
         Failure::LeaseNotFound(_) => "requested lease not found",
         Failure::LeaseExists(_) => "lease already exists",
         Failure::KeyNotFound(_) => "key not found",
-        Failure::TooManyKeys | Failure::TooMuchJson => panic!("etcd does not have this limit"),
+        Failure::TooManyKeys
+        | Failure::TooManySessions
+        | Failure::TooManyLeases
+        | Failure::TooMuchJson => panic!("etcd does not have this limit"),
         Failure::SessionEnded(_) | Failure::RequestTooOld(_) => {
             unreachable!("the command has no idempotency key")
         }

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
-use crate::{Call, Client, Error, Item};
+use crate::{Call, Client, Error, Item, Response};
 
 /// Operations of a [`Transaction`], in the order of their execution. A read sees the writes before it. Each key
 /// can be written only once.
@@ -107,8 +107,10 @@ fn raw(value: &impl Serialize) -> Box<RawValue> {
 ///     .then(Operations::new().put("leader", "me"))
 ///     .otherwise(Operations::new().get("leader"));
 /// let result = client.transaction(&transaction).await?;
-/// if !result.succeeded {
-///     println!("the leader is {:?}", result.results[0].items()[0].value);
+/// if let Some(leader) = result.results[0].items().first() {
+///     println!("the leader is {:?}", leader.value);
+/// } else if !result.succeeded && result.repeated {
+///     println!("another client leads; read the key again to get its name");
 /// }
 /// # Ok(())
 /// # }
@@ -273,6 +275,21 @@ pub struct TransactionResult {
     pub revision: u64,
     /// One result for each applied operation, in order.
     pub results: Vec<OperationResult>,
+    /// Whether this is the stored result of an earlier attempt. Its reads then have no keys. The client retries
+    /// automatically, so every transaction with writes can have such a result.
+    #[serde(skip)]
+    pub repeated: bool,
+}
+
+impl TransactionResult {
+    /// Parses the response to [`Transaction::call`].
+    ///
+    /// # Errors
+    /// See [`Response::json`].
+    pub fn from_response(response: &Response) -> Result<Self, Error> {
+        let repeated = response.text("idempotency-replayed") == Some("true");
+        Ok(Self { repeated, ..response.json()? })
+    }
 }
 
 /// The result of one operation of a [`Transaction`].
@@ -309,7 +326,7 @@ pub enum OperationResult {
 }
 
 impl OperationResult {
-    /// Returns the keys of a read. Other operations have none.
+    /// Returns the keys of a read. Empty for other operations, and if the result is [`TransactionResult::repeated`].
     #[must_use]
     pub fn items(&self) -> &[Item] {
         if let Self::Get { items, .. } = self { items } else { &[] }
@@ -323,6 +340,6 @@ impl Client {
     /// # Errors
     /// See [`Client::send`]. For an invalid operation, the error has its position, and nothing is applied.
     pub async fn transaction(&self, transaction: &Transaction) -> Result<TransactionResult, Error> {
-        self.send(&transaction.call()).await?.json()
+        TransactionResult::from_response(&self.send(&transaction.call()).await?)
     }
 }

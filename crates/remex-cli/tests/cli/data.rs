@@ -380,3 +380,15 @@ fn bench_without_reachable_node_exits_with_6() {
     assert_eq!(report["ops"], 0);
     assert!(report["errors"]["unreachable"].as_u64().unwrap() > 0);
 }
+
+#[test]
+fn txn_explains_why_keys_are_missing() {
+    let body = r#"{"succeeded":true,"revision":2,"results":[{"get":{"items":[],"more":true}}]}"#;
+    for (head, reason) in
+        [("200 OK\r\nidempotency-replayed: true", "was retried"), ("200 OK", "too many keys")]
+    {
+        let server = ScriptedServer::start(vec![reply(head, body)]);
+        let output = run_with_input(&["txn", "-e", &server.url], b"then\nget a\nelse\ndel a\n");
+        assert!(output.expect(0, "").stderr.contains(reason), "{output:?}");
+    }
+}

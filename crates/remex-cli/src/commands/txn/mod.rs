@@ -68,7 +68,7 @@ impl Txn {
         let transaction = parse(&read(self.file).await?)?;
         let session = Session::open(globals)?;
         let response = session.send(&transaction.call()).await?;
-        let result: TransactionResult = response.json()?;
+        let result = TransactionResult::from_response(&response)?;
         let (revision, mut items) = (result.revision, Vec::new());
         let is_complete = take_items(result.results, &mut items);
         match format {
@@ -77,8 +77,11 @@ impl Txn {
             Format::Value | Format::Table => output::write(values(&items).as_bytes())?,
         }
         if !is_complete {
-            globals
-                .note("the output is incomplete, because the transaction has read too many keys");
+            let reason = match result.repeated {
+                true => "the request was retried; the transaction ran once, so read the keys again",
+                false => "the transaction has read too many keys",
+            };
+            globals.note(&format!("the output is incomplete, because {reason}"));
         }
         if result.succeeded {
             globals.note(&format!("revision {revision}"));

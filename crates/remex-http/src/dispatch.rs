@@ -237,7 +237,7 @@ fn is_long_write(request: &Request<Incoming>) -> bool {
     request.body().size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX)
         && matches!(
             (native::PROTOCOL.route_of)(request.uri().path()),
-            Some(Route::Key | Route::Batch)
+            Some(Route::Key | Route::Batch | Route::Transaction)
         )
 }
 

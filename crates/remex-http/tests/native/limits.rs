@@ -158,13 +158,15 @@ async fn client_that_stops_sending_loses_its_connection_to_one_that_sends() {
 async fn full_store_rejects_long_write_without_reading_its_body() {
     let server = Server::start().await;
     server.fake.state().is_full = true;
-    let mut client = server.connect().await;
-    let head = "PUT /v1/kv/a HTTP/1.1\nExpect: 100-continue\nContent-Length: 16384";
-    client.send(&encode_request(head, b"")).await;
-    // A server that wants to read the body responds with status 100 first.
-    let response = client.response(false).await.unwrap();
-    assert_eq!((response.status(), response.header("retry-after")), (429, Some("3600")));
-    assert_eq!(response.json()["outcome"], "not_applied");
+    for request in ["PUT /v1/kv/a", "POST /v1/batch", "POST /v1/txn"] {
+        let mut client = server.connect().await;
+        let head = format!("{request} HTTP/1.1\nExpect: 100-continue\nContent-Length: 16384");
+        client.send(&encode_request(&head, b"")).await;
+        // A server that wants to read the body responds with status 100 first.
+        let response = client.response(false).await.unwrap();
+        assert_eq!((response.status(), response.header("retry-after")), (429, Some("3600")));
+        assert_eq!(response.json()["outcome"], "not_applied");
+    }
     assert_eq!(server.fake.calls(), 0);
 }
 

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 
 use remex_model::{
-    Command, Context, Error, ErrorCode, Get, GetResponse, LeasePage, Limits, List, ListResponse,
-    Outcome, ReadLeases, ResultFuture, Service, Settings, Watch, Watcher as WatcherPort, Write,
+    Command, Context, Error, ErrorCode, Get, GetResponse, Key, LeasePage, Limits, List,
+    ListResponse, Outcome, ReadLeases, ResultFuture, Service, Settings, Watch,
+    Watcher as WatcherPort, Write,
 };
 
 use crate::cluster_settings::default_value;
@@ -13,6 +14,19 @@ use crate::node_context::NodeContext;
 use crate::watcher::{Watcher, compacted};
 
 impl NodeContext {
+    /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
+    fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
+        if error.code == ErrorCode::KeyTooLong
+            && key.chars() <= Limits::KEY_CHARS_CEILING
+            && let Some(replica) = self.requests.ready_replica()
+            && replica.check_running(read(&replica.state).get(key, None))?.record.is_some()
+        {
+            let limits = Limits::clone(&self.requests.limits.get());
+            return Ok(Limits { key_chars_max: key.chars(), ..limits });
+        }
+        Err(error)
+    }
+
     async fn open_watch(&self, context: &Context<'_>, watch: Watch) -> Result<Watcher, Error> {
         let requests = &self.requests;
         requests.check_open()?;
@@ -43,7 +57,9 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
-            requests.limits.get().admit_key(&get.key)?;
+            if let Err(error) = requests.limits.get().admit_key(&get.key) {
+                self.limits_for_stored_key(&get.key, error)?;
+            }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
             let state = read(&replica.state);
             let found = state.get(&get.key, get.options.at);
@@ -87,7 +103,10 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
-            requests.limits.get().admit_command(&command)?;
+            if let Err(error) = requests.limits.get().admit_command(&command) {
+                let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
+                self.limits_for_stored_key(key, error)?.admit_command(&command)?;
+            }
             // The boxes keep the future of a put small, which is copied several times.
             match &mut command.writes[..] {
                 [Write::Transaction(transaction)] if transaction.is_read_only() => {

@@ -71,3 +71,15 @@ fn value_larger_than_log_segment_survives_restart() {
     cluster.wait_ready().unwrap();
     assert!(crate::get(&cluster.nodes()[0], "large") == value);
 }
+
+#[test]
+fn existing_key_can_be_read_and_deleted_after_limit_is_lowered() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    put(node, "long", "1");
+    settings(node, "max-key-chars 3");
+    put(node, "a", "1");
+    let status = |method| crate::send(&mut node.client(), method, "/v1/kv/long", &[]).status;
+    assert_eq!(["PUT", "GET", "DELETE", "GET", "DELETE"].map(status), [400, 200, 200, 400, 400]);
+}

@@ -58,7 +58,9 @@ impl Bench {
         };
         let session = Session::open(globals)?;
         if self.fill {
-            fill(&session, &plan).await?;
+            let filled = fill(&session, &plan).await;
+            session.client.close_sessions().await;
+            filled?;
         }
         super::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();

@@ -53,6 +53,8 @@ fn retry_is_applied_once_after_snapshot_leader_change_and_restart() {
     cluster.node(lagging).start().unwrap();
     cluster.wait_ready().unwrap();
     assert_eq!(version(&write(&cluster.nodes()[lagging], &key)), 1);
+    let installed = cluster.nodes()[lagging].metric("remex_snapshots_installed_total", "").unwrap();
+    assert!(installed >= Some(1.0), "{installed:?}");
     cluster.node(leader).kill().unwrap();
     assert_eq!(version(&write(&cluster.nodes()[lagging], &key)), 1);
     restart_all(&mut cluster);
@@ -126,6 +128,8 @@ fn commands_close_their_sessions() {
     let node = &cluster.nodes()[0];
     wait_for_settings(node);
     assert_eq!(send(&mut node.client(), "POST", "/v1/locks/held", &[]).status, 200);
+    let labels = r#"method="POST",route="other",status="2xx""#;
+    let posts = || node.metric("remex_http_requests_total", labels).unwrap().unwrap_or(0.0);
     for (command, code) in [
         ("put a 1", 0),
         ("put a 1 --if-absent", 4),
@@ -133,11 +137,18 @@ fn commands_close_their_sessions() {
         ("del --prefix a --yes", 0),
         ("lease revoke 7", 3),
         ("settings history-age 1h", 0),
+        ("bench get --fill --keys 1 --clients 1 --duration 1s", 0),
         ("lock free -- true", 0),
         ("lock held --wait 1ms -- true", 4),
     ] {
-        let command = format!("-e {} {command}", node.address());
+        // With this timeout, a session that is not closed outlives the test.
+        let command = format!("-e {} --timeout 1h {command}", node.address());
+        let before = posts();
         let output = crate::run(&command.split(' ').collect::<Vec<_>>());
-        assert_eq!((output.code, sessions(node)), (Some(code), 0.0), "{command}: {output:?}");
+        assert_eq!(output.code, Some(code), "{command}: {output:?}");
+        // `remex lock` also grants a lease, which has the same labels as a session.
+        let leases = f64::from(command.contains(" lock "));
+        assert!(posts() - before > leases, "{command} has opened no session");
+        wait_for(&format!("closed session of {command}"), || sessions(node) == 0.0);
     }
 }

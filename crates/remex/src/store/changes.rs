@@ -25,6 +25,8 @@ pub enum Change {
     Delete {
         /// The deleted key.
         key: Key,
+        /// Whether the key was deleted because its lease expired.
+        is_expired: bool,
     },
 }
 
@@ -33,7 +35,7 @@ impl Change {
     pub fn key(&self) -> &Key {
         match self {
             Self::Put(entry) => &entry.key,
-            Self::Delete { key } => key,
+            Self::Delete { key, .. } => key,
         }
     }
 
@@ -164,7 +166,7 @@ fn change_set(changes: &RevisionChanges) -> ChangeSet {
         let key = change.key.clone();
         match &change.record {
             Some(record) => Change::Put(Entry::new(key, record.clone())),
-            None => Change::Delete { key },
+            None => Change::Delete { key, is_expired: change.is_expired },
         }
     };
     ChangeSet { revision: changes.revision, changes: changes.changes.iter().map(change).collect() }

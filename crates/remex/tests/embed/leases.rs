@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use remex::{Batch, ErrorCode};
+use remex::{Batch, Change, ErrorCode};
 
 use super::{TIMEOUT, alone, cluster, leader, text, until};
 
@@ -31,6 +31,23 @@ async fn key_with_time_to_live_is_deleted_and_dropped_lease_ends() {
     drop(kept);
     wait_for_end(&store, "b").await;
     assert_eq!(store.get("c").await.unwrap(), None, "all keys of a lease are deleted together");
+    store.close().await.unwrap();
+}
+
+#[tokio::test]
+async fn watch_distinguishes_expiry_from_delete() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = alone(folder.path()).await;
+    let mut stream = store.watch("a").await.unwrap();
+    store.put("a", "1").await.unwrap();
+    store.delete("a").await.unwrap();
+    store.put_with_ttl("a", "2", TTL).await.unwrap();
+    wait_for_end(&store, "a").await;
+    for is_expired in [false, true] {
+        let _put = stream.next().await.unwrap().unwrap();
+        let set = stream.next().await.unwrap().unwrap();
+        assert_eq!(set.changes, [Change::Delete { key: "a".into(), is_expired }]);
+    }
     store.close().await.unwrap();
 }
 

@@ -17,6 +17,9 @@ use crate::protocol::{Availability, Protocol};
 use crate::streams::{Stream, Streams};
 use crate::traffic::Traffic;
 
+/// Maximum number of long lock queues that are read at the same time.
+const LOCK_READS_MAX: usize = 2;
+
 /// State that all requests of one server share.
 #[derive(Debug)]
 pub struct ServerState {
@@ -38,6 +41,8 @@ pub struct ServerState {
     pub(crate) memory: Arc<RequestMemory>,
     /// One permit for each snapshot that may be sent at the same time.
     pub(crate) snapshots: Arc<Semaphore>,
+    /// One permit for each long lock queue that may be in memory. Every waiting client reads the whole queue.
+    pub(crate) lock_reads: Semaphore,
     pub(crate) request_ids: RequestIds,
     pub(crate) node_headers: NodeHeaders,
     is_draining: AtomicBool,
@@ -62,6 +67,7 @@ impl ServerState {
             watch_pacing: native::Pacing::default(),
             memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
             snapshots: Arc::new(Semaphore::new(options.snapshots_max)),
+            lock_reads: Semaphore::new(LOCK_READS_MAX),
             options,
             request_ids: RequestIds::new(),
             is_draining: AtomicBool::new(false),

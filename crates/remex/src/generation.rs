@@ -170,12 +170,12 @@ impl Generation {
             has_state: !status.membership().is_empty(),
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
+            read_threads: ReplicaHandle::new_read_threads(),
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));
-        Ok((
-            Self { node_context, inbox, snapshot_server, driver, background, _tasks: tasks },
-            ended,
-        ))
+        let generation =
+            Self { node_context, inbox, snapshot_server, driver, background, _tasks: tasks };
+        Ok((generation, ended))
     }
 
     /// Stops the replica without writing its state to the storage engine. Returns false if a compaction is

@@ -11,7 +11,7 @@ use remex_model::{
 use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
 use remex_state::ReadError;
-use tokio::sync::oneshot;
+use tokio::sync::{Semaphore, oneshot};
 
 use crate::cluster::Cluster;
 use crate::driver_inbox::{DriverInbox, Input};
@@ -23,6 +23,9 @@ use crate::watch::Cursor;
 /// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
 /// it.
 const GRACE: Duration = Duration::from_secs(1);
+
+/// Maximum number of threads that read ranges. Each thread needs a few megabytes of memory.
+const READ_THREADS_MAX: usize = 8;
 
 /// The parts of a running replica that requests use.
 #[derive(Debug)]
@@ -38,6 +41,8 @@ pub(crate) struct ReplicaHandle {
     pub(crate) forward_timeout: ForwardTimeout,
     /// Start of the monotonic clock of the replica.
     pub(crate) started: Instant,
+    /// One permit for each thread that may read a range.
+    pub(crate) read_threads: Arc<Semaphore>,
 }
 
 /// Why no changes could be read.
@@ -67,6 +72,11 @@ impl RequestFailure {
 }
 
 impl ReplicaHandle {
+    /// Returns the permits for the threads of a new replica.
+    pub(crate) fn new_read_threads() -> Arc<Semaphore> {
+        Arc::new(Semaphore::new(READ_THREADS_MAX))
+    }
+
     /// Returns the result of a read if the replica is still running. After it has stopped, the files of the
     /// engine may be replaced during the read.
     pub(crate) fn check_running<T>(&self, read: Result<T, ReadError>) -> Result<T, Error> {
@@ -129,7 +139,12 @@ impl ReplicaHandle {
         execute: impl FnOnce(&Self) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, Error> {
         let replica = Arc::clone(self);
-        let reading = tokio::task::spawn_blocking(move || replica.check_running(execute(&replica)));
+        let permit = Arc::clone(&self.read_threads).acquire_owned().await;
+        let reading = tokio::task::spawn_blocking(move || {
+            // The thread keeps the permit even if the client disconnects.
+            let _permit = permit;
+            replica.check_running(execute(&replica))
+        });
         match reading.await {
             Ok(result) => result,
             Err(error) => match error.try_into_panic() {

@@ -10,7 +10,7 @@ use remex_model::{
     Admin, ClusterView, Consistency, Context, Effect, Error, Metric, NodeInfo, NodeRole,
     NodeStatus, Revision, Service,
 };
-use tokio::sync::watch;
+use tokio::sync::{Semaphore, watch};
 
 use super::Builder;
 use crate::locks::lock;
@@ -47,6 +47,8 @@ pub struct Store {
 /// The running node, which all clones of a [`Store`] share. The last clone drops the node.
 pub(super) struct Shared {
     pub(super) node_context: Arc<NodeContext>,
+    /// The permit to read the queue of a lock. Otherwise all waiting callers could have a copy at the same time.
+    pub(super) lock_reads: Semaphore,
     peer_address: SocketAddr,
     /// The running node. `None` after the first call of [`Store::close`].
     node: Mutex<Option<Node>>,
@@ -108,6 +110,7 @@ impl Store {
     pub(super) fn new(node: Node, deadlines: Deadlines) -> Self {
         let shared = Shared {
             node_context: Arc::clone(&node.node_context),
+            lock_reads: Semaphore::new(1),
             peer_address: node.peer_address(),
             node: Mutex::new(Some(node)),
             closed: watch::Sender::new(None),

@@ -79,14 +79,19 @@ impl Store {
         let end = after(lock.wait).into();
         self.batch(Batch::new().put_leased(lock_key(name, lease), lock.value, lease)).await?;
         loop {
-            let Listing { revision, entries } = self.lock_queue(name).await?;
+            // After this read, the local state is current. So no caller waits for a quorum while it has the permit.
+            self.get(lock_key(name, lease)).await?;
+            let permit = self.shared.lock_reads.acquire().await;
+            let Listing { revision, entries } = self.stale().lock_queue(name).await?;
             let previous = match entries.iter().position(|entry| entry.lease == lease) {
                 None => return Err(left_queue(name)),
                 Some(0) => return Ok(entries[0].create_revision),
-                Some(position) => &entries[position - 1].key,
+                Some(position) => entries[position - 1].key.clone(),
             };
-            if timeout_at(end, self.wait_for_delete(previous, revision)).await.is_err() {
-                let detail = format!("the lock `{name}` is held by {}", quoted(&entries[0].key));
+            let holder = quoted(&entries[0].key);
+            drop((entries, permit));
+            if timeout_at(end, self.wait_for_delete(&previous, revision)).await.is_err() {
+                let detail = format!("the lock `{name}` is held by {holder}");
                 return Err(Error::new(ErrorCode::LockHeld, detail));
             }
         }

@@ -14,6 +14,9 @@ use crate::state::ServerState;
 /// Number of keys that are read at a time.
 const PAGE_KEYS: usize = 1_000;
 
+/// Number of keys that a request can read without a permit of [`ServerState::lock_reads`].
+const SHORT_QUEUE_KEYS: usize = 8;
+
 /// Maximum number of keys in a [`Queue`].
 const KEYS_MAX: usize = 100;
 
@@ -58,11 +61,13 @@ pub(crate) async fn wait_for_holder(
     loop {
         let queue = read(shared, name, after);
         // The client may have waited for longer than the time limit of a request.
-        let queue = CurrentRequest::get().restarted().run(queue).await?;
+        let mut queue = CurrentRequest::get().restarted().run(queue).await?;
         let is_held = queue.holder().is_some_and(|holder| holder.revision > after);
         if is_held || Instant::now() >= end {
             return Ok(queue);
         }
+        // The memory of a waiting client must not depend on the length of the queue.
+        queue.first.clear();
         tokio::select! {
             changed = wait_for_change(shared, name, &queue) => changed?,
             () = tokio::time::sleep_until(end.into()) => {}
@@ -79,9 +84,20 @@ async fn read(shared: &ServerState, name: &LockName, after: Revision) -> Result<
     let mut queue = Queue { revision: after, first: BTreeSet::new(), previous: None };
     let limit = PAGE_KEYS.min(shared.service.limits().list_keys_max);
     let mut list = List { range: name.range(), limit, keys_only: true, ..List::default() };
-    let mut consistency = Consistency::Linearizable;
+    let short = List { limit: limit.min(SHORT_QUEUE_KEYS), ..list.clone() };
+    let mut page = layers::list(shared, short, Consistency::Linearizable).await?;
+    // A request with a permit reads only local state, so it never waits for a quorum.
+    let read_local = |list| {
+        CurrentRequest::get().restarted().run(layers::list(shared, list, Consistency::Stale))
+    };
+    let _permit;
+    if page.more {
+        list.options.min_revision = Some(page.revision);
+        drop(page);
+        _permit = shared.lock_reads.acquire().await;
+        page = read_local(list.clone()).await?;
+    }
     loop {
-        let page = layers::list(shared, list.clone(), consistency).await?;
         queue.revision = page.revision;
         let last = page.items.last().filter(|_| page.more).map(|item| item.key.clone());
         for item in page.items.into_iter().filter(|item| name.has(&item.key, &item.record)) {
@@ -100,7 +116,7 @@ async fn read(shared: &ServerState, name: &LockName, after: Revision) -> Result<
         // The state at an old revision never changes, so a stale read returns the same page.
         list.after = Some(last);
         list.options = ReadOptions { min_revision: Some(page.revision), at: Some(page.revision) };
-        consistency = Consistency::Stale;
+        page = read_local(list.clone()).await?;
     }
 }
 

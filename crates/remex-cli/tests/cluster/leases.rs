@@ -128,3 +128,16 @@ fn node_without_quorum_ends_no_lease() {
     cluster.wait_ready().unwrap();
     wait_for("end of the lease", || !exists(&cluster.nodes()[leader], "a"));
 }
+
+#[test]
+fn lease_is_zero_or_hexadecimal_text_up_to_highest_id() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    for (lease, expected) in [("0", r#""succeeded":true"#), ("42", "in quotes")] {
+        let body = format!(r#"{{"if":[{{"key":"a","lease":{lease}}}]}}"#);
+        let reply = node.client().request("POST", "/v1/txn", &[], body.as_bytes()).unwrap();
+        assert!(reply.text().contains(expected), "{}", reply.text());
+    }
+    let reply = node.get("/v1/leases/ffffffffffffffff").unwrap();
+    assert!(reply.text().contains("the highest id is 7fffffffffffffff"), "{}", reply.text());
+}

@@ -21,8 +21,10 @@ pub(crate) fn parse(text: &str) -> Result<u64, Error> {
     let id = u64::from_str_radix(text, 16).ok().filter(|_| is_hexadecimal);
     id.filter(|id| i64::try_from(*id).is_ok()).ok_or_else(|| {
         let detail = format!("`{text}` is not the id of a lease");
-        Error::new(ErrorCode::BadRequest, detail)
-            .hint("an id has up to 16 hexadecimal digits; for all ids, send GET /v1/leases")
+        Error::new(ErrorCode::BadRequest, detail).hint(match id {
+            Some(_) => "the highest id is 7fffffffffffffff",
+            None => "an id has up to 16 hexadecimal digits; for all ids, send GET /v1/leases",
+        })
     })
 }
 

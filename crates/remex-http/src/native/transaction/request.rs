@@ -221,7 +221,15 @@ fn fields(body: &ConditionBody<'_>, relation: Relation) -> Result<Vec<Field>, Er
     fields.extend(body.create_revision.map(Field::CreateRevision));
     fields.extend(body.version.map(Field::Version));
     if let Some(id) = &body.lease {
-        fields.push(Field::Lease(lease(id)?));
+        // Other numbers are ambiguous, because ids are hexadecimal.
+        fields.push(Field::Lease(match serde_json::from_str::<String>(id.get()) {
+            Ok(id) => lease(&id)?,
+            Err(_) if id.get() == "0" => 0,
+            Err(_) => {
+                let detail = format!("`lease` is `{id}`, which is neither a string nor 0");
+                return Err(invalid(detail, "write the id of the lease in quotes"));
+            }
+        }));
     }
     if let Some(value) = body.value {
         fields.push(json_field("value", "", value, relation)?);
@@ -270,7 +278,7 @@ fn json_field(
 fn lease(text: &str) -> Result<u64, Error> {
     crate::native::lease::parse(text).map_err(|_without_field_name| {
         let detail = format!("`lease` is `{text}`, which is not the id of a lease");
-        invalid(detail, "an id has up to 16 hexadecimal digits")
+        invalid(detail, "an id is a hexadecimal number up to 7fffffffffffffff")
     })
 }
 

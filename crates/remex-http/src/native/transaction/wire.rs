@@ -43,7 +43,7 @@ pub(super) struct ConditionBody<'a> {
     pub(super) create_revision: Option<u64>,
     pub(super) version: Option<u64>,
     #[serde(borrow)]
-    pub(super) lease: Option<Cow<'a, str>>,
+    pub(super) lease: Option<&'a RawValue>,
     #[serde(borrow, default, deserialize_with = "present")]
     pub(super) value: Option<&'a RawValue>,
     #[serde(borrow)]

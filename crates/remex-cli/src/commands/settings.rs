@@ -2,10 +2,11 @@
 
 use clap::Args;
 use remex_client::{Call, SettingAction};
+use remex_model::Setting;
 use serde_json::Value;
 
 use crate::cli::Globals;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::output::{self, Format};
 use crate::session::Session;
 
@@ -64,7 +65,14 @@ impl Settings {
         };
         let is_shown = action != SettingAction::Unset;
         let call = Call::setting(&name, self.prefix.as_deref(), action);
-        let response = session.send(&call).await?;
+        let response = session.send(&call).await.map_err(|error| {
+            // The node checks the name, because a newer node can have more settings than this program.
+            let is_unknown = error.status == Some(404) && Setting::from_name(&name).is_err();
+            match is_unknown || error.status == Some(400) {
+                true => Failure { exit: Exit::Usage, ..error.into() },
+                false => error.into(),
+            }
+        })?;
         match format {
             _ if !is_shown => Ok(()),
             Format::Json => output::document(&response.body),

@@ -83,3 +83,29 @@ fn existing_key_can_be_read_and_deleted_after_limit_is_lowered() {
     let status = |method| crate::send(&mut node.client(), method, "/v1/kv/long", &[]).status;
     assert_eq!(["PUT", "GET", "DELETE", "GET", "DELETE"].map(status), [400, 200, 200, 400, 400]);
 }
+
+#[test]
+fn several_settings_change_together_or_not_at_all() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    let change = |body: &str| {
+        node.client().request("PUT", "/v1/settings", &[], body.as_bytes()).unwrap().status
+    };
+    assert_eq!(change(r#"{"history-age":"2h","max-txn-ops":64}"#), 200);
+    for invalid in [r#""unknown":1"#, r#""max-txn-ops":null"#, r#""max-key-chars":999999"#, ""] {
+        assert_eq!(change(&format!(r#"{{"history-age":"3h",{invalid}}}"#)), 400, "{invalid}");
+    }
+    let all = node.get("/v1/settings").unwrap().json().unwrap();
+    assert_eq!(all["settings"]["history-age"], "2h");
+    assert_eq!(all["settings"]["max-txn-ops"], 64);
+}
+
+#[test]
+fn invalid_name_or_value_is_usage_error() {
+    let cluster = start(1);
+    for arguments in [&["settings", "histor-age"][..], &["settings", "history-age", "24"]] {
+        let output = run_on(&cluster.nodes()[0], arguments);
+        assert_eq!(output.code, Some(2), "{output:?}");
+    }
+}

@@ -72,7 +72,7 @@ GET POST        /v1/cluster/members           list the members, add one
 GET DELETE      /v1/cluster/members/{name}    show or remove a member
 POST            /v1/cluster/members/{name}/promote   also /demote
 POST            /v1/cluster/leader/transfer   transfer leadership
-GET             /v1/settings        limits and retention, equal on all nodes
+GET PUT         /v1/settings        limits and retention, equal on all nodes
 GET PUT DELETE  /v1/settings/{name}           show, change or remove a setting
 GET             /v1/snapshot        download a snapshot
 GET PUT         /v1/log-level       log level of this node

@@ -80,7 +80,10 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
         .route("/v1/cluster/members/{member}/promote", only(POST, post(members::promote)))
         .route("/v1/cluster/members/{member}/demote", only(POST, post(members::demote)))
         .route("/v1/cluster/leader/transfer", only(POST, post(members::transfer)))
-        .route("/v1/settings", only(READ, get(settings::list)))
+        .route(
+            "/v1/settings",
+            only("GET, HEAD, PUT, OPTIONS", get(settings::list).put(settings::change)),
+        )
         .route("/v1/settings/{name}", any(settings::one))
         .route("/v1/snapshot", only(READ, get(node::snapshot)))
         .route("/v1/watch", only(READ, get(watch::watch)))

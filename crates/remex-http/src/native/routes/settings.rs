@@ -20,7 +20,7 @@ use crate::state::ServerState;
 /// Maximum number of prefixes with their own settings. Each of them costs some time for every write.
 const PREFIXES_MAX: usize = 100;
 
-const VALUE_HINT: &str = "the body is the new value, for example 2h, 16KiB or 1000";
+const VALUE_HINT: &str = "use a value such as 2h, 16KiB or 1000";
 
 /// Lists all settings that have a value.
 pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
@@ -40,6 +40,40 @@ pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
     response::info(&uri, &BTreeMap::from([("settings", settings), ("prefixes", prefixes.into())]))
 }
 
+/// Changes several settings together, or none of them.
+pub(crate) async fn change(State(shared): Shared, parts: Parts, body: Body) -> HandlerResult {
+    let query = Query::parse(parts.uri.query(), &["prefix", "pretty"])?;
+    let is_pretty = query.flag("pretty")?;
+    let prefix = Bytes::copy_from_slice(query.text("prefix").unwrap_or_default().as_bytes());
+    let body = body::bytes(&shared, &parts, body).await?;
+    let values = serde_json::from_slice::<Map<String, Value>>(&body).ok();
+    let mut values = values.filter(|values| !values.is_empty()).ok_or_else(|| {
+        Error::new(ErrorCode::BadRequest, "the body is not a JSON object with at least one setting")
+            .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)
+    })?;
+    let mut writes = Vec::new();
+    for (name, json) in &mut values {
+        let setting = Setting::from_name(name).map_err(|mut error| {
+            error.code = ErrorCode::BadRequest;
+            error
+        })?;
+        let value = parse_value(setting, json.to_string().trim_matches('"'))?;
+        *json = value_json(setting, value);
+        writes.push(Write::Set { setting, prefix: prefix.clone(), value: Some(value) });
+    }
+    let settings = layers::settings(&shared).await?;
+    check_prefixes(&settings, &prefix)?;
+    set(&shared, &parts, writes).await?;
+    Ok(response::json(StatusCode::OK, &values, is_pretty))
+}
+
+fn parse_value(setting: Setting, text: &str) -> Result<u64, Error> {
+    setting.unit().parse(text).map_err(|reason| {
+        let detail = format!("`{text}` is not a valid value for `{}`: {reason}", setting.name());
+        Error::new(ErrorCode::BadRequest, detail).hint(VALUE_HINT)
+    })
+}
+
 /// Shows, changes or removes the value of one setting.
 pub(crate) async fn one(
     State(shared): Shared,
@@ -57,19 +91,16 @@ pub(crate) async fn one(
             stored(&settings, setting, &prefix)?
         }
         Method::DELETE => {
-            set(&shared, &parts, setting, prefix, None).await?;
+            set(&shared, &parts, vec![Write::Set { setting, prefix, value: None }]).await?;
             return Ok(response::empty(StatusCode::NO_CONTENT));
         }
         Method::PUT => {
             let text = body::bytes(&shared, &parts, body).await?;
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
-            let value = setting.unit().parse(text).map_err(|reason| {
-                let detail = format!("`{text}` is not a valid value for `{name}`: {reason}");
-                Error::new(ErrorCode::BadRequest, detail).hint(VALUE_HINT)
-            })?;
+            let value = parse_value(setting, text)?;
             let settings = layers::settings(&shared).await?;
             check_prefixes(&settings, &prefix)?;
-            set(&shared, &parts, setting, prefix, Some(value)).await?;
+            set(&shared, &parts, vec![Write::Set { setting, prefix, value: Some(value) }]).await?;
             value
         }
         _ => return response::other_method(&parts.method, "GET, HEAD, PUT, DELETE, OPTIONS"),
@@ -104,12 +135,9 @@ fn stored(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<u64, 
 async fn set(
     shared: &ServerState,
     parts: &Parts,
-    setting: Setting,
-    prefix: Bytes,
-    value: Option<u64>,
+    writes: Vec<Write>,
 ) -> Result<(), layers::Problem> {
     let request_key = convert::request_key(&parts.headers)?;
-    let writes = vec![Write::Set { setting, prefix, value }];
     let command = Command { request_key, writes, ..Command::default() };
     convert::written(layers::write(shared, command).await?, &[]).map(drop)
 }

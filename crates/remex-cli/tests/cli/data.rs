@@ -384,11 +384,32 @@ fn bench_without_reachable_node_exits_with_6() {
 #[test]
 fn txn_explains_why_keys_are_missing() {
     let body = r#"{"succeeded":true,"revision":2,"results":[{"get":{"items":[],"more":true}}]}"#;
-    for (head, reason) in
-        [("200 OK\r\nidempotency-replayed: true", "was retried"), ("200 OK", "too many keys")]
+    for (head, code, reason) in
+        [("200 OK\r\nidempotency-replayed: true", 1, "was retried"), ("200 OK", 0, "too many keys")]
     {
         let server = ScriptedServer::start(vec![reply(head, body)]);
         let output = run_with_input(&["txn", "-e", &server.url], b"then\nget a\nelse\ndel a\n");
-        assert!(output.expect(0, "").stderr.contains(reason), "{output:?}");
+        assert!(output.expect(code, "").stderr.contains(reason), "{output:?}");
     }
+}
+
+#[test]
+fn txn_rejects_text_that_is_probably_a_mistake() {
+    for (text, reason) in [
+        ("if n != 10 # c", "a comment needs its own line"),
+        ("if n = 10 then put z 1", "each operation needs its own line"),
+        ("then put a 1 else get a", "each operation needs its own line"),
+        ("then put k v --ttl 30s", "options are not supported"),
+        ("then put --ttl 30s k v", "put has no option --ttl"),
+        ("then put f @env", "cannot read a value from a file"),
+        ("then del --prefix", "expected: del --prefix P"),
+        ("then del --prefix a # c", "expected: del --prefix P"),
+    ] {
+        let output = run_with_input(&["txn"], text.as_bytes());
+        assert!(output.expect(2, "").stderr.contains(reason), "{text}: {output:?}");
+    }
+    let body = r#"{"succeeded":true,"revision":2,"results":[]}"#;
+    let server = ScriptedServer::start(vec![reply("200 OK", body)]);
+    let valid = b"then\nput a \"@b # c --d\"\nput color #fff\nput b now and then";
+    run_with_input(&["txn", "-e", &server.url], valid).expect(0, "");
 }

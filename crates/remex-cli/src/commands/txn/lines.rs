@@ -54,8 +54,14 @@ fn operation(operations: Operations, line: &str) -> Result<Operations, String> {
     let (name, arguments) = split_word(line);
     let (key, rest) = split_word(arguments);
     match (name, key, rest) {
+        ("del", "--prefix", prefix) if prefix.split_whitespace().count() == 1 => {
+            Ok(operations.delete_prefix(prefix))
+        }
+        ("del", "--prefix", _) => Err("expected: del --prefix P".to_owned()),
+        ("put" | "del" | "get" | "ls", option, _) if is_option(option) => {
+            Err(format!("{name} has no option {option} in a transaction"))
+        }
         ("put", key, value) if !value.is_empty() => put(operations, key, value),
-        ("del", "--prefix", prefix) if !prefix.is_empty() => Ok(operations.delete_prefix(prefix)),
         ("del", key, "") if !key.is_empty() => Ok(operations.delete(key)),
         ("get", key, "") if !key.is_empty() => Ok(operations.get(key)),
         ("ls", prefix, "") => Ok(operations.list(prefix)),
@@ -68,13 +74,39 @@ fn operation(operations: Operations, line: &str) -> Result<Operations, String> {
 }
 
 fn put(operations: Operations, key: &str, value: &str) -> Result<Operations, String> {
-    match serde_json::from_str::<&RawValue>(value) {
-        Ok(json) => Ok(operations.put_json(key, json)),
-        Err(error) if Value::begins_like_json(value.as_bytes()) => {
-            Err(format!("the value begins like JSON, but is not JSON: {error}"))
-        }
-        Err(_) => Ok(operations.put_text(key, value)),
-    }
+    check_value(value, &[])?;
+    Ok(match serde_json::from_str::<&RawValue>(value) {
+        Ok(json) => operations.put_json(key, json),
+        Err(_) => operations.put_text(key, value),
+    })
+}
+
+/// Rejects a value that is not JSON and is probably a mistake. The `keywords` must not follow the first word.
+fn check_value(value: &str, keywords: &[&str]) -> Result<(), String> {
+    let Err(error) = serde_json::from_str::<&RawValue>(value) else { return Ok(()) };
+    let words: Vec<&str> = value.split_whitespace().collect();
+    let is_section =
+        |pair: &[&str]| matches!(pair, ["then" | "else", "put" | "del" | "get" | "ls"]);
+    let mistake = if value.starts_with('@') || value == "-" {
+        "a transaction cannot read a value from a file or from standard input"
+    } else if value.starts_with("# ") || words.iter().skip(1).any(|word| word.starts_with('#')) {
+        "a comment needs its own line"
+    } else if words.windows(2).any(is_section)
+        || words.iter().skip(1).any(|word| keywords.contains(word))
+    {
+        "each condition and each operation needs its own line"
+    } else if words.iter().any(|word| is_option(word)) {
+        "options are not supported in a transaction"
+    } else if Value::begins_like_json(value.as_bytes()) {
+        return Err(format!("the value begins like JSON, but is not JSON: {error}"));
+    } else {
+        return Ok(());
+    };
+    Err(format!("{mistake}; if '{value}' is the value, write it in double quotes"))
+}
+
+fn is_option(word: &str) -> bool {
+    word.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_alphabetic))
 }
 
 fn condition(transaction: Transaction, line: &str) -> Result<Transaction, String> {
@@ -106,6 +138,7 @@ fn condition(transaction: Transaction, line: &str) -> Result<Transaction, String
         return Err("the condition has no value to compare with".to_owned());
     }
     let number = || operand.parse().ok().ok_or_else(|| format!("'{operand}' is not a number"));
+    check_value(operand, &["then", "else", "and", "or", "&&", "||"])?;
     let json = || serde_json::from_str(operand).unwrap_or_else(|_| operand.into());
     let field = match name {
         "value" => Field::Value(json()),

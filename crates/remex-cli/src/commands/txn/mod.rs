@@ -48,6 +48,7 @@ Lines that start with # are comments. For keys with spaces and for nested transa
 transaction in the JSON format of the HTTP API.
 
 Exit code 4 if a condition does not hold. Prints the revision on standard error.
+Exit code 1 if `then` was applied, but the response with the values that were read is lost.
 Output formats: value (default; the values that were read, one per line), ndjson (the keys that were
 read, one JSON object per line), json (the object of the API).
 
@@ -76,12 +77,22 @@ impl Txn {
             Format::Ndjson => output::write(ls::lines(&items).as_bytes())?,
             Format::Value | Format::Table => output::write(values(&items).as_bytes())?,
         }
-        if !is_complete {
-            let reason = match result.repeated {
-                true => "the request was retried; the transaction ran once, so read the keys again",
-                false => "the transaction has read too many keys",
+        if !is_complete && result.repeated {
+            let (exit, section) = match result.succeeded {
+                true => (Exit::Failure, "then"),
+                false => (Exit::ConditionFailed, "else"),
             };
-            globals.note(&format!("the output is incomplete, because {reason}"));
+            let message = format!(
+                "`{section}` was applied at revision {revision}, but its reads are lost, \
+                 because the request was retried"
+            );
+            return Err(Failure::new(exit, message).hint(
+                "do not repeat the transaction; for previous values, use remex get with --rev",
+            ));
+        }
+        if !is_complete {
+            globals
+                .note("the output is incomplete, because the transaction has read too many keys");
         }
         if result.succeeded {
             globals.note(&format!("revision {revision}"));

@@ -122,7 +122,7 @@ impl CachedValues {
     }
 
     /// Returns whether the values came from the cluster, and the cache follows their changes. The cache notices a silent
-    /// loss of the cluster within 15 seconds plus the timeout of the client.
+    /// loss of the cluster within 6 seconds plus the timeout of the client.
     #[must_use]
     pub fn is_fresh(&self) -> bool {
         self.is_fresh

@@ -170,6 +170,15 @@ impl Client {
         }
     }
 
+    /// Lets the next calls try all other endpoints before this endpoint.
+    pub(crate) fn try_last(&self, endpoint: &str) {
+        let pools = &self.shared.pools;
+        if let Some(position) = pools.iter().position(|pool| pool.endpoint.to_string() == endpoint)
+        {
+            self.shared.preferred.store((position + 1) % pools.len(), Ordering::Relaxed);
+        }
+    }
+
     /// Sends a call unchanged, with retries until the deadline.
     pub(crate) async fn send_until(
         &self,

@@ -20,9 +20,9 @@ use crate::pool::Pool;
 use crate::{Call, Client, Code, Error, Item, Key, Outcome, retry};
 
 /// The node sends at least one event in this time.
-const HEARTBEAT: &str = "5s";
+const HEARTBEAT: &str = "2s";
 /// Time without an event after which the client uses another node.
-const SILENCE_MAX: Duration = Duration::from_secs(15);
+const SILENCE_MAX: Duration = Duration::from_secs(6);
 /// Maximum size of the changes of one revision, and of the list of existing keys.
 const EVENT_BYTES_MAX: usize = 256 * 1024 * 1024;
 
@@ -272,6 +272,10 @@ impl WatchStream {
             let event = match connection.next().await {
                 Ok(Some(event)) => event,
                 ended => {
+                    if connection.waiting_since.is_some_and(|since| since.elapsed() >= SILENCE_MAX)
+                    {
+                        self.client.try_last(&connection.endpoint);
+                    }
                     self.connection = None;
                     self.failures += 1;
                     ended?;
@@ -434,11 +438,11 @@ mod tests {
     #[test]
     fn call_continues_after_position() {
         let watch = Watch { from: Some(7), previous: true, ..Watch::key("a b") };
-        assert_eq!(watch.call().path, "/v1/watch?key=a%20b&from=7&prev&heartbeat=5s");
+        assert_eq!(watch.call().path, "/v1/watch?key=a%20b&from=7&prev&heartbeat=2s");
         let call = watch.call_after(Some(9));
-        assert_eq!(call.path, "/v1/watch?key=a%20b&prev&heartbeat=5s");
+        assert_eq!(call.path, "/v1/watch?key=a%20b&prev&heartbeat=2s");
         assert!(call.headers.contains(&("last-event-id", "9".to_owned())));
         let call = Watch { initial: true, ..Watch::prefix("p/") }.call();
-        assert_eq!(call.path, "/v1/watch?prefix=p%2F&initial&heartbeat=5s");
+        assert_eq!(call.path, "/v1/watch?prefix=p%2F&initial&heartbeat=2s");
     }
 }

@@ -31,7 +31,7 @@ Examples:
   remex watch app/config
   remex watch --prefix app/ --initial
   remex watch --prefix app/ --from 42 -o json | jq -r .key
-  remex watch app/config --exec 'cat > app.json && systemctl reload app'")]
+  remex watch app/config --types put --exec 'cat > app.json && systemctl reload app'")]
 pub(crate) struct Watch {
     /// The keys
     #[arg(required_unless_present_any = ["prefix", "start"])]
@@ -66,6 +66,13 @@ impl Watch {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format =
             output::choose(globals.output, &[Format::Table, Format::Ndjson, Format::Json])?;
+        if let (Some(start), Some(end)) = (&self.start, &self.end)
+            && start >= end
+        {
+            return Err(Failure::usage(format!(
+                "--end '{end}' must be greater than --start '{start}'"
+            )));
+        }
         let session = Session::open(globals)?;
         let watch = WatchOptions {
             keys: self.key,
@@ -154,8 +161,14 @@ async fn execute(command: &str, event: &WatchEvent) -> Result<(), Failure> {
         let failed = |reason: String| {
             let message =
                 format!("the command for the change of {key} at revision {revision} {reason}");
+            // Existing keys are not in the order of their revisions, so `--from` would skip some of them.
+            let option = if event.is_initial {
+                "--initial".to_owned()
+            } else {
+                format!("--from {revision}")
+            };
             Failure::new(Exit::Failure, message)
-                .hint(format!("to repeat this change, run the watch again with --from {revision}"))
+                .hint(format!("to repeat this change, run the watch again with {option}"))
         };
         let cannot_run = |error| failed(format!("cannot run: {error}"));
         let mut child = tokio::process::Command::new("/bin/sh")

@@ -81,3 +81,15 @@ fn watch_sends_ranges_and_filters_and_prints_previous_value() {
         "{request}"
     );
 }
+
+#[test]
+fn failed_command_for_existing_key_advises_initial() {
+    let server = ScriptedServer::start(vec![reply(OPEN, &format!("{PUT}\n"))]);
+    let output = run(&["watch", "a", "--initial", "--exec", "false", "-e", &server.url]);
+    assert!(output.expect(1, "").stderr.ends_with("again with --initial\n"), "{output:?}");
+}
+
+#[test]
+fn empty_range_is_usage_error() {
+    run(&["watch", "--start", "z", "--end", "a"]).expect(2, "");
+}

@@ -6,14 +6,14 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 
 use remex::{Config, Node};
-use remex_client::{Batch, Client, Watch};
+use remex_client::{Batch, Client, Options, Watch};
 use remex_http::ServerConfig;
 use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
 use crate::load::Load;
-use crate::{binary, expect_success, put, run_on, start};
+use crate::{binary, expect_success, put, run_on, start, wait_for};
 
 /// Number of writes between two failures.
 const WRITES: u64 = 100;
@@ -168,4 +168,20 @@ async fn slow_watch_continues_from_history_or_ends_as_compacted() {
     let (revisions, code) = read_late(2_000).await;
     assert_eq!(code.as_deref(), Some("compacted"));
     assert!(revisions.len() < all.len() && all.starts_with(&revisions), "{revisions:?}");
+}
+
+#[tokio::test]
+async fn watch_does_not_return_to_silent_node() {
+    let cluster = start(3);
+    let nodes = cluster.nodes();
+    let endpoints = nodes.iter().map(|node| node.address().to_string().parse().unwrap());
+    // With this timeout, another attempt at the paused node would take longer than the test.
+    let options = Options { timeout: TEST_TIMEOUT * 10, ..Options::default() };
+    let client = Client::new(endpoints.collect(), options).unwrap();
+    let mut stream = client.watch(Watch::key("a")).await.unwrap();
+    nodes[0].pause().unwrap();
+    let write = || nodes[1].client().request("PUT", "/v1/kv/a", &[], b"1");
+    wait_for("write", || write().is_ok_and(|reply| reply.status < 300));
+    let event = tokio::time::timeout(TEST_TIMEOUT, stream.next()).await.unwrap().unwrap();
+    assert_eq!(event.changes[0].value_bytes(), "1");
 }

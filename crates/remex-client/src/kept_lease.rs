@@ -6,7 +6,7 @@ use tokio::sync::watch;
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep_until, timeout_at};
 
-use crate::{Client, Deleted, Error, GrantLease, Lease};
+use crate::{Client, Deleted, Error, GrantLease, Lease, Loss};
 
 /// The task renews a lease after its time to live divided by this number.
 const RENEWAL_PART: u32 = 3;
@@ -51,12 +51,20 @@ impl KeptLease {
     /// Waits until the lease is lost, or will be lost within `margin` unless a node confirms a renewal. A program
     /// that needs the lease can use this time to stop its work.
     pub async fn ends_within(&self, margin: Duration) {
+        self.wait_for_loss(margin).await;
+    }
+
+    /// Waits like [`KeptLease::ends_within`], and returns the reason.
+    pub(crate) async fn wait_for_loss(&self, margin: Duration) -> Loss {
         let mut end = self.end.clone();
         loop {
             let time = end.borrow_and_update().and_then(|time| time.checked_sub(margin));
-            let Some(time) = time else { return };
+            let Some(time) = time else { return Loss::NotRenewed };
             // The channel closes only if the task has panicked. Then nothing renews the lease.
-            let Ok(Ok(())) = timeout_at(time, end.changed()).await else { return };
+            let Ok(Ok(())) = timeout_at(time, end.changed()).await else { return Loss::NotRenewed };
+            if self.is_lost() && Instant::now() < time {
+                return Loss::Removed;
+            }
         }
     }
 

@@ -88,7 +88,7 @@ pub use http::Method;
 pub use kept_lease::KeptLease;
 pub use lease::{GrantLease, KeyLease, Lease, LeasePage};
 pub use list::{Item, Key, List, Page, Pages};
-pub use lock::{Lock, LockGuard, LockKey, LockState};
+pub use lock::{Lock, LockGuard, LockKey, LockState, Loss};
 pub use members::{AddMember, ChangeMember, Leader, Members, Transfer};
 pub use nodes::{Cluster, Disk, Member, Node, Quorum};
 pub use put::{Condition, Put, PutResult};

@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Options for taking a lock.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Lock {
-    /// How long to wait if another client holds the lock. [`Duration::MAX`] sets no limit.
+    /// How long to wait if another client holds the lock, or the cluster has no quorum. [`Duration::MAX`] sets no limit.
     pub wait: Duration,
     /// Time after which the lock is released if this client fails.
     pub ttl: Duration,
@@ -62,6 +62,15 @@ fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> 
         serde_json::Value::String(text) => text,
         other => other.to_string(),
     })
+}
+
+/// The reason why a client has lost a lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// No node has confirmed a renewal in time.
+    NotRenewed,
+    /// A client has revoked the lease or deleted the key.
+    Removed,
 }
 
 /// A lock that this client holds. A background task renews its lease.
@@ -109,6 +118,11 @@ impl LockGuard {
     /// Waits until the lock is lost, or could be lost within `margin`, because no node confirms its renewal. Use `margin` to
     /// stop your work before another client can get the lock.
     pub async fn lost(&self, margin: Duration) {
+        self.wait_for_loss(margin).await;
+    }
+
+    /// Waits like [`LockGuard::lost`], and returns the reason.
+    pub async fn wait_for_loss(&self, margin: Duration) -> Loss {
         let overtaken = async {
             loop {
                 match self.client.poll_lock(&self.name, self.revision, POLL_MAX).await {
@@ -124,8 +138,9 @@ impl LockGuard {
             }
         };
         tokio::select! {
-            () = self.lease.ends_within(margin) => {}
-            () = overtaken => {}
+            biased;
+            loss = self.lease.wait_for_loss(margin) => loss,
+            () = overtaken => Loss::Removed,
         }
     }
 
@@ -166,13 +181,14 @@ impl Client {
             return Err(Error::bad_request("the name of the lock is empty")
                 .hint("use a name with at least one character"));
         }
+        let end = Instant::now().checked_add(lock.wait);
         let mut stop = pin!(stop);
         let lease = tokio::select! {
-            lease = self.keep_lease(lock.ttl) => lease?,
+            lease = self.lock_lease(lock.ttl, end) => lease?,
             () = &mut stop => return Ok(None),
         };
         let taken = tokio::select! {
-            taken = self.take(name, lock, &lease) => taken.map(Some),
+            taken = self.take(name, lock, &lease, end) => taken.map(Some),
             () = &mut stop => Ok(None),
         };
         match taken {
@@ -189,14 +205,27 @@ impl Client {
         }
     }
 
+    /// Grants the lease of a lock. Waits for a quorum until `end`.
+    async fn lock_lease(&self, ttl: Duration, end: Option<Instant>) -> Result<KeptLease, Error> {
+        loop {
+            let start = Instant::now();
+            match self.keep_lease(ttl).await {
+                Err(error) if should_retry(&error, end) => sleep(PAUSE).await,
+                // The wait for the quorum has used most of the time to live. The unused lease expires.
+                Ok(lease) if start.elapsed() > lease.ttl() / 2 && has_time(end) => {}
+                lease => return lease,
+            }
+        }
+    }
+
     /// Writes the key of this client, and waits until it holds the lock. Returns the key and its revision.
     async fn take(
         &self,
         name: &str,
         lock: &Lock,
         lease: &KeptLease,
+        end: Option<Instant>,
     ) -> Result<(String, u64), Error> {
-        let end = Instant::now().checked_add(lock.wait);
         // etcd omits the leading zeros in the keys of locks.
         let key = format!("{name}/{}", lease.id().trim_start_matches('0'));
         let put = Put {
@@ -204,7 +233,12 @@ impl Client {
             content_type: Some("application/octet-stream".to_owned()),
             ..Put::default()
         };
-        let revision = self.put(&key, lock.value.clone(), &put).await?.create_revision;
+        let revision = loop {
+            match self.put(&key, lock.value.clone(), &put).await {
+                Err(error) if should_retry(&error, end) && !lease.is_lost() => sleep(PAUSE).await,
+                written => break written?.create_revision,
+            }
+        };
         loop {
             let left = end.map(|end| end.saturating_duration_since(Instant::now()));
             let state = match self.poll_lock(name, revision - 1, left.unwrap_or(POLL_MAX)).await {
@@ -269,6 +303,15 @@ impl Client {
             .query("wait", &format!("{}ms", wait.as_millis()));
         self.send_within(&call, wait + self.options().timeout).await?.json()
     }
+}
+
+/// Returns whether to retry before the client is in the queue. If no node is reachable, the endpoints may be wrong.
+fn should_retry(error: &Error, end: Option<Instant>) -> bool {
+    error.is_transient() && error.code != Code::UNREACHABLE && has_time(end)
+}
+
+fn has_time(end: Option<Instant>) -> bool {
+    end.is_none_or(|end| Instant::now() + PAUSE < end)
 }
 
 fn path(name: &str) -> String {

@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Lock, LockKey};
+use remex_client::{Lock, LockKey, Loss};
 use serde_json::json;
 
 use super::lock::signals::Signals;
-use super::lock::{holder_name, release};
+use super::lock::{REMOVED, holder_name, release};
 use crate::cli::Globals;
 use crate::exit::{Exit, Failure};
 use crate::output::{self, Format};
@@ -62,7 +62,11 @@ impl Elect {
                 release(guard, &session).await;
                 Ok(())
             }
-            () = guard.lost(guard.ttl() / 3) => {
+            loss = guard.wait_for_loss(guard.ttl() / 3) => {
+                if loss == Loss::Removed {
+                    let message = format!("this process no longer leads, because {REMOVED}");
+                    return Err(Failure::new(Exit::Failure, message));
+                }
                 let message = "the cluster does not confirm that this process leads";
                 Err(Failure::new(Exit::Failure, message)
                     .hint(format!("check the cluster: {}", globals.suggest("status"))))

@@ -312,3 +312,76 @@ fn lock_returns_exit_code_of_command_and_forwards_signals() {
     assert_eq!(process.logs().stdout().unwrap(), "ready\nsignal\n");
     wait_for_empty_store(node);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn memory_of_waiting_client_does_not_grow_with_queue() {
+    const CLIENTS: u32 = 600;
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let peak_kib = || -> u32 {
+        let status =
+            fs::read_to_string(format!("/proc/{}/status", node.process_id().unwrap())).unwrap();
+        status.split_once("VmHWM:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+    };
+    assert_eq!(post(node, "jobs", &[], r#"{"ttl":"1h"}"#).0, 200);
+    let before = peak_kib();
+    let clients: Vec<_> = (0..CLIENTS).map(|_| begin_post(node, r#"{"wait":"3s"}"#)).collect();
+    for mut client in clients {
+        let mut status = [0; 12];
+        std::io::Read::read_exact(&mut client, &mut status).unwrap();
+        assert_eq!(&status, b"HTTP/1.1 409");
+    }
+    let kib = (peak_kib() - before) / CLIENTS;
+    // The fixed memory of the node accounts for about 150 KiB. One thread for each client needs over 1,500 KiB.
+    assert!(kib < 500, "{kib} KiB for each client");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn all_processes_of_command_end_before_next_holder_starts() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    // The worker loses its parent, leaves the process group and ignores SIGTERM.
+    let work = r#"(setsid sh -c 'trap "" TERM; echo $$; exec sleep 120' &); sleep 120"#;
+    let script = r#"echo $$; exec "$PROGRAM" lock jobs --ttl 3s -- sh -c "$WORK""#;
+    // The program `script` provides a terminal.
+    for (shell, option) in [("sh", "-c"), ("script", "-qec")] {
+        for signal in [Some(Signal::KILL), Some(Signal::TERM), None] {
+            let mut command = Command::new(shell);
+            command.args([option, script, "/dev/null"]).stdin(Stdio::piped());
+            command.env("SHELL", "/bin/sh").env("PROGRAM", binary()).env("WORK", work);
+            command.env("REMEX_ENDPOINTS", node.address().to_string());
+            let logs = Logs::new(cluster.directory(), &format!("{shell}-{signal:?}"));
+            let mut holder = Process::launch(command, &logs).unwrap();
+            wait_for("worker", || logs.stdout().unwrap().lines().count() == 2);
+            let ids: Vec<i32> =
+                logs.stdout().unwrap().lines().map(|id| id.trim().parse().unwrap()).collect();
+            if let Some(signal) = signal {
+                let id = rustix::process::Pid::from_raw(ids[0]).unwrap();
+                rustix::process::kill_process(id, signal).unwrap();
+            } else {
+                let state = lock_state(node, "jobs");
+                let lease = state["holder"]["lease"].as_str().unwrap();
+                assert_eq!(delete(node, &format!("/v1/leases/{lease}")), 200);
+                assert_eq!(holder.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
+                let output = logs.stdout().unwrap() + &logs.stderr().unwrap();
+                assert!(output.contains("revoked") && !output.contains("--ttl"), "{output}");
+            }
+            let worker = format!("/proc/{}", ids[1]);
+            let next = run_lock(node, &["jobs", "--wait", "1m", "--", "test", "!", "-e", &worker]);
+            assert_eq!(next.code, Some(0), "{shell}, {signal:?}: {next:?}");
+        }
+    }
+}
+
+#[test]
+fn lock_waits_for_quorum() {
+    let mut cluster = start(2);
+    cluster.node(1).kill().unwrap();
+    let lock = |name, wait| spawn(&cluster, name, &["lock", name, "--wait", wait, "--", "true"]);
+    let mut long = lock("long", "10m");
+    assert!(!lock("short", "8s").wait_exit(TEST_TIMEOUT).unwrap().success());
+    cluster.node(1).start().unwrap();
+    assert!(long.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", long.logs().tail());
+}

@@ -2,10 +2,11 @@
 //!
 //! - The command is stopped before another client can get the lock: with SIGTERM when a third of the time to live is left, and
 //!   with SIGKILL when a sixth is left.
-//! - If this process is killed, the system kills the command (only on Linux).
+//! - If this process is killed, the [`supervisor`] kills the command with all its processes.
 
 mod process;
 pub(crate) mod signals;
+mod supervisor;
 
 use std::cell::Cell;
 use std::ffi::OsString;
@@ -13,8 +14,8 @@ use std::pin::pin;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Lock as LockOptions, LockGuard};
-use rustix::process::{Signal, getpid};
+use remex_client::{Lock as LockOptions, LockGuard, Loss};
+use rustix::process::{Signal, getpid, kill_process};
 
 use self::process::Process;
 use self::signals::Signals;
@@ -22,6 +23,9 @@ use crate::cli::Globals;
 use crate::exit::{Exit, Failure};
 use crate::session::Session;
 use crate::settings::units;
+
+/// The text for [`Loss::Removed`].
+pub(super) const REMOVED: &str = "another client has revoked the lease or deleted the key";
 
 /// Run a command while holding a lock
 #[derive(Debug, Args)]
@@ -54,6 +58,9 @@ pub(crate) struct Lock {
     /// Run the command in this process, and let it exit together with the parent process PID
     #[arg(long, value_name = "PID", hide = true)]
     exit_with_parent: Option<i32>,
+    /// Run the command, and kill all its processes when the parent process PID exits
+    #[arg(long, value_name = "PID", hide = true)]
+    supervise_for: Option<i32>,
     /// The command with its arguments
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
@@ -63,6 +70,9 @@ impl Lock {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         if let Some(parent) = self.exit_with_parent {
             return Err(process::replace(parent, &self.command));
+        }
+        if let Some(parent) = self.supervise_for {
+            return exit_with(supervisor::run(parent, &self.name, &self.command).await?);
         }
         let mut signals = Signals::listen()?;
         let session = Session::open(globals)?;
@@ -81,10 +91,7 @@ impl Lock {
         };
         let ended = supervise(&mut process, &guard, &mut signals, globals).await;
         release(guard, &session).await;
-        match ended? {
-            0 => Ok(()),
-            code => Err(Failure::silent(Exit::OfCommand(code))),
-        }
+        exit_with(ended?)
     }
 }
 
@@ -95,30 +102,42 @@ async fn supervise(
     signals: &mut Signals,
     globals: &Globals,
 ) -> Result<u8, Failure> {
-    let target = process.target();
-    let is_stopped = Cell::new(false);
+    let id = process.id;
+    // An error means that the supervisor has exited.
+    let send = |signal| kill_process(id, signal).unwrap_or_default();
+    let loss = Cell::new(None);
     let mut stop = pin!(async {
-        guard.lost(guard.ttl() / 3).await;
-        is_stopped.set(true);
+        loss.set(Some(guard.wait_for_loss(guard.ttl() / 3).await));
+        send(Signal::TERM);
         globals.note("the lock cannot be renewed; stopping the command");
-        target.send(Signal::TERM);
         guard.lost(guard.ttl() / 6).await;
-        target.send(Signal::KILL);
+        send(supervisor::KILL_ALL);
         std::future::pending::<()>().await;
     });
     let code = loop {
         tokio::select! {
             code = process.wait() => break code?,
-            signal = signals.next() => target.forward(signal),
+            signal = signals.next() => send(signal),
             () = &mut stop => {}
         }
     };
-    if is_stopped.get() {
-        let message = "the command was stopped, because the lock could not be renewed";
-        return Err(Failure::new(Exit::Failure, message)
-            .hint("use a longer --ttl if the cluster can be unavailable for some time"));
+    let (reason, hint) = match loss.get() {
+        None => return Ok(code),
+        Some(Loss::NotRenewed) => (
+            "the lock could not be renewed",
+            "use a longer --ttl if the cluster can be unavailable for some time",
+        ),
+        Some(Loss::Removed) => (REMOVED, "repeat the command to take the lock again"),
+    };
+    Err(Failure::new(Exit::Failure, format!("the command was stopped, because {reason}"))
+        .hint(hint))
+}
+
+fn exit_with(code: u8) -> Result<(), Failure> {
+    match code {
+        0 => Ok(()),
+        code => Err(Failure::silent(Exit::OfCommand(code))),
     }
-    Ok(code)
 }
 
 /// Releases a lock. An error does not change the exit code, because the lock also ends without this request.

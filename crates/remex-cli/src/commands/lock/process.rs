@@ -1,90 +1,74 @@
-//! The command of `remex lock`.
+//! Starts the command of `remex lock`, below a [supervisor](super::supervisor).
 
 use std::ffi::OsString;
 use std::io::{self, ErrorKind, IsTerminal};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::process::Command;
 
 use remex_client::LockGuard;
-use rustix::process::{Pid, Signal, getpgrp, getpid, getppid, kill_process, kill_process_group};
+use rustix::process::{Pid, Signal, getpgrp, getpid, getppid};
 use rustix::termios::tcgetpgrp;
-use tokio::process::{Child, Command};
+use tokio::process::Child;
 
 use crate::exit::{Exit, Failure};
 
-/// A running command.
+/// The supervisor of a running command.
 #[derive(Debug)]
 pub(super) struct Process {
     child: Child,
-    target: Target,
-}
-
-/// The processes that get the signals.
-#[derive(Clone, Copy, Debug)]
-pub(super) struct Target {
-    process: Pid,
-    /// Whether the command shares the terminal with this process. Otherwise it has its own process group, so that signals
-    /// also reach the processes that it has started.
-    has_terminal: bool,
+    pub(super) id: Pid,
 }
 
 impl Process {
-    /// Starts a command. For this, starts a second process of this program, which replaces itself with the
-    /// command: see [`replace`].
+    /// Starts the supervisor, which starts the command.
     pub(super) fn start(
         lock: &str,
         command: &[OsString],
         guard: &LockGuard,
     ) -> Result<Self, Failure> {
-        let failed =
-            |error| Failure::new(Exit::Failure, format!("cannot start a process: {error}"));
-        let stdin = io::stdin();
-        let has_terminal =
-            stdin.is_terminal() && tcgetpgrp(&stdin).is_ok_and(|group| group == getpgrp());
-        let mut process = Command::new(std::env::current_exe().map_err(failed)?);
-        process
-            .args(["lock", lock, "--exit-with-parent", &getpid().to_string(), "--"])
-            .args(command)
+        let child = tokio::process::Command::from(helper(lock, "--supervise-for", command)?)
             .env("REMEX_LOCK_KEY", guard.key())
-            .env("REMEX_LOCK_REVISION", guard.revision().to_string());
-        if !has_terminal {
-            process.process_group(0);
-        }
-        let child = process.spawn().map_err(failed)?;
+            .env("REMEX_LOCK_REVISION", guard.revision().to_string())
+            .spawn()
+            .map_err(cannot_start)?;
         let id = child.id().and_then(|id| Pid::from_raw(id.try_into().ok()?));
-        let process = id.expect("a new process has an id");
-        Ok(Self { child, target: Target { process, has_terminal } })
+        Ok(Self { child, id: id.expect("a new process has an id") })
     }
 
-    pub(super) fn target(&self) -> Target {
-        self.target
-    }
-
-    /// Waits until the command has exited. Returns its exit code, or 128 and the number of the signal that has ended it.
+    /// Waits until the command has exited. Returns its [`exit_code`].
     pub(super) async fn wait(&mut self) -> Result<u8, Failure> {
         let status = self.child.wait().await.map_err(|error| {
             Failure::new(Exit::Failure, format!("cannot wait for the command: {error}"))
         })?;
-        let code = status.code().or_else(|| Some(128 + status.signal()?));
-        Ok(code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1))
+        Ok(exit_code(status.code(), status.signal()))
     }
 }
 
-impl Target {
-    /// Sends a signal. An error means that the command has exited.
-    pub(super) fn send(self, signal: Signal) {
-        if self.has_terminal {
-            kill_process(self.process, signal).ok();
-        } else {
-            kill_process_group(self.process, signal).ok();
-        }
-    }
+/// Returns the exit code of a process, or 128 and the number of the signal that has ended it.
+pub(super) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
+    let code = code.or_else(|| Some(128 + signal?));
+    code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1)
+}
 
-    /// Forwards a signal that this process has received. The terminal sends Ctrl-C and Ctrl-\ to the command as well.
-    pub(super) fn forward(self, signal: Signal) {
-        if !self.has_terminal || !matches!(signal, Signal::INT | Signal::QUIT) {
-            self.send(signal);
-        }
+/// Prepares another process of this program. The hidden `option` gets the id of this process.
+pub(super) fn helper(lock: &str, option: &str, command: &[OsString]) -> Result<Command, Failure> {
+    let mut process = Command::new(std::env::current_exe().map_err(cannot_start)?);
+    process.args(["lock", lock, option, &getpid().to_string(), "--"]).args(command);
+    // Only the foreground process group can read from a terminal.
+    if !has_terminal() {
+        process.process_group(0);
     }
+    Ok(process)
+}
+
+/// Returns whether this process runs in the foreground of a terminal.
+pub(super) fn has_terminal() -> bool {
+    let stdin = io::stdin();
+    stdin.is_terminal() && tcgetpgrp(&stdin).is_ok_and(|group| group == getpgrp())
+}
+
+pub(super) fn cannot_start(error: impl std::fmt::Display) -> Failure {
+    Failure::new(Exit::Failure, format!("cannot start a process: {error}"))
 }
 
 /// Replaces this process with a command that is killed when the process `parent` exits. Returns only after an

@@ -15,7 +15,7 @@ const WRITE_INTERVAL: Duration = Duration::from_micros(150);
 const PAUSE_MIN: Duration = Duration::from_millis(5);
 
 /// The longest delay of an event.
-const PAUSE_MAX: Duration = Duration::from_millis(30);
+const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// The end of the latest pause of all watches.
 #[derive(Debug, Default)]

@@ -349,6 +349,9 @@ impl SnapshotServer {
         let Some((built, offset)) = found else { return Ok(()) };
         send_file(stream, &built, offset).await?;
         self.meters.snapshots_sent.add();
+        // The sockets can still contain megabytes, so the transfer lasts until the member closes the connection. An
+        // error or a timeout ends the transfer too.
+        frame::within(SNAPSHOT_PEER_MAX, stream.peek(&mut [0])).await.ok();
         drop(holding);
         Ok(())
     }

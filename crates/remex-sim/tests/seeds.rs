@@ -26,6 +26,14 @@ fn seeds_have_all_faults_and_no_violation() {
     assert!(summary.operations > 50_000, "only {} operations were checked", summary.operations);
 }
 
+/// The first seed restarts a node many times. In the others, a scenario ends with uncommitted entries.
+#[test]
+fn seeds_that_once_failed_have_no_violation() {
+    for seed in [62_895, 77_282, 81_675] {
+        assert!(run(seed, None, None).violation.is_none(), "seed {seed}");
+    }
+}
+
 #[test]
 fn run_of_same_seed_is_identical() {
     let mut hashes = Vec::new();

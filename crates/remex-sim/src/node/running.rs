@@ -128,8 +128,10 @@ impl Running {
         let files = self.storage.log.list().map_or(0, |names| names.len() as u64);
         let files_max = extent.1 / settings.disk.segment_bytes + SPARE_FILES;
         ensure!(files <= files_max, "measured", "n{machine} has {files} files for {extent:?}");
-        // Each entry occupies whole blocks, so the log is larger than its entries.
-        let bytes_max = 2 * settings.keep_bytes + 8 * settings.disk.segment_bytes;
+        // Each entry occupies whole blocks, so the log is larger than its entries. Each restart
+        // can also leave a segment that is almost empty.
+        let bytes_max =
+            2 * settings.keep_bytes + (8 + self.process.run) * settings.disk.segment_bytes;
         let is_small = !is_flushed || is_needed || extent.1 <= bytes_max;
         ensure!(is_small, "measured", "n{machine} keeps {} bytes of its log", extent.1);
         Ok(())

@@ -89,7 +89,11 @@ impl Simulation {
                     let is_served = |member: &Progress| {
                         !member.needs_snapshot || self.impaired == Some(node_ids.machine(member.id))
                     };
+                    // Uncommitted entries would delay the requests of the next scenario.
+                    let is_busy =
+                        running.process.leads() && running.core().last_index() > running.applied();
                     has_leader
+                        && !is_busy
                         && running.core().progress().iter().all(is_served)
                         && running.applied() == checks.committed_log.last()
                         && running.state().lease_count() == 0

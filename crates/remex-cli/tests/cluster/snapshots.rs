@@ -58,6 +58,8 @@ fn received_bytes(node: &Node) -> Option<u64> {
 /// then keeps running.
 fn pause_during_transfer(cluster: &Cluster, receiver: usize) -> bool {
     let node = &cluster.nodes()[receiver];
+    let revision = |node: &Node| node.metric("remex_revision", "").ok().flatten();
+    let newest = revision(&cluster.nodes()[(receiver + 1) % 3]);
     let mut deadline = Deadline::default();
     loop {
         for _ in 0..200 {
@@ -68,7 +70,8 @@ fn pause_during_transfer(cluster: &Cluster, receiver: usize) -> bool {
             node.resume().unwrap();
             thread::sleep(STEP);
         }
-        if node.get("/readyz").is_ok_and(|reply| reply.status == 200) {
+        // `/readyz` can succeed before the transfer has begun, so only the revision shows its end.
+        if revision(node) >= newest {
             return false;
         }
         assert!(deadline.pause(), "the node fetches no snapshot\n{}", cluster.log_tails());

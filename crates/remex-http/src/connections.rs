@@ -19,6 +19,9 @@ const HEALTH_CHECKS_MAX: usize = 64;
 /// Number of idle connections that one search returns. A search visits all connections, so the result is kept.
 const IDLE_MAX: usize = 64;
 
+/// Maximum number of closed connections whose tasks have not ended yet. Each of them still has a file descriptor.
+const CLOSING_MAX: usize = 16;
+
 /// The requests that a connection accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Admission {
@@ -54,6 +57,11 @@ impl OpenConnections {
 
     pub(crate) fn count(&self) -> usize {
         self.connections.len()
+    }
+
+    /// Returns whether the server may accept another connection. If not, it waits for [`Self::ended`].
+    pub(crate) fn can_accept(&self) -> bool {
+        self.tasks.len() < self.count() + CLOSING_MAX
     }
 
     /// Returns which requests a new connection from this address accepts. Closes an idle connection if necessary.

@@ -81,7 +81,7 @@ pub async fn serve(
             () = &mut shutdown => break,
             Some(()) = connections.ended() => {}
             () = shared.memory.exhausted() => connections.close_slowest_client(),
-            (stream, address, dispatch) = accept(&mut sockets) => {
+            (stream, address, dispatch) = accept(&mut sockets), if connections.can_accept() => {
                 let admission = connections.admit(address, shared.streams.connections());
                 let activity = Arc::new(Activity::new(admission, shared.memory.of_connection()));
                 let (settings, watcher) = (Arc::clone(&settings), graceful.watcher());

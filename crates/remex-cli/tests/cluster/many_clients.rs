@@ -10,7 +10,10 @@ fn idle_connections_cannot_use_all_open_files() {
     cluster.node(0).start_after("ulimit -Sn 64; ulimit -Hn 300").unwrap();
     cluster.wait_ready().unwrap();
     let node = &cluster.nodes()[0];
-    let _idle: Vec<_> = (0..320).map(|_| TcpStream::connect(node.address()).unwrap()).collect();
+    // The node finds all connections at once, like a node that has had no processor time.
+    node.pause().unwrap();
+    let _idle: Vec<_> = (0..600).map(|_| TcpStream::connect(node.address()).unwrap()).collect();
+    node.resume().unwrap();
     put(node, "color", "blue");
     assert_eq!(get(node, "color"), "blue");
     assert_eq!(node.metric("process_max_fds", "").unwrap(), Some(300.0));

@@ -175,7 +175,7 @@ impl Node {
                 }
             }
             let finished = tokio::time::timeout(FINISH_TIMEOUT, status.nothing_pending()).await;
-            if finished.is_err() {
+            if finished.is_err() && node_context.requests.has_waiting_callers() {
                 tracing::warn!(
                     "stopping before all requests are complete; their clients get an error"
                 );

@@ -91,6 +91,11 @@ impl RequestHandler {
         *self.draining.borrow()
     }
 
+    /// Returns whether a caller still waits for the result of a read or write.
+    pub(crate) fn has_waiting_callers(&self) -> bool {
+        !self.queue.is_empty()
+    }
+
     /// Waits for `what` until the deadline of the request. Returns an error if the node stops.
     pub(crate) async fn wait<T>(
         &self,

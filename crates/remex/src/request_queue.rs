@@ -139,6 +139,10 @@ impl RequestQueue {
         Ok(())
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.bytes.load(Ordering::Relaxed) == 0
+    }
+
     /// Returns whether the node has just rejected a long write. Then further long writes wait only briefly.
     fn rejects_long_writes(&self) -> bool {
         lock(&self.rejected_at).is_some_and(|at| at.elapsed() < BURST_MAX)

@@ -73,6 +73,22 @@ fn normal_start_join_election_and_stop_log_nothing_above_info() {
     stop_all(&mut cluster);
 }
 
+/// A started node reads the settings of the cluster. No client waits for this read.
+#[test]
+fn stop_does_not_warn_about_requests_of_the_node_itself() {
+    let mut cluster = start(3);
+    stop_all(&mut cluster);
+    let node = cluster.node(0);
+    node.start().unwrap();
+    wait_for("pending read", || {
+        node.metric("remex_proposals_pending", "").is_ok_and(|pending| pending > Some(0.0))
+    });
+    node.terminate().unwrap();
+    assert!(node.wait_exit(TEST_TIMEOUT).unwrap().success());
+    let log = node.logs().stderr().unwrap();
+    assert!(!log.contains("before all requests are complete"), "{log}");
+}
+
 #[test]
 fn unreachable_member_is_logged_as_warning_with_address() {
     let mut cluster = start(3);

@@ -2,6 +2,7 @@
 
 use std::{fmt, io};
 
+use crate::auth::Users;
 use crate::{
     ClusterId, ClusterVersion, Context, Incarnation, Index, Metric, NodeId, QuorumView,
     ResultFuture, Revision, Term,
@@ -18,6 +19,10 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// leader, so an implementation should override this method if it has a cheaper way.
     fn leader(&self) -> Option<NodeId> {
         self.status().leader
+    }
+    /// Returns the users of the cluster. `None` if the implementation has no users.
+    fn users(&self) -> Option<&dyn Users> {
+        None
     }
     /// Returns the cluster as this node sees it.
     fn cluster(&self) -> ClusterView;

@@ -22,6 +22,7 @@
 //!     7 renew a lease:       u64 lease
 //!     8 revoke a lease:      u64 lease
 //!     9 change a setting:    u8 setting, bytes prefix, u8 has value, [u64 value]
+//!     11 change the rules:   see `auth`
 //! range: bytes start, u8 has end, [bytes end]
 //! ```
 //!
@@ -30,9 +31,10 @@
 
 use bytes::Bytes;
 
+use crate::auth::RuleChange;
 use crate::{
-    ClusterVersion, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Revision, Setting,
-    Transaction, Value,
+    ClusterVersion, Condition, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Origin,
+    Predicate, Revision, Setting, Transaction, Value,
 };
 
 /// The newest version of the encoding.
@@ -74,6 +76,8 @@ pub struct Command {
     pub writes: Vec<Write>,
     /// Set if the command is one step of a range delete.
     pub delete_step: Option<DeleteStep>,
+    /// The sender. The node sets it. A command without an origin is anonymous.
+    pub origin: Option<Box<Origin>>,
 }
 
 /// One step of a range delete. The node that received the delete lists the keys of the range. It deletes
@@ -93,28 +97,6 @@ pub struct DeleteStep {
     pub through: Revision,
     /// Whether the step is the last one of the range delete.
     pub is_last: bool,
-}
-
-/// A condition on one key, checked immediately before the writes.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Condition {
-    /// The key.
-    pub key: Key,
-    /// The required state of the key.
-    pub test: Predicate,
-}
-
-/// The state that a [`Condition`] requires of its key.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Predicate {
-    /// The key exists, and its last write has this revision.
-    Revision(Revision),
-    /// The key exists.
-    Exists,
-    /// The key does not exist.
-    Absent,
-    /// The key exists and has this value.
-    Value(Bytes),
 }
 
 /// One write of a command.
@@ -185,6 +167,8 @@ pub enum Write {
         /// The value.
         value: u64,
     },
+    /// Changes users, roles or tokens. It must be the only write, and ignores an idempotency key.
+    Auth(Box<RuleChange>),
 }
 
 impl Command {
@@ -207,7 +191,11 @@ impl Command {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        ClusterVersion(self.version().into())
+        if self.origin.is_some() {
+            ClusterVersion::LEASES
+        } else {
+            ClusterVersion(self.version().into())
+        }
     }
 
     /// Returns the version of the encoding, which is also the required cluster version.
@@ -229,6 +217,7 @@ impl Command {
     pub fn to_bytes(&self) -> Bytes {
         let mut out = Vec::with_capacity(self.encoded_bytes_max());
         let mut encoder = Encoder::new(&mut out);
+        self.origin.iter().for_each(|origin| origin.encode(&mut encoder));
         encoder.u8(self.version());
         let request_key = match self.request_key {
             None => 0,
@@ -270,7 +259,8 @@ impl Command {
         };
         let delete_step = self.delete_step.as_ref().map_or(0, |step| 18 + step.range.data_bytes());
         let items = self.conditions.len() + self.writes.len();
-        10 + request_key + delete_step + 17 * items + self.data_bytes()
+        let origin = self.origin.as_ref().map_or(0, |origin| 96 + origin.request_id.len());
+        10 + origin + request_key + delete_step + 17 * items + self.data_bytes()
     }
 
     /// Returns the number of bytes of all keys and values.
@@ -287,6 +277,7 @@ impl Command {
     /// # Errors
     /// Returns an error if the input is not exactly one command of a known version.
     pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
+        let (origin, input) = Origin::split(input)?;
         let mut decoder = Decoder::new(input);
         let version = decoder.u8("command version")?;
         if !(1..=VERSION_MAX).contains(&version) {
@@ -317,37 +308,7 @@ impl Command {
         let conditions = decoder.list(5, "number of conditions", Condition::decode)?;
         let writes = decoder.list(5, "number of writes", |decoder| Write::decode(decoder, 0))?;
         decoder.finish()?;
-        Ok(Self { request_key, conditions, writes, delete_step })
-    }
-}
-
-impl Condition {
-    fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.u8(match self.test {
-            Predicate::Revision(_) => 0,
-            Predicate::Exists => 1,
-            Predicate::Absent => 2,
-            Predicate::Value(_) => 3,
-        });
-        encoder.bytes(self.key.as_bytes());
-        match &self.test {
-            Predicate::Revision(revision) => encoder.u64(revision.get()),
-            Predicate::Value(value) => encoder.bytes(value),
-            Predicate::Exists | Predicate::Absent => {}
-        }
-    }
-
-    fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
-        let tag = decoder.u8("condition predicate")?;
-        let key = Key::new(decoder.bytes("condition key")?);
-        let test = match tag {
-            0 => Predicate::Revision(Revision(decoder.u64("condition revision")?)),
-            1 => Predicate::Exists,
-            2 => Predicate::Absent,
-            3 => Predicate::Value(decoder.bytes("condition value")?),
-            other => return Err(DecodeError::unknown("condition predicate", other)),
-        };
-        Ok(Self { key, test })
+        Ok(Self { request_key, conditions, writes, delete_step, origin })
     }
 }
 
@@ -368,6 +329,7 @@ impl Write {
             | Self::GrantLease { .. }
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }
+            | Self::Auth(_)
             | Self::Set { .. } | Self::SetFirst { .. } => false,
         }
     }
@@ -380,6 +342,7 @@ impl Write {
             Self::DeleteRange { range } => range.data_bytes(),
             Self::Transaction(transaction) => transaction.data_bytes(),
             Self::Set { prefix, .. } => prefix.len(),
+            Self::Auth(change) => change.to_bytes().len(),
             Self::GrantLease { .. }
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }
@@ -424,6 +387,10 @@ impl Write {
             Self::RevokeLease { lease } => {
                 encoder.u8(8);
                 encoder.u64(*lease);
+            }
+            Self::Auth(change) => {
+                encoder.u8(11);
+                encoder.raw(&change.to_bytes());
             }
             Self::SetFirst { setting, value } => {
                 encoder.u8(10);
@@ -473,6 +440,7 @@ impl Write {
                 setting: Setting::from_number(decoder.u8("setting")?)?,
                 value: decoder.u64("value of the setting")?,
             }),
+            11 => Ok(Self::Auth(Box::new(RuleChange::decode(decoder)?))),
             other => Err(DecodeError::unknown("kind of write", other)),
         }
     }
@@ -510,6 +478,12 @@ mod tests {
                 through: Revision(9),
                 is_last: true,
             }),
+            origin: Some(Box::new(Origin {
+                caller: crate::Caller::Certificate(crate::auth::Name::ROOT),
+                address: Some(([10, 0, 0, 1], 4000).into()),
+                request_id: "id".to_owned(),
+                wants_previous: true,
+            })),
         }
     }
 

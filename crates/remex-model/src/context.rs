@@ -1,9 +1,11 @@
 //! The context of a request: deadline, caller, request id and consistency.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::time::Instant;
 
-use crate::NodeId;
+use crate::auth::{Name, TokenHash};
+use crate::{Error, ErrorCode, NodeId};
 
 /// Properties that every request has, independent of its operation.
 #[derive(Clone, Copy, Debug)]
@@ -13,6 +15,10 @@ pub struct Context<'a> {
     pub deadline: Instant,
     /// Sender of the request.
     pub caller: Caller,
+    /// Address of the client. `None` for calls within the process.
+    pub address: Option<SocketAddr>,
+    /// Whether the caller needs the values that a write replaces. They require the permission to read.
+    pub wants_previous: bool,
     /// Identifies the request in log lines and in its response. Empty for calls within the process.
     pub request_id: &'a str,
     /// Consistency of a read, a watch or a snapshot. Writes ignore it.
@@ -25,9 +31,16 @@ impl Context<'_> {
         Self {
             deadline,
             caller: Caller::Anonymous,
+            address: None,
+            wants_previous: false,
             request_id: "",
             consistency: Consistency::Linearizable,
         }
+    }
+
+    /// Returns the context of a request that the node or its embedding program makes.
+    pub fn of_node(deadline: Instant) -> Self {
+        Self { caller: Caller::Node, ..Self::until(deadline) }
     }
 
     /// Returns the same context with another consistency.
@@ -41,14 +54,52 @@ impl Context<'_> {
 pub enum Caller {
     /// A client without credentials.
     Anonymous,
+    /// A client with a token, which may be invalid.
+    Token(TokenHash),
+    /// A client with a verified certificate that has this common name.
+    Certificate(Name),
+    /// A client that has sent a correct password. The number is the revision of the rules that has set the password.
+    Password(u64),
+    /// The node itself, or the program that embeds the node.
+    Node,
     /// Another node of the cluster, on behalf of its client.
     Peer(NodeId),
+}
+
+impl Caller {
+    /// Returns whether the caller is a node. Permissions do not apply to nodes.
+    pub fn is_node(&self) -> bool {
+        matches!(self, Self::Node | Self::Peer(_))
+    }
+
+    /// Returns the error for this caller if its credentials belong to no user.
+    pub fn unauthenticated(&self) -> Error {
+        let detail = match self {
+            Self::Anonymous | Self::Node | Self::Peer(_) => "the request has no token".to_owned(),
+            Self::Token(_) => "the token is unknown, expired or revoked".to_owned(),
+            Self::Certificate(name) => {
+                format!("the user `{name}` of the certificate does not exist")
+            }
+            Self::Password(_) => {
+                return Error::new(
+                    ErrorCode::Unauthenticated,
+                    "the user name or the password is wrong",
+                )
+                .hint("root can set a new password: remex auth user passwd USER");
+            }
+        };
+        Error::new(ErrorCode::Unauthenticated, detail)
+    }
 }
 
 impl fmt::Display for Caller {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Anonymous => formatter.write_str("anonymous"),
+            Self::Token(hash) => write!(formatter, "token {hash:?}"),
+            Self::Certificate(name) => write!(formatter, "certificate of {name}"),
+            Self::Password(_) => formatter.write_str("password"),
+            Self::Node => formatter.write_str("this node"),
             Self::Peer(id) => write!(formatter, "node {id}"),
         }
     }

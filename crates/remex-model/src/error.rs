@@ -64,7 +64,9 @@ pub enum ErrorCode {
     InvalidJson,
     /// The request has an unknown query parameter.
     UnknownParameter,
-    /// The request may come from a web page of another site.
+    /// The request has no valid credentials.
+    Unauthenticated,
+    /// The user lacks a permission, or the request may come from a web page of another site.
     Denied,
     /// The key does not exist.
     KeyNotFound,
@@ -135,6 +137,7 @@ impl ErrorCode {
             Self::KeyTooLong => ("key_too_long", Invalid, "Key too long"),
             Self::InvalidJson => ("invalid_json", Invalid, "Invalid JSON"),
             Self::UnknownParameter => ("unknown_parameter", Invalid, "Unknown parameter"),
+            Self::Unauthenticated => ("unauthenticated", Denied, "Not authenticated"),
             Self::Denied => ("denied", Denied, "Denied"),
             Self::KeyNotFound => ("key_not_found", NotFound, "Key not found"),
             Self::Compacted => ("compacted", OutOfRange, "Revision compacted"),

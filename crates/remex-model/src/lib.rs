@@ -11,9 +11,11 @@
 //! nodes with different settings would apply different results.
 
 mod admin;
+pub mod auth;
 mod batch;
 mod codec;
 mod command;
+mod condition;
 mod context;
 mod error;
 mod ids;
@@ -24,6 +26,7 @@ mod membership;
 mod metric;
 mod name;
 mod operation;
+mod origin;
 mod outcome;
 mod service;
 mod settings;
@@ -40,7 +43,8 @@ pub use admin::{
 };
 pub use batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use codec::{DecodeError, Decoder, Encoder};
-pub use command::{Command, Condition, DeleteStep, Predicate, RequestKey, SessionRequest, Write};
+pub use command::{Command, DeleteStep, RequestKey, SessionRequest, Write};
+pub use condition::{Condition, Predicate};
 pub use context::{Caller, Consistency, Context};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
@@ -57,6 +61,7 @@ pub use membership::{
 pub use metric::{Metric, MetricKind, MetricValue, Series};
 pub use name::check_node_name;
 pub use operation::{Get, GetResponse, Item, List, ListResponse, Order, ReadOptions};
+pub use origin::Origin;
 pub use outcome::{Failure, Outcome, Refusal, WriteResult, Written};
 pub use service::{ResultFuture, Service};
 pub use settings::{Setting, Settings, Unit};

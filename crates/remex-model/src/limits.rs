@@ -144,6 +144,7 @@ impl Limits {
             Write::DeleteRange { .. }
             | Write::GrantLease { .. }
             | Write::RenewLease { .. }
+            | Write::Auth(_)
             | Write::RevokeLease { .. } => Ok(()),
             Write::SetFirst { setting, value } => setting.check(*value),
             Write::Set { setting, prefix, value } => {
@@ -201,6 +202,7 @@ fn separate(write: &Write) -> Option<&'static str> {
         | Write::SetFirst { .. } => None,
         Write::DeleteRange { .. } => Some("range delete"),
         Write::Transaction(_) => Some("transaction"),
+        Write::Auth(_) => Some("change of users"),
         Write::GrantLease { .. } | Write::RenewLease { .. } | Write::RevokeLease { .. } => {
             Some("change of a lease")
         }

@@ -44,11 +44,14 @@ pub enum Failure {
     TooManyLeases,
     /// The store already has [`crate::SESSIONS_MAX`] client sessions.
     TooManySessions,
+    /// The rules of the cluster forbid the command. This outcome is not stored for the idempotency key.
+    Rejected(Box<Error>),
 }
 
 impl From<Failure> for Error {
     fn from(failure: Failure) -> Self {
         match failure {
+            Failure::Rejected(error) => *error,
             Failure::LeaseNotFound(lease) => Self::new(
                 ErrorCode::LeaseNotFound,
                 format!("the lease {lease:016x} does not exist"),

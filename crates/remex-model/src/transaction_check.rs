@@ -103,7 +103,8 @@ impl Limits {
             | Write::RenewLease { .. }
             | Write::RevokeLease { .. }
             | Write::Set { .. }
-            | Write::SetFirst { .. } => {
+            | Write::SetFirst { .. }
+            | Write::Auth(_) => {
                 let detail =
                     "a transaction cannot change a setting, or grant, renew or revoke a lease";
                 Err(Error::new(ErrorCode::BadRequest, detail)

@@ -63,6 +63,12 @@ impl Digest {
         self.bytes(prefix);
     }
 
+    /// Adds an encoded change of the rules.
+    pub(crate) fn rules(&mut self, revision: u64, change: &[u8]) {
+        self.numbers([10, revision, 0, 0, 0, 0, 0, 0]);
+        self.bytes(change);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

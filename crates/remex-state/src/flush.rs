@@ -20,6 +20,7 @@ use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
 use crate::rows;
+use crate::rules::StoredRules;
 use crate::sessions::SessionRow;
 use crate::settings::{PrefixLimits, SettingRows, oldest_of_key};
 use crate::state::{Droppable, State};
@@ -45,6 +46,7 @@ struct SmallTables {
     leases: Vec<(u64, Option<Lease>)>,
     sessions: Vec<((u64, Option<u64>), SessionRow)>,
     settings: SettingRows,
+    rules: StoredRules,
     prefix_limits: PrefixLimits,
 }
 
@@ -61,6 +63,11 @@ impl<E: Engine> State<E> {
     /// the caller should finish the flush before it applies more entries.
     pub fn should_flush(&self) -> bool {
         self.active.bytes >= self.options.buffer_bytes_max
+    }
+
+    /// Returns whether a change of the rules should be flushed at once, because it may withdraw access.
+    pub fn has_unflushed_rules(&self) -> bool {
+        self.rules.needs_flush
     }
 
     /// Returns whether a frozen buffer is not in the engine yet.
@@ -87,6 +94,7 @@ impl<E: Engine> State<E> {
             leases: self.leases.take_unwritten(),
             sessions: self.sessions.take_unwritten(),
             settings: self.settings.take_unwritten(),
+            rules: self.rules.take_unwritten(),
             prefix_limits: self.settings.limits(),
         });
         let mut meta = self.meta.clone();
@@ -218,7 +226,8 @@ impl<E: Engine> FrozenBuffer<E> {
             }
             sink.put(&key, &value)?;
         }
-        self.fill_settings(sink)
+        self.fill_settings(sink)?;
+        self.tables.rules.fill(sink)
     }
 
     fn fill_settings(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {

@@ -10,7 +10,7 @@
 //!
 //! ```text
 //! clock   u64 lease clock in ms, u64 term of the last batch, u64 monotonic clock in this batch
-//! lease   u64 time to live in ms, u64 end on the lease clock in ms, u8 ends without keys
+//! lease   u64 time to live in ms, u64 end on the lease clock in ms, u8 ends without keys, [u64 owner]
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +43,8 @@ pub(crate) struct Lease {
     pub(crate) end_ms: u64,
     /// Whether the lease also ends as soon as no key is attached to it.
     pub(crate) ends_without_keys: bool,
+    /// The id of the user that has granted the lease, or 0.
+    pub(crate) owner: u64,
 }
 
 /// The lease clock.
@@ -71,6 +73,8 @@ pub(crate) struct Leases {
     sessions: usize,
     /// The end of each lease with its id.
     by_end: BTreeSet<(u64, u64)>,
+    /// The owner and the id of each lease that has an owner.
+    by_owner: BTreeSet<(u64, u64)>,
     /// Leases that have changed since the last call of [`Leases::take_unwritten`].
     unwritten: BTreeSet<u64>,
     /// The clock of this node when it applied the last entry. It is only used to show the remaining time.
@@ -98,6 +102,12 @@ impl Leases {
         self.by_id.get(&lease).copied()
     }
 
+    /// Returns the leases of a user with a higher id than `after`, without client sessions.
+    pub(crate) fn owned_by(&self, owner: u64, after: u64) -> impl Iterator<Item = u64> {
+        let later = self.by_owner.range((Bound::Excluded((owner, after)), Bound::Unbounded));
+        later.take_while(move |entry| **entry < (owner, SESSION_ID_MIN)).map(|(_, id)| *id)
+    }
+
     pub(crate) fn exists(&self, lease: u64) -> bool {
         self.by_id.contains_key(&lease)
     }
@@ -120,10 +130,16 @@ impl Leases {
     }
 
     /// Creates a lease, or replaces it.
-    pub(crate) fn grant(&mut self, id: u64, ttl_ms: u64, ends_without_keys: bool) -> Lease {
+    pub(crate) fn grant(
+        &mut self,
+        id: u64,
+        ttl_ms: u64,
+        ends_without_keys: bool,
+        owner: u64,
+    ) -> Lease {
         self.remove(id);
         let end_ms = self.clock.now_ms.saturating_add(ttl_ms);
-        let lease = Lease { ttl_ms, end_ms, ends_without_keys };
+        let lease = Lease { ttl_ms, end_ms, ends_without_keys, owner };
         self.insert(id, lease);
         lease
     }
@@ -131,13 +147,16 @@ impl Leases {
     /// Starts the time to live of a lease again. Returns `None` if the lease does not exist.
     pub(crate) fn renew(&mut self, id: u64) -> Option<Lease> {
         let lease = self.get(id)?;
-        Some(self.grant(id, lease.ttl_ms, lease.ends_without_keys))
+        Some(self.grant(id, lease.ttl_ms, lease.ends_without_keys, lease.owner))
     }
 
     fn insert(&mut self, id: u64, lease: Lease) {
         self.by_id.insert(id, lease);
         self.sessions += usize::from(id >= SESSION_ID_MIN);
         self.by_end.insert((lease.end_ms, id));
+        if lease.owner != 0 {
+            self.by_owner.insert((lease.owner, id));
+        }
         self.unwritten.insert(id);
     }
 
@@ -145,6 +164,7 @@ impl Leases {
         let lease = self.by_id.remove(&id)?;
         self.sessions -= usize::from(id >= SESSION_ID_MIN);
         self.by_end.remove(&(lease.end_ms, id));
+        self.by_owner.remove(&(lease.owner, id));
         self.unwritten.insert(id);
         Some(lease)
     }
@@ -202,16 +222,27 @@ impl<E: Engine> State<E> {
         Some(LeaseTime { lease, ttl_ms, remaining_ms })
     }
 
+    /// Returns the id of the user that has granted a lease, or 0. `None` if the lease does not exist.
+    pub fn lease_owner(&self, lease: u64) -> Option<u64> {
+        self.leases.get(lease).map(|lease| lease.owner)
+    }
+
     /// Stores the clock of this node when it applied the last entry, for [`State::read_leases`].
     pub fn set_applied_at(&mut self, now: Duration) {
         self.leases.applied_at = now;
     }
 
-    /// Reads leases with their remaining time. `now` is the clock of [`State::set_applied_at`].
+    /// Reads leases with their remaining time. `now` is the clock of [`State::set_applied_at`]. With `owner`, a page of
+    /// all leases has only the leases of this user.
     ///
     /// # Errors
     /// Returns an error if the engine fails.
-    pub fn read_leases(&self, read: &ReadLeases, now: Duration) -> Result<LeasePage, Fatal> {
+    pub fn read_leases(
+        &self,
+        read: &ReadLeases,
+        owner: Option<u64>,
+        now: Duration,
+    ) -> Result<LeasePage, Fatal> {
         // If the next batch is late, the cluster may have no leader. Then the remaining time does not decrease.
         let passed = now.saturating_sub(self.leases.applied_at).as_millis();
         let passed_ms =
@@ -224,7 +255,12 @@ impl<E: Engine> State<E> {
         };
         let (leases, more) = match read {
             ReadLeases::All { after, limit } => {
-                let mut found = self.leases_after(*after);
+                let mut found: Box<dyn Iterator<Item = LeaseTime>> = match owner {
+                    Some(owner) => Box::new(
+                        self.leases.owned_by(owner, *after).filter_map(|id| self.lease(id)),
+                    ),
+                    None => Box::new(self.leases_after(*after)),
+                };
                 let page = found.by_ref().take(*limit).map(|found| lease(found, Vec::new()));
                 (page.collect(), found.next().is_some())
             }

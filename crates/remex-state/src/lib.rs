@@ -53,6 +53,7 @@ mod read;
 mod record_cache;
 mod requests;
 mod rows;
+mod rules;
 mod sessions;
 mod settings;
 pub mod snapshot;

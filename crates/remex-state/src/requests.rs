@@ -163,6 +163,11 @@ impl Requests {
         Some((number, self.entries[position].result(fingerprint)))
     }
 
+    /// Returns whether this command is stored with this idempotency key.
+    pub(crate) fn has(&self, key: &Bytes, fingerprint: u64) -> bool {
+        !matches!(self.find(key, fingerprint), None | Some((_, StoredResult::OtherCommand)))
+    }
+
     /// Adds the result of a command.
     pub(crate) fn store(&mut self, stored: StoredRequest) {
         self.insert(stored);
@@ -226,7 +231,7 @@ fn encode_outcome(outcome: &Outcome, encoder: &mut Encoder<'_>) {
                 Failure::TooMuchJson => (4, &[][..]),
                 Failure::TooManyLeases => (5, &[][..]),
                 Failure::TooManySessions => (6, &[][..]),
-                Failure::SessionEnded(_) | Failure::RequestTooOld(_) => {
+                Failure::SessionEnded(_) | Failure::RequestTooOld(_) | Failure::Rejected(_) => {
                     unreachable!("only outcomes of applied commands are stored")
                 }
             };

@@ -15,6 +15,7 @@
 //! 07 u64 lease, u64 request number     sessions: the outcome of a request
 //! 08 u8 setting, prefix                settings: a setting of the cluster, see `settings`
 //! 09 prefix                            prefixes: the history of a prefix with its own limits
+//! 0a u8 kind, name or hash             rules: users, roles and tokens, see `rules`
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -44,6 +45,7 @@ pub(crate) const LEASED: u8 = 6;
 pub(crate) const SESSIONS: u8 = 7;
 pub(crate) const SETTINGS: u8 = 8;
 pub(crate) const PREFIXES: u8 = 9;
+pub(crate) const RULES: u8 = 10;
 
 /// Number of bytes before the key in a row key of `leased`.
 pub(crate) const LEASED_PREFIX: usize = 9;
@@ -184,6 +186,9 @@ pub(crate) fn encode_lease(lease: &Lease, out: &mut Vec<u8>) {
     encoder.u64(lease.ttl_ms);
     encoder.u64(lease.end_ms);
     encoder.bool(lease.ends_without_keys);
+    if lease.owner != 0 {
+        encoder.u64(lease.owner);
+    }
 }
 
 /// Decodes the value of a row in `leases`.
@@ -193,6 +198,7 @@ pub(crate) fn decode_lease(row: Bytes) -> Result<Lease, Fatal> {
             ttl_ms: decoder.u64("time to live")?,
             end_ms: decoder.u64("end")?,
             ends_without_keys: decoder.bool("ends without keys")?,
+            owner: if decoder.remaining() > 0 { decoder.u64("owner")? } else { 0 },
         })
     })
 }

@@ -17,6 +17,7 @@ use crate::meta::Meta;
 use crate::record_cache::RecordCache;
 use crate::requests::Requests;
 use crate::rows;
+use crate::rules::StoredRules;
 use crate::sessions::Sessions;
 use crate::settings::{PrefixLimits, StoredSettings};
 
@@ -94,6 +95,7 @@ pub struct State<E> {
     pub(crate) leases: Leases,
     pub(crate) sessions: Sessions,
     pub(crate) settings: StoredSettings,
+    pub(crate) rules: StoredRules,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
@@ -135,6 +137,7 @@ impl<E: Engine> State<E> {
         let filter = Arc::clone(&droppable);
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
         let durable = meta.applied;
+        let rules = StoredRules::read(&*engine)?;
         Ok(Self {
             options,
             active: Buffer::default(),
@@ -148,6 +151,7 @@ impl<E: Engine> State<E> {
             leases,
             sessions,
             settings,
+            rules,
             durable,
             drops_history: false,
             droppable,

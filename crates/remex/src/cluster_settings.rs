@@ -24,7 +24,7 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
     loop {
         tokio::time::sleep(PAUSE).await;
         // A new leader may not have applied the entry with the settings yet.
-        let context = Context::until(Instant::now() + TIMEOUT);
+        let context = Context::of_node(Instant::now() + TIMEOUT);
         let Ok(replica) = requests.wait_readable(&context, None).await else { continue };
         let stored = Arc::clone(read(&replica.state).settings());
         let missing = first_values(&node_context.config)

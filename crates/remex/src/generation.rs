@@ -126,7 +126,7 @@ impl Generation {
         let fetcher = Arc::new(SnapshotFetcher::default());
         let settings = replica_settings(config, &parts.sizes, &cluster);
         let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));
-        requests.limits.apply(read(&state).settings());
+        requests.adopt_state(&read(&state));
         let started = Instant::now();
         let driver = Driver {
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
@@ -137,6 +137,7 @@ impl Generation {
                 status: Arc::clone(status),
                 hub: Arc::clone(hub),
                 limits: Arc::clone(&requests.limits),
+                rules: Arc::clone(&requests.rules),
                 inbox: Arc::clone(&inbox),
                 log: LogRunner::new(parts.log, Arc::clone(&inbox), Arc::clone(meters)),
                 jobs,
@@ -160,7 +161,7 @@ impl Generation {
             runtime,
             snapshot_server: Some(Arc::clone(&snapshot_server)),
         });
-        let tasks = tasks(node_context, &cluster, &inbox, fetcher);
+        let _tasks = tasks(node_context, &cluster, &inbox, fetcher);
         requests.start(ReplicaHandle {
             inbox: Arc::clone(&inbox),
             state: parts.state,
@@ -173,9 +174,7 @@ impl Generation {
             read_threads: ReplicaHandle::new_read_threads(),
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));
-        let generation =
-            Self { node_context, inbox, snapshot_server, driver, background, _tasks: tasks };
-        Ok((generation, ended))
+        Ok((Self { node_context, inbox, snapshot_server, driver, background, _tasks }, ended))
     }
 
     /// Stops the replica without writing its state to the storage engine. Returns false if a compaction is

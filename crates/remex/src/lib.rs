@@ -86,7 +86,9 @@ mod node;
 mod node_admin;
 mod node_context;
 mod node_limits;
+mod node_rules;
 mod node_service;
+mod node_users;
 pub mod offline;
 mod peer_connections;
 mod peer_marks;
@@ -112,6 +114,7 @@ mod watcher;
 pub use config::{Config, host_name};
 pub use error::OpenError;
 pub use node::Node;
+pub use node_users::new_token;
 pub use peer_protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;

@@ -5,10 +5,11 @@ use std::time::{Duration, Instant};
 
 use remex_consensus::Role;
 use remex_engine::Engine;
+use remex_model::auth::{Need, Users, Verb};
 use remex_model::{
     Admin, ClusterVersion, ClusterView, Context, EngineUsage, Error, ErrorCode, HealthCheck,
-    LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo, NodeRole,
-    NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
+    KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo,
+    NodeRole, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
 };
 
 use crate::cluster::Cluster;
@@ -42,6 +43,12 @@ impl NodeContext {
         found.unwrap_or_else(|| view(member, part, false))
     }
 
+    /// Checks a request that the leader executes without a check of its own.
+    async fn authorize_change(&self, context: &Context<'_>, need: Need<'_>) -> Result<(), Error> {
+        self.membership_service.require_replica()?;
+        self.requests.authorize_current(context, need).await.map(drop)
+    }
+
     async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
         // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
         // leader.
@@ -49,6 +56,7 @@ impl NodeContext {
         self.requests.check_open()?;
         let confirmed = Context { deadline, ..*context };
         let replica = self.requests.wait_readable(&confirmed, None).await?;
+        self.requests.authorize(&confirmed, Need::Root).await?;
         let applied = read(&replica.state).applied();
         let built = replica.snapshot_server.get_or_create(applied, |_| true).await.map_err(
             |unavailable| {
@@ -64,6 +72,7 @@ impl NodeContext {
                 }
             },
         )?;
+        replica.authorize_read(context, Need::Root)?;
         let file = built.open().map_err(|error| {
             Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))
         })?;
@@ -128,6 +137,10 @@ impl Admin for NodeContext {
             };
         }
         status
+    }
+
+    fn users(&self) -> Option<&dyn Users> {
+        Some(self)
     }
 
     fn leader(&self) -> Option<NodeId> {
@@ -209,6 +222,7 @@ impl Admin for NodeContext {
         request: MemberRequest,
     ) -> ResultFuture<'a, MemberView> {
         Box::pin(async move {
+            self.authorize_change(context, Need::Root).await?;
             let changed = self.membership_service.change_members(context, request).await?;
             Ok(self.member(&changed))
         })
@@ -219,7 +233,10 @@ impl Admin for NodeContext {
         context: &'a Context<'a>,
         to: Option<String>,
     ) -> ResultFuture<'a, (NodeId, Term)> {
-        Box::pin(self.membership_service.transfer_leadership(context, to))
+        Box::pin(async move {
+            self.authorize_change(context, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+            self.membership_service.transfer_leadership(context, to).await
+        })
     }
 
     fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource> {

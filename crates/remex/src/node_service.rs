@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use remex_model::auth::{Need, Verb};
 use remex_model::{
     Command, Context, Error, ErrorCode, Get, GetResponse, Key, LeasePage, Limits, List,
     ListResponse, Outcome, ReadLeases, ResultFuture, Service, Settings, Watch,
@@ -11,6 +12,7 @@ use remex_model::{
 use crate::cluster_settings::default_value;
 use crate::locks::read;
 use crate::node_context::NodeContext;
+use crate::node_rules::authorize_now;
 use crate::watcher::{Watcher, compacted};
 
 impl NodeContext {
@@ -38,13 +40,14 @@ impl NodeContext {
             .hint("the end of a range must be greater than its start"));
         }
         let replica = requests.wait_readable(context, None).await?;
+        requests.authorize(context, Need::Ranges(Verb::Read, &watch.ranges)).await?;
         let (newest, oldest) = {
             let state = read(&replica.state);
             let oldest = watch.ranges.iter().map(|range| state.oldest_in(range)).max();
             (state.revision(), oldest.unwrap_or_default())
         };
         let from = watch.from.unwrap_or(newest.next());
-        let watcher = self.watch_ranges(watch.ranges, from);
+        let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller);
         if watcher.position() < oldest {
             return Err(compacted(watcher.position(), oldest));
         }
@@ -57,11 +60,14 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
+            let need = Need::Key(Verb::Read, get.key.as_bytes());
+            requests.authorize(context, need).await?;
             if let Err(error) = requests.limits.get().admit_key(&get.key) {
                 self.limits_for_stored_key(&get.key, error)?;
             }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
             let state = read(&replica.state);
+            authorize_now(state.rules(), &context.caller, need)?;
             let found = state.get(&get.key, get.options.at);
             replica.check_running(found)
         })
@@ -71,8 +77,11 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
+            let need = Need::Range(Verb::Read, &list.range);
+            requests.authorize(context, need).await?;
             let replica = requests.wait_readable(context, list.options.min_revision).await?;
-            replica.list(context, list).await
+            let page = replica.list(context, list.clone()).await;
+            replica.authorize_read(context, need).and(page)
         })
     }
 
@@ -91,7 +100,7 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
-            requests.wait_readable(context, None).await?.leases(&read)
+            requests.wait_readable(context, None).await?.leases(context, &read)
         })
     }
 
@@ -103,6 +112,11 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
+            // This check keeps forbidden commands out of the log. The check at apply time decides.
+            let wants_previous = context.wants_previous;
+            requests
+                .authorize(context, Need::Command { command: &command, wants_previous })
+                .await?;
             if let Err(error) = requests.limits.get().admit_command(&command) {
                 let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;
@@ -110,9 +124,11 @@ impl Service for NodeContext {
             // The boxes keep the future of a put small, which is copied several times.
             match &mut command.writes[..] {
                 [Write::Transaction(transaction)] if transaction.is_read_only() => {
-                    let transaction = std::mem::take(&mut **transaction);
+                    let transaction = (**transaction).clone();
                     let replica = Box::pin(requests.wait_readable(context, None)).await?;
-                    Box::pin(replica.read_transaction(transaction)).await
+                    let outcome = Box::pin(replica.read_transaction(transaction)).await;
+                    let need = Need::Command { command: &command, wants_previous };
+                    replica.authorize_read(context, need).and(outcome)
                 }
                 [Write::DeleteRange { range }] => {
                     Box::pin(requests.delete_range(context, range.clone(), command.request_key))
@@ -145,6 +161,7 @@ impl Service for NodeContext {
             requests.check_open()?;
             let replica = requests.wait_readable(context, None).await?;
             let settings = Arc::clone(read(&replica.state).settings());
+            replica.authorize_read(context, Need::User)?;
             Ok(settings)
         })
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_engine::LsmEngine;
+use remex_model::auth::{Need, Verb};
 use remex_model::{
     Context, Effect, Error, ErrorCode, LeasePage, List, ListResponse, Outcome, ReadLeases,
     Revision, Transaction,
@@ -17,6 +18,7 @@ use crate::cluster::Cluster;
 use crate::driver_inbox::{DriverInbox, Input};
 use crate::forward_timeout::ForwardTimeout;
 use crate::locks::read;
+use crate::node_rules::authorize_now;
 use crate::snapshots::SnapshotServer;
 use crate::watch::Cursor;
 
@@ -102,9 +104,31 @@ impl ReplicaHandle {
     }
 
     /// Reads leases with their remaining time.
-    pub(crate) fn leases(&self, leases: &ReadLeases) -> Result<LeasePage, Error> {
-        let page = read(&self.state).read_leases(leases, self.started.elapsed());
-        self.check_running(page.map_err(ReadError::Fatal))
+    pub(crate) fn leases(
+        &self,
+        context: &Context<'_>,
+        leases: &ReadLeases,
+    ) -> Result<LeasePage, Error> {
+        let state = read(&self.state);
+        let identity = authorize_now(state.rules(), &context.caller, Need::User)?;
+        let owner = (!identity.is_unrestricted).then_some(identity.user_id);
+        let page = state.read_leases(leases, owner, self.started.elapsed());
+        let page = self.check_running(page.map_err(ReadError::Fatal))?;
+        for lease in &page.leases {
+            let owner = state.lease_owner(lease.id).unwrap_or_default();
+            let need = Need::Lease { lease: lease.id, owner, verb: Verb::Read, keys: &lease.keys };
+            authorize_now(state.rules(), &context.caller, need)?;
+        }
+        Ok(page)
+    }
+
+    /// Checks a finished read against rules that are at least as new as the data that was read.
+    pub(crate) fn authorize_read(
+        &self,
+        context: &Context<'_>,
+        need: Need<'_>,
+    ) -> Result<(), Error> {
+        authorize_now(read(&self.state).rules(), &context.caller, need).map(drop)
     }
 
     /// Lists a page of keys.

@@ -1,13 +1,16 @@
 //! Accepts client requests, waits until the replica runs, and passes the requests to the driver.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
+use remex_engine::LsmEngine;
+use remex_model::auth::{Identity, Need};
 use remex_model::{
-    ClusterVersion, Command, Consistency, Context, Effect, Error, ErrorCode, Outcome, Revision,
-    Write,
+    Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
+    Failure, Origin, Outcome, Revision, Write,
 };
+use remex_state::State;
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
 use crate::Config;
@@ -18,6 +21,7 @@ use crate::membership_service::MembershipService;
 use crate::meters::Meters;
 use crate::no_leader::no_leader;
 use crate::node_limits::NodeLimits;
+use crate::node_rules::{NodeRules, authorize_now};
 use crate::replica_handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::request_queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 
@@ -27,6 +31,13 @@ const DISK_BYTES_FACTOR: usize = 2;
 
 /// Maximum number of large deletes that a node carries out at the same time.
 pub(crate) const LARGE_DELETES_MAX: usize = 1;
+
+/// Maximum number of password checks that wait or run.
+const PASSWORD_QUEUE_MAX: usize = 64;
+/// Maximum number of places in the request queue for clients that may have no credentials.
+const CATCH_UPS_MAX: usize = 64;
+/// Longest time for which a denial waits for newer rules.
+const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 /// Handles client requests. It exists as long as the node, even while the replica restarts.
 #[derive(Debug)]
@@ -40,6 +51,10 @@ pub(crate) struct RequestHandler {
     waits: bool,
     meters: Arc<Meters>,
     pub(crate) large_deletes: Semaphore,
+    pub(crate) rules: Arc<NodeRules>,
+    pub(crate) password_queue: Semaphore,
+    pub(crate) password_thread: Arc<Semaphore>,
+    catch_ups: Semaphore,
 }
 
 impl RequestHandler {
@@ -58,6 +73,19 @@ impl RequestHandler {
             waits: config.wait,
             meters,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
+            rules: Arc::default(),
+            password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
+            password_thread: Arc::new(Semaphore::new(1)),
+            catch_ups: Semaphore::new(CATCH_UPS_MAX),
+        }
+    }
+
+    /// Uses the settings and rules of a replica that starts.
+    pub(crate) fn adopt_state(&self, state: &State<LsmEngine>) {
+        self.limits.apply(state.settings());
+        // While a repair fetches the state, the previous rules stay in force.
+        if !state.membership().is_empty() {
+            self.rules.replace(state.rules());
         }
     }
 
@@ -150,6 +178,66 @@ impl RequestHandler {
         drop(draining.wait_for(|&draining| draining).await);
     }
 
+    /// Checks a request against the rules of this node. Before a denial, the node catches up with the leader, so
+    /// that a new token or permission works at once on every node.
+    pub(crate) async fn authorize(
+        &self,
+        context: &Context<'_>,
+        need: Need<'_>,
+    ) -> Result<Identity, Error> {
+        let check = || authorize_now(&self.rules.get(), &context.caller, need);
+        if let Ok(identity) = check() {
+            return Ok(identity);
+        }
+        let caught_up = Box::pin(async {
+            let deadline = context.deadline.min(Instant::now() + CATCH_UP_MAX);
+            self.catch_up(&Context { deadline, ..*context }).await
+        });
+        match caught_up.await {
+            // The credentials may be newer than the rules of this node, so the client should retry.
+            Err(error) if context.caller != Caller::Anonymous => Err(Error {
+                detail: format!(
+                    "this node cannot confirm the credentials or permissions: {}",
+                    error.code.title().to_lowercase()
+                ),
+                ..error
+            }),
+            Ok(()) | Err(_) => check(),
+        }
+    }
+
+    /// Checks a request against rules that contain all acknowledged changes.
+    pub(crate) async fn authorize_current(
+        &self,
+        context: &Context<'_>,
+        need: Need<'_>,
+    ) -> Result<Identity, Error> {
+        if !context.caller.is_node() {
+            self.wait_linearizable(context).await?;
+        }
+        authorize_now(&self.rules.get(), &context.caller, need)
+    }
+
+    /// Waits until this node has applied all acknowledged changes, for a client that may have no credentials.
+    pub(crate) async fn catch_up(&self, context: &Context<'_>) -> Result<(), Error> {
+        let late = || {
+            Error::new(
+                ErrorCode::Overloaded,
+                "too many requests wait for a check of their credentials",
+            )
+            .retry_after(1000)
+        };
+        let _permit = self.wait(context, self.catch_ups.acquire(), late).await?;
+        self.wait_linearizable(context).await.map(drop)
+    }
+
+    /// Returns whether the log must contain the sender of a command. An origin needs cluster version 3, so a
+    /// cluster without users gets none.
+    fn needs_origin(&self, context: &Context<'_>, command: &Command) -> bool {
+        matches!(command.writes[..], [Write::Auth(_)])
+            || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
+    }
+
     pub(crate) async fn commit(
         &self,
         context: &Context<'_>,
@@ -165,9 +253,11 @@ impl RequestHandler {
     async fn propose(
         &self,
         context: &Context<'_>,
-        command: Command,
+        mut command: Command,
         is_in_doubt: &mut bool,
     ) -> Result<Outcome, Error> {
+        let mut has_origin = self.needs_origin(context, &command);
+        command.origin = has_origin.then(|| Box::new(Origin::of(context)));
         let needs_disk_space = command.writes.iter().any(Write::needs_disk_space);
         // A command with an idempotency key is applied only once. So it can be proposed again after a restart
         // of the replica.
@@ -176,7 +266,7 @@ impl RequestHandler {
         let bytes = command.to_bytes();
         // The request may wait for seconds, so its values must not be in memory twice.
         drop(command);
-        let command = bytes;
+        let mut command = bytes;
         let _active = self.enter_queue(context, command.len()).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
@@ -195,12 +285,23 @@ impl RequestHandler {
             }
             let (reply, replied) = oneshot::channel();
             let (timeout, begun) = (remaining_time(context)?, Instant::now());
-            let (command, reply) = (command.clone(), ResponseSender::Write(reply));
-            replica.inbox.push(Input::Write { command, timeout, reply });
+            let reply = ResponseSender::Write(reply);
+            replica.inbox.push(Input::Write { command: command.clone(), timeout, reply });
             let outcome = replica.wait(context, replied, Effect::Unknown).await;
             match outcome {
                 Err(RequestFailure::GenerationEnded) if repeatable && !self.is_draining() => {
                     *is_in_doubt = true
+                }
+                Ok(Outcome::Failed { failure: Failure::Rejected(error), .. }) => {
+                    let lacks_origin = !has_origin && context.caller != Caller::Anonymous;
+                    if !lacks_origin || error.code != ErrorCode::Unauthenticated {
+                        return Err(*error);
+                    }
+                    // This node did not know yet that the cluster has users.
+                    let mut bytes = Vec::new();
+                    Origin::of(context).encode(&mut Encoder::new(&mut bytes));
+                    bytes.extend_from_slice(&command);
+                    (command, has_origin) = (bytes.into(), true);
                 }
                 Ok(outcome) => {
                     self.meters.commit.record(begun.elapsed());

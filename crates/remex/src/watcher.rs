@@ -4,11 +4,15 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
+use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Effect, Error, ErrorCode, KeyRange, ResultFuture, Revision, RevisionChanges, Watcher as Port,
+    Caller, Effect, Error, ErrorCode, KeyRange, ResultFuture, Revision, RevisionChanges,
+    Watcher as Port,
 };
 use remex_replica::watch::{Accepted, Next};
 
+use crate::locks::read;
+use crate::node_rules::{NodeRules, authorize_now, wall_ms};
 use crate::replica_handle::{ChangesError, stopped};
 use crate::request_handler::RequestHandler;
 use crate::status::PublishedStatus;
@@ -29,17 +33,43 @@ pub(crate) struct Watcher {
     sources: Sources,
     cursor: Cursor,
     is_over: bool,
+    caller: Caller,
+    /// The position before the changes that the caller was not allowed to get.
+    denied_at: Option<Revision>,
 }
 
 impl Watcher {
     /// Creates a watcher for these ranges that starts with a revision.
     pub(crate) fn new(sources: Sources, ranges: Vec<KeyRange>, revision: Revision) -> Self {
         let cursor = Cursor::new(Arc::clone(&sources.hub), ranges, revision);
-        Self { sources, cursor, is_over: false }
+        Self { sources, cursor, is_over: false, caller: Caller::Node, denied_at: None }
+    }
+
+    /// Ends the watch as soon as this caller may no longer read the ranges.
+    pub(crate) fn for_caller(self, caller: Caller) -> Self {
+        Self { caller, ..self }
+    }
+
+    fn authorize(&self) -> Result<(), Error> {
+        let need = Need::Ranges(Verb::Read, self.cursor.ranges());
+        authorize_now(&self.sources.requests.rules.get(), &self.caller, need).map(drop)
     }
 
     /// See [`Port::next`].
     pub(crate) async fn next(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        if self.denied_at.is_some() {
+            return Err(stopped(Effect::None));
+        }
+        let changes = self.next_unchecked().await?;
+        // The check follows the read, so the rules are at least as new as the changes.
+        if let Err(error) = self.authorize() {
+            self.denied_at = Some(Revision(changes.revision.get().saturating_sub(1)));
+            return Err(error);
+        }
+        Ok(changes)
+    }
+
+    async fn next_unchecked(&mut self) -> Result<Arc<RevisionChanges>, Error> {
         if let Next::Changes(changes) = self.cursor.take() {
             return Ok(changes);
         }
@@ -61,7 +91,17 @@ impl Watcher {
         loop {
             match self.cursor.take() {
                 Next::Changes(changes) => return Ok(changes),
-                Next::Wait => self.cursor.signal().wait().await,
+                Next::Wait => {
+                    let rules = &self.sources.requests.rules;
+                    let changed = rules.changed();
+                    self.authorize()?;
+                    tokio::select! {
+                        biased;
+                        () = self.cursor.signal().wait() => {}
+                        () = changed => {}
+                        () = expired(rules, &self.caller) => {}
+                    }
+                }
                 Next::ReadAfter(revision) => {
                     // A long history without watched keys must not block the requests of other clients.
                     if std::mem::replace(&mut has_read, true) {
@@ -75,7 +115,11 @@ impl Watcher {
 
     /// Reads the next changes from the stored history.
     async fn read(&mut self, after: Revision) -> Result<(), Error> {
-        let page = self.sources.requests.next_replica().await.changes(&self.cursor);
+        let replica = self.sources.requests.next_replica().await;
+        let page = replica.changes(&self.cursor);
+        // The driver may not have published the rules of this state yet.
+        self.sources.requests.rules.advance(read(&replica.state).rules());
+        drop(replica);
         match page.map(|page| self.cursor.accept(page)) {
             Ok(Accepted::Progress) => return Ok(()),
             Ok(Accepted::NoMemory) => {
@@ -99,7 +143,7 @@ impl Port for Watcher {
     }
 
     fn position(&self) -> Revision {
-        self.cursor.position()
+        self.denied_at.unwrap_or_else(|| self.cursor.position())
     }
 }
 
@@ -111,6 +155,18 @@ impl fmt::Debug for Watcher {
             .field("position", &self.position())
             .finish_non_exhaustive()
     }
+}
+
+/// Waits until the token of a caller expires. Returns after a minute at the latest, because the clock can jump.
+async fn expired(rules: &NodeRules, caller: &Caller) {
+    let expires_ms = match caller {
+        Caller::Token(hash) if rules.get().is_enabled => {
+            rules.get().tokens.get(hash).map_or(0, |token| token.expires_ms)
+        }
+        _ => return std::future::pending().await,
+    };
+    let left_ms = expires_ms.saturating_sub(wall_ms()).min(60_000);
+    tokio::time::sleep(Duration::from_millis(left_ms)).await;
 }
 
 /// Waits until the node shuts down or fails.

@@ -152,6 +152,9 @@ fn default_hint(code: ErrorCode) -> &'static str {
             "use 1 to 128 printable characters, percent-encoded; --max-key-chars raises the limit"
         }
         ErrorCode::InvalidJson => "check the body with a JSON parser, for example: jq . FILE",
+        ErrorCode::Unauthenticated => {
+            "send the header `Authorization: Bearer TOKEN`; POST /v1/auth/login returns a token"
+        }
         ErrorCode::Denied => "the field `detail` has the reason",
         ErrorCode::KeyNotFound => "list the keys: GET /v1/kv?prefix=",
         ErrorCode::Compacted => {

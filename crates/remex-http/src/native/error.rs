@@ -12,6 +12,7 @@ fn status(code: ErrorCode) -> StatusCode {
         (_, ErrorCode::MethodNotAllowed) => StatusCode::METHOD_NOT_ALLOWED,
         (_, ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge) => StatusCode::PAYLOAD_TOO_LARGE,
         (_, ErrorCode::UnsupportedMediaType) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        (_, ErrorCode::Unauthenticated) => StatusCode::UNAUTHORIZED,
         (_, ErrorCode::Compacted) => StatusCode::GONE,
         (_, ErrorCode::RevisionMismatch | ErrorCode::AlreadyExists) => {
             StatusCode::PRECONDITION_FAILED

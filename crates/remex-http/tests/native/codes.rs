@@ -7,7 +7,7 @@ use remex_model::{Error, ErrorCode};
 use crate::server::Server;
 
 /// All error codes, in the order of [`ErrorCode`].
-pub(crate) const ALL: [ErrorCode; 33] = [
+pub(crate) const ALL: [ErrorCode; 34] = [
     ErrorCode::BadRequest,
     ErrorCode::InvalidKey,
     ErrorCode::KeyTooLong,
@@ -41,6 +41,7 @@ pub(crate) const ALL: [ErrorCode; 33] = [
     ErrorCode::LeaseNotFound,
     ErrorCode::LockHeld,
     ErrorCode::RequestTooOld,
+    ErrorCode::Unauthenticated,
 ];
 
 /// Returns the position in [`ALL`] and the documented status. A new code does not compile until it is here.
@@ -79,6 +80,7 @@ fn documented(code: ErrorCode) -> (usize, u16) {
         ErrorCode::LeaseNotFound => (30, 404),
         ErrorCode::LockHeld => (31, 409),
         ErrorCode::RequestTooOld => (32, 409),
+        ErrorCode::Unauthenticated => (33, 401),
     }
 }
 

@@ -380,7 +380,9 @@ fn execute_one(
     revision: Revision,
 ) -> Result<WriteResult, Failure> {
     match write {
-        Write::Set { .. } | Write::SetFirst { .. } => panic!("the fake store has no settings"),
+        Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) => {
+            panic!("the fake store has no settings")
+        }
         Write::Put { lease, .. } | Write::SetLease { lease, .. } | Write::RenewLease { lease }
             if lease != 0 && !leases.contains_key(&lease) =>
         {

@@ -141,7 +141,8 @@ impl Replay {
             Write::GrantLease { .. }
             | Write::RenewLease { .. }
             | Write::Set { .. }
-            | Write::SetFirst { .. } => {}
+            | Write::SetFirst { .. }
+            | Write::Auth(_) => {}
             Write::SetLease { .. } => unreachable!("simulated clients attach keys with a put"),
         }
         Ok(())

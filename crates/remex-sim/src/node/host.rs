@@ -312,8 +312,13 @@ fn check_commands(entry: &Entry, applied: &Applied, env: &mut Environment) -> Ch
     coverage.settings_changed += u64::from(applied.settings.is_some());
     if env.bug == Some(PlantedBug::ChangesLeftOut) {
         let changes = applied.changes.iter().take(1).cloned().collect();
-        let applied =
-            Applied { changes, outcomes: applied.outcomes.clone(), settings: None, ..*applied };
+        let applied = Applied {
+            changes,
+            outcomes: applied.outcomes.clone(),
+            settings: None,
+            rules: None,
+            ..*applied
+        };
         return checks.commands_applied(entry, &applied, *now_us, coverage);
     }
     checks.commands_applied(entry, applied, *now_us, coverage)

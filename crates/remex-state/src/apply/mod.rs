@@ -8,6 +8,7 @@
 //! transaction. Remex applies them in order: each put increases the version, the revision contains
 //! the last value, and the change log contains the key once.
 
+mod auth;
 mod condition;
 mod lease;
 mod membership;
@@ -18,9 +19,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::Engine;
+use remex_model::auth::{Identity, Rules};
 use remex_model::{
-    Batch, Command, DeleteStep, Failure, Index, Key, Outcome, ProposalId, Record, RequestKey,
-    Revision, Settings, Term, Write, WriteResult, Written,
+    Batch, Command, DeleteStep, Failure, Index, Key, Origin, Outcome, ProposalId, Record,
+    RequestKey, Revision, Settings, Term, Write, WriteResult, Written,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -47,6 +49,8 @@ pub struct Applied {
     pub revision: Revision,
     /// The settings of the cluster, if this entry has changed them.
     pub settings: Option<Arc<Settings>>,
+    /// The users, roles and tokens, if this entry has changed them.
+    pub rules: Option<Arc<Rules>>,
 }
 
 /// The change of one key at one revision.
@@ -78,8 +82,10 @@ impl<E: Engine> State<E> {
             changes: Vec::new(),
             revision: self.meta.revision,
             settings: None,
+            rules: None,
         };
         let settings = Arc::clone(self.settings());
+        let rules_revision = self.rules().revision;
         self.poisoned = true;
         if !payload.is_empty() {
             let entry = |source| Fatal::Entry { index, source };
@@ -92,8 +98,8 @@ impl<E: Engine> State<E> {
             applied.outcomes.reserve(batch.commands.len());
             applied.changes.reserve(batch.commands.len());
             for proposed in batch.commands {
-                let bytes = proposed.command;
-                let command = Command::decode(bytes.clone()).map_err(entry)?;
+                let (origin, bytes) = Origin::split(proposed.command).map_err(entry)?;
+                let command = Command { origin, ..Command::decode(bytes.clone()).map_err(entry)? };
                 let is_own = self.options.session.is_none_or(|own| own == proposed.id.session);
                 let reads = if is_own { Reads::new() } else { Reads::skipped() };
                 let outcome = self.apply_command(command, &bytes, reads, &mut applied.changes)?;
@@ -112,6 +118,9 @@ impl<E: Engine> State<E> {
         applied.revision = self.meta.revision;
         if !Arc::ptr_eq(&settings, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));
+        }
+        if rules_revision != self.rules().revision {
+            applied.rules = Some(Arc::clone(self.rules()));
         }
         Ok(applied)
     }
@@ -148,8 +157,7 @@ impl<E: Engine> State<E> {
         Ok(())
     }
 
-    /// Applies a command, unless the same request was applied before. `bytes` is the encoded
-    /// command.
+    /// Applies a command if the rules allow it. `bytes` is the encoded command without its origin.
     fn apply_command(
         &mut self,
         command: Command,
@@ -157,13 +165,38 @@ impl<E: Engine> State<E> {
         reads: Reads,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
-        let Command { request_key, conditions, writes, delete_step } = command;
+        let identity = match self.authorize(&command)? {
+            Ok(identity) => identity,
+            Err(error) => return Ok(self.reject(error)),
+        };
+        if let [Write::Auth(change)] = &command.writes[..] {
+            return Ok(self.change_rules(change));
+        }
+        let gets_previous =
+            identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
+        let mut outcome = self.apply_once(command, &identity, bytes, reads, changes)?;
+        if !gets_previous && let Outcome::Written(written) = &mut outcome {
+            written.results.iter_mut().for_each(auth::remove_previous);
+        }
+        Ok(outcome)
+    }
+
+    /// Applies an allowed command, unless the same request was applied before.
+    fn apply_once(
+        &mut self,
+        command: Command,
+        identity: &Identity,
+        bytes: &[u8],
+        reads: Reads,
+        changes: &mut Vec<Change>,
+    ) -> Result<Outcome, Fatal> {
+        let Command { request_key, conditions, writes, delete_step, origin: _ } = command;
         let named = request_key.map(|key| {
             let fingerprint = match &delete_step {
                 Some(step) => fingerprint_of_request(&key, step),
                 None => xxh3_64(bytes),
             };
-            (key, fingerprint)
+            (self.request_key_of(identity.user_id, key, fingerprint), fingerprint)
         });
         let mut progress =
             delete_step.as_ref().map(|it| Progress { through: it.through, count: 0 });
@@ -190,9 +223,12 @@ impl<E: Engine> State<E> {
                 self.meta.digest.refusal(&refusal);
                 Outcome::Refused(refusal)
             }
-            None => self.apply_writes(writes, fetched, reads, progress.as_mut(), changes)?,
+            None => {
+                self.apply_writes(writes, identity, fetched, reads, progress.as_mut(), changes)?
+            }
         };
-        if let Some((key, fingerprint)) = &named {
+        let is_rejected = matches!(outcome, Outcome::Failed { failure: Failure::Rejected(_), .. });
+        if !is_rejected && let Some((key, fingerprint)) = &named {
             let has_more_steps = delete_step.is_some_and(|step| !step.is_last);
             let progress = progress.filter(|_| has_more_steps);
             self.store(key, *fingerprint, &outcome, progress);
@@ -239,6 +275,7 @@ impl<E: Engine> State<E> {
     fn apply_writes(
         &mut self,
         writes: Vec<Write>,
+        identity: &Identity,
         mut fetched: Fetched,
         reads: Reads,
         progress: Option<&mut Progress>,
@@ -257,6 +294,7 @@ impl<E: Engine> State<E> {
             writer.deletes_through = progress.through;
         }
         writer.reads = reads;
+        writer.user_id = identity.user_id;
         let mut results = writer.run(writes, branches)?;
         writer.finish();
         if let Some(progress) = progress {

@@ -5,8 +5,9 @@ use std::cmp::Ordering;
 
 use remex_engine::Engine;
 use remex_model::{
-    Comparison, Failure, Field, Item, KeyRange, List, ListResponse, Operation, OperationResult,
-    Outcome, Record, Relation, Transaction, TransactionResult, Value, Write, WriteResult, Written,
+    Comparison, Error, ErrorCode, Failure, Field, Item, KeyRange, List, ListResponse, Operation,
+    OperationResult, Outcome, Record, Relation, Transaction, TransactionResult, Value, Write,
+    WriteResult, Written,
 };
 
 use super::condition::Fetched;
@@ -177,6 +178,10 @@ impl<E: Engine> State<E> {
         };
         Ok(match write {
             Write::Put { lease, .. } => lease_exists(*lease),
+            Write::Auth(_) => {
+                let detail = "a change of users must be the only write of its request";
+                Err(Failure::Rejected(Box::new(Error::new(ErrorCode::BadRequest, detail))))
+            }
             Write::Delete { .. }
             | Write::DeleteRange { .. }
             | Write::Set { .. }

@@ -31,6 +31,8 @@ pub(super) struct RevisionWriter<'a, E> {
     pub(super) deletes_through: Revision,
     pub(super) fetched: Fetched,
     pub(super) reads: Reads,
+    /// The id of the user that has sent the command, or 0.
+    pub(super) user_id: u64,
     pub(super) changes: &'a mut Vec<Change>,
     /// Number of changes in `changes` before this command.
     pub(super) first_change: usize,
@@ -57,6 +59,7 @@ impl<E: Engine> State<E> {
             deletes_through: revision,
             fetched,
             reads: Reads::skipped(),
+            user_id: 0,
             first_change: changes.len(),
             first_line: self.active.log.len(),
             has_repeated_key: false,
@@ -110,7 +113,8 @@ impl<E: Engine> RevisionWriter<'_, E> {
             }
             Write::GrantLease { lease, ttl_ms } => {
                 let ends_without_keys = self.detached.contains(&lease);
-                let granted = self.state.leases.grant(lease, ttl_ms, ends_without_keys);
+                let granted =
+                    self.state.leases.grant(lease, ttl_ms, ends_without_keys, self.user_id);
                 Ok(self.started(lease, granted))
             }
             Write::RenewLease { lease } => Ok(match self.state.leases.renew(lease) {
@@ -119,6 +123,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
                 None => WriteResult::Lease { lease, ttl_ms: 0 },
             }),
             Write::RevokeLease { lease } => self.revoke(lease),
+            Write::Auth(_) => unreachable!("`select_branches` rejects the command"),
             Write::SetFirst { setting, value } => {
                 let value = self.state.settings().get(setting).or(Some(value));
                 self.write(Write::Set { setting, prefix: Bytes::new(), value }, branches)

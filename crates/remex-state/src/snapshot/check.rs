@@ -2,13 +2,14 @@
 
 use bytes::Bytes;
 use remex_model::Revision;
+use remex_model::auth::Rules;
 
 use super::{Damage, Header};
 use crate::error::Fatal;
 use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
-use crate::rows;
+use crate::{rows, rules};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -121,6 +122,9 @@ fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>,
         Some(&rows::PREFIXES) => {
             let history = rows::decode_value("prefixes", value.clone(), History::decode);
             known("prefixes", history.map_err(undecodable)?.oldest())?;
+        }
+        Some(&rows::RULES) => {
+            rules::read_row(&mut Rules::default(), key, value.clone()).map_err(undecodable)?;
         }
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }

@@ -144,7 +144,7 @@ impl Model {
                 let results = results.collect::<Result<_, _>>()?;
                 Ok(WriteResult::Transaction(TransactionResult { succeeded, results }))
             }
-            Write::Set { .. } | Write::SetFirst { .. } => Ok(WriteResult::Set),
+            Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) => Ok(WriteResult::Set),
             Write::GrantLease { lease, .. } if self.leases.contains_key(lease) => {
                 Err(Failure::LeaseExists(*lease))
             }

@@ -19,6 +19,7 @@ use crate::driver_inbox::{ChangeError, DriverInbox, ResponseSender};
 use crate::meters::Meters;
 use crate::no_leader::no_leader;
 use crate::node_limits::NodeLimits;
+use crate::node_rules::NodeRules;
 use crate::peer_protocol::frame;
 use crate::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::status::{PublishedStatus, StatusValues};
@@ -37,6 +38,7 @@ pub(crate) struct OutputHandler {
     pub(crate) status: Arc<PublishedStatus>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) limits: Arc<NodeLimits>,
+    pub(crate) rules: Arc<NodeRules>,
     pub(crate) inbox: Arc<DriverInbox>,
     pub(crate) log: LogRunner,
     pub(crate) jobs: Sender<StorageJob<NodeStorage>>,
@@ -87,6 +89,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                 self.status.set_revision(applied.revision);
                 if let Some(settings) = &applied.settings {
                     self.limits.apply(settings);
+                }
+                // Watchers must see new rules before the changes that follow them.
+                if let Some(rules) = &applied.rules {
+                    self.rules.advance(rules);
                 }
                 self.hub.publish(&applied.changes);
                 if tracing::enabled!(target: WRITES, Level::DEBUG) {

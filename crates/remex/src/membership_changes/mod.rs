@@ -54,7 +54,7 @@ const TTL_MAX: Duration = Duration::from_secs(600);
 pub(crate) type ChangedMember = (Member, MemberRole);
 
 impl MembershipService {
-    fn require_replica(&self) -> Result<Arc<RunningReplica>, Error> {
+    pub(crate) fn require_replica(&self) -> Result<Arc<RunningReplica>, Error> {
         self.running_replica().ok_or_else(|| {
             Error::new(ErrorCode::NotReady, "this node is not part of a cluster, or is starting")
                 .hint(

@@ -205,12 +205,12 @@ impl Store {
 
     /// Returns deadline and consistency for a call that reads or writes data.
     pub(super) fn context(&self) -> Context<'static> {
-        Context::until(after(self.deadlines.data)).with(self.consistency)
+        Context::of_node(after(self.deadlines.data)).with(self.consistency)
     }
 
     /// Returns the deadline for a call that changes the membership.
     pub(super) fn members_context(&self) -> Context<'static> {
-        Context::until(after(self.deadlines.members))
+        Context::of_node(after(self.deadlines.members))
     }
 
     /// Returns a handle whose reads are linearizable, even if this handle is from [`Store::stale`].

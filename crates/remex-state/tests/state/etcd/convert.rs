@@ -131,6 +131,7 @@ fn text_of_failure(failure: &Failure) -> Refused {
         Failure::KeyNotFound(_) => "key not found",
         Failure::TooManyKeys
         | Failure::TooManySessions
+        | Failure::Rejected(_)
         | Failure::TooManyLeases
         | Failure::TooMuchJson => panic!("etcd does not have this limit"),
         Failure::SessionEnded(_) | Failure::RequestTooOld(_) => {

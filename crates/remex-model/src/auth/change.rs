@@ -1,0 +1,280 @@
+//! Changes of the rules. The limits here influence outcomes, so they are part of the log format.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::sync::Arc;
+
+use super::rules::not_found;
+use super::{Name, PasswordHash, Permission, Rules, Token, TokenHash, User};
+use crate::{Error, ErrorCode};
+
+const USERS_MAX: usize = 1000;
+const ROLES_MAX: usize = 1000;
+const ROLES_PER_USER_MAX: usize = 32;
+const PERMISSIONS_PER_ROLE_MAX: usize = 128;
+const RANGE_BYTES_MAX: usize = 1025;
+/// Limit for the tokens that do not come from logins.
+const TOKENS_MAX: usize = 10_000;
+/// A further login replaces the oldest login of the same user, so logins never affect other users.
+const LOGINS_PER_USER_MAX: usize = 64;
+
+/// One change of the [`Rules`]. Its text contains no secrets.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the descriptions of the variants explain the fields")]
+pub enum RuleChange {
+    /// Turns the checks on or off.
+    SetEnabled(bool),
+    /// Adds a user.
+    AddUser { user: Name, password: Option<PasswordHash>, roles: BTreeSet<Name> },
+    /// Removes a user with all tokens.
+    RemoveUser(Name),
+    /// Sets or removes a password, and revokes the logins of the user.
+    SetPassword { user: Name, password: Option<PasswordHash> },
+    /// Gives a role to a user, or withdraws the role.
+    SetRole { user: Name, role: Name, is_granted: bool },
+    /// Adds a role without permissions.
+    AddRole(Name),
+    /// Removes a role, and withdraws it from all users.
+    RemoveRole(Name),
+    /// Gives permissions to a role, or withdraws them.
+    SetPermissions { role: Name, permissions: Vec<Permission>, is_granted: bool },
+    /// Stores a token that is valid for `ttl_ms` from the time of the log entry.
+    AddToken { user: Name, hash: TokenHash, ttl_ms: u64, is_login: bool },
+    /// Revokes the token with this id.
+    RevokeToken(u64),
+    /// Stores a token of the user root. Adds this user and gives it the role root if necessary.
+    AddRootToken { hash: TokenHash, ttl_ms: u64 },
+}
+
+impl Rules {
+    /// Returns the rules after a change. `now_ms` is the time of the log entry.
+    ///
+    /// # Errors
+    /// Fails if a name is unknown or in use, at a limit, or if root could not authenticate afterwards.
+    pub fn with_change(&self, change: &RuleChange, now_ms: u64) -> Result<Self, Error> {
+        let mut rules = self.clone();
+        rules.revision += 1;
+        rules.tokens.retain(|_, token| now_ms < token.expires_ms);
+        // After the last token of root has expired, other users must still be able to log in.
+        let was_locked_out = rules.is_enabled && !rules.has_root_credentials();
+        rules.apply(change, now_ms)?;
+        let keeps_root = match was_locked_out {
+            true => rules.users.values().any(|user| user.is_root()),
+            false => rules.has_root_credentials(),
+        };
+        if rules.is_enabled && !keeps_root {
+            let detail = format!(
+                "cannot {change}: no user with the role root would have a password or a token"
+            );
+            return Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("first create another token for a user with the role root: remex auth token create USER"));
+        }
+        Ok(rules)
+    }
+
+    fn has_root_credentials(&self) -> bool {
+        self.users.values().any(|user| user.is_root() && user.password.is_some())
+            || self.tokens.values().any(|token| self.user(&token.user).is_ok_and(User::is_root))
+    }
+
+    fn apply(&mut self, change: &RuleChange, now_ms: u64) -> Result<(), Error> {
+        let revision = self.revision;
+        let token = |user, ttl_ms, is_login| Token {
+            user,
+            created_ms: now_ms,
+            expires_ms: now_ms.saturating_add(ttl_ms),
+            is_login,
+        };
+        match change {
+            RuleChange::SetEnabled(is_enabled) => self.is_enabled = *is_enabled,
+            RuleChange::AddUser { user, password, roles } => {
+                check_unused("user", user, self.users.contains_key(user))?;
+                check_limit("users", self.users.len(), USERS_MAX)?;
+                self.add_user(*user).password = password.map(|hash| (revision, hash));
+                roles.iter().try_for_each(|role| self.set_role(user, role, true))?;
+            }
+            RuleChange::RemoveUser(user) => {
+                self.users.remove(user).ok_or_else(|| not_found("user", user.as_str()))?;
+                self.tokens.retain(|_, token| token.user != *user);
+            }
+            RuleChange::SetPassword { user, password } => {
+                self.user_mut(user)?.password = password.map(|hash| (revision, hash));
+                self.tokens.retain(|_, token| !(token.is_login && token.user == *user));
+            }
+            RuleChange::SetRole { user, role, is_granted } => {
+                self.set_role(user, role, *is_granted)?
+            }
+            RuleChange::AddRole(role) => {
+                check_unused("role", role, self.role(role).is_ok())?;
+                check_limit("roles", self.roles.len(), ROLES_MAX)?;
+                self.roles.insert(*role, Arc::default());
+            }
+            RuleChange::RemoveRole(role) => {
+                self.role_mut(role)?;
+                self.roles.remove(role);
+                for user in self.users.values_mut().filter(|user| user.roles.contains(role)) {
+                    Arc::make_mut(user).roles.remove(role);
+                }
+            }
+            RuleChange::SetPermissions { role, permissions, is_granted } => {
+                permissions.iter().try_for_each(|it| self.set_permission(role, it, *is_granted))?;
+            }
+            RuleChange::AddToken { user, hash, ttl_ms, is_login } => {
+                self.add_token(*hash, token(*user, *ttl_ms, *is_login))?;
+            }
+            RuleChange::RevokeToken(id) => {
+                let found = self.find_token(*id).map(|(hash, _)| *hash);
+                self.tokens
+                    .remove(&found.ok_or_else(|| not_found("token", &format!("{id:016x}")))?);
+            }
+            RuleChange::AddRootToken { hash, ttl_ms } => {
+                self.add_user(Name::ROOT).roles.insert(Name::ROOT);
+                // A recovery must also work with a full table.
+                self.remove_oldest_token(TOKENS_MAX, |token| !token.is_login);
+                self.add_token(*hash, token(Name::ROOT, *ttl_ms, false))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a user unless the user exists.
+    fn add_user(&mut self, name: Name) -> &mut User {
+        let user = User { id: self.revision, roles: BTreeSet::new(), password: None };
+        Arc::make_mut(self.users.entry(name).or_insert_with(|| Arc::new(user)))
+    }
+
+    fn user_mut(&mut self, name: &Name) -> Result<&mut User, Error> {
+        self.users.get_mut(name).map(Arc::make_mut).ok_or_else(|| not_found("user", name.as_str()))
+    }
+
+    fn role_mut(&mut self, name: &Name) -> Result<&mut Vec<Permission>, Error> {
+        if *name == Name::ROOT {
+            return Err(Error::new(ErrorCode::Conflict, "the role `root` cannot be changed")
+                .hint("add another role: remex auth role add NAME"));
+        }
+        self.roles.get_mut(name).map(Arc::make_mut).ok_or_else(|| not_found("role", name.as_str()))
+    }
+
+    fn set_role(&mut self, user: &Name, role: &Name, is_granted: bool) -> Result<(), Error> {
+        self.role(role)?;
+        let roles = &mut self.user_mut(user)?.roles;
+        roles.remove(role);
+        if is_granted {
+            check_limit("roles of one user", roles.len(), ROLES_PER_USER_MAX)?;
+            roles.insert(*role);
+        }
+        Ok(())
+    }
+
+    fn set_permission(
+        &mut self,
+        role: &Name,
+        permission: &Permission,
+        is_granted: bool,
+    ) -> Result<(), Error> {
+        if permission.range.is_empty() || permission.range.data_bytes() > RANGE_BYTES_MAX {
+            let detail = format!("the range of the permission {permission} is empty or too long");
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint(
+                "use an end that is greater than the start, and at most 512 bytes for each",
+            ));
+        }
+        let permissions = self.role_mut(role)?;
+        match (permissions.contains(permission), is_granted) {
+            (true, true) => {}
+            (true, false) => permissions.retain(|other| other != permission),
+            (false, true) => {
+                check_limit(
+                    "permissions of one role",
+                    permissions.len(),
+                    PERMISSIONS_PER_ROLE_MAX,
+                )?;
+                permissions.push(permission.clone());
+            }
+            // Otherwise a mistyped range would look like a withdrawn permission.
+            (false, false) => {
+                let detail = format!("the role `{role}` does not have the permission {permission}");
+                return Err(Error::new(ErrorCode::NotFound, detail)
+                    .hint("list the permissions: remex auth role ls"));
+            }
+        }
+        Ok(())
+    }
+
+    fn add_token(&mut self, hash: TokenHash, token: Token) -> Result<(), Error> {
+        self.user(&token.user)?;
+        if token.is_login {
+            self.remove_oldest_token(LOGINS_PER_USER_MAX, |it| {
+                it.is_login && it.user == token.user
+            });
+        } else {
+            check_limit(
+                "tokens",
+                self.tokens.values().filter(|it| !it.is_login).count(),
+                TOKENS_MAX,
+            )?;
+        }
+        self.tokens.insert(hash, Arc::new(token));
+        Ok(())
+    }
+
+    /// Removes the oldest of the selected tokens if their number has reached `max`.
+    fn remove_oldest_token(&mut self, max: usize, is_selected: impl Fn(&Token) -> bool) {
+        let selected = || self.tokens.iter().filter(|(_, token)| is_selected(token));
+        if selected().count() >= max
+            && let Some((&oldest, _)) = selected().min_by_key(|(_, token)| token.created_ms)
+        {
+            self.tokens.remove(&oldest);
+        }
+    }
+}
+
+fn check_unused(kind: &str, name: &Name, exists: bool) -> Result<(), Error> {
+    if !exists {
+        return Ok(());
+    }
+    Err(Error::new(ErrorCode::Conflict, format!("the {kind} `{name}` already exists"))
+        .hint(format!("list the {kind}s: remex auth {kind} ls")))
+}
+
+fn check_limit(items: &str, count: usize, max: usize) -> Result<(), Error> {
+    if count < max {
+        return Ok(());
+    }
+    Err(Error::new(ErrorCode::Conflict, format!("the limit of {max} {items} is reached"))
+        .hint("remove unused entries; for the commands, run: remex auth --help"))
+}
+
+impl fmt::Display for RuleChange {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = |is_granted| if is_granted { ("grant", "to") } else { ("revoke", "from") };
+        match self {
+            Self::SetEnabled(true) => write!(out, "enable users"),
+            Self::SetEnabled(false) => write!(out, "disable users"),
+            Self::AddUser { user, roles, .. } => {
+                write!(out, "add the user {user}")?;
+                roles.iter().try_for_each(|role| write!(out, ", role {role}"))
+            }
+            Self::RemoveUser(user) => write!(out, "remove the user {user}"),
+            Self::SetPassword { user, .. } => write!(out, "change the password of {user}"),
+            Self::SetRole { user, role, is_granted } => {
+                let (verb, direction) = words(*is_granted);
+                write!(out, "{verb} the role {role} {direction} the user {user}")
+            }
+            Self::AddRole(role) => write!(out, "add the role {role}"),
+            Self::RemoveRole(role) => write!(out, "remove the role {role}"),
+            Self::SetPermissions { role, permissions, is_granted } => {
+                let (verb, direction) = words(*is_granted);
+                let permissions: Vec<_> = permissions.iter().map(Permission::to_string).collect();
+                write!(out, "{verb} {} {direction} the role {role}", permissions.join(" and "))
+            }
+            Self::AddToken { user, hash, is_login: true, .. } => {
+                write!(out, "log in as {user} with the new token {hash:?}")
+            }
+            Self::AddToken { user, hash, .. } => {
+                write!(out, "create the token {hash:?} for {user}")
+            }
+            Self::RevokeToken(id) => write!(out, "revoke the token {id:016x}"),
+            Self::AddRootToken { hash, .. } => write!(out, "create the token {hash:?} for root"),
+        }
+    }
+}

@@ -1,0 +1,312 @@
+//! Decides whether a request is allowed.
+
+#![warn(clippy::wildcard_enum_match_arm)]
+
+use std::collections::BTreeSet;
+
+use super::{Name, Permission, RuleChange, Rules, User, Verb, describe_range};
+use crate::{
+    Caller, Command, Error, ErrorCode, Key, KeyRange, Operation, RequestKey, SESSION_ID_MIN, Write,
+};
+
+/// The access that a request needs.
+#[derive(Clone, Copy, Debug)]
+pub enum Need<'a> {
+    /// Valid credentials of any user.
+    User,
+    /// A permission for one key.
+    Key(Verb, &'a [u8]),
+    /// Permissions that together cover a range.
+    Range(Verb, &'a KeyRange),
+    /// Permissions that together cover several ranges.
+    Ranges(Verb, &'a [KeyRange]),
+    /// Permissions for all keys that a command names, in all branches. Each of [`Command::lease_uses`] also
+    /// needs [`Need::Lease`].
+    Command {
+        /// The command.
+        command: &'a Command,
+        /// Whether the caller gets the replaced values.
+        wants_previous: bool,
+    },
+    /// A lease that belongs to no other user, and a permission for its keys.
+    Lease {
+        /// The id of the lease.
+        lease: u64,
+        /// The id of the user that has granted the lease, or 0.
+        owner: u64,
+        /// The permission that each key needs.
+        verb: Verb,
+        /// The attached keys that the request affects.
+        keys: &'a [Key],
+    },
+    /// The role root.
+    Root,
+}
+
+/// The caller of an allowed request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Identity {
+    /// The user. `None` for a node, and for a client without valid credentials.
+    pub user: Option<Name>,
+    /// See [`User::id`]. 0 without a user.
+    pub user_id: u64,
+    /// Whether every request of the caller is allowed.
+    pub is_unrestricted: bool,
+}
+
+/// How a command uses an existing lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum LeaseUse {
+    /// The command adds a key or a request to the lease.
+    Attach,
+    /// The command renews or revokes the lease, which affects all attached keys.
+    Control,
+}
+
+impl Rules {
+    /// Returns the user that a caller stands for at this time.
+    pub fn identify(&self, caller: &Caller, now_ms: u64) -> Identity {
+        let user = match caller {
+            Caller::Anonymous | Caller::Node | Caller::Peer(_) => None,
+            Caller::Token(hash) => {
+                let token = self.tokens.get(hash).filter(|token| now_ms < token.expires_ms);
+                token.and_then(|token| self.users.get_key_value(&token.user))
+            }
+            Caller::Certificate(name) => self.users.get_key_value(name),
+            Caller::Password(revision) => self
+                .users
+                .iter()
+                .find(|(_, user)| user.password.is_some_and(|(set, _)| set == *revision)),
+        };
+        Identity {
+            user: user.map(|(name, _)| *name),
+            user_id: user.map_or(0, |(_, user)| user.id),
+            is_unrestricted: !self.is_enabled
+                || caller.is_node()
+                || user.is_some_and(|(_, user)| user.is_root()),
+        }
+    }
+
+    /// Decides whether a caller has the needed access at this time.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Unauthenticated`] without valid credentials, [`ErrorCode::Denied`] without a permission.
+    pub fn authorize(
+        &self,
+        caller: &Caller,
+        now_ms: u64,
+        need: Need<'_>,
+    ) -> Result<Identity, Error> {
+        let identity = self.identify(caller, now_ms);
+        if !identity.is_unrestricted {
+            let name = identity.user.as_ref().ok_or_else(|| caller.unauthenticated())?;
+            let has_password = matches!(caller, Caller::Password(_));
+            Check { rules: self, name, user: self.user(name)?, has_password }.need(need)?;
+        }
+        Ok(identity)
+    }
+
+    /// Returns whether a user has access to a range while users are enabled, and the reason.
+    ///
+    /// # Errors
+    /// Fails if the user does not exist.
+    pub fn explain(
+        &self,
+        name: &Name,
+        verb: Verb,
+        range: &KeyRange,
+    ) -> Result<(bool, String), Error> {
+        let user = self.user(name)?;
+        if user.is_root() {
+            return Ok((
+                true,
+                format!("the user `{name}` has the role `root`, which allows everything"),
+            ));
+        }
+        let describe = |(role, permission)| format!("the role `{role}` grants {permission}");
+        let check = Check { rules: self, name, user, has_password: false };
+        let mut reasons = Vec::new();
+        let result = check.cover(verb, range, |used| reasons.push(describe(used)));
+        if let Err(error) = &result {
+            reasons = vec![error.detail.clone()];
+            reasons.extend(self.permissions(user).map(describe));
+        }
+        Ok((result.is_ok(), reasons.join("; ")))
+    }
+}
+
+/// Checks the requests of a user without the role root.
+struct Check<'a> {
+    rules: &'a Rules,
+    name: &'a Name,
+    user: &'a User,
+    /// Whether the request contains the password of the user.
+    has_password: bool,
+}
+
+impl<'a> Check<'a> {
+    fn need(&self, need: Need<'_>) -> Result<(), Error> {
+        match need {
+            Need::User => Ok(()),
+            Need::Key(verb, key) => self.key(verb, key),
+            Need::Range(verb, range) => self.range(verb, range),
+            Need::Ranges(verb, ranges) => ranges.iter().try_for_each(|it| self.range(verb, it)),
+            Need::Command { command, wants_previous } => {
+                let Command { conditions, writes, delete_step, request_key: _, origin: _ } =
+                    command;
+                conditions.iter().try_for_each(|it| self.key(Verb::Read, it.key.as_bytes()))?;
+                // The range comes first, so that the error does not name an existing key.
+                delete_step.iter().try_for_each(|step| self.range(Verb::Write, &step.range))?;
+                writes.iter().try_for_each(|write| self.write(write, wants_previous))
+            }
+            Need::Lease { lease, owner, verb, keys } => {
+                if owner != 0 && owner != self.user.id {
+                    let error = self
+                        .deny(&format!("is not the owner of the lease or session {lease:016x}"));
+                    return Err(error.hint("use a lease or session that this user has created"));
+                }
+                match keys.iter().all(|key| self.find(verb, key.as_bytes()).is_some()) {
+                    true => Ok(()),
+                    false => Err(self.lacks(verb, &format!("a key of the lease {lease:016x}"))),
+                }
+            }
+            Need::Root => Err(self.deny("does not have the role `root`")),
+        }
+    }
+
+    fn write(&self, write: &Write, wants_previous: bool) -> Result<(), Error> {
+        let verbs: &[Verb] =
+            if wants_previous { &[Verb::Write, Verb::Read] } else { &[Verb::Write] };
+        match write {
+            Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
+                verbs.iter().try_for_each(|verb| self.key(*verb, key.as_bytes()))
+            }
+            Write::DeleteRange { range } => {
+                verbs.iter().try_for_each(|verb| self.range(*verb, range))
+            }
+            Write::Transaction(transaction) => {
+                transaction
+                    .comparisons
+                    .iter()
+                    .try_for_each(|it| self.range(Verb::Read, &it.range))?;
+                transaction.operations().try_for_each(|operation| match operation {
+                    Operation::Read(list) => self.range(Verb::Read, &list.range),
+                    Operation::Write(write) => self.write(write, wants_previous),
+                })
+            }
+            Write::GrantLease { lease, .. }
+            | Write::RenewLease { lease }
+            | Write::RevokeLease { lease } => {
+                // Clients also open a session for a transaction that only reads.
+                let is_enough = |verb: Verb| *lease >= SESSION_ID_MIN || verb.includes(Verb::Write);
+                match self.rules.permissions(self.user).any(|(_, it)| is_enough(it.verb)) {
+                    true => Ok(()),
+                    false => Err(self.lacks(Verb::Write, "any key")),
+                }
+            }
+            Write::Set { prefix, .. } => self.range(Verb::Admin, &KeyRange::prefix(prefix.clone())),
+            Write::Auth(change) if self.is_own(change) => Ok(()),
+            Write::Auth(_) | Write::SetFirst { .. } => self.need(Need::Root),
+        }
+    }
+
+    /// Returns whether a change concerns only the credentials of this user. New credentials need the password,
+    /// so that a stolen token is useless after its revocation.
+    fn is_own(&self, change: &RuleChange) -> bool {
+        match change {
+            RuleChange::AddToken { user, is_login: true, .. }
+            | RuleChange::SetPassword { user, .. } => self.has_password && user == self.name,
+            RuleChange::RevokeToken(id) => {
+                self.rules.find_token(*id).is_some_and(|(_, token)| token.user == *self.name)
+            }
+            RuleChange::SetEnabled(_)
+            | RuleChange::AddUser { .. }
+            | RuleChange::RemoveUser(_)
+            | RuleChange::SetRole { .. }
+            | RuleChange::AddRole(_)
+            | RuleChange::RemoveRole(_)
+            | RuleChange::SetPermissions { .. }
+            | RuleChange::AddToken { .. }
+            | RuleChange::AddRootToken { .. } => false,
+        }
+    }
+
+    fn find(&self, verb: Verb, key: &[u8]) -> Option<(&'a Name, &'a Permission)> {
+        self.rules
+            .permissions(self.user)
+            .find(|(_, it)| it.verb.includes(verb) && it.range.contains(key))
+    }
+
+    fn key(&self, verb: Verb, key: &[u8]) -> Result<(), Error> {
+        let lacks = || self.lacks(verb, &format!("the key `{}`", String::from_utf8_lossy(key)));
+        self.find(verb, key).map(drop).ok_or_else(lacks)
+    }
+
+    fn range(&self, verb: Verb, range: &KeyRange) -> Result<(), Error> {
+        self.cover(verb, range, |_| ())
+    }
+
+    /// Checks that permissions cover a range without a gap, and passes them to `used`. Even an empty range needs a
+    /// permission for its start.
+    fn cover(
+        &self,
+        verb: Verb,
+        range: &KeyRange,
+        mut used: impl FnMut((&'a Name, &'a Permission)),
+    ) -> Result<(), Error> {
+        let mut next = &range.start;
+        while let Some((role, permission)) = self.find(verb, next) {
+            used((role, permission));
+            match &permission.range.end {
+                Some(end) if range.contains(end) => next = end,
+                Some(_) | None => return Ok(()),
+            }
+        }
+        Err(self.lacks(verb, &describe_range(range)))
+    }
+
+    fn lacks(&self, verb: Verb, keys: &str) -> Error {
+        self.deny(&format!("has no {} permission for {keys}", verb.as_str()))
+    }
+
+    fn deny(&self, reason: &str) -> Error {
+        Error::new(ErrorCode::Denied, format!("the user `{}` {reason}", self.name))
+            .hint("to see the permissions of this user, run: remex auth whoami")
+    }
+}
+
+impl Command {
+    /// Returns the leases and the session that the command names, in all branches.
+    pub fn lease_uses(&self) -> BTreeSet<(u64, LeaseUse)> {
+        let mut uses = BTreeSet::new();
+        if let Some(RequestKey::Session(request)) = &self.request_key {
+            uses.insert((request.lease, LeaseUse::Attach));
+        }
+        self.writes.iter().for_each(|write| add_lease_uses(write, &mut uses));
+        uses
+    }
+}
+
+fn add_lease_uses(write: &Write, uses: &mut BTreeSet<(u64, LeaseUse)>) {
+    match write {
+        Write::Put { lease, .. } | Write::SetLease { lease, .. } => {
+            uses.extend((*lease != 0).then_some((*lease, LeaseUse::Attach)));
+        }
+        Write::RenewLease { lease } | Write::RevokeLease { lease } => {
+            uses.insert((*lease, LeaseUse::Control));
+        }
+        Write::Transaction(transaction) => {
+            for operation in transaction.operations() {
+                if let Operation::Write(write) = operation {
+                    add_lease_uses(write, uses);
+                }
+            }
+        }
+        Write::Delete { .. }
+        | Write::DeleteRange { .. }
+        | Write::GrantLease { .. }
+        | Write::Set { .. }
+        | Write::SetFirst { .. }
+        | Write::Auth(_) => {}
+    }
+}

@@ -1,0 +1,57 @@
+//! Conditions of a command. [`crate::Command`] describes their encoding.
+
+use bytes::Bytes;
+
+use crate::{DecodeError, Decoder, Encoder, Key, Revision};
+
+/// A condition on one key, checked immediately before the writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Condition {
+    /// The key.
+    pub key: Key,
+    /// The required state of the key.
+    pub test: Predicate,
+}
+
+/// The state that a [`Condition`] requires of its key.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Predicate {
+    /// The key exists, and its last write has this revision.
+    Revision(Revision),
+    /// The key exists.
+    Exists,
+    /// The key does not exist.
+    Absent,
+    /// The key exists and has this value.
+    Value(Bytes),
+}
+
+impl Condition {
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
+        encoder.u8(match self.test {
+            Predicate::Revision(_) => 0,
+            Predicate::Exists => 1,
+            Predicate::Absent => 2,
+            Predicate::Value(_) => 3,
+        });
+        encoder.bytes(self.key.as_bytes());
+        match &self.test {
+            Predicate::Revision(revision) => encoder.u64(revision.get()),
+            Predicate::Value(value) => encoder.bytes(value),
+            Predicate::Exists | Predicate::Absent => {}
+        }
+    }
+
+    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+        let tag = decoder.u8("condition predicate")?;
+        let key = Key::new(decoder.bytes("condition key")?);
+        let test = match tag {
+            0 => Predicate::Revision(Revision(decoder.u64("condition revision")?)),
+            1 => Predicate::Exists,
+            2 => Predicate::Absent,
+            3 => Predicate::Value(decoder.bytes("condition value")?),
+            other => return Err(DecodeError::unknown("condition predicate", other)),
+        };
+        Ok(Self { key, test })
+    }
+}

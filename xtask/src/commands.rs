@@ -119,6 +119,8 @@ pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
     let test = ["test", "--locked", "--package", "remex-state", "--test", "state", "--"];
     let ignored = ["--ignored", "--nocapture"];
     cargo("acceptance", &[&test, filter.as_slice(), &ignored].concat(), &variables)?;
+    let test = ["test", "--locked", "--package", "remex-cli", "--test", "dialects", "--"];
+    cargo("browser", &[&test[..], &["browser::"], &ignored].concat(), &[])?;
     let test = ["test", "--locked", "--package", "remex-cli", "--test", "cluster", "--"];
     cargo("documents", &[&test[..], &["documents::"], &ignored].concat(), &[])
 }

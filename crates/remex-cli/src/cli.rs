@@ -12,7 +12,7 @@ use remex_client::{Consistency, Endpoint};
 use crate::exit::{Exit, Failure};
 use crate::output::{self, Format};
 use crate::settings::units;
-use crate::{commands, mistake, shell};
+use crate::{commands, credentials, mistake, shell};
 
 /// The output of `remex --help`, which fits on one screen. A test compares it with the commands.
 const FRONT_PAGE: &str = "\
@@ -41,6 +41,7 @@ Cluster:
   cluster    Manage members and leadership: list, add, remove, promote, transfer, recover
   settings   Show or change settings that are equal on all nodes
   snapshot   Save, verify and restore the whole store as a file
+  auth       Manage users, roles and tokens
 Other:
   bench      Measure the speed of a cluster
   version    Print the version
@@ -48,6 +49,7 @@ Other:
 Options of the data and cluster commands:
   -e, --endpoint URL[,URL]   Node URLs [env: REMEX_ENDPOINTS] [default: http://127.0.0.1:7480]
   -o, --output FORMAT        table, json, ndjson or value (see COMMAND --help) [env: REMEX_OUTPUT]
+      --token-file FILE      File with the token of a user [env: REMEX_TOKEN_FILE, or REMEX_TOKEN]
       --consistency LEVEL    Reads: linearizable, or stale (needs no leader) [default: linearizable]
       --timeout TIME         Time limit of the whole command, such as 30s [default: 5s per request]
       --retries N            How often to retry a request that is safe to repeat [default: 8]
@@ -57,8 +59,8 @@ Options of every command:
   -v, --verbose              Print each request as a curl command on standard error
       --color WHEN           Color messages: auto, always or never [default: auto; obeys NO_COLOR]
   -h, --help (-V, --version) Print the help of a command, which has examples (the version)
-Exit codes: 0 success, 2 wrong usage, 3 not found, 4 condition not met, 6 unavailable and nothing
-written, 7 write may have been applied, 8 check failed, 9 refused to protect data, 1 other failure.
+Exit codes: 0 success, 2 wrong usage, 3 not found, 4 condition not met, 5 denied, 6 unavailable and
+nothing written, 7 write may have been applied, 8 check failed, 9 refused to protect data, 1 other.
 ";
 
 /// The default of `--endpoint`.
@@ -103,6 +105,7 @@ pub(crate) enum Command {
     Cluster(commands::cluster::Cluster),
     Settings(commands::settings::Settings),
     Snapshot(commands::snapshot::Snapshot),
+    Auth(commands::auth::Auth),
     Bench(commands::bench::Bench),
     Version(commands::version::Version),
 }
@@ -121,6 +124,9 @@ pub(crate) struct Globals {
         default_value = ENDPOINT
     )]
     pub(crate) endpoint: String,
+    /// File with the token of a user
+    #[arg(id = "token-file", long = "token-file", global = true, hide = true, value_name = "FILE")]
+    pub(crate) token_file: Option<String>,
     /// Output format
     #[arg(short, long, global = true, hide = true, value_name = "FORMAT")]
     pub(crate) output: Option<Format>,
@@ -167,10 +173,12 @@ impl Globals {
 
     /// Parses `--endpoint`.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
-        Endpoint::parse_list(&self.endpoint).map_err(|error| {
+        let list = Endpoint::parse_list(&self.endpoint).map_err(|error| {
             Failure::usage(error)
                 .hint("add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS")
-        })
+        })?;
+        let token = credentials::token(self.token_file.as_deref())?;
+        Ok(list.into_iter().map(|endpoint| endpoint.with_token(token.clone())).collect())
     }
 }
 
@@ -233,7 +241,7 @@ mod tests {
 
     #[test]
     fn front_page_fits_on_one_screen() {
-        assert!(FRONT_PAGE.lines().count() <= 44);
+        assert!(FRONT_PAGE.lines().count() <= 50);
         assert!(FRONT_PAGE.lines().all(|line| line.chars().count() <= 100));
     }
 

@@ -41,6 +41,9 @@ pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
         format!("{what}: remex {command}{}", shell::endpoint_option(endpoint))
     };
     match code {
+        "unauthenticated" => {
+            run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")
+        }
         "key_not_found" => run("list the keys", "ls"),
         "compacted" | "future_revision" => "read the current value: omit --rev".to_owned(),
         "invalid_key" => "keys are 1 to 128 printable characters".to_owned(),

@@ -9,6 +9,7 @@
 mod bench;
 mod cli;
 mod commands;
+mod credentials;
 mod exit;
 mod hints;
 mod log_queue;

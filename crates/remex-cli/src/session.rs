@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use remex_client::{Call, Client, Endpoint, Error, Options, Response};
+use remex_client::{Call, Client, Endpoint, Error, Options, Response, Token};
 use tokio::time::Instant;
 
 use crate::cli::Globals;
@@ -30,7 +30,21 @@ impl<'a> Session<'a> {
 
     /// Creates a client for another node, with the same options and the same deadline.
     pub(crate) fn elsewhere(&self, node: Endpoint) -> Result<Self, Failure> {
-        Self::with(vec![node], self.globals, self.deadline)
+        Self::with(vec![node.with_token(self.token().cloned())], self.globals, self.deadline)
+    }
+
+    /// Creates a client for `--endpoint` that sends this token instead of the token of the user.
+    pub(crate) fn with_token(globals: &'a Globals, token: &Token) -> Result<Self, Failure> {
+        let endpoints = globals.endpoints()?.into_iter().map(|it| it.with_token(token.clone()));
+        Self::with(
+            endpoints.collect(),
+            globals,
+            globals.timeout.map(|timeout| Instant::now() + timeout),
+        )
+    }
+
+    fn token(&self) -> Option<&Token> {
+        self.client.endpoints().next()?.token()
     }
 
     fn with(
@@ -73,7 +87,8 @@ impl<'a> Session<'a> {
     pub(crate) fn print_verbose(&self, call: &Call) {
         if self.globals.verbose {
             let endpoint = self.client.endpoints().next().map(ToString::to_string);
-            output::note_verbatim(&call.curl(&endpoint.unwrap_or_default()));
+            let token = self.token().map_or("", |_| r#" -H "Authorization: Bearer $REMEX_TOKEN""#);
+            output::note_verbatim(&(call.curl(&endpoint.unwrap_or_default()) + token));
         }
     }
 }

@@ -6,13 +6,20 @@ use http::Method;
 use crate::{Error, Outcome};
 
 /// A request to the HTTP API. [`Client::send`](crate::Client::send) sends it.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 pub struct Call {
     pub(crate) method: Method,
     pub(crate) path: String,
     pub(crate) headers: Vec<(&'static str, String)>,
     pub(crate) body: Bytes,
     kind: Kind,
+    has_secret: bool,
+}
+
+impl std::fmt::Debug for Call {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_tuple("Call").field(&self.curl("")).finish()
+    }
 }
 
 /// The effect of a call that arrives several times.
@@ -36,6 +43,7 @@ impl Call {
             headers: Vec::new(),
             body: Bytes::new(),
             kind: Kind::Read,
+            has_secret: false,
         }
     }
 
@@ -139,6 +147,11 @@ impl Call {
         self
     }
 
+    /// Sets a body with a password. [`Call::curl`] and `Debug` omit this body.
+    pub fn secret_body(self, body: impl Into<Bytes>) -> Self {
+        Self { has_secret: true, ..self.body(body) }
+    }
+
     /// Adds an idempotency key, a random text for this one write. The server applies the write once, even if
     /// it arrives several times. So the client can retry it after every failure.
     pub fn idempotency_key(self, key: &str) -> Self {
@@ -160,6 +173,7 @@ impl Call {
         }
         if !self.body.is_empty() || self.method == Method::PUT || self.method == Method::POST {
             match std::str::from_utf8(&self.body) {
+                _ if self.has_secret => add(" --data-binary ", "@FILE_WITH_PASSWORD"),
                 // In `curl --data`, a leading `@` would name a file, so the command uses `--data-raw`.
                 Ok(text) => add(" --data-raw ", text),
                 Err(_) => add(" --data-binary ", "@VALUE"),

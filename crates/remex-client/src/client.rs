@@ -13,7 +13,7 @@ use crate::call::Call;
 use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
 use crate::response::check_status;
 use crate::session::Sessions;
-use crate::{Code, Endpoint, Error, Outcome, Response, retry};
+use crate::{Code, Endpoint, Error, Outcome, Response, Token, retry};
 
 /// The node must respond before the client's timeout. This is the maximum difference between the two limits.
 const RESPONSE_TIME: Duration = Duration::from_millis(500);
@@ -103,6 +103,18 @@ impl Client {
     pub fn for_node(node: Endpoint, timeout: Duration) -> Self {
         let options = Options { timeout, retries: 0, ..Options::default() };
         Self::new(vec![node], options).expect("there is one endpoint")
+    }
+
+    /// Returns a client that authenticates with a token. It has its own connections and sessions.
+    ///
+    /// # Errors
+    /// See [`Token::new`].
+    pub fn with_token(&self, token: &str) -> Result<Self, Error> {
+        let token = Token::new(token)?;
+        Self::new(
+            self.endpoints().map(|it| it.clone().with_token(token.clone())).collect(),
+            *self.options(),
+        )
     }
 
     /// Returns the endpoints, starting with the endpoint that gets the next call.
@@ -414,6 +426,9 @@ pub(crate) fn request(
         .header("host", endpoint.authority())
         .header("user-agent", concat!("remex-client/", env!("CARGO_PKG_VERSION")))
         .header("remex-timeout-ms", timeout_ms.min(u32::MAX.into()).to_string());
+    if let Some(token) = endpoint.token() {
+        builder = builder.header("authorization", token.authorization());
+    }
     for (name, value) in &call.headers {
         builder = builder.header(*name, value);
     }

@@ -6,12 +6,15 @@ use std::str::FromStr;
 
 use thiserror::Error;
 
+use crate::Token;
+
 /// The address of a node for clients. Parses `http://host:port`, `host:port` and `host`, which has the
 /// default port. An IPv6 address must be in brackets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     host: String,
     port: u16,
+    token: Option<Token>,
 }
 
 /// The error for a text that is not an endpoint.
@@ -49,6 +52,17 @@ impl Endpoint {
     /// Returns the host name or IP address, without brackets.
     pub fn host(&self) -> &str {
         self.host.trim_start_matches('[').trim_end_matches(']')
+    }
+
+    /// Returns the endpoint with a token that all requests send.
+    #[must_use]
+    pub fn with_token(self, token: impl Into<Option<Token>>) -> Self {
+        Self { token: token.into(), ..self }
+    }
+
+    /// Returns the token for this endpoint.
+    pub fn token(&self) -> Option<&Token> {
+        self.token.as_ref()
     }
 
     /// Returns the TCP port.
@@ -112,7 +126,7 @@ impl FromStr for Endpoint {
                 _ => return Err(fail("the port must be a number from 1 to 65535")),
             },
         };
-        Ok(Self { host: host.to_owned(), port })
+        Ok(Self { token: None, host: host.to_owned(), port })
     }
 }
 

@@ -72,6 +72,7 @@ mod retry;
 mod session;
 mod settings;
 mod snapshot;
+mod token;
 mod transaction;
 mod typed;
 mod watch;
@@ -95,6 +96,7 @@ pub use put::{Condition, Put, PutResult};
 pub use response::Response;
 pub use settings::SettingAction;
 pub use snapshot::{SavedSnapshot, Snapshot};
+pub use token::Token;
 pub use transaction::{
     Field, Keys, OperationResult, Operations, Relation, Transaction, TransactionResult,
 };

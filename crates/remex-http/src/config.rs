@@ -102,6 +102,8 @@ pub struct Options {
     /// Additional host names of this node. A request over loopback must have a known host name: see
     /// `layers::access`.
     pub allow_hosts: Vec<String>,
+    /// Protocols whose GET requests may write while users are enabled.
+    pub allow_get_writes: Vec<&'static Protocol>,
     /// Protocols that the client port serves only because the settings of the node name them: see
     /// [`Availability::OnRequest`](crate::mount::Availability).
     pub on_request: Vec<&'static Protocol>,
@@ -143,6 +145,7 @@ impl Default for Options {
             memory_bytes_max: 256 * 1024 * 1024,
             streams_max: 10_000,
             allow_hosts: Vec::new(),
+            allow_get_writes: Vec::new(),
             on_request: Vec::new(),
         }
     }

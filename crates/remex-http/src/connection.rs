@@ -22,6 +22,7 @@ use crate::activity::{Activity, RequestInProgress};
 use crate::client_stream::ClientStream;
 use crate::config::{NonHttpProtocol, Options};
 use crate::dispatch::Dispatch;
+use crate::layers::Client;
 use crate::request_lines::RequestLines;
 use crate::state::ServerState;
 use crate::traffic::Counted;
@@ -102,6 +103,7 @@ impl Connections {
         // If the socket has no address, the client has already closed the connection.
         let over_loopback =
             stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
+        let client = Client { address: stream.peer_addr().ok(), certificate: None };
         let prefixes = Arc::clone(&dispatch.unescaped);
         let client_stream = ClientStream {
             stream: TokioIo::new(stream),
@@ -113,7 +115,8 @@ impl Connections {
             let in_progress = RequestInProgress::begin(&request_activity);
             let dispatch = Arc::clone(&dispatch);
             async move {
-                let response = dispatch.respond(request, &in_progress.0, over_loopback).await;
+                let response =
+                    dispatch.respond(request, &in_progress.0, over_loopback, &client).await;
                 Ok::<_, Infallible>(response)
             }
         });

@@ -11,7 +11,7 @@ use axum::extract::Request as AnyRequest;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
-use http::header::{CONNECTION, EXPECT};
+use http::header::CONNECTION;
 use http::{HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::Service;
@@ -20,7 +20,7 @@ use remex_model::{Error, ErrorCode, Retry};
 
 use crate::activity::Activity;
 use crate::connections::Admission;
-use crate::layers::{CurrentRequest, Problem};
+use crate::layers::{Client, CurrentRequest, Problem};
 use crate::memory::RequestBody;
 use crate::protocol::{Availability, Protocol};
 use crate::state::ServerState;
@@ -77,6 +77,13 @@ pub(crate) fn route_of(shared: &ServerState, path: &str) -> Route {
     on_client_port(shared).find_map(|protocol| (protocol.route_of)(path)).unwrap_or(Route::Other)
 }
 
+/// Returns the protocol of a request to the client port.
+pub(crate) fn protocol_of(shared: &ServerState, path: &str) -> &'static Protocol {
+    on_client_port(shared)
+        .find(|protocol| (protocol.route_of)(path).is_some())
+        .unwrap_or(&native::PROTOCOL)
+}
+
 /// Responds to the requests of one listener.
 #[derive(Debug)]
 pub(crate) struct Dispatch {
@@ -111,6 +118,7 @@ impl Dispatch {
         request: Request<Incoming>,
         connection: &Arc<Activity>,
         over_loopback: bool,
+        client: &Client,
     ) -> Response {
         let path = request.uri().path();
         let route = match self.only {
@@ -131,7 +139,7 @@ impl Dispatch {
             if self.is_client_port() && is_long_write(&request) {
                 // Most requests are short. The box keeps their future small.
                 if let Err(error) = Box::pin(self.wait_for_capacity(connection)).await {
-                    return Box::pin(self.reject_unread(request, error)).await;
+                    return Box::pin(layers::reject_unread(&self.shared, request, error)).await;
                 }
             }
             let bytes = self.memory_bytes(route, &request);
@@ -151,7 +159,7 @@ impl Dispatch {
                 Err(error) => Problem::from(error).into_response(),
             }
         };
-        layers::respond(&self.shared, arrival, request, handler).await
+        layers::respond(&self.shared, arrival, client, self.only, request, handler).await
     }
 
     /// Waits until the store can accept another long write from this connection.
@@ -171,15 +179,6 @@ impl Dispatch {
             connection.pause_until(Instant::now() + Duration::from_millis(pause_ms));
         }
         result
-    }
-
-    /// Returns the response to a request whose body the server has not read.
-    async fn reject_unread(&self, request: Request<Incoming>, error: Error) -> Response {
-        // With the header `Expect`, the client sends the body only after the response `100 Continue`.
-        if !request.headers().contains_key(EXPECT) {
-            layers::discard(request.into_body(), self.shared.deadline()).await;
-        }
-        Problem::from(error).into_response()
     }
 
     /// Returns how much memory the body or the response of a request can use. 0 means that the request needs no

@@ -48,9 +48,9 @@ use state::ServerState;
 /// Types and functions for crates that serve their own [`Protocol`](mount::Protocol) through this server.
 pub mod mount {
     pub use crate::layers::{
-        CurrentRequest, PlusSign, change_members, decode, error_text, final_error, final_response,
-        get, indent, is_addressed_to, key_text, peer_address, read, retry_after, status_of, within,
-        write, write_all,
+        CurrentRequest, PlusSign, authorize, change_members, decode, error_text, final_error,
+        final_response, get, indent, is_addressed_to, key_text, peer_address, read, retry_after,
+        status_of, within, write, write_all,
     };
     pub use crate::protocol::{Availability, Protocol};
     pub use crate::state::ServerState;

@@ -90,6 +90,11 @@ impl ServerState {
         deadline_in(self.options.snapshot_timeout_ms)
     }
 
+    /// Returns whether requests need credentials.
+    pub(crate) fn has_users(&self) -> bool {
+        self.admin.users().is_some_and(|users| users.is_enabled())
+    }
+
     /// Returns whether the client port serves a protocol.
     pub fn serves(&self, protocol: &Protocol) -> bool {
         match protocol.availability {

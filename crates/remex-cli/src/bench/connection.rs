@@ -113,6 +113,12 @@ fn invalid(why: &str) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, why)
 }
 
+/// Returns the header lines that all requests to an endpoint have.
+pub(super) fn common_headers(endpoint: &Endpoint) -> String {
+    let token = endpoint.token().map(|it| format!("authorization: {}\r\n", it.authorization()));
+    format!("host: {}\r\n{}", endpoint.authority(), token.unwrap_or_default())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

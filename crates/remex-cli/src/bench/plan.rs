@@ -120,15 +120,15 @@ pub(crate) struct RequestWriter {
 
 impl RequestWriter {
     pub(crate) fn new(plan: &Plan, endpoint: &Endpoint, random: &mut fastrand::Rng) -> Self {
-        let host = endpoint.authority();
+        let headers = super::connection::common_headers(endpoint);
         let value = plan.value(random);
         let query = if plan.stale { "?consistency=stale" } else { "" };
         Self {
             put_end: format!(
-                " HTTP/1.1\r\nhost: {host}\r\ncontent-length: {}\r\n\r\n{value}",
+                " HTTP/1.1\r\n{headers}content-length: {}\r\n\r\n{value}",
                 value.len()
             ),
-            get_end: format!("{query} HTTP/1.1\r\nhost: {host}\r\n\r\n"),
+            get_end: format!("{query} HTTP/1.1\r\n{headers}\r\n"),
             buffer: Vec::new(),
         }
     }

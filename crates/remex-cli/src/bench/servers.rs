@@ -30,7 +30,8 @@ impl ServerUsage {
 }
 
 async fn metrics(endpoint: &Endpoint) -> Option<String> {
-    let request = format!("GET /metrics HTTP/1.1\r\nhost: {}\r\n\r\n", endpoint.authority());
+    let request =
+        format!("GET /metrics HTTP/1.1\r\n{}\r\n", super::connection::common_headers(endpoint));
     let mut connection = Connection::open(endpoint).await.ok()?;
     let (head, body) = connection.exchange(request.as_bytes()).await.ok()?;
     (head.status == 200).then(|| String::from_utf8_lossy(body).into_owned())

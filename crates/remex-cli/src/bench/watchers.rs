@@ -21,9 +21,9 @@ impl Watcher {
     pub(super) async fn open(endpoint: &Endpoint, prefix: &str) -> io::Result<Self> {
         let mut stream = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
         let request = format!(
-            "GET /v1/watch?prefix={prefix} HTTP/1.1\r\nhost: {}\r\nconnection: close\r\n\
+            "GET /v1/watch?prefix={prefix} HTTP/1.1\r\n{}connection: close\r\n\
              accept: application/x-ndjson\r\n\r\n",
-            endpoint.authority()
+            super::connection::common_headers(endpoint)
         );
         stream.write_all(request.as_bytes()).await?;
         let stream = BufReader::with_capacity(BUFFER_BYTES, stream);

@@ -1,6 +1,7 @@
 //! The commands, each in its own file or directory.
 
 mod announce;
+pub(crate) mod auth;
 pub(crate) mod bench;
 mod cause;
 pub(crate) mod cluster;
@@ -59,6 +60,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Cluster(cluster) => interruptible(cluster.run(globals)),
         Command::Settings(settings) => interruptible(settings.run(globals)),
         Command::Snapshot(snapshot) => interruptible(snapshot.run(globals)),
+        Command::Auth(auth) => interruptible(auth.run(globals)),
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
     }

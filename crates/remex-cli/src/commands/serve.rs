@@ -290,6 +290,7 @@ fn http_config(node: &Node, logs: Arc<Logs>, server: &Server) -> ServerConfig {
         options: Options {
             request_timeout_ms: server.request_timeout_ms,
             drain_timeout_ms: DRAIN_MAX_MS,
+            allow_get_writes: server.allow_get_writes.iter().map(|it| it.protocol()).collect(),
             allow_hosts: server.allow_hosts.clone(),
             on_request: server.client_port_dialects.iter().map(|it| it.protocol()).collect(),
             ..Options::default()

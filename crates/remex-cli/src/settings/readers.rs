@@ -136,6 +136,11 @@ pub(super) fn dialects(text: &str) -> Result<Dialects, String> {
     Ok((own_address, client_port))
 }
 
+/// Parses a list of dialects without addresses.
+pub(super) fn dialect_names(text: &str) -> Result<Vec<Dialect>, String> {
+    parts(text).map(|name| name.parse().map_err(|why: String| invalid_part(name, &why))).collect()
+}
+
 /// Parses a list of host names.
 pub(super) fn hosts(text: &str) -> Result<Vec<String>, String> {
     let is_valid = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);

@@ -10,8 +10,8 @@ use remex_model::Limits;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 use super::readers::{
-    address, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes, number, path,
-    size, switch, url,
+    address, dialect_names, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes,
+    number, path, size, switch, url,
 };
 use super::{Layers, ports, units};
 use crate::exit::Failure;
@@ -67,6 +67,8 @@ pub(crate) struct Server {
     pub(crate) client_port_dialects: Vec<Dialect>,
     /// Additional host names of this node, from `--allow-host`.
     pub(crate) allow_hosts: Vec<String>,
+    /// Dialects whose GET requests may write while users are enabled.
+    pub(crate) allow_get_writes: Vec<Dialect>,
     /// Settings of the node. `client_url` and the peer addresses of the nodes in `join_urls` are added later.
     pub(crate) node: Config,
     /// Nodes in the `--join` list that are given by their URL for clients instead of their peer address.
@@ -119,6 +121,9 @@ impl Server {
             advertise: layers.optional("advertise", url)?,
             dialects,
             client_port_dialects,
+            allow_get_writes: layers
+                .optional("allow-get-writes", dialect_names)?
+                .unwrap_or_default(),
             allow_hosts: layers.optional("allow-host", hosts)?.unwrap_or_default(),
             node,
             join_urls,

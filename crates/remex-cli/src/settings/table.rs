@@ -27,7 +27,7 @@ impl Setting {
     /// machine.
     pub(crate) fn is_per_node(&self) -> bool {
         match self.name {
-            "allow-host" => false,
+            "allow-host" | "allow-get-writes" => false,
             "worker-threads" => true,
             _ => [NODE, CLUSTER].contains(&self.heading),
         }
@@ -80,6 +80,7 @@ pub(crate) const TABLE: &[Setting] = &[
     setting(NODE, "single-port", "", None, "Accept connections of the other nodes on the port of --listen, instead of --peer-listen"),
     list(NODE, "dialect", "NAME[=ADDR]", "Also serve the API of another store: raft-example=ADDR, hraftd=ADDR, raftexample=ADDR, or tailfeather without an address; can be repeated"),
     list(NODE, "allow-host", "HOSTS", "Additional host names under which clients reach this node, for example through a proxy on the same machine"),
+    list(NODE, "allow-get-writes", "APIS", "APIs of other stores whose GET requests may write while users are enabled, such as tailfeather; the requests still need a token"),
     list(CLUSTER, "join", "ADDRS", "Join the cluster of these nodes: peer addresses, or http:// URLs for clients, separated by commas; the list can include this node"),
     setting(CLUSTER, "expect", "N", None, "With --join: create the cluster once N nodes are connected, unless the cluster exists; N is the number of nodes in --join"),
     setting(CLUSTER, "first-start", "", None, "With --join: create a new cluster once a majority of the listed nodes is connected; remove this option after the first start"),

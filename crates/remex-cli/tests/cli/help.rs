@@ -2,9 +2,9 @@
 
 use crate::run;
 
-const COMMANDS: [&str; 20] = [
+const COMMANDS: [&str; 21] = [
     "serve", "dev", "as", "get", "put", "del", "ls", "watch", "txn", "lock", "elect", "lease",
-    "touch", "status", "health", "cluster", "settings", "snapshot", "bench", "version",
+    "touch", "status", "health", "cluster", "settings", "snapshot", "auth", "bench", "version",
 ];
 
 #[test]

@@ -35,6 +35,7 @@ mod shutdown;
 mod slow_disks;
 mod snapshots;
 mod transactions;
+mod users;
 mod watch;
 
 use std::fs;

@@ -27,6 +27,7 @@ mod raft_example;
 mod raftexample;
 mod scripts;
 mod tailfeather;
+mod users;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

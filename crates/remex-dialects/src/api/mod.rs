@@ -13,8 +13,8 @@ mod value;
 
 pub(crate) use add_member::add_member;
 pub(crate) use remex_http::mount::{
-    change_members, error_text, final_error, final_response, get, indent, is_addressed_to,
-    peer_address, retry_after, status_of, within, write, write_all,
+    authorize, change_members, error_text, final_error, final_response, get, indent,
+    is_addressed_to, peer_address, retry_after, status_of, within, write, write_all,
 };
 pub(crate) use request::{
     consistency, delete, invalid_json, key, key_in_path, members, parameter, parameter_text, put,

@@ -12,6 +12,7 @@ use axum::routing::any;
 use http::StatusCode;
 use http::request::Parts;
 use remex_http::mount::{Availability, Protocol, Route, ServerState};
+use remex_model::auth::Need;
 use remex_model::{
     Command, Error, ErrorCode, Key, MemberAction, NodeRole, Outcome, Predicate, Value, Write,
 };
@@ -197,6 +198,8 @@ impl Call<'_> {
     }
 
     async fn add_member(&self) -> Result<Response, Error> {
+        // The node connects to the URL before it changes the membership.
+        api::authorize(self.server, Need::Root).await?;
         let url = self.required("url")?;
         let address = api::peer_address("url", &convert::with_port(&url)).map_err(|error| {
             error.hint("send the URL for clients of the node: http://HOST:PORT")

@@ -105,10 +105,7 @@ fn check_browser(
     headers: &HeaderMap,
     is_allowed: impl Fn(&str) -> bool,
 ) -> Result<(), Error> {
-    // The user agents of all browsers begin with `Mozilla/`, and a web page cannot change the user agent.
-    let is_browser =
-        headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"));
-    if !is_browser || headers.contains_key(SEC_FETCH_SITE) {
+    if !hides_site(headers) {
         return Ok(());
     }
     let is_rejected = |host: &&str| {
@@ -120,6 +117,28 @@ fn check_browser(
     let Some(host) = hosts(uri, headers).find(is_rejected) else { return Ok(()) };
     let detail = format!("the browser does not say which page sent the request to `{host}`");
     Err(Error::new(ErrorCode::Denied, detail).hint("use localhost as the host name in the browser"))
+}
+
+/// Returns whether a browser has sent the request without reporting the site of the page.
+pub(super) fn hides_site(headers: &HeaderMap) -> bool {
+    // The user agents of all browsers begin with `Mozilla/`.
+    headers.get(USER_AGENT).is_some_and(|agent| agent.as_bytes().starts_with(b"Mozilla/"))
+        && !headers.contains_key(SEC_FETCH_SITE)
+}
+
+/// Rejects DNS rebinding on any connection. Programs can still use every host name.
+pub(super) fn check_browser_host<B>(
+    shared: &ServerState,
+    request: &Request<B>,
+) -> Result<(), Error> {
+    let (uri, headers) = (request.uri(), request.headers());
+    if !hides_site(headers) && !headers.contains_key(ORIGIN) {
+        return Ok(());
+    }
+    check_host(uri, headers, |name| is_known(shared, name)).map_err(|error| Error {
+        detail: "a browser sent the request to an unknown host name".to_owned(),
+        ..error
+    })
 }
 
 /// Returns the hosts in the `Host` headers and in the URI. HTTP/2 and HTTP proxies have the host in the URI. A host that is

@@ -4,10 +4,11 @@
 //! client learns why the request failed and whether a write was applied. Every deadline of
 //! [`ServerState`](crate::state::ServerState) respects this timeout.
 
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use remex_model::{Context, Error, ErrorCode};
+use remex_model::{Caller, Context, Error, ErrorCode};
 
 use super::request_id;
 
@@ -21,24 +22,41 @@ tokio::task_local! {
 #[derive(Clone, Debug)]
 pub struct CurrentRequest {
     pub(super) id: HeaderValue,
-    pub(super) arrival: Instant,
+    pub(super) caller: Caller,
+    pub(super) address: Option<SocketAddr>,
+    /// The name of the protocol, if the method of the request should change nothing, like GET.
+    pub(super) safe_method_of: Option<&'static str>,
+    /// `None` gives each call of the store the full time limit.
+    pub(super) arrival: Option<Instant>,
     /// End of the client's timeout. `None` if the client sent no timeout.
     pub(super) client_deadline: Option<Instant>,
 }
 
 impl CurrentRequest {
     /// Returns the request of the current task. A task that a handler has spawned has no request, so its request
-    /// id is empty, and its time begins now.
+    /// id is empty, and its caller is anonymous.
     pub fn get() -> Self {
         CURRENT.try_with(Self::clone).unwrap_or_else(|_| {
             let id = HeaderValue::from_static("");
-            Self { id, arrival: Instant::now(), client_deadline: None }
+            Self {
+                id,
+                caller: Caller::Anonymous,
+                address: None,
+                safe_method_of: None,
+                arrival: None,
+                client_deadline: None,
+            }
         })
     }
 
-    /// Returns the request as if it had arrived now, without a timeout of the client.
+    /// Returns the request for a task that waits: the time limit of each call begins with the call.
     pub(crate) fn restarted(self) -> Self {
-        Self { arrival: Instant::now(), client_deadline: None, ..self }
+        Self { arrival: None, client_deadline: None, ..self }
+    }
+
+    /// Returns the request with another caller.
+    pub(crate) fn with_caller(self, caller: Caller) -> Self {
+        Self { caller, ..self }
     }
 
     /// Runs the handler of the request.
@@ -48,7 +66,12 @@ impl CurrentRequest {
 
     /// Returns the request id together with a deadline, for calls of `Service` and `Admin`.
     pub fn context(&self, deadline: Instant) -> Context<'_> {
-        Context { request_id: request_id::text(&self.id), ..Context::until(deadline) }
+        Context {
+            request_id: request_id::text(&self.id),
+            caller: self.caller,
+            address: self.address,
+            ..Context::until(deadline)
+        }
     }
 }
 
@@ -71,7 +94,7 @@ pub(crate) fn client_deadline(
 /// Returns the deadline of the current request with this timeout.
 pub(crate) fn request_deadline(timeout: Duration) -> Instant {
     let arrival = CURRENT.try_with(|request| request.arrival);
-    limit_deadline(arrival.unwrap_or_else(|_| Instant::now()) + timeout)
+    limit_deadline(arrival.ok().flatten().unwrap_or_else(Instant::now) + timeout)
 }
 
 /// Returns the deadline, or the end of the client's timeout if that is earlier.

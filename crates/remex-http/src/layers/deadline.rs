@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_model::{
-    Command, Consistency, Error, ErrorCode, Get, GetResponse, Key, LeasePage, List, ListResponse,
-    MemberRequest, MemberView, Outcome, ReadLeases, ReadOptions, Settings, Watch, Watcher, Write,
-    Written,
+    Command, Consistency, Context, Error, ErrorCode, Get, GetResponse, Key, LeasePage, List,
+    ListResponse, MemberRequest, MemberView, Outcome, ReadLeases, ReadOptions, Settings, Watch,
+    Watcher, Write, Written,
 };
 
 use super::CurrentRequest;
+use super::credentials::check_write_method;
 use super::current_request::limit_deadline;
 use crate::state::ServerState;
 
@@ -98,11 +99,21 @@ pub(crate) async fn leases(
 /// # Errors
 /// See [`Service::write`](remex_model::Service::write).
 pub async fn write(shared: &ServerState, command: Command) -> Result<Outcome, Error> {
+    write_with(shared, command, false).await
+}
+
+/// Executes a command. See [`Context::wants_previous`].
+pub(crate) async fn write_with(
+    shared: &ServerState,
+    command: Command,
+    wants_previous: bool,
+) -> Result<Outcome, Error> {
     let is_range_delete = matches!(command.writes[..], [Write::DeleteRange { .. }]);
     let is_read = matches!(&command.writes[..],
         [Write::Transaction(transaction)] if transaction.is_read_only());
     let (request, deadline) = (CurrentRequest::get(), shared.deadline());
-    let context = request.context(deadline);
+    check_write_method(shared, &request)?;
+    let context = Context { wants_previous, ..request.context(deadline) };
     let write = shared.service.write(&context, command);
     if is_range_delete {
         let start = Instant::now();
@@ -158,6 +169,7 @@ pub async fn change_members(
     deadline: Instant,
 ) -> Result<MemberView, Error> {
     let current = CurrentRequest::get();
+    check_write_method(shared, &current)?;
     let context = current.context(deadline);
     within(deadline, shared.admin.change_members(&context, request.into())).await
 }

@@ -3,7 +3,7 @@
 
 use axum::response::Response;
 use http::{HeaderName, HeaderValue, StatusCode};
-use remex_model::{Effect, Error};
+use remex_model::{Effect, Error, ErrorCode};
 
 /// Header with the error code.
 const CODE: HeaderName = HeaderName::from_static("remex-error");
@@ -39,6 +39,12 @@ pub fn error_text(error: &Error) -> String {
 /// Returns `status`, or status 500 if `status` is a client error but the request may have been applied. Clients
 /// assume that a request with a client error was not applied.
 pub fn status_of(error: &Error, status: StatusCode) -> StatusCode {
+    // The imitated stores have no users, so all protocols use the statuses of HTTP.
+    let status = match error.code {
+        ErrorCode::Unauthenticated => StatusCode::UNAUTHORIZED,
+        ErrorCode::Denied => StatusCode::FORBIDDEN,
+        _ => status,
+    };
     match error.effect {
         Effect::Unknown if status.is_client_error() => StatusCode::INTERNAL_SERVER_ERROR,
         Effect::Unknown | Effect::None => status,

@@ -1,22 +1,28 @@
 //! The outermost layer. It checks a request, runs its handler, and completes the response.
 
+use std::fmt::Display;
 use std::sync::Arc;
 
 use axum::Router;
 use axum::extract::Request;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
-use http::header::{ALLOW, CONTENT_LENGTH};
+use bytes::Bytes;
+use http::header::{ALLOW, CONTENT_LENGTH, EXPECT, WWW_AUTHENTICATE};
 use http::{HeaderValue, Method, StatusCode};
-use http_body::Body as _;
+use http_body::Body;
+use remex_model::auth::Need;
 use remex_model::{Error, ErrorCode};
 
 use super::access::check_access;
+use super::credentials::needs_user;
 use super::current_request::client_deadline;
 use super::final_response::FinalResponse;
 use super::request_id::{self, REQUEST_ID};
-use super::{CurrentRequest, Problem};
-use crate::dispatch::route_of;
+use super::{Client, CurrentRequest, Problem, authorize, discard};
+use crate::dispatch::{protocol_of, route_of};
+use crate::native;
+use crate::protocol::Protocol;
 use crate::state::ServerState;
 use crate::traffic::Arrival;
 
@@ -27,29 +33,55 @@ pub(crate) fn wrap(router: Router, shared: Arc<ServerState>) -> Router {
         // The router does not know the address of the connection. So every request counts as a loopback request, which
         // has the stricter access check.
         let arrival = Arrival::now(route_of(&shared, request.uri().path()), request.method(), true);
-        async move { respond(&shared, arrival, request, |request| next.run(request)).await }
+        async move {
+            respond(&shared, arrival, &Client::default(), None, request, |request| {
+                next.run(request)
+            })
+            .await
+        }
     }))
 }
 
-/// Runs the handler of a request, and completes its response.
-pub(crate) async fn respond<B>(
+/// Runs the handler of a request, and completes its response. `only` is the protocol of a separate listener.
+pub(crate) async fn respond<B: Body<Data = Bytes, Error: Display>>(
     shared: &ServerState,
     arrival: Arrival,
+    client: &Client,
+    only: Option<&'static Protocol>,
     request: http::Request<B>,
     handler: impl AsyncFnOnce(http::Request<B>) -> Response,
 ) -> Response {
     let request_id = shared.request_ids.of(request.headers());
     let is_head = request.method() == Method::HEAD;
+    let is_public = if only.is_none() { native::is_public } else { |_: &str| false };
     let mut response = match (
-        check_access(shared, &request, arrival.over_loopback),
+        check_access(shared, &request, arrival.over_loopback)
+            .and_then(|()| needs_user(shared, &request, is_public)),
         client_deadline(request.headers(), arrival.time),
     ) {
-        (Ok(()), Ok(client_deadline)) => {
-            let (id, arrival) = (request_id.clone(), arrival.time);
-            CurrentRequest { id, arrival, client_deadline }.run(handler(request)).await
+        (Ok(needs_user), Ok(client_deadline)) => {
+            let protocol =
+                || only.unwrap_or_else(|| protocol_of(shared, request.uri().path())).name;
+            let current = CurrentRequest {
+                id: request_id.clone(),
+                caller: client.caller(request.headers()),
+                address: client.address,
+                safe_method_of: request.method().is_safe().then(protocol),
+                arrival: Some(arrival.time),
+                client_deadline,
+            };
+            let user = match needs_user {
+                // The box keeps the future small for a cluster without users.
+                true => Box::pin(current.clone().run(authorize(shared, Need::User))).await,
+                false => Ok(()),
+            };
+            match user {
+                Ok(()) => current.run(handler(request)).await,
+                Err(error) => Box::pin(reject_unread(shared, request, error)).await,
+            }
         }
         (Err(error), _) => Problem::new(StatusCode::FORBIDDEN, error).into_response(),
-        (Ok(()), Err(error)) => Problem::new(StatusCode::BAD_REQUEST, error).into_response(),
+        (Ok(_), Err(error)) => Problem::new(StatusCode::BAD_REQUEST, error).into_response(),
     };
     if let Some(FinalResponse { error }) = response.extensions_mut().remove::<FinalResponse>() {
         if let Some(error) = error {
@@ -57,6 +89,9 @@ pub(crate) async fn respond<B>(
         }
     } else if response.status().is_client_error() || response.status().is_server_error() {
         response = write_error(response, &request_id, shared.node_headers.name());
+    }
+    if response.status() == StatusCode::UNAUTHORIZED {
+        response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
     }
     let headers = response.headers_mut();
     headers.insert(REQUEST_ID, request_id);
@@ -66,6 +101,19 @@ pub(crate) async fn respond<B>(
     }
     shared.traffic.count(arrival, response.status());
     response
+}
+
+/// Returns the response to a request whose body the server has not read.
+pub(crate) async fn reject_unread(
+    shared: &ServerState,
+    request: http::Request<impl Body<Data = Bytes, Error: Display>>,
+    error: Error,
+) -> Response {
+    // With the header `Expect`, the client sends the body only after the response `100 Continue`.
+    if !request.headers().contains_key(EXPECT) {
+        discard(request.into_body(), shared.deadline()).await;
+    }
+    Problem::from(error).into_response()
 }
 
 /// Writes the body of an error response. Replaces the body of an error that does not come from a handler, for example

@@ -34,7 +34,7 @@ mod transaction;
 mod watch;
 mod wire;
 
-pub(crate) use path::{is_key, is_long_poll};
+pub(crate) use path::{is_key, is_long_poll, is_public};
 pub(crate) use routes::handle_key;
 pub(crate) use watch::{EncodedEvents, Pacing};
 

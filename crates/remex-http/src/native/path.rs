@@ -42,6 +42,13 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
     })
 }
 
+/// Returns whether a path works without credentials. A node that joins by URL reads the peer address from `/v1/node`.
+pub(crate) fn is_public(path: &str) -> bool {
+    matches!(path, "/v1/auth/login" | "/v1/auth/recover" | "/v1/node" | "/version" | "/docs/errors")
+        || path.starts_with("/docs/errors/")
+        || route_of(path) == Some(Route::Health)
+}
+
 /// Returns the key in a path. Dot segments and double slashes are part of the key.
 pub(crate) fn key(path: &str) -> Result<Key, Error> {
     let encoded = path.strip_prefix(KEY_PATH).unwrap_or_default();

@@ -1,9 +1,10 @@
 //! Tests with Chromium: which requests a web page can send to a node.
 //!
 //! The tests need the program `chromium` on the `PATH`. Without `chromium` they are skipped, with a line on
-//! standard error. They use only loopback.
+//! standard error. Only the test in `users` uses another address than loopback.
 
 mod site;
+mod users;
 
 use std::io::Write;
 use std::process::{Command, Stdio};
@@ -34,12 +35,22 @@ fn has_browser(test: &str) -> bool {
 
 /// Opens a URL in a new browser and waits until the page has loaded.
 fn open(sandbox: &mut Sandbox, url: &str) {
+    open_with(sandbox, url, "");
+}
+
+/// Opens a URL with further rules for host names.
+fn open_with(sandbox: &mut Sandbox, url: &str, rules: &str) {
     let profile = tempfile::tempdir_in(sandbox.path()).unwrap();
     let mut command = Command::new("chromium");
     command
         .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking"])
-        .args(["--no-first-run", "--disable-component-update", "--disable-sync"])
-        .arg("--host-resolver-rules=MAP *.test 127.0.0.1")
+        .args([
+            "--no-first-run",
+            "--disable-component-update",
+            "--disable-sync",
+            "--no-proxy-server",
+        ])
+        .arg(format!("--host-resolver-rules=MAP *.test 127.0.0.1{rules}"))
         .arg(format!("--user-data-dir={}", profile.path().display()))
         .args(["--dump-dom", url])
         .stdin(Stdio::null());

@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_model::{
-    Command, Error, ErrorCode, Predicate, Revision, Value, Write, WriteResult, Written,
-    new_lease_id,
+    Caller, Command, Error, ErrorCode, ErrorKind, Predicate, Revision, Value, Write, WriteResult,
+    Written, new_lease_id,
 };
 use tokio::sync::oneshot;
 
@@ -157,6 +157,7 @@ impl Attempt {
             tokio::time::sleep(Duration::from_millis(ttl_ms) / 3).await;
             match self.write(vec![Write::RenewLease { lease: self.lease }]).await {
                 Err(error) if error.code == ErrorCode::LeaseNotFound => return error,
+                Err(error) if error.code.kind() == ErrorKind::Denied => return error,
                 // After another error, the lease may still exist. The next renewal shows whether it does.
                 Ok(_) | Err(_) => {}
             }
@@ -207,7 +208,18 @@ impl Attempt {
             (Lease::Existing(_), Some(removal)) => removal.clone(),
             (Lease::Existing(_), None) => return Ok(()),
         };
-        let removed = layers::write(&self.shared, command);
-        CurrentRequest::get().restarted().run(removed).await.map(drop)
+        let request = CurrentRequest::get().restarted();
+        match request.clone().run(layers::write(&self.shared, command)).await {
+            Err(error) if error.code.kind() == ErrorKind::Denied => {
+                // The client has lost its access while it waited. Its key must not block the other clients.
+                let Some(removal) = self.removal.clone() else { return Ok(()) };
+                request
+                    .with_caller(Caller::Node)
+                    .run(layers::write(&self.shared, removal))
+                    .await
+                    .map(drop)
+            }
+            removed => removed.map(drop),
+        }
     }
 }

@@ -50,7 +50,7 @@ impl LockName {
     }
 
     /// Returns the range that contains all keys of the lock. It can also contain other keys.
-    fn range(&self) -> KeyRange {
+    pub(crate) fn range(&self) -> KeyRange {
         KeyRange::prefix(lock_prefix(&self.0))
     }
 

@@ -74,6 +74,9 @@ POST            /v1/cluster/members/{name}/promote   also /demote
 POST            /v1/cluster/leader/transfer   transfer leadership
 GET PUT         /v1/settings        limits and retention, equal on all nodes
 GET PUT DELETE  /v1/settings/{name}           show, change or remove a setting
+POST            /v1/auth/login      get a token for a password
+GET             /v1/auth/whoami     user and permissions of a token
+GET POST        /v1/auth/users      list users, add one; also /roles and /tokens
 GET             /v1/snapshot        download a snapshot
 GET PUT         /v1/log-level       log level of this node
 GET             /metrics            metrics for Prometheus

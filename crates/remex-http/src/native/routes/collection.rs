@@ -4,6 +4,7 @@ use axum::extract::State;
 use http::header::LINK;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
+use remex_model::auth::{Need, Verb};
 use remex_model::{
     Command, Consistency, Error, ErrorCode, KeyRange, List, ListResponse, Write, WriteResult,
 };
@@ -91,6 +92,7 @@ pub(crate) async fn delete(State(shared): Shared, parts: Parts) -> HandlerResult
     };
     let range = KeyRange::prefix(prefix.as_bytes().to_vec());
     if query.flag("dry_run")? {
+        layers::authorize(&shared, Need::Range(Verb::Write, &range)).await?;
         return count(&shared, range, is_pretty).await;
     }
     let writes = vec![Write::DeleteRange { range }];

@@ -127,7 +127,7 @@ async fn put_record(
 ) -> HandlerResult {
     let (wants_prev, is_pretty) = (query.flag("prev")?, query.flag("pretty")?);
     let writes = grant.into_iter().chain([write]).collect();
-    let written = write_one(shared, parts, key, writes).await?;
+    let written = write_one(shared, parts, key, writes, wants_prev).await?;
     let [granted @ .., WriteResult::Put { create_revision, version, previous }] =
         &written.results[..]
     else {
@@ -160,7 +160,7 @@ async fn delete(shared: &ServerState, parts: &Parts) -> HandlerResult {
     let (wants_prev, is_pretty) = (query.flag("prev")?, query.flag("pretty")?);
     let key = path::key(parts.uri.path())?;
     let write = Write::Delete { key: key.clone() };
-    let written = write_one(shared, parts, &key, vec![write]).await?;
+    let written = write_one(shared, parts, &key, vec![write], wants_prev).await?;
     let [WriteResult::Deleted { count, previous }] = &written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
@@ -179,6 +179,7 @@ async fn write_one(
     parts: &Parts,
     key: &Key,
     writes: Vec<Write>,
+    wants_previous: bool,
 ) -> Result<Written, Problem> {
     let conditions = precondition::of_write(&parts.headers, key)?;
     let command = Command {
@@ -187,7 +188,7 @@ async fn write_one(
         writes,
         ..Command::default()
     };
-    convert::written(layers::write(shared, command).await?, &conditions)
+    convert::written(layers::write_with(shared, command, wants_previous).await?, &conditions)
 }
 
 /// Returns the field `prev` of a response. The outcome of a repeated write has no previous record, so the response then has no

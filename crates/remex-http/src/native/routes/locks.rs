@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
+use remex_model::auth::{Need, Verb};
 use remex_model::{Consistency, Error, ErrorCode, Key, Revision, Write, WriteResult};
 
 use super::{Shared, body};
@@ -22,6 +23,8 @@ pub(crate) async fn acquire(State(shared): Shared, request: Request) -> HandlerR
     let name = LockName::from_path(parts.uri.path())?;
     let body = body::json::<RequestBody>(&shared, &parts, body, lock::HINT).await?;
     let request = body.unwrap_or_default().into_request(name.clone())?;
+    // A client that cannot see the holder must not enter the queue.
+    layers::authorize(&shared, Need::Range(Verb::Read, &name.range())).await?;
     // A waiting request ends when its client disconnects, and does not count as a connection.
     let stream = shared.open_stream(&parts.extensions)?;
     let (key, revision) = lock::acquire(&shared, request, stream).await?;

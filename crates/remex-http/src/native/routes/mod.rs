@@ -3,6 +3,7 @@
 //! A handler decodes the request, calls `Service` or `Admin`, and creates the response. The outermost layer writes the body
 //! of a [`crate::layers::Problem`]. Every path supports OPTIONS, and responds with status 405 to other methods.
 
+mod auth;
 mod batch;
 mod body;
 mod cluster;
@@ -66,6 +67,7 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
         )
         .route("/v1/sessions", only(POST, post(sessions::open)))
         .route("/v1/sessions/{session}", only("DELETE, OPTIONS", delete(sessions::close)))
+        .route("/v1/auth/{*path}", any(auth::handle))
         .route("/v1/node", only(READ, get(cluster::node)))
         .route("/v1/status", only(READ, get(cluster::status)))
         .route("/v1/cluster", only(READ, get(cluster::cluster)))

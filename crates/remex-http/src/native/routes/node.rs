@@ -9,7 +9,8 @@ use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
-use remex_model::{Error, ErrorCode};
+use remex_model::auth::{Need, Verb};
+use remex_model::{Error, ErrorCode, KeyRange};
 
 use super::{Shared, body};
 use crate::config::LogControl;
@@ -90,6 +91,7 @@ async fn set_log_level(
     parts: &Parts,
     body: Body,
 ) -> Result<(), Problem> {
+    layers::authorize(shared, Need::Range(Verb::Admin, &KeyRange::all())).await?;
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
     let body = body::bytes(shared, parts, body).await?;

@@ -42,11 +42,13 @@ pub(crate) fn event_stream(
     request: WatchRequest,
     watcher: Box<dyn Watcher>,
 ) -> Body {
+    // The body is written after the handler has returned, and its reads need the caller.
+    let current = layers::CurrentRequest::get().restarted();
     written_body(|out| async move {
         let selection_name = SelectionName::from(&request.selection);
         let stream = EventStream { shared, request, selection_name, out };
         let mut sent = None;
-        let Err(mut error) = stream.write_events(watcher, &mut sent).await;
+        let Err(mut error) = current.run(stream.write_events(watcher, &mut sent)).await;
         if error.code == ErrorCode::Draining {
             // The node describes the end of a request, not of a stream.
             error = draining();

@@ -306,7 +306,7 @@ impl Command {
             }),
         };
         let conditions = decoder.list(5, "number of conditions", Condition::decode)?;
-        let writes = decoder.list(5, "number of writes", |decoder| Write::decode(decoder, 0))?;
+        let writes = decoder.list(3, "number of writes", |decoder| Write::decode(decoder, 0))?;
         decoder.finish()?;
         Ok(Self { request_key, conditions, writes, delete_step, origin })
     }

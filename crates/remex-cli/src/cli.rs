@@ -9,6 +9,7 @@ use clap::error::ErrorKind;
 use clap::{Args, ColorChoice, Parser, Subcommand};
 use remex_client::{Consistency, Endpoint};
 
+use crate::client_tls::TlsOptions;
 use crate::exit::{Exit, Failure};
 use crate::output::{self, Format};
 use crate::settings::units;
@@ -42,6 +43,7 @@ Cluster:
   settings   Show or change settings that are equal on all nodes
   snapshot   Save, verify and restore the whole store as a file
   auth       Manage users, roles and tokens
+  cert       Create, show and replace certificates for TLS
 Other:
   bench      Measure the speed of a cluster
   version    Print the version
@@ -53,6 +55,8 @@ Options of the data and cluster commands:
       --consistency LEVEL    Reads: linearizable, or stale (needs no leader) [default: linearizable]
       --timeout TIME         Time limit of the whole command, such as 30s [default: 5s per request]
       --retries N            How often to retry a request that is safe to repeat [default: 8]
+      --cacert FILE          Use TLS, and trust the CAs in this file [env: REMEX_CACERT]
+      --cert FILE --key FILE Client certificate and its key [env: REMEX_CERT, REMEX_KEY]
       --yes                  Do not ask for confirmation
 Options of every command:
   -q, --quiet                Print fewer messages
@@ -106,6 +110,7 @@ pub(crate) enum Command {
     Settings(commands::settings::Settings),
     Snapshot(commands::snapshot::Snapshot),
     Auth(commands::auth::Auth),
+    Cert(commands::cert::Cert),
     Bench(commands::bench::Bench),
     Version(commands::version::Version),
 }
@@ -127,6 +132,8 @@ pub(crate) struct Globals {
     /// File with the token of a user
     #[arg(id = "token-file", long = "token-file", global = true, hide = true, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
+    #[command(flatten)]
+    pub(crate) tls: TlsOptions,
     /// Output format
     #[arg(short, long, global = true, hide = true, value_name = "FORMAT")]
     pub(crate) output: Option<Format>,
@@ -168,17 +175,19 @@ impl Globals {
     pub(crate) fn suggest(&self, command: &str) -> String {
         let is_known = std::env::var("REMEX_ENDPOINTS").is_ok_and(|known| known == self.endpoint);
         let option = if is_known { String::new() } else { shell::endpoint_option(&self.endpoint) };
-        format!("remex {command}{option}")
+        format!("remex {command}{option}{}", self.tls.as_arguments())
     }
 
-    /// Parses `--endpoint`.
+    /// Parses `--endpoint`. With a TLS option, every endpoint uses TLS.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
         let list = Endpoint::parse_list(&self.endpoint).map_err(|error| {
             Failure::usage(error)
                 .hint("add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS")
         })?;
         let token = credentials::token(self.token_file.as_deref())?;
-        Ok(list.into_iter().map(|endpoint| endpoint.with_token(token.clone())).collect())
+        let tls = self.tls.load()?;
+        let list = list.into_iter().map(|endpoint| endpoint.with_optional_tls(tls.clone()));
+        Ok(list.map(|endpoint| endpoint.with_token(token.clone())).collect())
     }
 }
 

@@ -119,6 +119,9 @@ fn one_line(text: &impl fmt::Display) -> String {
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let failure = Self::new(exit_of(&error), &error.problem.detail);
+        if error.code == Code::CERTIFICATE_REFUSED {
+            return failure.hint("use --cacert with the file ca.crt of the cluster, and --cert and --key for a client certificate");
+        }
         let is_unknown = error.outcome == Outcome::Unknown;
         match &error.problem.hint {
             Some(hint) if !hints::is_for_http(hint) => failure.hint(hint),
@@ -151,7 +154,7 @@ impl From<OpenError> for Failure {
 fn exit_of(error: &Error) -> Exit {
     match (error.status, error.code.as_str()) {
         (Some(412), _) | (_, "lock_held") => Exit::ConditionFailed,
-        (Some(401 | 403), _) => Exit::Denied,
+        (Some(401 | 403), _) | (None, "certificate_refused") => Exit::Denied,
         // A node returns status 421 if the request was sent to its port for peers.
         (Some(421), _) => Exit::Unavailable,
         (

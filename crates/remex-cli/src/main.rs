@@ -8,6 +8,7 @@
 
 mod bench;
 mod cli;
+mod client_tls;
 mod commands;
 mod credentials;
 mod exit;

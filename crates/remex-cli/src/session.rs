@@ -30,7 +30,11 @@ impl<'a> Session<'a> {
 
     /// Creates a client for another node, with the same options and the same deadline.
     pub(crate) fn elsewhere(&self, node: Endpoint) -> Result<Self, Failure> {
-        Self::with(vec![node.with_token(self.token().cloned())], self.globals, self.deadline)
+        Self::with(
+            vec![self.secured(node).with_token(self.token().cloned())],
+            self.globals,
+            self.deadline,
+        )
     }
 
     /// Creates a client for `--endpoint` that sends this token instead of the token of the user.
@@ -45,6 +49,11 @@ impl<'a> Session<'a> {
 
     fn token(&self) -> Option<&Token> {
         self.client.endpoints().next()?.token()
+    }
+
+    /// Gives another node the TLS settings of this client, so that an advertised URL cannot turn TLS off.
+    pub(crate) fn secured(&self, node: Endpoint) -> Endpoint {
+        node.with_optional_tls(self.client.endpoints().find_map(Endpoint::tls))
     }
 
     fn with(
@@ -88,7 +97,11 @@ impl<'a> Session<'a> {
         if self.globals.verbose {
             let endpoint = self.client.endpoints().next().map(ToString::to_string);
             let token = self.token().map_or("", |_| r#" -H "Authorization: Bearer $REMEX_TOKEN""#);
-            output::note_verbatim(&(call.curl(&endpoint.unwrap_or_default()) + token));
+            output::note_verbatim(
+                &(call.curl(&endpoint.unwrap_or_default())
+                    + token
+                    + &self.globals.tls.as_arguments()),
+            );
         }
     }
 }

@@ -66,6 +66,12 @@ pub(crate) fn endpoint_option(url: &str) -> String {
     if url == ENDPOINT { String::new() } else { format!(" -e {url}") }
 }
 
+/// Returns the option `--cacert` of `remex` and `curl` after a space, or an empty text without a file.
+pub(crate) fn cacert_option(file: Option<&std::path::Path>) -> String {
+    file.map(|file| format!(" --cacert {}", quoted(&file.display().to_string())))
+        .unwrap_or_default()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

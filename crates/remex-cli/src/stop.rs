@@ -5,8 +5,10 @@
 //! Ctrl-C could not stop it any more.
 
 use std::io::{self, BufRead, IsTerminal};
+use std::sync::Arc;
 use std::thread;
 
+use remex_tls::NodeTls;
 use rustix::process::getpgrp;
 use rustix::termios;
 use tokio::signal::unix::{Signal, SignalKind, signal};
@@ -35,6 +37,8 @@ pub(crate) struct Stop {
     input: mpsc::Receiver<()>,
     /// Whether the process stops when the terminal of its standard input is closed.
     with_terminal: bool,
+    /// The certificates that SIGHUP reloads.
+    pub(crate) certificates: Option<Arc<NodeTls>>,
 }
 
 impl Stop {
@@ -61,6 +65,7 @@ impl Stop {
             hangup: listen(SignalKind::hangup())?,
             input: receiver,
             with_terminal: false,
+            certificates: None,
         })
     }
 
@@ -82,7 +87,11 @@ impl Stop {
                     if self.with_terminal && !io::stdin().is_terminal() {
                         return;
                     }
-                    tracing::info!("ignored SIGHUP; send SIGTERM to stop the process");
+                    match self.certificates.as_ref().map(|tls| tls.reload()) {
+                        Some(Ok(())) => tracing::info!("read the certificate files after SIGHUP"),
+                        Some(Err(reason)) => tracing::warn!(%reason, "cannot load the new certificates; the old ones stay in use"),
+                        None => tracing::info!("ignored SIGHUP; send SIGTERM to stop the process"),
+                    }
                 }
             }
         }

@@ -1,5 +1,6 @@
 //! The client. It sends calls to its endpoints, and retries where a retry is safe.
 
+use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -354,6 +355,14 @@ impl Client {
         let endpoint = &pool.endpoint;
         let mut error = match timeout_at(deadline, work).await {
             Ok(Ok(done)) => return Ok(done),
+            Ok(Err(Failure::NotSent(cause) | Failure::Lost(cause)))
+                if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
+            {
+                let detail = format!("cannot use TLS with {endpoint}: {reason}");
+                Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
+                    .hint("check the trusted CAs and the client certificate")
+                    .caused_by(cause)
+            }
             Ok(Err(Failure::NotSent(cause))) => not_sent(endpoint, cause),
             Ok(Err(Failure::Lost(cause))) => lost(endpoint, cause, call.outcome_after_sending()),
             Err(_elapsed) => {
@@ -391,6 +400,11 @@ fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
         // The server accepted the connection, but closed it before the client sent the request. A port for peers does
         // this.
         PORT_HINT
+    } else if cause
+        .downcast_ref::<io::Error>()
+        .is_some_and(|it| it.kind() == io::ErrorKind::InvalidData)
+    {
+        "if the node runs without TLS, use http:// and no certificates"
     } else if cause.is::<UnknownHost>() {
         "check the host name of the endpoint"
     } else {

@@ -1,20 +1,24 @@
 //! Addresses of nodes.
 
-use std::fmt;
 use std::net::Ipv6Addr;
 use std::str::FromStr;
+use std::{fmt, io};
 
+use remex_tls::{ClientTls, Stream};
 use thiserror::Error;
+use tokio::net::TcpStream;
 
 use crate::Token;
 
-/// The address of a node for clients. Parses `http://host:port`, `host:port` and `host`, which has the
-/// default port. An IPv6 address must be in brackets.
+/// The address of a node for clients. Parses `http://host:port`, `https://host:port`, `host:port` and `host`,
+/// which has the default port. An IPv6 address must be in brackets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Endpoint {
     host: String,
     port: u16,
     token: Option<Token>,
+    /// `None` for plain HTTP.
+    tls: Option<ClientTls>,
 }
 
 /// The error for a text that is not an endpoint.
@@ -49,6 +53,36 @@ impl Endpoint {
         Ok(list)
     }
 
+    /// Makes the endpoint use `https://` with these certificates. An `https://` endpoint otherwise trusts the CAs of
+    /// the operating system.
+    #[must_use]
+    pub fn with_tls(self, tls: ClientTls) -> Self {
+        Self { tls: Some(tls), ..self }
+    }
+
+    /// Like [`Endpoint::with_tls`], but `None` changes nothing.
+    #[must_use]
+    pub fn with_optional_tls(self, tls: Option<ClientTls>) -> Self {
+        Self { tls: tls.or(self.tls), ..self }
+    }
+
+    /// Returns the certificates of an `https://` endpoint.
+    pub fn tls(&self) -> Option<ClientTls> {
+        self.tls.clone()
+    }
+
+    /// Prepares a new connection to this endpoint for HTTP. With `https://`, starts TLS.
+    ///
+    /// # Errors
+    /// Fails if the connection breaks, or the certificate of the node is not trusted.
+    pub async fn start(&self, socket: TcpStream) -> io::Result<Stream> {
+        socket.set_nodelay(true)?;
+        match &self.tls {
+            Some(tls) => tls.connect(self.host(), socket).await,
+            None => Ok(socket.into()),
+        }
+    }
+
     /// Returns the host name or IP address, without brackets.
     pub fn host(&self) -> &str {
         self.host.trim_start_matches('[').trim_end_matches(']')
@@ -78,7 +112,8 @@ impl Endpoint {
 
 impl fmt::Display for Endpoint {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "http://{}:{}", self.host, self.port)
+        let scheme = if self.tls.is_some() { "https" } else { "http" };
+        write!(formatter, "{scheme}://{}:{}", self.host, self.port)
     }
 }
 
@@ -87,13 +122,11 @@ impl FromStr for Endpoint {
 
     fn from_str(text: &str) -> Result<Self, EndpointError> {
         let fail = |reason| EndpointError { text: text.to_owned(), reason };
-        if text.starts_with("https://") {
-            return Err(fail("TLS is not supported; use http://"));
-        }
-        let rest = text.strip_prefix("http://").unwrap_or(text);
+        let encrypted = text.strip_prefix("https://");
+        let rest = encrypted.or_else(|| text.strip_prefix("http://")).unwrap_or(text);
         let rest = rest.strip_suffix('/').unwrap_or(rest);
         if rest.contains("://") {
-            return Err(fail("the URL must begin with http://"));
+            return Err(fail("the URL must begin with http:// or https://"));
         }
         if rest.contains(['/', '?', '#', '@']) || rest.chars().any(char::is_whitespace) {
             return Err(fail("an endpoint is host:port, without a path or a user"));
@@ -126,7 +159,12 @@ impl FromStr for Endpoint {
                 _ => return Err(fail("the port must be a number from 1 to 65535")),
             },
         };
-        Ok(Self { token: None, host: host.to_owned(), port })
+        Ok(Self {
+            token: None,
+            host: host.to_owned(),
+            port,
+            tls: encrypted.map(|_| ClientTls::default()),
+        })
     }
 }
 
@@ -152,7 +190,6 @@ mod tests {
     #[test]
     fn error_has_reason_why_text_is_not_an_endpoint() {
         for (text, reason) in [
-            ("https://a:1", "TLS"),
             ("ftp://a:1", "begin with http://"),
             ("http://a:1/v1", "path"),
             ("a:0", "port"),

@@ -22,6 +22,8 @@ pub struct Code(Cow<'static, str>);
 impl Code {
     /// The client could not connect, so it sent nothing.
     pub const UNREACHABLE: Self = Self(Cow::Borrowed("unreachable"));
+    /// The client or the node has refused the certificate of the other. The node has not read the request.
+    pub const CERTIFICATE_REFUSED: Self = Self(Cow::Borrowed("certificate_refused"));
     /// The connection was closed after the client had sent the request.
     pub const CONNECTION_LOST: Self = Self(Cow::Borrowed("connection_lost"));
     /// Error code for an exceeded timeout, from the client or from a node.
@@ -155,7 +157,7 @@ impl Error {
         if details.len() > 1 {
             error.problem.detail =
                 format!("all {} endpoints failed: {}", details.len(), details.join("; "));
-            if error.outcome == Outcome::NotApplied {
+            if error.outcome == Outcome::NotApplied && error.code != Code::CERTIFICATE_REFUSED {
                 error = error.hint("start these nodes, or use other endpoints");
             }
         }

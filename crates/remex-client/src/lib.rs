@@ -49,7 +49,7 @@
 //!
 //! With [`Client::cache`], an application can start from its last known values while the cluster is unreachable.
 //!
-//! The client does not support TLS or authentication.
+//! For a cluster with TLS, see [`Endpoint::with_tls`].
 
 mod batch;
 mod cache;
@@ -91,8 +91,9 @@ pub use lease::{GrantLease, KeyLease, Lease, LeasePage};
 pub use list::{Item, Key, List, Page, Pages};
 pub use lock::{Lock, LockGuard, LockKey, LockState, Loss};
 pub use members::{AddMember, ChangeMember, Leader, Members, Transfer};
-pub use nodes::{Cluster, Disk, Member, Node, Quorum};
+pub use nodes::{CertificateExpiry, Cluster, Disk, Member, Node, Quorum};
 pub use put::{Condition, Put, PutResult};
+pub use remex_tls::ClientTls;
 pub use response::Response;
 pub use settings::SettingAction;
 pub use snapshot::{SavedSnapshot, Snapshot};

@@ -53,6 +53,8 @@ pub struct Cluster {
     pub changing: bool,
     /// Number of reachable voters compared with the quorum.
     pub quorum: Quorum,
+    /// Expiry of the certificates of the responding node. `None` without TLS.
+    pub certificate: Option<CertificateExpiry>,
     /// The members, sorted by name.
     pub members: Vec<Member>,
 }
@@ -66,6 +68,17 @@ pub struct Quorum {
     pub reachable: usize,
     /// Number of voters in a quorum.
     pub needed: usize,
+}
+
+/// When the certificates of a node expire.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+pub struct CertificateExpiry {
+    /// Expiry of the certificate of the node (RFC 3339).
+    pub expires: String,
+    /// Expiry of the certificate of its CA (RFC 3339).
+    pub ca_expires: String,
+    /// Whole days until the earlier of both times.
+    pub days_left: i64,
 }
 
 /// A member of the cluster as one node sees it.

@@ -96,7 +96,7 @@ impl Pool {
         let connecting = async {
             let target = (self.endpoint.host(), self.endpoint.port());
             let addresses: Vec<_> = lookup_host(target).await.map_err(UnknownHost)?.collect();
-            Ok::<_, Cause>(TcpStream::connect(&*addresses).await?)
+            Ok::<_, Cause>(self.endpoint.start(TcpStream::connect(&*addresses).await?).await?)
         };
         let stream = timeout(self.connect_timeout, connecting).await.map_err(|_elapsed| {
             std::io::Error::new(
@@ -104,7 +104,6 @@ impl Pool {
                 format!("no connection within {:?}", self.connect_timeout),
             )
         })??;
-        stream.set_nodelay(true)?;
         let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
         // This task reads and writes the connection until it closes. `try_send_request` returns its errors.
         tokio::spawn(connection);

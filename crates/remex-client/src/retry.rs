@@ -28,6 +28,7 @@ pub(crate) fn is_transient(error: &Error) -> bool {
 pub(crate) fn should_try_next_endpoint(error: &Error) -> bool {
     (is_transient(error) && error.status != Some(429))
         || error.code == Code::BAD_RESPONSE
+        || error.code == Code::CERTIFICATE_REFUSED
         || error.code == "compacted"
         || error.status == Some(421)
 }

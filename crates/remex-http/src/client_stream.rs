@@ -8,7 +8,7 @@ use std::task::{Context, Poll, ready};
 
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
+use remex_tls::Stream;
 
 use crate::activity::Activity;
 use crate::request_lines::RequestLines;
@@ -22,7 +22,7 @@ const JOINED_BYTES_MAX: usize = 8 * 1024;
 /// The byte stream of a client connection.
 #[derive(Debug)]
 pub(crate) struct ClientStream {
-    pub(crate) stream: TokioIo<TcpStream>,
+    pub(crate) stream: TokioIo<Stream>,
     /// Escapes characters in request lines that the HTTP library would reject. `None` once the rest of the input needs
     /// no escaping.
     pub(crate) lines: Option<RequestLines>,
@@ -32,13 +32,11 @@ pub(crate) struct ClientStream {
 impl ClientStream {
     /// Waits for more bytes. Hides the end of the input from the HTTP library, which would drop the response: a client
     /// may close its sending side after the request.
-    fn poll_more(&self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        let mut byte = [0];
-        let mut byte = tokio::io::ReadBuf::new(&mut byte);
-        match ready!(self.stream.inner().poll_peek(context, &mut byte))? {
+    fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        match ready!(self.stream.inner_mut().poll_has_input(context))? {
             // The client has closed its sending side. The HTTP library reads again after the response.
-            0 => Poll::Pending,
-            _ => Poll::Ready(Ok(())),
+            false => Poll::Pending,
+            true => Poll::Ready(Ok(())),
         }
     }
 

@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use remex_model::{Admin, ResultFuture, Service};
+use remex_tls::ClientTls;
 use tokio::net::TcpStream;
 
 use crate::protocol::Protocol;
+use crate::tls::ServerTls;
 
 /// The node that an HTTP server belongs to, and the options of the server.
 #[derive(Clone, Debug)]
@@ -25,6 +27,8 @@ pub struct ServerConfig {
     pub non_http: Option<Arc<dyn NonHttpProtocol>>,
     /// The protocols that the client port can serve in addition to the native API.
     pub protocols: Vec<&'static Protocol>,
+    /// TLS for all listeners. `None` for plain HTTP.
+    pub tls: Option<ServerTls>,
     /// Options of the server.
     pub options: Options,
 }
@@ -38,6 +42,7 @@ impl ServerConfig {
             logs: None,
             peer_lookup: None,
             non_http: None,
+            tls: None,
             protocols: Vec::new(),
             options: Options::default(),
         }
@@ -49,7 +54,8 @@ impl ServerConfig {
 /// # Errors
 /// [`NotReady`](remex_model::ErrorCode::NotReady) if no server responds until the deadline. Another code if the
 /// server at the URL is not a node.
-pub type PeerLookup = fn(url: String, deadline: Instant) -> ResultFuture<'static, String>;
+pub type PeerLookup =
+    fn(url: String, tls: Option<ClientTls>, deadline: Instant) -> ResultFuture<'static, String>;
 
 /// A protocol other than HTTP on the same port.
 pub trait NonHttpProtocol: fmt::Debug + Send + Sync + 'static {

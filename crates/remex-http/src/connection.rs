@@ -15,6 +15,8 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::Watcher;
+use remex_model::auth::Name;
+use remex_tls::{Kind, Stream, Verified};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
@@ -85,25 +87,16 @@ impl Connections {
     ) {
         let shared = Arc::clone(&dispatch.shared);
         let _open = Counted::new(&shared.traffic.connections);
-        // Only the client port accepts connections that are not HTTP.
-        let non_http = shared.non_http.as_ref().filter(|_| dispatch.is_client_port());
-        let stream = match non_http {
-            None => stream,
-            Some(non_http) => {
-                match timeout(self.head_timeout, detect(stream, &**non_http, &shared)).await {
-                    Ok(Some(stream)) => stream,
-                    Ok(None) => return,
-                    Err(_elapsed) => {
-                        tracing::debug!("closed an idle client connection");
-                        return;
-                    }
-                }
-            }
-        };
         // If the socket has no address, the client has already closed the connection.
         let over_loopback =
             stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
-        let client = Client { address: stream.peer_addr().ok(), certificate: None };
+        let address = stream.peer_addr().ok();
+        let opening = timeout(self.head_timeout, open(stream, &dispatch));
+        let Ok(Some((stream, certificate))) = Box::pin(opening).await else {
+            tracing::debug!("closed a client connection before its first request");
+            return;
+        };
+        let client = Client { address, certificate: certificate.as_ref().and_then(user_of) };
         let prefixes = Arc::clone(&dispatch.unescaped);
         let client_stream = ClientStream {
             stream: TokioIo::new(stream),
@@ -122,6 +115,7 @@ impl Connections {
         });
         let connection = self.builder.serve_connection(client_stream, service);
         let mut connection = pin!(watcher.watch(connection));
+        let mut distrusted = pin!(Verified::distrusted(certificate));
         let mut next_check = pin!(tokio::time::sleep(self.head_timeout));
         loop {
             tokio::select! {
@@ -130,6 +124,10 @@ impl Connections {
                     if let Err(error) = result {
                         tracing::debug!(error, "client connection ended with an error");
                     }
+                    return;
+                }
+                () = &mut distrusted => {
+                    tracing::debug!("closed the connection of a client whose certificate is no longer trusted");
                     return;
                 }
                 () = &mut next_check => {
@@ -142,6 +140,27 @@ impl Connections {
             }
         }
     }
+}
+
+/// Returns the user in a client certificate. The certificate of a node names no user.
+fn user_of(certificate: &Verified) -> Option<Name> {
+    Name::new(&certificate.subject.name).ok().filter(|_| certificate.subject.kind == Kind::Client)
+}
+
+/// Returns the stream of an HTTP connection, and the certificate of its client. Returns `None` if the connection has
+/// another protocol, or its TLS handshake fails.
+async fn open(mut socket: TcpStream, dispatch: &Dispatch) -> Option<(Stream, Option<Verified>)> {
+    let shared = &dispatch.shared;
+    // Only the client port accepts connections that are not HTTP.
+    if let Some(non_http) = shared.non_http.as_ref().filter(|_| dispatch.is_client_port()) {
+        socket = detect(socket, &**non_http, shared).await?;
+    }
+    let Some(tls) = &shared.tls else { return Some((socket.into(), None)) };
+    let accepted = tokio::select! {
+        accepted = tls.accept(socket) => accepted,
+        () = shared.drained() => return None,
+    };
+    accepted.inspect_err(|error| tracing::debug!(%error, "TLS handshake with a client failed")).ok()
 }
 
 /// Detects the protocol of a connection without reading from it. Returns an HTTP connection. Returns `None` if

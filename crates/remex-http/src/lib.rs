@@ -18,7 +18,7 @@
 //!   `not_applied`.
 //! - Keys are taken from the raw path. Dots, double slashes and encoded percent signs are part of the key.
 //!
-//! The HTTP server does not support authentication, TLS or compression.
+//! The HTTP server does not support authentication or compression.
 
 mod activity;
 mod client_stream;
@@ -34,6 +34,7 @@ mod request_lines;
 mod server;
 mod state;
 mod streams;
+mod tls;
 mod traffic;
 
 use std::sync::Arc;
@@ -42,6 +43,7 @@ use axum::Router;
 
 pub use config::{LogControl, NonHttpProtocol, Options, PeerLookup, ServerConfig};
 pub use server::{Listener, serve};
+pub use tls::{ServerTls, TlsClients};
 
 use state::ServerState;
 

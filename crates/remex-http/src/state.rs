@@ -7,6 +7,7 @@ use std::time::{Duration, Instant};
 
 use http::Extensions;
 use remex_model::{Admin, Error, Service};
+use remex_tls::ClientTls;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::config::{LogControl, NonHttpProtocol, Options, PeerLookup, ServerConfig};
@@ -15,6 +16,7 @@ use crate::memory::RequestMemory;
 use crate::native;
 use crate::protocol::{Availability, Protocol};
 use crate::streams::{Stream, Streams};
+use crate::tls::ServerTls;
 use crate::traffic::Traffic;
 
 /// Maximum number of long lock queues that are read at the same time.
@@ -33,6 +35,7 @@ pub struct ServerState {
     pub(crate) non_http: Option<Arc<dyn NonHttpProtocol>>,
     /// The protocols that this server can serve: the native API and [`ServerConfig::protocols`].
     pub(crate) protocols: Vec<&'static Protocol>,
+    pub(crate) tls: Option<ServerTls>,
     pub(crate) options: Options,
     pub(crate) traffic: Traffic,
     pub(crate) streams: Arc<Streams>,
@@ -51,7 +54,7 @@ pub struct ServerState {
 
 impl ServerState {
     pub(crate) fn new(config: ServerConfig) -> Self {
-        let ServerConfig { service, admin, logs, peer_lookup, non_http, protocols, options } =
+        let ServerConfig { service, admin, logs, peer_lookup, non_http, protocols, tls, options } =
             config;
         Self {
             node_headers: NodeHeaders::new(&admin.node()),
@@ -60,6 +63,7 @@ impl ServerState {
             logs,
             peer_lookup,
             non_http,
+            tls,
             protocols: once(&native::PROTOCOL).chain(protocols).collect(),
             traffic: Traffic::default(),
             streams: Arc::new(Streams::new(options.streams_max)),
@@ -73,6 +77,11 @@ impl ServerState {
             is_draining: AtomicBool::new(false),
             drain: Notify::new(),
         }
+    }
+
+    /// Returns the TLS settings for requests to the client ports of other nodes. `None` if this node has no TLS.
+    pub fn client_tls(&self) -> Option<ClientTls> {
+        self.tls.as_ref().map(|tls| tls.certificates.client())
     }
 
     /// Returns the deadline of the current request.

@@ -56,6 +56,20 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
         context: &'a Context<'a>,
         to: Option<String>,
     ) -> ResultFuture<'a, (NodeId, Term)>;
+    /// Creates a token with which new nodes get their certificates. Returns the secret token, and its expiry in
+    /// seconds since 1970.
+    ///
+    /// # Errors
+    /// [`crate::ErrorCode::Conflict`] without TLS; [`crate::ErrorCode::NotReady`] if no running member has the key of
+    /// the CA.
+    fn create_join_token<'a>(
+        &'a self,
+        _context: &'a Context<'a>,
+        _ttl_s: u32,
+    ) -> ResultFuture<'a, (String, i64)> {
+        let error = crate::Error::new(crate::ErrorCode::Conflict, "this node has no TLS");
+        Box::pin(std::future::ready(Err(error)))
+    }
     /// Takes a snapshot of the whole state. Any node can start from it. Writes continue meanwhile.
     /// A linearizable snapshot contains every write that was acknowledged before the call. A stale one
     /// contains what this node has applied, and needs no leader.

@@ -7,7 +7,7 @@ use remex_consensus::Config as CoreConfig;
 use remex_log::{Options as LogOptions, Owner};
 use remex_model::{Limits, NodeId, majority};
 
-use crate::OpenError;
+use crate::{OpenError, Security};
 
 /// Maximum of all settings that are timeouts: ten minutes, in milliseconds. A longer timeout is usually a
 /// wrong unit.
@@ -38,6 +38,8 @@ pub struct Config {
     /// listen on `peer_listen`, and the caller passes the connections to [`crate::PeerPort`]. `peer_listen`
     /// is only announced to peers, so its port must not be 0.
     pub single_port: bool,
+    /// How the node authenticates other nodes. By default, it accepts every node.
+    pub security: Security,
     /// URL that the node announces to clients and peers.
     pub client_url: String,
     /// Peer addresses (`host:port`) of the cluster to join, or, with `expect`, of the nodes that create a
@@ -108,6 +110,7 @@ impl Config {
             peer_listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),
             peer_advertise: None,
             single_port: false,
+            security: Security::default(),
             client_url: String::new(),
             join: Vec::new(),
             expect: None,
@@ -129,6 +132,12 @@ impl Config {
             history_age_ms: 24 * 60 * 60 * 1000,
             pending_bytes_max: 256 * 1024 * 1024,
         }
+    }
+
+    /// Returns the name that a new node gets: `name`, the name in its certificate, the host name, or `node`.
+    pub fn node_name(&self) -> String {
+        let certified = || Some(self.security.tls.as_ref()?.subject().name);
+        self.name.clone().or_else(certified).unwrap_or_else(default_name)
     }
 
     /// Returns how many nodes must be connected to create a cluster. `None` means that the node joins a
@@ -316,6 +325,11 @@ pub(crate) fn entry_bytes_max(config: &Config) -> u64 {
 /// Returns the maximum size of an entry in a log segment of this size.
 pub(crate) fn segment_room(segment_bytes: u64) -> u64 {
     LogOptions { segment_bytes, ..LogOptions::new(Owner::default(), 0) }.entry_bytes_max()
+}
+
+/// Returns the host name, or `node` if the machine has no host name.
+pub(crate) fn default_name() -> String {
+    Some(host_name()).filter(|name| !name.is_empty()).unwrap_or_else(|| "node".to_owned())
 }
 
 /// Returns the host name of this machine. It can be empty.

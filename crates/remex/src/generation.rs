@@ -86,8 +86,14 @@ impl Generation {
             snapshot.leadership.term = parts.position.term;
             snapshot.last = parts.position.index;
         });
-        let cluster =
-            Cluster::new(joined_cluster.cluster, local, session, Arc::clone(status), marks);
+        let cluster = Cluster::new(
+            joined_cluster.cluster,
+            local,
+            session,
+            Arc::clone(status),
+            marks,
+            node_context.config.security.clone(),
+        );
         let membership = {
             let state = read(&parts.state);
             status.set_revision(state.revision());

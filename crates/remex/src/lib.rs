@@ -49,7 +49,7 @@
 //!   calls of one handle. Only [`ChangeStream::next`] and [`Store::failed`] wait without a deadline.
 //! - The error of a write tells whether the write may have been applied ([`Error::effect`]).
 //! - The crate has no global state: a process can run several nodes. Log events go to `tracing`. The crate
-//!   contains no HTTP, no TLS and no command line.
+//!   contains no HTTP and no command line.
 //!
 //! A server that has its own API uses the [`Node`] directly, through the interfaces [`Node::service`] and
 //! [`Node::admin`].
@@ -102,6 +102,7 @@ mod request_handler;
 mod request_queue;
 #[cfg(test)]
 mod samples;
+mod security;
 mod snapshots;
 mod status;
 mod storage;
@@ -115,6 +116,7 @@ pub use config::{Config, host_name};
 pub use error::OpenError;
 pub use node::Node;
 pub use node_users::new_token;
+pub use peer_protocol::enroll::enroll;
 pub use peer_protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;
@@ -124,6 +126,9 @@ pub use remex_model::{
     Settings, Value,
 };
 pub use remex_replica::Fatal;
+/// Certificates, join tokens and the peer secret.
+pub use remex_tls as tls;
+pub use security::Security;
 pub use store::{
     Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Entry, KeptLease,
     Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store, Transaction,

@@ -50,6 +50,17 @@ pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
         "Client sessions that have not ended.",
         number(sessions as u64),
     ));
+    if let Some(expiry) = node_context.config.security.tls.as_ref().map(|tls| tls.expiry()) {
+        let series = [("node", expiry.node_s), ("ca", expiry.ca_s)].map(|(kind, time_s)| {
+            (vec![("certificate", kind.to_owned())], number(time_s.try_into().unwrap_or(0)))
+        });
+        metrics.push(labelled(
+            "remex_certificate_expiry_timestamp_seconds",
+            "Time at which the certificate expires, in seconds since 1970.",
+            MetricKind::Gauge,
+            series.into(),
+        ));
+    }
     process(node_context, &mut metrics);
     metrics
 }

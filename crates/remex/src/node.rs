@@ -10,7 +10,6 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use crate::cluster_settings::store_first_values;
-use crate::config::host_name;
 use crate::directory::Directory;
 use crate::driver_inbox::Input;
 use crate::files::holds_anything;
@@ -21,6 +20,7 @@ use crate::meters::Meters;
 use crate::node_context::NodeContext;
 use crate::peer_protocol::port::PeerPort;
 use crate::request_handler::RequestHandler;
+use crate::security::watch_certificates;
 use crate::status::PublishedStatus;
 use crate::storage::SnapshotDir;
 use crate::supervisor::{self, GenerationSlot};
@@ -101,6 +101,9 @@ impl Node {
         tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
         tasks.spawn(store_first_values(Arc::clone(&node_context)));
         tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
+        if let Some(tls) = &node_context.config.security.tls {
+            tasks.spawn(watch_certificates(Arc::clone(tls)));
+        }
         let (peer_port, transferred) = PeerPort::new();
         tasks.spawn(listener::run(
             socket,
@@ -243,6 +246,21 @@ fn unlock(node_context: &NodeContext, stopped: bool) {
     }
 }
 
+/// Checks that other nodes will accept the certificate of this node.
+fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
+    let Some(tls) = &config.security.tls else { return Ok(()) };
+    let (file, owner) = (tls.files().cert.display(), tls.subject().name);
+    let invalid =
+        |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));
+    remex_model::check_node_name(&owner).map_err(invalid)?;
+    match owner == name {
+        true => Ok(()),
+        false => Err(invalid(format!(
+            "this node is {name}; add --name {name}, and use a certificate with that name"
+        ))),
+    }
+}
+
 /// Reads the identity of the node. In a new directory, creates one.
 fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenError> {
     if let Some(identity) = directory.read_identity()? {
@@ -256,6 +274,7 @@ fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenErro
                 identity.name
             )));
         }
+        check_certificate(config, &identity.name)?;
         if let Phase::Removed { cluster } = identity.phase {
             // A removed node gets a new identity and waits until a member adds it.
             if config.wait {
@@ -277,15 +296,11 @@ fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenErro
             config.data_dir.display()
         )));
     }
-    let name = config.name.clone().unwrap_or_else(default_name);
+    let name = config.node_name();
+    check_certificate(config, &name)?;
     let identity = Identity::new(name, Phase::Fresh)?;
     directory.write_identity(&identity)?;
     Ok(identity)
-}
-
-/// Returns the host name, or `node` if the machine has no host name.
-pub(crate) fn default_name() -> String {
-    Some(host_name()).filter(|name| !name.is_empty()).unwrap_or_else(|| "node".to_owned())
 }
 
 #[cfg(test)]

@@ -19,7 +19,9 @@ use crate::membership_changes::ChangedMember;
 use crate::metrics;
 use crate::no_leader::no_leader;
 use crate::node_context::NodeContext;
+use crate::peer_protocol::enroll::CaRequest;
 use crate::peer_protocol::handshake::VERSION;
+use crate::peer_protocol::request::PeerResponse;
 use crate::replica_handle::ReplicaHandle;
 use crate::snapshots::SnapshotUnavailable;
 use crate::status::{Stage, StatusValues};
@@ -236,6 +238,23 @@ impl Admin for NodeContext {
         Box::pin(async move {
             self.authorize_change(context, Need::Range(Verb::Admin, &KeyRange::all())).await?;
             self.membership_service.transfer_leadership(context, to).await
+        })
+    }
+
+    fn create_join_token<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        ttl_s: u32,
+    ) -> ResultFuture<'a, (String, i64)> {
+        Box::pin(async move {
+            // A member can read and change everything.
+            self.authorize_change(context, Need::Root).await?;
+            match self.membership_service.request_ca(CaRequest::CreateToken { ttl_s }).await? {
+                PeerResponse::JoinToken(token) => Ok((token.reveal(), token.expires_s)),
+                _ => {
+                    Err(Error::new(ErrorCode::Internal, "a member responded without a join token"))
+                }
+            }
         })
     }
 

@@ -106,7 +106,12 @@ async fn fetch_engine(
     loop {
         for address in &addresses {
             let target = (directory, snapshot_dir);
-            let error = match snapshots::fetch(address, &handshake, at_least, target).await {
+            let security = &membership_service.security;
+            let error = match snapshots::fetch(
+                security, address, None, &handshake, at_least, target,
+            )
+            .await
+            {
                 Ok(index) => {
                     tracing::info!(%address, %index, "fetched a copy of the data from another member");
                     // The damaged engine is deleted, because the next recovery could take it for newer than
@@ -141,7 +146,15 @@ async fn rejoin(node_context: &NodeContext, step: &Step) -> Result<Step, OpenErr
         let mut reasons = Vec::new();
         for address in &addresses {
             let request = PeerRequest::LeaveForRepair;
-            let reason = match send_request_to_leader(&handshake, address, &request, limit).await {
+            let reason = match send_request_to_leader(
+                &node_context.config.security,
+                &handshake,
+                address,
+                &request,
+                limit,
+            )
+            .await
+            {
                 Ok(PeerResponse::Accepted) => {
                     let phase = Phase::Rejoining { cluster, addresses };
                     return membership_service.reset_identity(phase).map(|()| step.next());

@@ -30,6 +30,12 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         reason: "the storage library is known to remex-engine alone",
     },
     LibraryRule {
+        libraries: &["rustls", "tokio-rustls", "rcgen", "x509-parser"],
+        crates: &["remex-tls"],
+        allowed_in_tests: false,
+        reason: "the TLS libraries are known to remex-tls alone",
+    },
+    LibraryRule {
         libraries: &["tokio"],
         crates: &[
             "remex",
@@ -38,6 +44,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-client",
             "remex-cli",
             "remex-testkit",
+            "remex-tls",
         ],
         allowed_in_tests: true,
         reason: "log, state, engine and consensus are synchronous, so that they can be simulated",

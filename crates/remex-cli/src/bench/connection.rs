@@ -7,6 +7,7 @@ use std::io;
 
 use httparse::{EMPTY_HEADER, Response, Status};
 use remex_client::Endpoint;
+use remex_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -18,20 +19,21 @@ const HEADERS_MAX: usize = 64;
 /// A persistent connection, with a buffer for one response.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    stream: TcpStream,
+    stream: Stream,
     buffer: Vec<u8>,
 }
 
 impl Connection {
     pub(crate) async fn open(endpoint: &Endpoint) -> io::Result<Self> {
         let stream = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
-        stream.set_nodelay(true)?;
+        let stream = endpoint.start(stream).await?;
         Ok(Self { stream, buffer: Vec::with_capacity(4096) })
     }
 
     /// Sends a request and reads the whole response. Returns its head and its body.
     pub(crate) async fn exchange(&mut self, request: &[u8]) -> io::Result<(Head, &[u8])> {
         self.stream.write_all(request).await?;
+        self.stream.flush().await?;
         self.buffer.clear();
         let mut head = None;
         let head = loop {

@@ -3,6 +3,7 @@
 use std::io;
 
 use remex_client::Endpoint;
+use remex_tls::Stream;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;
 
@@ -12,20 +13,22 @@ const BUFFER_BYTES: usize = 64 * 1024;
 /// An open watch. A node starts a new chunk only between two events, so the chunked encoding only adds lines.
 #[derive(Debug)]
 pub(super) struct Watcher {
-    stream: BufReader<TcpStream>,
+    stream: BufReader<Stream>,
     line: Vec<u8>,
 }
 
 impl Watcher {
     /// Opens a watch of a prefix. The watch reports all writes that begin after this call.
     pub(super) async fn open(endpoint: &Endpoint, prefix: &str) -> io::Result<Self> {
-        let mut stream = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
+        let socket = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
+        let mut stream = endpoint.start(socket).await?;
         let request = format!(
             "GET /v1/watch?prefix={prefix} HTTP/1.1\r\n{}connection: close\r\n\
              accept: application/x-ndjson\r\n\r\n",
             super::connection::common_headers(endpoint)
         );
         stream.write_all(request.as_bytes()).await?;
+        stream.flush().await?;
         let stream = BufReader::with_capacity(BUFFER_BYTES, stream);
         let mut watcher = Self { stream, line: Vec::new() };
         let status = String::from_utf8_lossy(watcher.read_line().await?);

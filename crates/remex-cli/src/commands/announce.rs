@@ -1,7 +1,6 @@
 //! Messages of a node on standard output: what the node waits for, and its banner once it serves.
 
 use std::io::{self, IsTerminal};
-use std::iter;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
@@ -120,17 +119,6 @@ impl Addresses {
         dialects.extend(client_port_dialects.iter().map(|dialect| (dialect.protocol(), client)));
         Ok(Self { client, dialects })
     }
-
-    /// Logs each address that other machines can reach. Remex has no authentication yet.
-    pub(super) fn log_open(&self) {
-        let dialects = self.dialects.iter().map(|(_, address)| *address);
-        let dialects = dialects.filter(|address| *address != self.client);
-        for address in iter::once(self.client).chain(dialects) {
-            if !address.ip().is_loopback() {
-                tracing::info!(%address, "this node has no authentication: anyone who can reach this address can read and write every key");
-            }
-        }
-    }
 }
 
 /// Returns the URL for clients if `--advertise` is not given.
@@ -149,17 +137,20 @@ pub(super) fn client_url(address: SocketAddr) -> String {
 fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses) -> String {
     let Config { client_url: url, data_dir, .. } = config;
     let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.clone());
-    let (program, option) = (shell::program(), shell::endpoint_option(url));
+    let tls = config.security.tls.as_ref().filter(|_| url.starts_with("https://"));
+    let cacert = shell::cacert_option(tls.map(|tls| &*tls.files().cacert));
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let (program, option) = (shell::program(), shell::endpoint_option(url) + &cacert);
     let (mut listening, mut examples) = (String::new(), String::new());
     for (protocol, address) in &addresses.dialects {
-        let url = format!("http://{}", reachable(*address));
+        let url = format!("{scheme}://{}", reachable(*address));
         listening.push_str(&format!("  {}  {url}\n", protocol.name));
-        examples.push_str(&format!("  {}\n", (protocol.example)(&url)));
+        examples.push_str(&format!("  {}{cacert}\n", (protocol.example)(&url)));
     }
     let stop = if io::stdout().is_terminal() { "Ctrl-C stops the node.\n" } else { "" };
     format!(
         "Remex {} serves {url}\n  data   {}\n  peers  {peers}\n{listening}\
-         Try:\n  curl -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
+         Try:\n  curl{cacert} -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
          {examples}{stop}",
         env!("CARGO_PKG_VERSION"),
         data_dir.display(),

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use remex::{Config, offline};
-use remex_client::Endpoint;
+use remex_client::{ClientTls, Endpoint};
 use tokio::time::sleep;
 
 use crate::session::peer_address;
@@ -18,11 +18,11 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 ///
 /// A new node retries until one of the nodes responds. Without a peer address in `config.join`, it would create its
 /// own cluster. A node that is already a member tries only once, because the other members may wait for it.
-pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint]) {
+pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<ClientTls>) {
     let is_member = offline::is_member(&config.data_dir);
     while !urls.is_empty() {
         for url in urls {
-            match peer_address(url, REQUEST_TIMEOUT).await {
+            match peer_address(&url.clone().with_optional_tls(tls.clone()), REQUEST_TIMEOUT).await {
                 Ok(peer) => config.join.push(peer),
                 Err(failure) => {
                     tracing::info!(node = %url, error = failure.message, "node in the --join list does not respond")

@@ -4,10 +4,12 @@ mod announce;
 pub(crate) mod auth;
 pub(crate) mod bench;
 mod cause;
+pub(crate) mod cert;
 pub(crate) mod cluster;
 pub(crate) mod del;
 pub(crate) mod dev;
 pub(crate) mod elect;
+mod expiry;
 mod foreign_files;
 pub(crate) mod get;
 pub(crate) mod health;
@@ -18,6 +20,7 @@ pub(crate) mod lock;
 pub(crate) mod ls;
 mod peers;
 pub(crate) mod put;
+mod secure;
 pub(crate) mod serve;
 pub(crate) mod settings;
 pub(crate) mod snapshot;
@@ -61,6 +64,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Settings(settings) => interruptible(settings.run(globals)),
         Command::Snapshot(snapshot) => interruptible(snapshot.run(globals)),
         Command::Auth(auth) => interruptible(auth.run(globals)),
+        Command::Cert(cert) => cert.run(globals),
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
     }

@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use remex::PeerPort;
-use remex_client::{Endpoint, EndpointError};
+use remex_client::{ClientTls, Endpoint, EndpointError};
 use remex_http::NonHttpProtocol;
 use remex_model::{Error, ErrorCode, ResultFuture};
 use tokio::net::TcpStream;
@@ -27,13 +27,17 @@ impl NonHttpProtocol for PeerConnections {
 }
 
 /// Requests the peer address of another node from its client port: see [`remex_http::PeerLookup`].
-pub(super) fn look_up_peer(url: String, deadline: Instant) -> ResultFuture<'static, String> {
+pub(super) fn look_up_peer(
+    url: String,
+    tls: Option<ClientTls>,
+    deadline: Instant,
+) -> ResultFuture<'static, String> {
     Box::pin(async move {
         let endpoint: Endpoint = url.parse().map_err(|error: EndpointError| {
             Error::new(ErrorCode::BadRequest, format!("{url} is not the URL of a node: {error}"))
         })?;
         let left = deadline.saturating_duration_since(Instant::now());
-        peer_address(&endpoint, left).await.map_err(|failure| {
+        peer_address(&endpoint.with_optional_tls(tls), left).await.map_err(|failure| {
             let (code, what) = match failure.exit {
                 Exit::Unavailable => (ErrorCode::NotReady, "does not respond"),
                 _ => (ErrorCode::Conflict, "is not the URL of a node"),

@@ -8,9 +8,9 @@ use std::time::Duration;
 use std::{future, io};
 
 use clap::Args;
-use remex::{Fatal, Node, OpenError, offline};
+use remex::{Config, Fatal, Node, OpenError, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
-use remex_http::{Listener, NonHttpProtocol, Options, ServerConfig};
+use remex_http::{Listener, NonHttpProtocol, Options, ServerConfig, ServerTls};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::announce::{Addresses, announce, client_url};
 use super::peers::{PeerConnections, look_up_peer};
-use super::{foreign_files, join, runtime};
+use super::{foreign_files, join, runtime, secure};
 use crate::cli::Globals;
 use crate::exit::{Exit, Failure};
 use crate::logs::Logs;
@@ -52,11 +52,12 @@ Settings come from options, REMEX_* variables (REMEX_DATA_DIR for --data-dir), t
 (TOML: data-dir = '…') and defaults, in this order.
 
 SIGTERM or Ctrl-C stops the node within 10 s, after the requests in progress. A second signal stops
-it at once. SIGHUP is ignored. Exit code 9: the node was removed from its cluster, or a node in its
---join list has the data of another cluster.
+it at once. SIGHUP reloads the certificates. Exit code 9: the node was removed from its cluster, or
+a node in its --join list has the data of another cluster.
 
 Examples:
   remex serve
+  remex serve --tls remex-tls
   remex serve --data-dir /var/lib/remex --listen 10.0.0.1:7480 --peer-listen 10.0.0.1:7481
   remex serve --name n1 --listen 10.0.0.1:7480 --peer-listen 10.0.0.1:7481 \\
       --join 10.0.0.1:7481,10.0.0.2:7481,10.0.0.3:7481 --expect 3
@@ -191,28 +192,18 @@ async fn serve(
     let addresses = Addresses::of(&listeners, &server.client_port_dialects).map_err(|error| {
         Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
     })?;
-    addresses.log_open();
-    let mut config = server.node.clone();
-    config.client_url = server.advertise.clone().unwrap_or_else(|| client_url(addresses.client));
-    if config.single_port {
-        config.peer_listen = addresses.client;
-    }
-    let is_member = offline::is_member(&config.data_dir);
-    let opened = async {
-        let mut config = config.clone();
-        join::resolve(&mut config, &server.join_urls).await;
-        Node::open(config).await
-    };
-    let node = tokio::select! {
-        opened = Box::pin(opened) => opened.map_err(not_opened)?,
+    let is_member = offline::is_member(&server.node.data_dir);
+    let (node, config) = tokio::select! {
+        opened = Box::pin(open(server, addresses.client)) => opened?,
         () = stop.requested() => return Ok(()),
     };
+    stop.certificates.clone_from(&config.security.tls);
 
     let (begin_drain, drain) = oneshot::channel::<()>();
     let drain = async move {
         drain.await.ok();
     };
-    let http = remex_http::serve(listeners, http_config(&node, logs, server), drain);
+    let http = remex_http::serve(listeners, http_config(&node, &config, logs, server), drain);
     let mut http = tokio::spawn(http);
     let mut announcing = JoinSet::new();
     match options.greeting {
@@ -245,6 +236,23 @@ async fn serve(
         },
         () = stop.requested() => Err(Failure::silent(Exit::Interrupted)),
     }
+}
+
+/// Starts the node, and returns it with its settings. `client` is the address of the open port for clients.
+async fn open(server: &Server, client: SocketAddr) -> Result<(Node, Config), Failure> {
+    let mut config = Config { security: secure::prepare(server).await?, ..server.node.clone() };
+    config.client_url = server.advertise.clone().unwrap_or_else(|| client_url(client));
+    // During the transition, clients without the CA must be able to follow a redirect.
+    if config.security.tls.is_some() && !config.security.transition {
+        config.client_url = config.client_url.replacen("http://", "https://", 1);
+    }
+    if config.single_port {
+        config.peer_listen = client;
+    }
+    secure::warn_if_open(server, &config);
+    let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
+    join::resolve(&mut resolved, &server.join_urls, tls).await;
+    Ok((Node::open(resolved).await.map_err(not_opened)?, config))
 }
 
 /// Returns the failure of an HTTP server that stopped by itself.
@@ -280,10 +288,15 @@ pub(crate) fn failed(fatal: Fatal) -> Failure {
     Failure::new(exit, fatal)
 }
 
-fn http_config(node: &Node, logs: Arc<Logs>, server: &Server) -> ServerConfig {
+fn http_config(node: &Node, config: &Config, logs: Arc<Logs>, server: &Server) -> ServerConfig {
     let peers = || Arc::new(PeerConnections(node.peer_port())) as Arc<dyn NonHttpProtocol>;
     ServerConfig {
         logs: Some(logs),
+        tls: config
+            .security
+            .tls
+            .clone()
+            .map(|certificates| ServerTls { certificates, clients: server.security.clients }),
         peer_lookup: Some(look_up_peer),
         protocols: IMITATED_STORES.iter().map(|store| store.protocol).collect(),
         non_http: server.node.single_port.then(peers),

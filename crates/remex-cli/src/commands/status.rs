@@ -8,6 +8,7 @@ use remex_client::{Call, Cluster, Endpoint, Error, Member, Response};
 
 use super::cause::Cause;
 use super::cluster::{ago, table};
+use super::expiry;
 use crate::cli::Globals;
 use crate::exit::{Exit, Failure};
 use crate::output::{self, Format};
@@ -67,11 +68,14 @@ impl Status {
                 )),
             }
         }
-        let cause = Cause::find(&cluster, &response.endpoint).await;
+        let cause = Cause::find(&cluster, &response.endpoint, &session).await;
+        let expiring = expiry::warnings(&cluster, &session).await;
         if format == Format::Json {
+            expiring.iter().for_each(|line| globals.note(line));
             output::document(&response.body)?;
         } else {
-            let text = describe(&cluster, &cause, &response.endpoint, globals);
+            let mut text = describe(&cluster, &cause, &response.endpoint, globals);
+            text.extend(expiring.iter().map(|line| format!("! {line}\n")));
             output::write(shell::runnable(&text).as_bytes())?;
         }
         check(&cluster, &cause, globals)
@@ -131,14 +135,16 @@ fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
 
 fn describe(cluster: &Cluster, cause: &Cause, endpoint: &str, globals: &Globals) -> String {
     let leader = cluster.members.iter().find(|member| member.leader);
-    let mut text = output::fields([
+    let fields = [
         ("cluster", cluster.id.clone().unwrap_or_else(|| "none".to_owned())),
         ("leader", leader.map_or("none".to_owned(), |leader| leader.name.clone())),
         ("version", cluster.cluster_version.to_string()),
         ("term", cluster.term.to_string()),
         ("quorum", margin(cluster)),
         ("seen by", endpoint.to_owned()),
-    ]);
+    ];
+    let tls = cluster.certificate.as_ref().map(|it| ("tls", expiry::describe(it)));
+    let mut text = output::fields(fields.into_iter().chain(tls));
     text.push('\n');
     text.push_str(&table(&cluster.members));
     let problems = problems(cluster, cause, globals);

@@ -70,9 +70,10 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Line>, String> {
     Ok(nodes)
 }
 
-/// Removes `http://` and a final slash from an address.
+/// Removes the scheme and a final slash from an address.
 fn plain(url: &str) -> Result<String, String> {
-    let address = url.strip_prefix("http://").unwrap_or(url);
+    let address =
+        url.strip_prefix("http://").or_else(|| url.strip_prefix("https://")).unwrap_or(url);
     host_and_port(address.strip_suffix('/').unwrap_or(address))
 }
 

@@ -96,6 +96,7 @@ impl Layers {
     pub(crate) fn unknown_variables(&self) -> Vec<String> {
         let is_known = |name: &str| {
             OTHER_VARIABLES.contains(&name)
+                || name == super::JOIN_TOKEN_VARIABLE
                 || TABLE.iter().any(|setting| setting.variable() == name)
         };
         let unknown = self.variables.keys().filter(|name| !is_known(name));
@@ -130,6 +131,14 @@ impl Layers {
     /// Returns whether the user has given this setting, as an option, as an environment variable, or in a file.
     pub(crate) fn is_given(&self, name: &'static str) -> bool {
         self.given(name).is_some()
+    }
+
+    pub(super) fn is_from_variable(&self, name: &'static str) -> bool {
+        self.given(name).is_some_and(|(_, origin)| origin == setting(name).variable())
+    }
+
+    pub(super) fn has_variable(&self, variable: &str) -> bool {
+        self.variables.get(variable).is_some_and(|text| !text.is_empty())
     }
 
     /// Returns the value of a setting or its default as text, and the source of the value for error messages.

@@ -16,10 +16,12 @@ mod file;
 mod layers;
 mod ports;
 mod readers;
+mod security;
 mod server;
 mod table;
 
 pub(crate) use layers::Layers;
 pub(crate) use remex_model::units;
+pub(crate) use security::{Certificates, JOIN_TOKEN_VARIABLE, TokenSource};
 pub(crate) use server::{LogFilter, LogFormat, Server};
 pub(crate) use table::{Flags, TABLE};

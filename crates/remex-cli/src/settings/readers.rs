@@ -66,12 +66,15 @@ pub(super) fn host_and_port(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses a list of nodes. Returns the peer addresses and the URLs for clients.
-pub(super) fn nodes(text: &str) -> Result<(Vec<String>, Vec<Endpoint>), String> {
+/// Parses a list of nodes. Returns the peer addresses and the URLs for clients. With `allows_host`, a host
+/// without a port has the default port for peers.
+pub(super) fn nodes(text: &str, allows_host: bool) -> Result<(Vec<String>, Vec<Endpoint>), String> {
     let (mut peers, mut urls) = (Vec::new(), Vec::new());
     for part in parts(text) {
         if part.contains("://") {
             urls.push(endpoint(part)?);
+        } else if allows_host && !part.contains([':', '/']) {
+            peers.push(format!("{part}:7481"));
         } else {
             peers.push(host_and_port(part).map_err(|why| invalid_part(part, &why))?);
         }
@@ -86,7 +89,7 @@ pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
 /// Parses the URL under which clients reach a node.
 pub(super) fn url(text: &str) -> Result<String, String> {
     let endpoint = endpoint(text)?;
-    if !text.starts_with("http://") {
+    if !text.contains("://") {
         return Err(format!("a URL begins with http://; did you mean http://{text}?"));
     }
     if endpoint.host().parse::<IpAddr>().is_ok_and(|address| address.is_unspecified()) {

@@ -13,6 +13,7 @@ use super::readers::{
     address, dialect_names, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes,
     number, path, size, switch, url,
 };
+use super::security::SecuritySettings;
 use super::{Layers, ports, units};
 use crate::exit::Failure;
 
@@ -73,6 +74,7 @@ pub(crate) struct Server {
     pub(crate) node: Config,
     /// Nodes in the `--join` list that are given by their URL for clients instead of their peer address.
     pub(crate) join_urls: Vec<Endpoint>,
+    pub(crate) security: SecuritySettings,
     pub(crate) request_timeout_ms: u64,
     pub(crate) log_format: LogFormat,
     pub(crate) log_level: LogFilter,
@@ -95,6 +97,8 @@ impl Server {
         node.peer_advertise = layers.optional("peer-advertise", host_and_port)?;
         let (dialects, client_port_dialects) =
             layers.optional("dialect", dialects)?.unwrap_or_default();
+        let security = SecuritySettings::from_layers(layers)?;
+        let nodes = |text: &str| nodes(text, security.join_token.is_some());
         let (join, join_urls) = layers.optional("join", nodes)?.unwrap_or_default();
         node.join = join;
         node.expect = layers.optional("expect", |text| number(text, 1, 99))?;
@@ -127,6 +131,7 @@ impl Server {
             allow_hosts: layers.optional("allow-host", hosts)?.unwrap_or_default(),
             node,
             join_urls,
+            security,
             request_timeout_ms: layers.value("request-timeout", milliseconds)?,
             log_format: layers.value("log-format", log_format)?,
             log_level: layers.value("log-level", str::parse)?,
@@ -287,7 +292,7 @@ mod tests {
             (&[("heartbeat", "500ms")], "three heartbeats"),
             (&[("log-format", "xml")], "text or json"),
             (&[("log-level", "loud")], "the log level must be error"),
-            (&[("advertise", "https://a")], "TLS"),
+            (&[("advertise", "ftp://a")], "https://"),
             (&[("advertise", "n1")], "did you mean http://n1?"),
             (&[("advertise", "http://!")], "host"),
             (&[("advertise", "http://0.0.0.0:7480")], "connect to"),

@@ -29,7 +29,16 @@ impl Setting {
         match self.name {
             "allow-host" | "allow-get-writes" => false,
             "worker-threads" => true,
-            _ => [NODE, CLUSTER].contains(&self.heading),
+            _ => [NODE, CLUSTER, SECURITY].contains(&self.heading),
+        }
+    }
+
+    /// Returns the id of the option. A global option of the same name must have the same id, so that this option
+    /// replaces it.
+    fn id(&self) -> &'static str {
+        match self.name {
+            "key" => "key_file",
+            name => name,
         }
     }
 
@@ -41,6 +50,7 @@ impl Setting {
 
 const NODE: &str = "Node";
 const CLUSTER: &str = "Cluster";
+const SECURITY: &str = "Security";
 const LIMITS: &str = "Limits";
 const TUNING: &str = "Logs and tuning";
 /// Heading of settings that the help does not list. Only tests change them, to need less data.
@@ -87,6 +97,14 @@ pub(crate) const TABLE: &[Setting] = &[
     setting(CLUSTER, "wait", "", None, "Wait until a member adds this node (remex cluster add), instead of creating a cluster"),
     setting(CLUSTER, "wait-after-removal", "", None, "With --wait: after a removal from the cluster, wait until a member adds this node again, instead of exiting with code 9"),
     setting(CLUSTER, "cluster-file", "FILE", None, "JSON file with the addresses of all nodes; together with --name it replaces --listen, --peer-listen, --join and --expect"),
+    setting(SECURITY, "tls", "DIR", None, "Use TLS for clients and other nodes, with the certificates in this directory (remex cert init)"),
+    setting(SECURITY, "cert", "FILE", None, "Instead of --tls: certificate of this node, with the subject /OU=remex-node/CN=NAME"),
+    setting(SECURITY, "key", "FILE", None, "With --cert: private key of this node"),
+    setting(SECURITY, "cacert", "FILE", None, "With --cert: certificates of the trusted CAs"),
+    setting(SECURITY, "token-file", "FILE", None, "With --join: get the certificate of this node with the token in this file (remex cluster join-token), or in REMEX_JOIN_TOKEN"),
+    setting(SECURITY, "require-client-cert", "", None, "With TLS: refuse clients without a certificate of a trusted CA"),
+    setting(SECURITY, "peer-secret-file", "FILE", None, "Without TLS: refuse nodes that do not know the secret in this file; at least 16 bytes"),
+    setting(SECURITY, "security-transition", "", None, "While a running cluster changes to --tls or --peer-secret-file: also accept nodes and clients that have not changed yet"),
     setting(LIMITS, "max-key-chars", "N", Some("128"), "Maximum length of a key, in characters; at most 4096"),
     setting(LIMITS, "max-value-bytes", "SIZE", Some("16KiB"), "Maximum size of a value; at most 1536KiB"),
     setting(LIMITS, "max-batch-ops", "N", Some("1024"), "Maximum number of operations in a batch request"),
@@ -116,8 +134,11 @@ pub(crate) struct Flags(pub(crate) Vec<(&'static str, String)>);
 impl clap::Args for Flags {
     fn augment_args(command: Command) -> Command {
         TABLE.iter().fold(command, |command, setting| {
+            if command.get_arguments().any(|global| global.get_id() == setting.id()) {
+                return command;
+            }
             let default = setting.default.map(|text| format!(" [default: {text}]"));
-            let arg = Arg::new(setting.name)
+            let arg = Arg::new(setting.id())
                 .long(setting.name)
                 .help_heading(setting.heading)
                 .help(format!("{}{}", setting.help, default.unwrap_or_default()))
@@ -144,7 +165,7 @@ impl clap::FromArgMatches for Flags {
                 return matches.get_flag(setting.name).then(|| (setting.name, "true".to_owned()));
             }
             let texts: Vec<&str> =
-                matches.get_many::<String>(setting.name)?.map(String::as_str).collect();
+                matches.get_many::<String>(setting.id())?.map(String::as_str).collect();
             Some((setting.name, texts.join(",")))
         };
         Ok(Self(TABLE.iter().filter_map(given).collect()))

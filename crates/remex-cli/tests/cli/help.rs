@@ -42,14 +42,14 @@ fn usage_errors_have_one_line_and_one_hint() {
         (&["put", "a", "b", "--if-rev", "3", "--if-absent"], "--if-absent", "remex put --help"),
         (&["del"], "<KEY>", "remex del --help"),
         (&["get", "a", "--timeout", "5"], "a time needs a unit", "remex get --help"),
-        (&["get", "a", "-e", "https://x"], "TLS", "REMEX_ENDPOINTS"),
+        (&["get", "a", "-e", "ftp://x"], "https://", "REMEX_ENDPOINTS"),
         (&["get", ""], "the key is empty", "at least one character"),
         (&["get", "a", "-o", "table"], "no output format 'table'", "value, json"),
         (&["bench", "put", "--prefix", "a b"], "can only contain", "remex bench --help"),
         (&["bench", "erase"], "'erase'", "remex bench --help"),
         (&["cluster", "remove"], "<NAME>", "remex cluster remove --help"),
         (&["cluster", "ad", "h:1"], "'ad'", "'add'"),
-        (&["cluster", "add", "https://h:1"], "TLS", "port for other nodes"),
+        (&["cluster", "add", "ftp://h:1"], "https://", "port for other nodes"),
         (&["snapshot", "verify", "/nonexistent"], "/nonexistent", "remex snapshot verify --help"),
     ] {
         let output = run(arguments);

@@ -221,7 +221,7 @@ impl Call<'_> {
     async fn peer_address(&self, address: &str) -> Result<Option<String>, Error> {
         let Some(peer_lookup) = self.server.peer_lookup else { return Ok(None) };
         let until = self.server.deadline().min(Instant::now() + PEER_LOOKUP_TIMEOUT);
-        let lookup = peer_lookup(format!("http://{address}"), until);
+        let lookup = peer_lookup(format!("http://{address}"), self.server.client_tls(), until);
         match api::within(until, lookup).await {
             Ok(peer_address) => return Ok(Some(peer_address)),
             Err(error) if matches!(error.code, ErrorCode::NotReady | ErrorCode::Timeout) => {}

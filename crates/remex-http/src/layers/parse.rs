@@ -67,7 +67,7 @@ pub fn peer_address(field: &str, url: &str) -> Result<String, Error> {
         Err(Error::new(ErrorCode::BadRequest, detail))
     };
     if url.starts_with("https://") {
-        return fail("TLS between nodes is not supported");
+        return fail("leave out https://, because the option --tls turns on TLS between nodes");
     }
     let address = url.strip_prefix("http://").unwrap_or(url);
     let address = address.strip_suffix('/').unwrap_or(address);

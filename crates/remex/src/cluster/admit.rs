@@ -149,7 +149,14 @@ mod tests {
 
     /// Node 1 of a cluster of three nodes.
     fn cluster(marks: Marks) -> Cluster {
-        let cluster = Cluster::new(ClusterId(9), member(1), 1000, Arc::default(), marks);
+        let cluster = Cluster::new(
+            ClusterId(9),
+            member(1),
+            1000,
+            Arc::default(),
+            marks,
+            crate::Security::default(),
+        );
         update(&cluster, &members(&[1, 2, 3]));
         follow(&cluster, Some(NodeId(1)));
         cluster
@@ -252,7 +259,14 @@ mod tests {
 
     #[test]
     fn new_member_accepts_any_node_of_its_cluster() {
-        let cluster = Cluster::new(ClusterId(9), member(1), 1, Arc::default(), Marks::default());
+        let cluster = Cluster::new(
+            ClusterId(9),
+            member(1),
+            1,
+            Arc::default(),
+            Marks::default(),
+            crate::Security::default(),
+        );
         assert!(cluster.admit(&handshake(2)).unwrap().is_provisional());
         assert!(cluster.admit(&Handshake { cluster: Some(ClusterId(8)), ..handshake(3) }).is_err());
     }

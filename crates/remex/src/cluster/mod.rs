@@ -21,6 +21,7 @@ use remex_replica::{RefusedNode, Stamp, Vitals};
 use tokio::sync::Notify;
 
 pub(crate) use self::peer::{Direction, Peer};
+use crate::Security;
 use crate::locks::lock;
 use crate::peer_protocol::handshake::{Handshake, Purpose};
 use crate::status::PublishedStatus;
@@ -36,6 +37,7 @@ pub(crate) struct Cluster {
     /// Random number that the replica of this node chooses at each start. It distinguishes two processes with
     /// the same node id.
     pub(crate) session: u64,
+    pub(crate) security: Security,
     started: Instant,
     /// Leader, membership and log position, which the driver publishes.
     pub(crate) status: Arc<PublishedStatus>,
@@ -60,11 +62,13 @@ impl Cluster {
         session: u64,
         status: Arc<PublishedStatus>,
         marks: Marks,
+        security: Security,
     ) -> Self {
         Self {
             id,
             local_member,
             session,
+            security,
             started: Instant::now(),
             status,
             peers: ArcSwap::default(),

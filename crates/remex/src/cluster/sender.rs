@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::{Buf, BytesMut};
+use remex_tls::Encryptor;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
@@ -21,6 +22,8 @@ const QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
 #[derive(Debug, Default)]
 struct SendState {
     stream: Option<Arc<TcpStream>>,
+    encryptor: Option<Encryptor>,
+    /// Bytes for the socket. With TLS, they are already encrypted.
     queue: BytesMut,
 }
 
@@ -35,10 +38,18 @@ pub(crate) struct PeerSender {
 
 impl PeerSender {
     /// Sends complete frames. Drops them if the peer is not connected or the queue is full.
-    pub(crate) fn send(&self, mut frames: &[u8]) {
+    pub(crate) fn send(&self, frames: &[u8]) {
         let mut state = lock(&self.state);
         let Some(stream) = state.stream.clone() else { return };
-        let whole = frames.len();
+        // Frames are dropped only here. The peer needs every TLS record, and the rest of a partly sent frame.
+        if !state.queue.is_empty() && state.queue.len() + frames.len() > QUEUE_BYTES_MAX {
+            return self.record_failure();
+        }
+        let Ok(records) = state.encryptor.as_mut().map(|it| it.encrypt(frames)).transpose() else {
+            // The peer closes the silent connection.
+            return self.record_failure();
+        };
+        let mut frames = records.as_deref().unwrap_or(frames);
         if state.queue.is_empty() {
             while !frames.is_empty() {
                 match stream.try_write(frames) {
@@ -47,13 +58,6 @@ impl PeerSender {
                     Err(_) => break,
                 }
             }
-        }
-        // The rest of a partly sent frame must follow, or the peer would read the next frame at a wrong
-        // position.
-        let begun = frames.len() < whole;
-        if !begun && state.queue.len() + frames.len() > QUEUE_BYTES_MAX {
-            self.record_failure();
-            return;
         }
         if !frames.is_empty() {
             state.queue.extend_from_slice(frames);
@@ -88,8 +92,8 @@ impl PeerSender {
     }
 
     /// Uses this connection for all further messages to the peer.
-    pub(crate) fn connect(&self, stream: Arc<TcpStream>) {
-        *lock(&self.state) = SendState { stream: Some(stream), ..SendState::default() };
+    pub(crate) fn connect(&self, stream: Arc<TcpStream>, encryptor: Option<Encryptor>) {
+        *lock(&self.state) = SendState { stream: Some(stream), encryptor, ..SendState::default() };
     }
 
     /// Drops all messages to the peer until it is connected again.

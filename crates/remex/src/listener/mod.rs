@@ -1,9 +1,11 @@
 //! Accepts the connections of other nodes. Passes the Raft messages of peers to the driver thread, responds
 //! to requests, and sends snapshots.
 
+mod strangers;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
@@ -11,12 +13,14 @@ use bytes::BytesMut;
 use remex_consensus::Message;
 use remex_model::{Error, ErrorCode};
 use remex_replica::{VITALS_TAG, Vitals};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use remex_tls::{Stream, Verified};
+use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
+use self::strangers::Opened;
 use crate::cluster::{Cluster, Direction, Peer};
 use crate::driver_inbox::{DriverInbox, Input};
 use crate::locks::lock;
@@ -29,8 +33,8 @@ use crate::peer_protocol::request::{PeerRequest, PeerResponse};
 use crate::snapshots::SnapshotServer;
 use crate::timeouts::START_MAX;
 
-/// Maximum number of connections without a complete handshake. A further connection closes the oldest of them, so that
-/// idle connections of unknown clients cannot keep members out.
+/// Maximum number of connections without a complete handshake. A further connection closes the oldest one from the
+/// address that has the most, so that strangers cannot keep members out.
 const HANDSHAKES_MAX: usize = 64;
 
 /// Maximum number of requests from other nodes that are handled at a time. Some of them wait for a leader.
@@ -42,8 +46,8 @@ const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// Maximum number of different reasons that are logged within [`REFUSAL_LOG_INTERVAL`].
 const LOGGED_REFUSALS_MAX: usize = 64;
 
-/// Maximum number of bytes that are read from an HTTP client before the connection is closed.
-const HTTP_BYTES_MAX: u64 = 2 * 1024 * 1024;
+/// Maximum number of requests with join tokens that are handled at a time.
+const ENROLLMENTS_MAX: usize = 4;
 
 const READ_BYTES: usize = 256 * 1024;
 
@@ -52,6 +56,7 @@ const READ_BYTES: usize = 256 * 1024;
 struct ListenerContext {
     membership_service: Arc<MembershipService>,
     request_slots: Semaphore,
+    enrollment_slots: Semaphore,
     /// Recent reasons for refused connections, each with the time of the first refusal and whether a warning
     /// was logged.
     logged_refusals: Mutex<BTreeMap<String, (Instant, bool)>>,
@@ -89,9 +94,14 @@ pub(crate) async fn run(
     membership_service: Arc<MembershipService>,
 ) {
     let (request_slots, logged_refusals) = (Semaphore::new(REQUESTS_MAX), Mutex::default());
-    let context = Arc::new(ListenerContext { membership_service, request_slots, logged_refusals });
+    let context = Arc::new(ListenerContext {
+        membership_service,
+        request_slots,
+        enrollment_slots: Semaphore::new(ENROLLMENTS_MAX),
+        logged_refusals,
+    });
     // Connections without a complete handshake, oldest first.
-    let mut handshakes: VecDeque<(Weak<Handshaking>, AbortHandle)> = VecDeque::new();
+    let mut handshakes: VecDeque<(Weak<Handshaking>, IpAddr, AbortHandle)> = VecDeque::new();
     // Dropping this `JoinSet` stops the tasks of all connections, which closes the connections.
     let mut connections = JoinSet::new();
     loop {
@@ -111,10 +121,11 @@ pub(crate) async fn run(
                 let context = Arc::clone(&context);
                 let task =
                     connections.spawn(handle_connection(stream, address, context, handshaking));
-                handshakes.retain(|(handshaking, _)| handshaking.strong_count() > 0);
-                handshakes.push_back((incomplete, task));
+                handshakes.retain(|(handshaking, ..)| handshaking.strong_count() > 0);
+                handshakes.push_back((incomplete, address.ip(), task));
                 if handshakes.len() > HANDSHAKES_MAX
-                    && let Some((_, oldest)) = handshakes.pop_front()
+                    && let Some(position) = first_of_most_frequent(handshakes.iter().map(|it| it.1))
+                    && let Some((.., oldest)) = handshakes.remove(position)
                 {
                     oldest.abort();
                 }
@@ -127,6 +138,16 @@ pub(crate) async fn run(
             }
         }
     }
+}
+
+/// Returns the first position of the most frequent address.
+fn first_of_most_frequent(addresses: impl Iterator<Item = IpAddr> + Clone) -> Option<usize> {
+    let count_others = |address| addresses.clone().filter(|other| *other != address).count();
+    addresses
+        .clone()
+        .enumerate()
+        .min_by_key(|&(_, address)| count_others(address))
+        .map(|(at, _)| at)
 }
 
 /// Each new connection has a reference to a value of this type until its handshake is complete.
@@ -143,43 +164,38 @@ async fn accept(listener: Option<&TcpListener>) -> io::Result<(TcpStream, Socket
 /// A connection after the handshake, by the purpose that the other node has chosen.
 enum Accepted {
     /// A peer sends Raft messages.
-    Peer { stream: TcpStream, connection: PeerConnection },
+    Peer { stream: Stream, connection: PeerConnection },
     /// A member wants to fetch a snapshot.
-    Fetch { stream: TcpStream, buffer: BytesMut, snapshot_server: Arc<SnapshotServer> },
+    Fetch { stream: Stream, buffer: BytesMut, snapshot_server: Arc<SnapshotServer> },
     /// A node sends one request, for example to join the cluster.
-    Request { stream: TcpStream, from: Box<Handshake>, request: PeerRequest },
+    Request { stream: Stream, from: Box<Handshake>, request: PeerRequest },
 }
 
 /// Handles a connection from its handshake to its end.
 async fn handle_connection(
-    stream: TcpStream,
+    socket: TcpStream,
     address: SocketAddr,
     context: Arc<ListenerContext>,
     handshaking: Arc<Handshaking>,
 ) {
-    let accepted = tokio::time::timeout(
-        context.membership_service.timeouts.handshake,
-        accept_handshake(stream, &context),
-    )
-    .await;
+    let accepting = async {
+        let Some((opened, certificate)) = strangers::open(socket, &context).await? else {
+            return Ok(None);
+        };
+        let accepted = accept_handshake(opened, certificate.as_ref(), &context).await?;
+        io::Result::Ok(Some((accepted, certificate)))
+    };
+    let accepted =
+        tokio::time::timeout(context.membership_service.timeouts.handshake, accepting).await;
     drop(handshaking);
     match accepted {
-        Ok(Ok(Accepted::Peer { stream, connection })) => {
-            let peer = connection.cluster.name(connection.peer.id);
-            let silence_max = context.membership_service.timeouts.silence;
-            let ended = receive_on_driver_thread(stream, connection, silence_max).await;
-            tracing::debug!(%peer, reason = %ended, "connection from a peer has ended");
-        }
-        Ok(Ok(Accepted::Fetch { mut stream, mut buffer, snapshot_server })) => {
-            if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer).await {
-                tracing::info!(%address, reason = %error, "sending a snapshot to a member was interrupted; the member retries");
+        Ok(Ok(Some((accepted, certificate)))) => tokio::select! {
+            () = serve(accepted, address, &context) => {}
+            () = Verified::distrusted(certificate) => {
+                tracing::info!(%address, "closed the connection of a node whose certificate is no longer trusted");
             }
-        }
-        Ok(Ok(Accepted::Request { stream, from, request })) => {
-            if let Err(error) = send_response(stream, &context, &from, request).await {
-                tracing::debug!(%address, reason = %error, "cannot send a response to another node");
-            }
-        }
+        },
+        Ok(Ok(None)) => {}
         // The other node closes the connection early if it finds an unexpected node at this address.
         Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
             tracing::debug!(%address, "another node closed its connection before it sent a request");
@@ -187,6 +203,28 @@ async fn handle_connection(
         Ok(Err(error)) => context.log_refusal(address, error.to_string()),
         Err(_elapsed) => {
             context.log_refusal(address, "the other node sent no handshake in time".to_owned());
+        }
+    }
+}
+
+/// Serves a connection after its handshake.
+async fn serve(accepted: Accepted, address: SocketAddr, context: &ListenerContext) {
+    match accepted {
+        Accepted::Peer { stream, connection } => {
+            let peer = connection.cluster.name(connection.peer.id);
+            let silence_max = context.membership_service.timeouts.silence;
+            let ended = receive_on_driver_thread(stream, connection, silence_max).await;
+            tracing::debug!(%peer, reason = %ended, "connection from a peer has ended");
+        }
+        Accepted::Fetch { mut stream, mut buffer, snapshot_server } => {
+            if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer).await {
+                tracing::info!(%address, reason = %error, "sending a snapshot to a member was interrupted; the member retries");
+            }
+        }
+        Accepted::Request { stream, from, request } => {
+            if let Err(error) = send_response(stream, context, &from, request).await {
+                tracing::debug!(%address, reason = %error, "cannot send a response to another node");
+            }
         }
     }
 }
@@ -210,19 +248,12 @@ impl Drop for PeerConnection {
 
 /// Receives the handshake of another node, and responds to it.
 async fn accept_handshake(
-    mut stream: TcpStream,
+    opened: Opened,
+    certificate: Option<&Verified>,
     context: &ListenerContext,
 ) -> io::Result<Accepted> {
-    stream.set_nodelay(true)?;
+    let Opened { mut stream, mut buffer, payload } = opened;
     let membership_service = &context.membership_service;
-    let mut buffer = BytesMut::new();
-    let payload = match frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await {
-        Err(error) if frame::is_http_request(&buffer) => {
-            refuse_http(&mut stream, &membership_service.local_member().client_url).await?;
-            return Err(error);
-        }
-        payload => payload?,
-    };
     let (remote, format) = match Handshake::decode(payload) {
         Ok(decoded) => decoded,
         Err(error) => {
@@ -231,7 +262,10 @@ async fn accept_handshake(
             return refuse(&mut stream, Format::Fixed, refusal).await;
         }
     };
-    if let Err(refusal) = membership_service.handshake().check_version(&remote) {
+    let checked = strangers::check_identity(membership_service, &remote, certificate);
+    if let Err(refusal) =
+        checked.and_then(|()| membership_service.handshake().check_version(&remote))
+    {
         return refuse(&mut stream, format, refusal).await;
     }
     if remote.purpose == Purpose::Ask {
@@ -240,6 +274,7 @@ async fn accept_handshake(
             .await?;
         let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
         let request = PeerRequest::decode(payload).map_err(io::Error::other)?;
+        strangers::check_request(&request, &remote, certificate)?;
         return Ok(Accepted::Request { stream, from: Box::new(remote), request });
     }
     let (replica, peer) = match admit(membership_service, &remote).await {
@@ -301,34 +336,7 @@ impl PeerConnection {
     }
 }
 
-/// Tells an HTTP client that it uses the wrong port and that nothing was applied.
-async fn refuse_http(stream: &mut TcpStream, client_url: &str) -> io::Result<()> {
-    let body = serde_json::json!({
-        "type": "about:blank",
-        "title": "Wrong port",
-        "status": 421,
-        "code": "wrong_port",
-        "detail": "this is the port for other nodes (--peer-listen), not the port for clients \
-         (--listen)",
-        "hint": format!("send the request to {client_url}"),
-        "outcome": "not_applied",
-        "retryable": false,
-    })
-    .to_string();
-    let head = format!(
-        "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/problem+json\r\n\
-         Content-Length: {}\r\nConnection: close\r\n\r\n",
-        body.len()
-    );
-    stream.write_all(format!("{head}{body}").as_bytes()).await?;
-    stream.shutdown().await?;
-    // If the socket had unread bytes, closing it would reset the connection, and the client might not get the
-    // response.
-    tokio::io::copy(&mut stream.take(HTTP_BYTES_MAX), &mut tokio::io::sink()).await?;
-    Ok(())
-}
-
-async fn refuse<T>(stream: &mut TcpStream, format: Format, refusal: Refusal) -> io::Result<T> {
+async fn refuse<T>(stream: &mut Stream, format: Format, refusal: Refusal) -> io::Result<T> {
     let reason = refusal.reason.clone();
     frame::write(stream, |out| HandshakeReply::Refused(refusal).encode(format, out)).await?;
     Err(io::Error::other(reason))
@@ -336,7 +344,7 @@ async fn refuse<T>(stream: &mut TcpStream, format: Format, refusal: Refusal) -> 
 
 /// Handles a request and sends the response.
 async fn send_response(
-    mut stream: TcpStream,
+    mut stream: Stream,
     context: &ListenerContext,
     from: &Handshake,
     request: PeerRequest,
@@ -358,19 +366,15 @@ async fn send_response(
 /// Receives the messages of a peer on the driver thread, which saves a thread switch for each message. Returns
 /// the reason for the end of the connection.
 async fn receive_on_driver_thread(
-    stream: TcpStream,
+    stream: Stream,
     connection: PeerConnection,
     silence_max: Duration,
 ) -> String {
     let runtime = connection.runtime.clone();
-    let stream = match stream.into_std() {
-        Ok(stream) => stream,
-        Err(error) => return error.to_string(),
-    };
     // Dropping this `JoinSet` stops the task, which closes the connection.
     let mut task = JoinSet::new();
     let receiving = async move {
-        match TcpStream::from_std(stream) {
+        match stream.move_to_current_runtime() {
             Ok(stream) => receive_messages(stream, connection, silence_max).await,
             Err(error) => error.to_string(),
         }
@@ -384,7 +388,7 @@ async fn receive_on_driver_thread(
 
 /// Passes the messages of a peer to the driver until the connection ends. Returns the reason for its end.
 async fn receive_messages(
-    mut stream: TcpStream,
+    mut stream: Stream,
     mut connection: PeerConnection,
     silence_max: Duration,
 ) -> String {

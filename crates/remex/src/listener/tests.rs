@@ -9,8 +9,10 @@ use remex_model::{
 };
 use remex_replica::{Damage, Damaged, Step};
 use tokio::io::AsyncWriteExt;
+use tokio::io::AsyncWriteExt;
 
 use super::*;
+use crate::Security;
 use crate::directory::Directory;
 use crate::identity::{Identity, Phase};
 use crate::peer_connections;
@@ -90,7 +92,14 @@ impl Port {
         follow(&status, position);
         status.set_revision(Revision(7));
         let session = 70 + self.local_member().id.get();
-        let cluster = Cluster::new(OURS, self.local_member(), session, status, marks);
+        let cluster = Cluster::new(
+            OURS,
+            self.local_member(),
+            session,
+            status,
+            marks,
+            crate::Security::default(),
+        );
         cluster.update(&Arc::new(membership.clone()));
         let cluster = Arc::new(cluster);
         self.membership_service.set_running(RunningReplica {
@@ -166,6 +175,7 @@ async fn other_node_at_address_of_member_is_not_invited() {
     let membership = Membership::initial([first.local_member(), other.clone()]);
     first.serve(&membership, Marks::default());
     let invited = crate::peer_protocol::client::invite(
+        &Security::default(),
         &first.membership_service.handshake(),
         OURS,
         &other,
@@ -245,12 +255,16 @@ async fn unknown_nodes_and_clients_are_refused() {
     let request = LeaderRequest::ChangeMembership { action, force: true };
     let request = PeerRequest::Lead { request, ttl_ms: 1000 };
     let handshake = stranger.membership_service.handshake();
-    let (_, reply) = send_request(&handshake, &address, None, &request, TIMEOUT).await.unwrap();
+    let (_, reply) =
+        send_request(&Security::default(), &handshake, &address, None, &request, TIMEOUT)
+            .await
+            .unwrap();
     let PeerResponse::Error(error) = reply else { panic!("expected an error, not {reply:?}") };
     assert!(error.detail.contains("not a member"), "{error}");
     // A node that is not a member cannot fetch a snapshot either.
     let handshake = Handshake { purpose: Purpose::Fetch, ..handshake };
-    let refused = connect(&address, &handshake, TIMEOUT).await.unwrap_err();
+    let security = Security::default();
+    let refused = connect(&security, &address, None, &handshake, TIMEOUT).await.unwrap_err();
     let ConnectError::Refused(refusal) = refused else {
         panic!("expected a refusal, not {refused:?}")
     };
@@ -297,7 +311,9 @@ async fn connect_falls_back_to_old_format() {
         }
     };
     let handshake = new.membership_service.handshake();
-    let (connected, ()) = tokio::join!(connect(&address, &handshake, TIMEOUT), accept);
+    let security = Security::default();
+    let (connected, ()) =
+        tokio::join!(connect(&security, &address, None, &handshake, TIMEOUT), accept);
     assert_eq!(connected.unwrap().remote.supports, SupportedVersions::FIRST);
 }
 
@@ -308,7 +324,9 @@ async fn connections_from_shared_port_are_handled() {
     let address = other.local_addr().unwrap().to_string();
     let stranger = Port::open(2, Phase::Fresh).await;
     let handshake = stranger.membership_service.handshake();
-    let request = send_request(&handshake, &address, None, &PeerRequest::Describe, TIMEOUT);
+    let security = Security::default();
+    let request =
+        send_request(&security, &handshake, &address, None, &PeerRequest::Describe, TIMEOUT);
     let handing = async { port.port.accept(other.accept().await.unwrap().0) };
     let (answered, ()) = tokio::join!(request, handing);
     let (remote, PeerResponse::Description { member, .. }) = answered.unwrap() else {
@@ -343,7 +361,15 @@ async fn idle_clients_do_not_keep_other_nodes_out() {
     }
     let other = Port::open(2, Phase::Fresh).await;
     let handshake = other.membership_service.handshake();
-    let response = send_request(&handshake, &address, None, &PeerRequest::Describe, TIMEOUT).await;
+    let response = send_request(
+        &Security::default(),
+        &handshake,
+        &address,
+        None,
+        &PeerRequest::Describe,
+        TIMEOUT,
+    )
+    .await;
     assert!(response.is_ok(), "{:?}", response.err());
     assert_eq!(idle[0].read(&mut [0]).await.unwrap(), 0, "the oldest connection is closed");
 }

@@ -98,7 +98,8 @@ impl MembershipService {
             let part = membership.get(member.id).map_or(VotingRole::Learner, |(_, part)| part);
             return Ok((member, super::role(part)));
         }
-        match client::invite(&cluster.handshake(), cluster.id, &member, limit).await {
+        match client::invite(&self.security, &cluster.handshake(), cluster.id, &member, limit).await
+        {
             Ok(()) => {}
             // If a new node refuses to join, the leader removes it from the membership again. A node that has
             // replaced an old member stays in the membership.

@@ -158,7 +158,16 @@ impl MembershipService {
         }
         let (handshake, address) = (self.handshake(), &leader.peer_address);
         let request = PeerRequest::Lead { request, ttl_ms: millis(left) };
-        match send_request(&handshake, address, Some(&leader), &request, left + GRACE).await {
+        match send_request(
+            &self.security,
+            &handshake,
+            address,
+            Some(&leader),
+            &request,
+            left + GRACE,
+        )
+        .await
+        {
             Ok((_, PeerResponse::Error(error))) if error.code == ErrorCode::NoLeader => {
                 Err(LeaderError::LeaderChanged { may_be_applied: error.effect == Effect::Unknown })
             }
@@ -236,6 +245,7 @@ impl MembershipService {
             PeerRequest::Lead { request, ttl_ms } => {
                 self.handle_leader_request(from, request, ttl_ms).await?
             }
+            PeerRequest::Ca(request) => self.handle_ca_request(from, request)?,
             PeerRequest::LeaveForRepair => self.handle_leave_for_repair(from)?,
             PeerRequest::Claim { cluster, id } => self.handle_claim(from, cluster, id).await?,
             PeerRequest::CompareJoinLists { cluster } => {

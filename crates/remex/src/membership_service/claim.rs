@@ -74,7 +74,16 @@ impl MembershipService {
         for (member, _) in members {
             let (address, limit) = (&member.peer_address, self.timeouts.invitation);
             let request = PeerRequest::Claim { cluster, id };
-            match send_request(&self.handshake(), address, Some(member), &request, limit).await {
+            match send_request(
+                &self.security,
+                &self.handshake(),
+                address,
+                Some(member),
+                &request,
+                limit,
+            )
+            .await
+            {
                 Ok((_, PeerResponse::Accepted)) => noted += 1,
                 Ok((_, PeerResponse::Joined { .. })) => has_voucher = true,
                 Ok((_, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {

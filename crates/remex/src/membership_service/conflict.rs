@@ -95,7 +95,9 @@ impl MembershipService {
     async fn is_listed_by(&self, other: &Member, own_cluster: ClusterId) -> bool {
         let request = PeerRequest::CompareJoinLists { cluster: own_cluster };
         let (address, limit) = (&other.peer_address, self.timeouts.invitation);
-        let progress = send_request(&self.handshake(), address, Some(other), &request, limit).await;
+        let progress =
+            send_request(&self.security, &self.handshake(), address, Some(other), &request, limit)
+                .await;
         matches!(progress, Ok((_, PeerResponse::Accepted)))
     }
 

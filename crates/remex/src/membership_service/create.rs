@@ -335,7 +335,9 @@ impl MembershipService {
         request: PeerRequest,
     ) -> Result<PeerResponse, RequestError> {
         let (address, limit) = (&member.peer_address, self.timeouts.request);
-        Ok(send_request(&self.handshake(), address, Some(member), &request, limit).await?.1)
+        Ok(send_request(&self.security, &self.handshake(), address, Some(member), &request, limit)
+            .await?
+            .1)
     }
 }
 

@@ -210,8 +210,14 @@ impl MembershipService {
         only: Option<ClusterId>,
     ) -> Result<ClusterId, JoinFailure> {
         let request = PeerRequest::Join { member: self.local_member(), cluster: only };
-        let response =
-            send_request_to_leader(&self.handshake(), address, &request, JOIN_RESPONSE_MAX).await;
+        let response = send_request_to_leader(
+            &self.security,
+            &self.handshake(),
+            address,
+            &request,
+            JOIN_RESPONSE_MAX,
+        )
+        .await;
         match response.map_err(|error| describe_request_error(&error))? {
             PeerResponse::Joined { cluster } if only.is_none_or(|only| only == cluster) => {
                 Ok(cluster)

@@ -4,6 +4,7 @@
 //! [`MembershipService`] keeps the identity of the node, and responds to requests of other nodes.
 //! [`crate::membership_changes`] adds the functions that change the membership of the whole cluster.
 
+mod certificates;
 mod claim;
 mod conflict;
 mod create;
@@ -35,7 +36,7 @@ use crate::peer_protocol::request::{PeerRequest, PeerResponse};
 use crate::snapshots::SnapshotServer;
 use crate::status::PublishedStatus;
 use crate::timeouts::PeerTimeouts;
-use crate::{Config, Fatal, OpenError, random};
+use crate::{Config, Fatal, OpenError, Security, random};
 
 /// The cluster of this node. `members` are its initial members. The list is empty if the node joined later.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,6 +96,7 @@ pub(crate) struct MembershipService {
     /// Peer addresses of the nodes with which this node forms a cluster.
     join: Vec<String>,
     pub(crate) timeouts: PeerTimeouts,
+    pub(crate) security: Security,
     /// Whether this process has run without interruption since the cluster was created. Then it knows every
     /// node that has joined under an id that the cluster had reserved for it. See [`claim`].
     ran_since_creation: AtomicBool,
@@ -138,6 +140,7 @@ impl MembershipService {
             client_url: config.client_url.clone(),
             join: config.join.clone(),
             timeouts: PeerTimeouts::of(config),
+            security: config.security.clone(),
             ran_since_creation: AtomicBool::new(false),
             phase_changes: watch::Sender::new(0),
             replica: ArcSwapOption::empty(),
@@ -199,10 +202,19 @@ impl MembershipService {
         address: &str,
     ) -> Result<NodeDescription, RequestError> {
         let limit = self.timeouts.request;
-        let (remote, reply) =
-            send_request(&self.handshake(), address, None, &PeerRequest::Describe, limit).await?;
+        let (remote, reply) = send_request(
+            &self.security,
+            &self.handshake(),
+            address,
+            None,
+            &PeerRequest::Describe,
+            limit,
+        )
+        .await?;
         match reply {
-            PeerResponse::Description { member, phase, pristine } => {
+            PeerResponse::Description { member, phase, pristine }
+                if member.name == remote.node.name =>
+            {
                 let is_running = remote.session != 0;
                 Ok(NodeDescription { member, phase, pristine, is_running })
             }

@@ -6,6 +6,8 @@ use remex_model::{ClusterId, Member};
 use tokio::task::JoinSet;
 
 use super::Survivor;
+use crate::Security;
+use crate::peer_protocol::authenticate::REFUSAL;
 use crate::peer_protocol::client::send_request;
 use crate::peer_protocol::handshake::Handshake;
 use crate::peer_protocol::request::PeerRequest;
@@ -38,7 +40,19 @@ async fn contact(member: Member, cluster: ClusterId, limit: Duration) -> Option<
     // The sender of the request is a command. It is not a member of any cluster.
     let local = Member { name: "remex cluster recover".to_owned(), ..Member::default() };
     let (handshake, address) = (Handshake::idle(None, local), &member.peer_address);
-    let asked = send_request(&handshake, address, None, &PeerRequest::Describe, limit).await;
+    let asked = send_request(
+        &Security::default(),
+        &handshake,
+        address,
+        None,
+        &PeerRequest::Describe,
+        limit,
+    )
+    .await;
+    // A node with TLS or a peer secret does not name its cluster. Counting it as the member prevents a recovery.
+    if asked.as_ref().is_err_and(|error| error.to_string() == REFUSAL) {
+        return Some(RespondingMember { member, cluster });
+    }
     let (remote, _) = asked.ok()?;
     let its = remote.cluster?;
     // An unrelated node may use the address now.

@@ -12,7 +12,7 @@ use crate::files::{LOST_AND_FOUND, if_exists, open_file};
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 13] = [
+const OWN: [&str; 14] = [
     "lock",
     "identity",
     RECOVERING,
@@ -22,6 +22,7 @@ const OWN: [&str; 13] = [
     "log",
     "engine",
     "snapshots",
+    "tls",
     "set-aside",
     RECOVERY_SNAPSHOT,
     "before-recovery.part",

@@ -98,7 +98,7 @@ pub fn restore(
             data_dir.display()
         )));
     }
-    let name = name.unwrap_or_else(crate::node::default_name);
+    let name = name.unwrap_or_else(crate::config::default_name);
     fill_empty_dir(data_dir, |directory| create_cluster(directory, snapshot, name)).map_err(|error| match error {
         error if error.is_full() => OpenError::Full(format!(
             "the disk of {} is full: the snapshot was not restored, and its files were removed; \

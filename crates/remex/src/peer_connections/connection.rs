@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use remex_replica::{Damage, Damaged, Ending};
+use remex_tls::Verified;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
@@ -25,14 +26,22 @@ const STABLE_AFTER: Duration = Duration::from_secs(1);
 struct OpenConnection<'a> {
     peer: &'a Peer,
     stream: Arc<TcpStream>,
+    certificate: Option<Verified>,
     close_signal: Arc<Notify>,
 }
 
 impl<'a> OpenConnection<'a> {
-    fn new(peer: &'a Peer, stream: TcpStream, session: u64) -> Self {
+    fn new(peer: &'a Peer, connection: Connection) -> Self {
+        let Connection { stream, certificate, remote, .. } = connection;
+        let (stream, encryptor) = stream.into_sender();
         let stream = Arc::new(stream);
-        peer.sender.connect(Arc::clone(&stream));
-        Self { peer, stream, close_signal: peer.connect(Direction::Outbound, session) }
+        peer.sender.connect(Arc::clone(&stream), encryptor);
+        Self {
+            peer,
+            stream,
+            certificate,
+            close_signal: peer.connect(Direction::Outbound, remote.session),
+        }
     }
 }
 
@@ -108,7 +117,7 @@ pub(crate) async fn run(
         let connected = connect_to_peer(&cluster, &peer, timeouts.handshake).await;
         peer.sender.set_lost_data(has_lost_data(&connected));
         match connected {
-            Ok(connected) => {
+            Ok(mut connected) => {
                 let name = cluster.name(peer.id);
                 match std::mem::take(&mut failure_log).unreachable {
                     true => tracing::info!(peer = %name, "peer is reachable again"),
@@ -116,7 +125,11 @@ pub(crate) async fn run(
                 }
                 let begun = Instant::now();
                 cluster.vitals_due.notify_one();
-                let ended = send_until_closed(&connected).await;
+                let distrusted = Verified::distrusted(connected.certificate.take());
+                let ended = tokio::select! {
+                    ended = send_until_closed(&connected) => ended,
+                    () = distrusted => Err("the certificate of the peer is no longer trusted".to_owned()),
+                };
                 drop(connected);
                 peer.sender.record_failure();
                 match ended {
@@ -202,7 +215,15 @@ async fn handle_refusal(
             // a member.
             let member = peer.info().member;
             let limit = timeouts.invitation;
-            match client::invite(&cluster.handshake(), cluster.id, &member, limit).await {
+            match client::invite(
+                &cluster.security,
+                &cluster.handshake(),
+                cluster.id,
+                &member,
+                limit,
+            )
+            .await
+            {
                 Ok(()) => {
                     tracing::info!(member = %member.name, "told a member again that it belongs to this cluster")
                 }
@@ -225,13 +246,16 @@ async fn connect_to_peer<'a>(
     peer: &'a Peer,
     limit: Duration,
 ) -> Result<OpenConnection<'a>, ConnectError> {
-    let address = peer.info().member.peer_address;
-    let Connection { stream, remote, .. } = connect(&address, &cluster.handshake(), limit).await?;
+    let (member, handshake) = (peer.info().member, cluster.handshake());
+    let connection =
+        connect(&cluster.security, &member.peer_address, Some(&member.name), &handshake, limit)
+            .await?;
+    let remote = &connection.remote;
     if remote.node.id != peer.id {
         let text = format!("{remote} responds at the address of node {}", peer.id);
         return Err(ConnectError::Distrusted(Refusal::new(RefusalCode::Other, text)));
     }
-    cluster.admit(&remote).map_err(|refusal| {
+    cluster.admit(remote).map_err(|refusal| {
         // The peer has lost log entries, but was already connected. Closing its connection makes it
         // reconnect, and then it gets the reason for the refusal.
         if matches!(refusal.code, RefusalCode::RolledBack(_)) {
@@ -239,8 +263,8 @@ async fn connect_to_peer<'a>(
         }
         ConnectError::Distrusted(refusal)
     })?;
-    peer.update_info(&remote);
-    Ok(OpenConnection::new(peer, stream, remote.session))
+    peer.update_info(remote);
+    Ok(OpenConnection::new(peer, connection))
 }
 
 /// Sends the messages that the driver thread could not write to the socket at once. Returns the reason when

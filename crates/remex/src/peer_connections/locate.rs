@@ -22,7 +22,16 @@ pub(super) async fn find_new_address(
     for other in cluster.connected_to(peer.id) {
         let other = other.info().member;
         let address = &other.peer_address;
-        match send_request(&cluster.handshake(), address, Some(&other), &request, limit).await {
+        match send_request(
+            &cluster.security,
+            &cluster.handshake(),
+            address,
+            Some(&other),
+            &request,
+            limit,
+        )
+        .await
+        {
             Ok((_, PeerResponse::Address { address })) if address != known => return Some(address),
             Ok(_) => {}
             Err(error) => {

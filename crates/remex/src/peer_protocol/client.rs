@@ -11,6 +11,7 @@ use super::connect::{Connection, connect};
 use super::frame;
 use super::handshake::{Handshake, Purpose};
 use super::request::{PeerRequest, PeerResponse};
+use crate::Security;
 
 /// Maximum number of nodes that can refer a request to another node.
 const HOPS_MAX: usize = 4;
@@ -27,6 +28,7 @@ pub(crate) struct RequestError {
 /// Sends a request to the node at an address. If `expected` is set, the node must be that member. Returns the
 /// handshake and the response of the node.
 pub(crate) async fn send_request(
+    security: &Security,
     handshake: &Handshake,
     address: &str,
     expected: Option<&Member>,
@@ -36,9 +38,11 @@ pub(crate) async fn send_request(
     let deadline = Instant::now() + limit;
     let handshake = Handshake { purpose: Purpose::Ask, ..handshake.clone() };
     let unasked = |source| RequestError { sent: false, source };
-    let connection =
-        connect(address, &handshake, limit).await.map_err(|error| unasked(error.into()))?;
-    let Connection { mut stream, mut buffer, remote } = connection;
+    let name = expected.map(|member| member.name.as_str());
+    let connection = connect(security, address, name, &handshake, limit)
+        .await
+        .map_err(|error| unasked(error.into()))?;
+    let Connection { mut stream, mut buffer, remote, .. } = connection;
     let same = |member: &Member| {
         (member.id, member.incarnation) == (remote.node.id, remote.node.incarnation)
     };
@@ -61,6 +65,7 @@ pub(crate) async fn send_request(
 /// Sends a request to a node. If that node responds with the address of the leader, sends the request to the
 /// leader.
 pub(crate) async fn send_request_to_leader(
+    security: &Security,
     handshake: &Handshake,
     address: &str,
     request: &PeerRequest,
@@ -68,7 +73,7 @@ pub(crate) async fn send_request_to_leader(
 ) -> Result<PeerResponse, RequestError> {
     let mut address = address.to_owned();
     for _ in 0..HOPS_MAX {
-        match send_request(handshake, &address, None, request, limit).await?.1 {
+        match send_request(security, handshake, &address, None, request, limit).await?.1 {
             PeerResponse::Address { address: leader } => address = leader,
             answer => return Ok(answer),
         }
@@ -88,6 +93,7 @@ pub(crate) enum InviteError {
 
 /// Tells a node that it is a member of a cluster. Repeating the invitation is safe.
 pub(crate) async fn invite(
+    security: &Security,
     handshake: &Handshake,
     cluster: ClusterId,
     member: &Member,
@@ -95,7 +101,7 @@ pub(crate) async fn invite(
 ) -> Result<(), InviteError> {
     let request = PeerRequest::Invite { cluster };
     let address = &member.peer_address;
-    match send_request(handshake, address, Some(member), &request, limit).await?.1 {
+    match send_request(security, handshake, address, Some(member), &request, limit).await?.1 {
         PeerResponse::Accepted => Ok(()),
         PeerResponse::Error(error) => Err(InviteError::Denied(error)),
         other => {

@@ -4,16 +4,21 @@ use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
+use remex_tls::{Stream, Verified};
 use thiserror::Error;
 use tokio::net::TcpStream;
 
+use super::authenticate::{self, REFUSAL, check_name};
 use super::frame;
-use super::handshake::{Format, Handshake, HandshakeReply, Refusal};
+use super::handshake::{Format, Handshake, HandshakeReply, Refusal, RefusalCode};
+use crate::Security;
 
 /// A connection after a successful handshake.
 #[derive(Debug)]
 pub(crate) struct Connection {
-    pub(crate) stream: TcpStream,
+    pub(crate) stream: Stream,
+    /// The certificate of the other node. `None` without TLS.
+    pub(crate) certificate: Option<Verified>,
     /// Received bytes that were not decoded yet.
     pub(crate) buffer: BytesMut,
     /// The handshake of the other node.
@@ -49,22 +54,31 @@ impl From<ConnectError> for io::Error {
 }
 
 /// Connects to a node within `limit`. Later, the connection also breaks if sent bytes are not acknowledged
-/// within `limit`.
+/// within `limit`. With TLS, the certificate of the node must have the name `expected`.
 ///
 /// Old versions of Remex refuse the newer handshake format. Then a second attempt uses the old format.
 pub(crate) async fn connect(
+    security: &Security,
     address: &str,
+    expected: Option<&str>,
     handshake: &Handshake,
     limit: Duration,
 ) -> Result<Connection, ConnectError> {
     let mut is_open = false;
     let connecting = async {
-        match attempt(address, handshake, Format::Extensible, limit, &mut is_open).await {
-            Ok(None) => attempt(address, handshake, Format::Fixed, limit, &mut is_open).await,
-            done => done,
+        for format in [Format::Extensible, Format::Fixed] {
+            let (stream, certificate) = open(security, address, limit, &mut is_open).await?;
+            // A refusal can stop this node, so the name is checked before the reply is read.
+            if let Some(name) = expected {
+                check_name(certificate.as_ref(), name).map_err(ConnectError::Distrusted)?;
+            }
+            if let Some(connection) = exchange(stream, certificate, handshake, format).await? {
+                return Ok(Some(connection));
+            }
         }
+        Ok(None)
     };
-    match tokio::time::timeout(limit, connecting).await {
+    match tokio::time::timeout(limit, Box::pin(connecting)).await {
         Ok(Ok(Some(connection))) => Ok(connection),
         Ok(Ok(None)) => {
             Err(io::Error::other("the node refuses both supported versions of the handshake")
@@ -76,18 +90,32 @@ pub(crate) async fn connect(
     }
 }
 
-/// Makes one attempt to connect. Returns `None` if the other node does not know this handshake format.
-async fn attempt(
+/// Opens a connection with the strongest method of authentication that both nodes use.
+async fn open(
+    security: &Security,
     address: &str,
-    handshake: &Handshake,
-    format: Format,
     limit: Duration,
     is_open: &mut bool,
+) -> Result<(Stream, Option<Verified>), ConnectError> {
+    for method in security.methods() {
+        let socket = TcpStream::connect(address).await?;
+        *is_open = true;
+        socket.set_nodelay(true)?;
+        limit_unacknowledged(&socket, limit);
+        if let Some(opened) = authenticate::connect(socket, method).await? {
+            return Ok(opened);
+        }
+    }
+    Err(ConnectError::Distrusted(Refusal::new(RefusalCode::Other, REFUSAL)))
+}
+
+/// Exchanges the handshakes. Returns `None` if the other node does not know this handshake format.
+async fn exchange(
+    mut stream: Stream,
+    certificate: Option<Verified>,
+    handshake: &Handshake,
+    format: Format,
 ) -> Result<Option<Connection>, ConnectError> {
-    let mut stream = TcpStream::connect(address).await?;
-    *is_open = true;
-    stream.set_nodelay(true)?;
-    limit_unacknowledged(&stream, limit);
     frame::write(&mut stream, |out| handshake.encode(format, out)).await?;
     let mut buffer = BytesMut::new();
     let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
@@ -97,7 +125,9 @@ async fn attempt(
         HandshakeReply::Refused(refusal) => Err(ConnectError::Refused(refusal)),
         HandshakeReply::Accepted(remote) => {
             handshake.check_version(&remote).map_err(ConnectError::Distrusted)?;
-            Ok(Some(Connection { stream, buffer, remote }))
+            check_name(certificate.as_ref(), &remote.node.name)
+                .map_err(ConnectError::Distrusted)?;
+            Ok(Some(Connection { stream, certificate, buffer, remote }))
         }
     }
 }

@@ -101,7 +101,8 @@ pub(crate) async fn write<S: AsyncWrite + Unpin>(
 ) -> io::Result<()> {
     let mut out = Vec::with_capacity(256);
     append(&mut out, write);
-    stream.write_all(&out).await
+    stream.write_all(&out).await?;
+    stream.flush().await
 }
 
 #[cfg(test)]

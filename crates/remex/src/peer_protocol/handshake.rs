@@ -13,8 +13,8 @@
 //! refusal   u8 code | u8 5, u64 term, u64 last index
 //! ```
 //!
-//! There are no extensions yet. Nodes ignore unknown extensions. So later versions can add certificates or
-//! shared secrets to the handshake without a new format.
+//! There are no extensions yet. Nodes ignore unknown extensions. So later versions can add fields
+//! to the handshake without a new format.
 
 use std::fmt;
 

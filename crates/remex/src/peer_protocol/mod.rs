@@ -1,5 +1,6 @@
 //! The protocol between nodes.
 //!
+//! - With TLS or a peer secret, both nodes first prove their identity ([`authenticate`]).
 //! - Each connection begins with a handshake in both directions ([`handshake`]).
 //! - Members send each other their [`Vitals`](remex_replica::Vitals) once per second: disk usage, state hash,
 //!   and log positions.
@@ -16,8 +17,10 @@
 //! Messages can be lost when a connection breaks. The consensus protocol sends important messages again. All
 //! messages have a maximum size, and all exchanges have a timeout.
 
+pub(crate) mod authenticate;
 pub(crate) mod client;
 pub(crate) mod connect;
+pub(crate) mod enroll;
 mod error;
 pub(crate) mod frame;
 pub(crate) mod handshake;

@@ -9,6 +9,8 @@
 //!           | 8 leave for repair | 9 claim, u64 cluster, u64 node | 10 compare join lists, u64 cluster
 //!           | 11 locate, u64 cluster, u64 node
 //!           | 12 raise version, u64 ms left, u32 cluster version
+//!           | 20 CA, u8 0 create token, u32 seconds
+//!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
 //!           | 1 remove | 2 promote | 3 demote, each: bytes member
 //! response  u8 0 description, member, phase, u8 pristine | 1 accepted | 2 joined, u64 cluster
@@ -17,6 +19,7 @@
 //!           | 5 address, bytes address
 //!           | 6 error, u8 code, bytes detail, u8 has a hint, bytes hint, u8 unknown effect,
 //!             u8 retry, u64 pause ms
+//!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
 use bytes::Bytes;
@@ -24,7 +27,9 @@ use remex_model::{
     ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Error, Member, MemberAction,
     MemberRole, NodeId, Term,
 };
+use remex_tls::JoinToken;
 
+use super::enroll::{CaRequest, decode_token};
 use super::error::{decode_error, decode_optional, encode_error, encode_optional};
 use crate::identity::{Phase, decode_all, encode_all};
 
@@ -57,6 +62,8 @@ pub(crate) enum PeerRequest {
     CompareJoinLists { cluster: ClusterId },
     /// Asks for the current address of the member `id`, which the sender cannot reach.
     Locate { cluster: ClusterId, id: NodeId },
+    /// Asks a member that has the key of the CA for a join token or a certificate.
+    Ca(CaRequest),
 }
 
 /// A request that only the leader can carry out.
@@ -86,6 +93,10 @@ pub(crate) enum PeerResponse {
     LeadershipTransferred { leader: NodeId, term: Term },
     /// The address of the leader, or of the member in [`PeerRequest::Locate`].
     Address { address: String },
+    /// A new join token.
+    JoinToken(JoinToken),
+    /// The certificate of a new node, in the format DER.
+    Certificate(Vec<u8>),
     /// The request failed or was refused.
     Error(Error),
 }
@@ -172,6 +183,10 @@ impl PeerRequest {
                     encoder.u32(version.0);
                 }
             },
+            Self::Ca(request) => {
+                encoder.u8(20);
+                request.encode(&mut encoder);
+            }
             Self::LeaveForRepair => encoder.u8(8),
             Self::Claim { cluster, id } => {
                 begin(9, cluster.get());
@@ -230,6 +245,7 @@ impl PeerRequest {
                 cluster: cluster(&mut decoder)?,
                 id: NodeId(decoder.u64("member to locate")?),
             },
+            20 => Self::Ca(CaRequest::decode(&mut decoder)?),
             other => return Err(DecodeError::unknown("question", other)),
         };
         decoder.finish()?;
@@ -266,6 +282,14 @@ impl PeerResponse {
                 encoder.u8(5);
                 encoder.bytes(address.as_bytes());
             }
+            Self::JoinToken(token) => {
+                encoder.u8(20);
+                encoder.bytes(token.reveal().as_bytes());
+            }
+            Self::Certificate(certificate) => {
+                encoder.u8(21);
+                encoder.bytes(certificate);
+            }
             Self::Error(error) => {
                 encoder.u8(6);
                 encode_error(error, &mut encoder);
@@ -293,6 +317,8 @@ impl PeerResponse {
             }
             5 => Self::Address { address: decoder.text("address")? },
             6 => Self::Error(decode_error(&mut decoder)?),
+            20 => Self::JoinToken(decode_token(&mut decoder)?),
+            21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
             other => return Err(DecodeError::unknown("reply", other)),
         };
         decoder.finish()?;

@@ -11,9 +11,10 @@ use remex_model::{Index, NodeId};
 use remex_replica::{
     CHUNK_BYTES, Sha256, SnapshotInfo, SnapshotOffer, SnapshotReceiver, check_snapshot,
 };
-use tokio::net::TcpStream;
+use remex_tls::Stream;
 use tokio::sync::watch;
 
+use crate::Security;
 use crate::cluster::Cluster;
 use crate::directory::Directory;
 use crate::driver_inbox::{DriverInbox, Input};
@@ -72,7 +73,8 @@ impl SnapshotFetcher {
             if failure_log.since.is_none() {
                 tracing::info!(from = %name, %index, "this node lags too far behind the leader, fetching a snapshot");
             }
-            match fetch(&address, &handshake, index, (&directory, &snapshot_dir)).await {
+            let target = (&directory, &snapshot_dir);
+            match fetch(&cluster.security, &address, Some(&name), &handshake, index, target).await {
                 Ok(index) => {
                     tracing::info!(from = %name, %index, "fetched a snapshot");
                     failure_log = FailureLog::default();
@@ -139,7 +141,9 @@ impl FailureLog {
 /// If the other node refuses the connection of this node, the error contains its
 /// [`Refusal`](crate::peer_protocol::handshake::Refusal).
 pub(crate) async fn fetch(
+    security: &Security,
     address: &str,
+    expected: Option<&str>,
     handshake: &Handshake,
     at_least: Index,
     (directory, snapshot_dir): (&Arc<Directory>, &SnapshotDir),
@@ -148,7 +152,7 @@ pub(crate) async fn fetch(
         check_space(directory, snapshot_dir, refused_bytes).await?;
     }
     let Connection { mut stream, mut buffer, .. } =
-        connect(address, handshake, SNAPSHOT_SILENCE_MAX).await?;
+        connect(security, address, expected, handshake, SNAPSHOT_SILENCE_MAX).await?;
     let mut part = blocking(snapshot_dir, PartialSnapshot::open).await?;
     let mut receiver = SnapshotReceiver::new(at_least, (part.sha256, part.bytes));
     frame::within(
@@ -202,7 +206,7 @@ async fn check_space(
 }
 
 /// Reads the next frame that is not empty. The other node sends empty frames while it prepares the snapshot.
-async fn next(stream: &mut TcpStream, buffer: &mut BytesMut) -> io::Result<bytes::Bytes> {
+async fn next(stream: &mut Stream, buffer: &mut BytesMut) -> io::Result<bytes::Bytes> {
     loop {
         let payload =
             frame::within(SNAPSHOT_SILENCE_MAX, frame::read(stream, buffer, CHUNK_BYTES)).await?;

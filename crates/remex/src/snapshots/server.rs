@@ -17,7 +17,8 @@ use remex_replica::{
     SnapshotInfo, SnapshotOffer, SnapshotRequest,
 };
 use remex_state::snapshot;
-use tokio::net::TcpStream;
+use remex_tls::Stream;
+use tokio::io::AsyncReadExt;
 
 use crate::driver_inbox::{DriverInbox, Input};
 use crate::files::remove_file;
@@ -319,7 +320,7 @@ impl SnapshotServer {
     /// Sends a snapshot to a member.
     pub(crate) async fn serve(
         self: &Arc<Self>,
-        stream: &mut TcpStream,
+        stream: &mut Stream,
         buffer: &mut BytesMut,
     ) -> io::Result<()> {
         let asked = frame::read(stream, buffer, frame::HANDSHAKE_BYTES_MAX);
@@ -351,17 +352,13 @@ impl SnapshotServer {
         self.meters.snapshots_sent.add();
         // The sockets can still contain megabytes, so the transfer lasts until the member closes the connection. An
         // error or a timeout ends the transfer too.
-        frame::within(SNAPSHOT_PEER_MAX, stream.peek(&mut [0])).await.ok();
+        frame::within(SNAPSHOT_PEER_MAX, stream.read(&mut [0])).await.ok();
         drop(holding);
         Ok(())
     }
 }
 
-async fn send_file(
-    stream: &mut TcpStream,
-    built: &SnapshotFile,
-    mut offset: u64,
-) -> io::Result<()> {
+async fn send_file(stream: &mut Stream, built: &SnapshotFile, mut offset: u64) -> io::Result<()> {
     let file = Arc::new(built.open()?);
     while offset < built.bytes {
         let file = Arc::clone(&file);

@@ -1,9 +1,11 @@
 //! The settings of a store, and how it is opened.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use remex_model::Limits;
+use remex_tls::{NodeTls, PeerSecret};
 
 use super::Store;
 use super::handle::Deadlines;
@@ -69,6 +71,19 @@ impl Builder {
     /// setting it creates or joins a cluster.
     pub fn wait(mut self) -> Self {
         self.config.wait = true;
+        self
+    }
+
+    /// Encrypts the connections to other nodes, and refuses nodes without a certificate of a trusted CA. The
+    /// default name of the node becomes the name in its certificate.
+    pub fn tls(mut self, tls: Arc<NodeTls>) -> Self {
+        self.config.security.tls = Some(tls);
+        self
+    }
+
+    /// Refuses nodes that do not know this secret. The connections are not encrypted.
+    pub fn peer_secret(mut self, secret: PeerSecret) -> Self {
+        self.config.security.peer_secret = Some(secret);
         self
     }
 

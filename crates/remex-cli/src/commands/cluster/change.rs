@@ -47,7 +47,10 @@ impl Add {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let session = Session::open(globals)?;
         let peer_address = match session::client_endpoint(&self.peer_addr)? {
-            Some(node) => session::peer_address(&node, session.time_left(REQUEST_TIMEOUT)).await?,
+            Some(node) => {
+                session::peer_address(&session.secured(node), session.time_left(REQUEST_TIMEOUT))
+                    .await?
+            }
             None => self.peer_addr,
         };
         let add =

@@ -2,6 +2,7 @@
 
 mod change;
 mod compare;
+mod join_token;
 mod members;
 mod recover;
 
@@ -38,6 +39,7 @@ pub(crate) struct Cluster {
 enum Command {
     Members(members::Members),
     Add(change::Add),
+    JoinToken(join_token::JoinToken),
     /// Remove a member permanently
     #[command(after_help = "\
 The node exits with code 9, unless it runs with --wait-after-removal. It cannot rejoin with its
@@ -84,6 +86,7 @@ impl Cluster {
         match self.command {
             Command::Members(members) => members.run(globals).await,
             Command::Add(add) => add.run(globals).await,
+            Command::JoinToken(token) => token.run(globals).await,
             Command::Remove(change) => change.remove(globals).await,
             Command::Promote(change) => change.promote(globals).await,
             Command::Demote(change) => change.demote(globals).await,

@@ -2,6 +2,7 @@
 //!
 //! ```text
 //! cluster.json        names and addresses of all nodes, for `remex serve --cluster-file`
+//! tls/                CA and certificates, with `--tls`
 //! n1/remex.toml       settings of n1, if `--write` created the directory
 //! n1/data/            data of n1
 //! n2/…
@@ -10,8 +11,10 @@
 //! `remex dev --write --as raft` creates the directories of the imitated store `raft` instead, with a copy of
 //! `cluster.json` in `n1/cluster/config.json`.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
+
+use remex_tls::{Authority, Files};
 
 use super::layout::{Layout, Member, local};
 use super::ports::{Ports, Purpose};
@@ -44,6 +47,28 @@ impl Directory {
 
     pub(super) fn cluster_file(&self) -> String {
         format!("{}/cluster.json", self.path)
+    }
+
+    /// Returns the directory of the certificates, if the cluster has TLS.
+    pub(super) fn tls(&self) -> Option<String> {
+        Some(self.folder("tls")).filter(|folder| Authority::exists(Path::new(folder)))
+    }
+
+    /// Creates the CA of the cluster, unless it exists. The nodes create their own certificates.
+    pub(super) fn create_ca(&self) -> Result<(), Failure> {
+        if self.tls().is_none() {
+            Authority::create(Path::new(&self.folder("tls")))?;
+        }
+        Ok(())
+    }
+
+    pub(super) fn cacert(&self) -> Option<PathBuf> {
+        self.tls().map(|folder| Files::of_ca(Path::new(&folder)).cert)
+    }
+
+    /// Returns the URL of a port for clients.
+    pub(super) fn url(&self, port: u16) -> String {
+        format!("{}://{}", if self.tls().is_some() { "https" } else { "http" }, local(port))
     }
 
     pub(super) fn folder(&self, name: &str) -> String {

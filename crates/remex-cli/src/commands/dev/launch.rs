@@ -6,7 +6,7 @@ use remex_dialects::Dialect;
 
 use super::directory::Directory;
 use super::layout::{Layout, Member, local};
-use crate::settings::TABLE;
+use crate::settings::{JOIN_TOKEN_VARIABLE, TABLE};
 
 /// The data that `remex dev` needs to start the nodes of a cluster.
 pub(super) struct Cluster {
@@ -27,6 +27,7 @@ pub(super) fn arguments(member: &Member, cluster: &Cluster) -> Vec<String> {
         ("peer-listen", member.peer_address()),
         ("worker-threads", (cores / nodes).max(1).to_string()),
     ];
+    options.extend(directory.tls().map(|folder| ("tls", folder)));
     options.extend(log_level.iter().map(|level| ("log-level", level.clone())));
     let dialects = member.dialects.iter();
     let dialects = dialects.map(|(name, port)| ("dialect", format!("{name}={}", local(*port))));
@@ -90,7 +91,8 @@ fn raft_options(member: &Member, directory: &Directory) -> Vec<(&'static str, St
 /// Returns the environment variables that the nodes must not inherit, because each node needs another
 /// value.
 pub(super) fn variables_per_node() -> impl Iterator<Item = String> {
-    TABLE.iter().filter(|setting| setting.is_per_node()).map(|setting| setting.variable())
+    let settings = TABLE.iter().filter(|setting| setting.is_per_node());
+    settings.map(|setting| setting.variable()).chain([JOIN_TOKEN_VARIABLE.to_owned()])
 }
 
 /// Returns the environment variables that apply to every node, as `NAME=VALUE`.

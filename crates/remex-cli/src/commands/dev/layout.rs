@@ -21,10 +21,6 @@ pub(super) struct Member {
 }
 
 impl Member {
-    pub(super) fn url(&self) -> String {
-        format!("http://{}", local(self.client_port))
-    }
-
     pub(super) fn peer_address(&self) -> String {
         local(self.peer_port)
     }

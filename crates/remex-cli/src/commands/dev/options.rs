@@ -39,6 +39,7 @@ port. With START, the ports are START, START+1, START+2 … With START+STEP, the
 
 Examples:
   remex dev
+  remex dev --tls
   remex dev --nodes 5 --port-base 9000
   remex dev --keep ./cluster
   remex dev --name-prefix node- --client-port 7777 --peer-port 6666
@@ -70,6 +71,9 @@ pub(crate) struct Dev {
     /// Keep the data in DIR, or continue with the cluster in DIR
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+    /// Create a CA and certificates, and use TLS for clients and between the nodes
+    #[arg(long, conflicts_with_all = ["dry_run", "write"])]
+    tls: bool,
     /// Print the command that starts each node, and do nothing else
     #[arg(long, conflicts_with_all = ["tmux", "write"])]
     dry_run: bool,
@@ -131,6 +135,9 @@ impl Dev {
         session.iter().try_for_each(Session::check)?;
         cluster.layout.check_free()?;
         cluster.directory.record(&cluster.layout)?;
+        if self.tls {
+            cluster.directory.create_ca()?;
+        }
         let Some(session) = session else {
             return supervise::run(&cluster, "kept", globals.color);
         };
@@ -149,6 +156,9 @@ impl Dev {
                 .remedy("set TMPDIR to a writable directory, or use --keep DIR")
         })?;
         let directory = Directory::new(temporary.path())?;
+        if self.tls {
+            directory.create_ca()?;
+        }
         let data_note = "deleted at the end; --keep DIR keeps the data";
         let cluster = Cluster { layout, directory, log_level: self.log_level };
         let result = supervise::run(&cluster, data_note, globals.color);

@@ -7,7 +7,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use clap::ColorChoice;
-use remex_client::{Call, Client};
+use remex_client::{Call, Client, ClientTls, Endpoint};
 use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
 use tokio::process::{Child, Command};
 use tokio::runtime::Builder;
@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use super::launch::{self, Cluster};
-use super::layout::{Member, local};
+use super::layout::Member;
 use crate::commands::runtime;
 use crate::exit::{Exit, Failure};
 use crate::stop::{Input, Stop};
@@ -41,6 +41,8 @@ enum Order {
 /// Runs the nodes until Ctrl-C, or until all nodes have exited. `data_note` tells the user what happens to the data.
 pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Result<(), Failure> {
     let members = &cluster.layout.members;
+    let tls =
+        cluster.directory.cacert().map(|file| ClientTls::load(Some(&file), None)).transpose()?;
     let runtime = runtime(Builder::new_current_thread().enable_all())?;
     runtime.block_on(async {
         let mut stop = Stop::listen(Input::Ignored)?.with_terminal();
@@ -59,7 +61,7 @@ pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Res
                 Err(Failure::new(Exit::Failure, "all nodes have exited")
                     .remedy("the log lines above show why the nodes exited"))
             }
-            () = print_when_ready(members, banner) => Ok(()),
+            () = print_when_ready(cluster, tls, banner) => Ok(()),
         };
         order.send_replace(Order::Stop);
         tokio::select! {
@@ -101,25 +103,26 @@ fn banner(cluster: &Cluster, data_note: &str) -> String {
     let members = &cluster.layout.members;
     let mut text = String::from("\nThe cluster serves:\n");
     for member in members {
-        let (url, peers) = (member.url(), member.peer_address());
+        let (url, peers) = (cluster.directory.url(member.client_port), member.peer_address());
         text.push_str(&format!("  {}  {url}  (peers {peers})\n", member.name));
         for (dialect, port) in &member.dialects {
-            text.push_str(&format!("      {dialect} on http://{}\n", local(*port)));
+            text.push_str(&format!("      {dialect} on {}\n", cluster.directory.url(*port)));
         }
     }
-    let first = members[0].url();
-    let other = members[1 % members.len()].url();
+    let first = cluster.directory.url(members[0].client_port);
+    let other = cluster.directory.url(members[1 % members.len()].client_port);
+    let cacert = shell::cacert_option(cluster.directory.cacert().as_deref());
     let program = shell::program();
     text.push_str(&format!(
-        "Data: {} ({data_note})\nTry:\n  curl -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
-         curl -i {other}/v1/kv/hello\n  {program} status{}\n",
+        "Data: {} ({data_note})\nTry:\n  curl{cacert} -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
+         curl{cacert} -i {other}/v1/kv/hello\n  {program} status{}{cacert}\n",
         cluster.directory.path,
         shell::endpoint_option(&first),
     ));
     for (dialect, port) in &members[0].dialects {
         text.push_str(&format!(
-            "  {}\n",
-            (dialect.protocol().example)(&format!("http://{}", local(*port)))
+            "  {}{cacert}\n",
+            (dialect.protocol().example)(&cluster.directory.url(*port))
         ));
     }
     text.push_str("Ctrl-C stops the cluster.\n\n");
@@ -178,10 +181,11 @@ async fn print_log(log: impl AsyncRead + Unpin, prefix: String) {
 }
 
 /// Prints the banner once every node accepts requests. Never returns.
-async fn print_when_ready(members: &[Member], banner: String) {
-    for member in members {
-        let node = member.url().parse().expect("the URL of a port is valid");
-        let client = Client::for_node(node, READY_TIMEOUT);
+async fn print_when_ready(cluster: &Cluster, tls: Option<ClientTls>, banner: String) {
+    for member in &cluster.layout.members {
+        let node: Endpoint =
+            cluster.directory.url(member.client_port).parse().expect("the URL of a port is valid");
+        let client = Client::for_node(node.with_optional_tls(tls.clone()), READY_TIMEOUT);
         while client.send(&Call::read("/readyz")).await.is_err() {
             sleep(READY_INTERVAL).await;
         }

@@ -99,7 +99,11 @@ impl Session {
     pub(super) fn show(&self, cluster: &Cluster) -> Result<(), Failure> {
         let mut text = format!("The cluster runs in the tmux session {}:\n", self.name);
         for member in &cluster.layout.members {
-            text.push_str(&format!("  {}  {}\n", member.name, member.url()));
+            text.push_str(&format!(
+                "  {}  {}\n",
+                member.name,
+                cluster.directory.url(member.client_port)
+            ));
         }
         text.push_str(&format!(
             "Data: {} (kept)\nTo attach: {}\nTo stop the cluster: {}\n\

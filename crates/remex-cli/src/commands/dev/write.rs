@@ -127,7 +127,7 @@ fn settings_text(member: &Member, directory: &Directory, log_level: &str) -> Str
 #
 # To run the node on another machine, copy this file and the cluster file there, and change data-dir and
 # cluster-file below. In the cluster file, replace 127.0.0.1 by addresses that the other machines can
-# reach. The cluster file must be the same on every machine. Remex has no authentication yet, so only
+# reach. The cluster file must be the same on every machine. Without TLS (remex cert --help), only
 # trusted machines should reach the ports.
 
 # The name of this node in the cluster file.

@@ -15,6 +15,9 @@ use crate::settings::{Flags, TABLE};
 #[derive(Debug, Parser)]
 #[command(no_binary_name = true, disable_help_flag = true, disable_version_flag = true)]
 pub(super) struct ServeOptions {
+    // `Flags` skips the options that `Globals` has already added.
+    #[command(flatten)]
+    pub(super) globals: Globals,
     #[command(flatten)]
     pub(super) flags: Flags,
     #[arg(long, env = "REMEX_CONFIG")]
@@ -22,8 +25,6 @@ pub(super) struct ServeOptions {
     /// Stops the node at the end of standard input. `remex dev` uses this option.
     #[arg(long, hide = true)]
     pub(super) exit_with_parent: bool,
-    #[command(flatten)]
-    pub(super) globals: Globals,
 }
 
 impl ServeOptions {

@@ -7,6 +7,7 @@ use http::request::Parts;
 use http::uri::Authority;
 
 use super::Shared;
+use super::certificates::with_expiry;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{ClusterBody, NodeBody, StatusBody, VersionBody};
@@ -20,7 +21,7 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &ClusterBody::from(shared.admin.cluster()))
+    response::info(&uri, &with_expiry(&shared, ClusterBody::from(shared.admin.cluster())))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
@@ -72,6 +73,7 @@ GET POST        /v1/cluster/members           list the members, add one
 GET DELETE      /v1/cluster/members/{name}    show or remove a member
 POST            /v1/cluster/members/{name}/promote   also /demote
 POST            /v1/cluster/leader/transfer   transfer leadership
+POST            /v1/cluster/join-tokens       create a token for a new node
 GET PUT         /v1/settings        limits and retention, equal on all nodes
 GET PUT DELETE  /v1/settings/{name}           show, change or remove a setting
 POST            /v1/auth/login      get a token for a password

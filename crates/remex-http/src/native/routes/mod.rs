@@ -6,6 +6,7 @@
 mod auth;
 mod batch;
 mod body;
+mod certificates;
 mod cluster;
 mod collection;
 mod errors;
@@ -81,6 +82,7 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
         )
         .route("/v1/cluster/members/{member}/promote", only(POST, post(members::promote)))
         .route("/v1/cluster/members/{member}/demote", only(POST, post(members::demote)))
+        .route("/v1/cluster/join-tokens", only(POST, post(certificates::create_join_token)))
         .route("/v1/cluster/leader/transfer", only(POST, post(members::transfer)))
         .route(
             "/v1/settings",

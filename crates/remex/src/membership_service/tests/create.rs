@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 
 use super::super::claim::Claim;
 use super::*;
+use crate::Security;
 use crate::listener;
 use crate::peer_protocol::port::PeerPort;
 
@@ -201,7 +202,15 @@ async fn interrupted_claim_is_repeated() {
     // crashes before it stores this id itself.
     let request = PeerRequest::Claim { cluster, id: reserved };
     for address in &list[..2] {
-        let response = send_request(&third.handshake(), address, None, &request, TIMEOUT).await;
+        let response = send_request(
+            &Security::default(),
+            &third.handshake(),
+            address,
+            None,
+            &request,
+            TIMEOUT,
+        )
+        .await;
         let reply = response.unwrap().1;
         assert!(matches!(reply, PeerResponse::Accepted | PeerResponse::Joined { .. }), "{reply:?}");
     }
@@ -278,7 +287,10 @@ async fn promise_ends_if_creator_lost_its_disk() {
     }
     let request = PeerRequest::Promise { cluster: OURS, members };
     let creator = nodes[0].membership_service().handshake();
-    let (_, reply) = send_request(&creator, &list[1], None, &request, TIMEOUT).await.unwrap();
+    let (_, reply) =
+        send_request(&Security::default(), &creator, &list[1], None, &request, TIMEOUT)
+            .await
+            .unwrap();
     assert_eq!(reply, PeerResponse::Accepted);
     for node in &mut nodes {
         node.kill().await;
@@ -315,7 +327,17 @@ async fn node_stores_claims_of_one_cluster_only() {
         let pending = Member { id, incarnation: Incarnation(0), ..stranger.local_member() };
         let members = vec![node.local_member(), stranger.local_member(), pending];
         let send = async |request| {
-            send_request(&stranger.handshake(), &list[0], None, &request, TIMEOUT).await.unwrap().1
+            send_request(
+                &Security::default(),
+                &stranger.handshake(),
+                &list[0],
+                None,
+                &request,
+                TIMEOUT,
+            )
+            .await
+            .unwrap()
+            .1
         };
         assert_eq!(send(PeerRequest::Promise { cluster, members }).await, PeerResponse::Accepted);
         for _ in 0..2 {

@@ -64,7 +64,14 @@ impl TestNode {
         status.set_membership(Arc::new(Membership::initial([local.clone()])));
         status.set_revision(Revision(revision));
         status.update(|snapshot| snapshot.leadership.role = Role::Leader);
-        let cluster = Cluster::new(cluster, local, 5, Arc::clone(&status), Marks::default());
+        let cluster = Cluster::new(
+            cluster,
+            local,
+            5,
+            Arc::clone(&status),
+            Marks::default(),
+            crate::Security::default(),
+        );
         self.membership_service.set_running(RunningReplica {
             cluster: Arc::new(cluster),
             inbox: Arc::clone(&inbox),

@@ -1,0 +1,76 @@
+//! `/v1/cluster/join-tokens`, and the expiry of the certificates in other responses.
+
+use axum::extract::{Request, State};
+use http::header::CACHE_CONTROL;
+use http::{HeaderValue, StatusCode};
+use jiff::Timestamp;
+use remex_model::{Error, ErrorCode, units};
+use serde::{Deserialize, Serialize};
+
+use super::{Shared, body};
+use crate::layers::{self, CurrentRequest};
+use crate::native::precondition;
+use crate::native::query::Query;
+use crate::native::response::{self, HandlerResult};
+use crate::state::ServerState;
+
+const HINT: &str = r#"the body is {"ttl":"15m"}, or empty for one hour"#;
+
+const TTL_MAX_S: u32 = 7 * 86_400;
+
+#[derive(Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct TokenRequest {
+    ttl: Option<String>,
+}
+
+pub(crate) async fn create_join_token(State(shared): Shared, request: Request) -> HandlerResult {
+    let (parts, body) = request.into_parts();
+    precondition::none(&parts.headers)?;
+    let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
+    let TokenRequest { ttl } = body::json(&shared, &parts, body, HINT).await?.unwrap_or_default();
+    let ttl = ttl.as_deref().unwrap_or("1h");
+    let ttl_s = units::duration(ttl).ok().and_then(|ttl| u32::try_from(ttl.as_secs()).ok());
+    let ttl_s = ttl_s.filter(|ttl_s| (1..=TTL_MAX_S).contains(ttl_s)).ok_or_else(|| {
+        let detail = format!("`ttl` is `{ttl}`, but must be a time from 1s to 7d");
+        Error::new(ErrorCode::BadRequest, detail).hint("use a time such as 15m")
+    })?;
+    let (current, deadline) = (CurrentRequest::get(), shared.deadline());
+    let context = current.context(deadline);
+    let (token, expires_s) =
+        layers::within(deadline, shared.admin.create_join_token(&context, ttl_s)).await?;
+    let body = serde_json::json!({"token": token, "expires": time(expires_s)});
+    let mut response = response::json(StatusCode::CREATED, &body, is_pretty);
+    response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
+    Ok(response)
+}
+
+#[derive(Serialize)]
+struct ExpiryBody {
+    expires: String,
+    ca_expires: String,
+    days_left: i64,
+}
+
+/// A response with the expiry of the certificates of this node, if the node has TLS.
+#[derive(Serialize)]
+pub(super) struct WithExpiry<T> {
+    #[serde(flatten)]
+    body: T,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    certificate: Option<ExpiryBody>,
+}
+
+pub(super) fn with_expiry<T>(shared: &ServerState, body: T) -> WithExpiry<T> {
+    let expiry = shared.tls.as_ref().map(|tls| tls.certificates.expiry());
+    let certificate = expiry.map(|expiry| ExpiryBody {
+        expires: time(expiry.node_s),
+        ca_expires: time(expiry.ca_s),
+        days_left: remex_tls::days_until(expiry.node_s.min(expiry.ca_s)),
+    });
+    WithExpiry { body, certificate }
+}
+
+fn time(time_s: i64) -> String {
+    Timestamp::from_second(time_s).unwrap_or(Timestamp::MAX).to_string()
+}

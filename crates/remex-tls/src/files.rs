@@ -1,0 +1,108 @@
+//! The names of certificate files, and reading and writing them.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Read, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+
+use crate::{Error, failed};
+
+/// Maximum size of a file. The list of all public CAs has about 250 KiB.
+const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+
+pub(crate) type Chain = Vec<CertificateDer<'static>>;
+
+/// The paths of a certificate, its key and the trusted CAs. All files have the format PEM.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Files {
+    /// The certificate, followed by any intermediate certificates.
+    pub cert: PathBuf,
+    /// The private key of the certificate.
+    pub key: PathBuf,
+    /// The certificates of all trusted CAs.
+    pub cacert: PathBuf,
+    /// The private key of a CA. Only join tokens need this file.
+    pub ca_key: Option<PathBuf>,
+}
+
+impl Files {
+    /// Returns the files of a node in a directory of `remex cert init`.
+    pub fn of_node(directory: &Path, name: &str) -> Self {
+        Self {
+            cert: directory.join(format!("{name}.crt")),
+            key: directory.join(format!("{name}.key")),
+            cacert: directory.join("ca.crt"),
+            ca_key: Some(directory.join("ca.key")),
+        }
+    }
+
+    /// Returns the files of a user in a directory of `remex cert init`.
+    pub fn of_client(directory: &Path, user: &str) -> Self {
+        Self::of_node(directory, &format!("client-{user}"))
+    }
+
+    /// Returns the files of the CA in a directory of `remex cert init`.
+    pub fn of_ca(directory: &Path) -> Self {
+        Self::of_node(directory, "ca")
+    }
+}
+
+pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
+    if read.map_err(failed(format!("cannot read {}", path.display())))? as u64 > FILE_BYTES_MAX {
+        return Err(Error(format!("{} has more than {FILE_BYTES_MAX} bytes", path.display())));
+    }
+    Ok(bytes)
+}
+
+/// Returns at least one certificate.
+pub(crate) fn read_chain(path: &Path) -> Result<Chain, Error> {
+    let chain = CertificateDer::pem_slice_iter(&read(path)?).collect::<Result<Chain, _>>();
+    chain.ok().filter(|chain| !chain.is_empty()).ok_or_else(|| {
+        Error(format!("{} is not a complete certificate file in PEM format", path.display()))
+    })
+}
+
+pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
+    // The error of the parser can quote a line of the key.
+    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|_quotes_key| {
+        Error(format!("{} contains no unencrypted private key in PEM format", path.display()))
+    })
+}
+
+pub(crate) fn write_chain(path: &Path, chain: &[CertificateDer<'_>]) -> Result<(), Error> {
+    write(path, &chain.iter().map(|der| pem("CERTIFICATE", der)).collect::<String>(), 0o644)
+}
+
+pub(crate) fn write_key(path: &Path, der: &[u8]) -> Result<(), Error> {
+    write(path, &pem("PRIVATE KEY", der), 0o600)
+}
+
+fn pem(label: &str, der: &[u8]) -> String {
+    let lines: Vec<String> = der.chunks(48).map(|line| STANDARD.encode(line)).collect();
+    format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n"))
+}
+
+/// Replaces a file in one step, so that a running node never reads a part of the file.
+fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
+    let replace = || -> io::Result<()> {
+        let path = std::path::absolute(path)?;
+        let directory = path.parent().unwrap_or(&path);
+        DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        let new = path.with_added_extension("new");
+        // A file from an interrupted write could have other permissions.
+        fs::remove_file(&new).ok();
+        let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+        file.write_all(text.as_bytes())?;
+        file.sync_all()?;
+        fs::rename(&new, &path)?;
+        File::open(directory)?.sync_all()
+    };
+    replace().map_err(failed(format!("cannot write {}", path.display())))
+}

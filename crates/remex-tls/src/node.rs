@@ -1,0 +1,287 @@
+//! The certificates of a running node, which can change at any time.
+
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+use std::{fmt, io};
+
+use rustls::client::Resumption;
+use rustls::pki_types::UnixTime;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{ClientConfig, ServerConfig};
+use tokio::net::TcpStream;
+use tokio::sync::watch;
+
+use crate::files::{self, Chain};
+use crate::verifier::{self, NodeVerifier, client_builder, provider};
+use crate::{Authority, Certificate, ClientTls, Error, Files, Kind, Stream, Subject, failed};
+
+/// Interval of the check whether the certificate of an open connection has expired.
+const EXPIRY_CHECK: Duration = Duration::from_secs(60);
+
+/// When the certificates of a node expire, in seconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Expiry {
+    /// Expiry of the certificate of the node.
+    pub node_s: i64,
+    /// Expiry of the CA that has signed the certificate of the node.
+    pub ca_s: i64,
+}
+
+/// One valid state of the files.
+struct Loaded {
+    chain: Chain,
+    trusted: Chain,
+    subject: Subject,
+    expiry: Expiry,
+    verifier: Arc<dyn ClientCertVerifier>,
+    for_any_client: Arc<ServerConfig>,
+    for_known_clients: Arc<ServerConfig>,
+    for_peers: Arc<ServerConfig>,
+    for_new_nodes: Arc<ServerConfig>,
+    to_peers: Arc<ClientConfig>,
+    to_client_ports: ClientTls,
+}
+
+/// The certificate, the key and the trusted CAs of a node.
+pub struct NodeTls {
+    files: Files,
+    loaded: watch::Sender<Arc<Loaded>>,
+    /// Held during a reload, so that older files never replace newer ones.
+    reloading: Mutex<()>,
+}
+
+impl fmt::Debug for NodeTls {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.files.fmt(formatter)
+    }
+}
+
+impl NodeTls {
+    /// Reads the files.
+    ///
+    /// # Errors
+    /// Fails unless the files contain a valid node certificate of a trusted CA, and its key.
+    pub fn load(files: Files) -> Result<Arc<Self>, Error> {
+        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files)?));
+        Ok(Arc::new(Self { files, loaded, reloading: Mutex::default() }))
+    }
+
+    /// Reads the files again. New connections use the new certificates.
+    ///
+    /// # Errors
+    /// Fails like [`NodeTls::load`], or if the certificate names another node. The old certificates stay in use.
+    pub fn reload(&self) -> Result<(), Error> {
+        let _reloading = self.reloading.lock().unwrap_or_else(PoisonError::into_inner);
+        let (old, Files { cert, cacert, .. }) = (self.current(), &self.files);
+        if files::read_chain(cert)? == old.chain && files::read_chain(cacert)? == old.trusted {
+            return Ok(());
+        }
+        let new = Loaded::read(&self.files)?;
+        let (name, own) = (&new.subject.name, &old.subject.name);
+        if name != own {
+            return Err(Error(format!("{} belongs to {name}, not to {own}", cert.display())));
+        }
+        let (days_left, trusted_cas) = (crate::days_until(new.expiry.node_s), new.trusted.len());
+        self.loaded.send_replace(Arc::new(new));
+        tracing::info!(days_left, trusted_cas, "loaded new certificates");
+        Ok(())
+    }
+
+    fn current(&self) -> Arc<Loaded> {
+        Arc::clone(&self.loaded.borrow())
+    }
+
+    /// Returns the paths of the files.
+    pub fn files(&self) -> &Files {
+        &self.files
+    }
+
+    /// Returns the name and the hosts in the certificate.
+    pub fn subject(&self) -> Subject {
+        self.current().subject.clone()
+    }
+
+    /// Returns when the certificates in use expire.
+    pub fn expiry(&self) -> Expiry {
+        self.current().expiry
+    }
+
+    /// Reads the CA. Returns `None` if this node does not have the key of a trusted CA.
+    pub fn authority(&self) -> Option<Authority> {
+        Authority::read(&self.files.cacert, self.files.ca_key.as_ref()?).ok()
+    }
+
+    /// Returns the settings for requests to the client ports of other nodes.
+    pub fn client(&self) -> ClientTls {
+        self.current().to_client_ports.clone()
+    }
+
+    /// Starts TLS with an HTTP client. Returns the certificate of the client, if it has sent one.
+    ///
+    /// # Errors
+    /// Fails if the handshake fails, for example because the client certificate is not trusted.
+    pub async fn accept_client(
+        &self,
+        socket: TcpStream,
+        requires_certificate: bool,
+    ) -> io::Result<(Stream, Option<Verified>)> {
+        let (loaded, changes) = self.subscribe();
+        let config =
+            if requires_certificate { &loaded.for_known_clients } else { &loaded.for_any_client };
+        let stream = Stream::accept(Arc::clone(config), socket).await?;
+        let verified = Verified::of(&stream, changes)?;
+        Ok((stream, verified))
+    }
+
+    /// Starts TLS with a node that has connected to this node.
+    ///
+    /// # Errors
+    /// Fails unless the other end has a trusted node certificate.
+    pub async fn accept_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
+        let (loaded, changes) = self.subscribe();
+        require_node(Stream::accept(Arc::clone(&loaded.for_peers), socket).await?, changes)
+    }
+
+    /// Starts TLS on a connection that this node has opened to another node.
+    ///
+    /// # Errors
+    /// Fails unless the other end has a trusted node certificate.
+    pub async fn connect_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
+        let (loaded, changes) = self.subscribe();
+        require_node(verifier::connect(Arc::clone(&loaded.to_peers), socket).await?, changes)
+    }
+
+    /// Starts TLS with a node that wants to send a join token. That node is not authenticated.
+    ///
+    /// # Errors
+    /// Fails if the handshake fails.
+    pub async fn accept_new_node(&self, socket: TcpStream) -> io::Result<Stream> {
+        Stream::accept(Arc::clone(&self.current().for_new_nodes), socket).await
+    }
+
+    fn subscribe(&self) -> (Arc<Loaded>, Changes) {
+        let changes = self.loaded.subscribe();
+        (self.current(), changes)
+    }
+}
+
+type Changes = watch::Receiver<Arc<Loaded>>;
+
+fn require_node(stream: Stream, changes: Changes) -> io::Result<(Stream, Verified)> {
+    match Verified::of(&stream, changes)? {
+        Some(verified) if verified.subject.kind == Kind::Node => Ok((stream, verified)),
+        _ => Err(io::Error::other("the certificate belongs to a client, not to a node")),
+    }
+}
+
+/// The verified certificate of the other end of a connection.
+pub struct Verified {
+    /// The owner of the certificate.
+    pub subject: Subject,
+    chain: Chain,
+    changes: Changes,
+}
+
+impl fmt::Debug for Verified {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.subject.fmt(formatter)
+    }
+}
+
+impl Verified {
+    fn of(stream: &Stream, changes: Changes) -> io::Result<Option<Self>> {
+        let Some(chain @ [first, ..]) = stream.remote_chain() else { return Ok(None) };
+        let subject = Certificate::parse(first).map_err(io::Error::other)?.subject;
+        Ok(Some(Self { subject, chain: chain.to_vec(), changes }))
+    }
+
+    /// Returns once the certificate has expired or its CA is no longer trusted. The caller then closes the
+    /// connection. Never returns for a connection without a certificate.
+    pub async fn distrusted(verified: Option<Self>) {
+        let Some(Self { chain, mut changes, .. }) = verified else {
+            return std::future::pending().await;
+        };
+        while !matches!(tokio::time::timeout(EXPIRY_CHECK, changes.changed()).await, Ok(Err(_))) {
+            let verifier = Arc::clone(&changes.borrow().verifier);
+            if verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()).is_err() {
+                return;
+            }
+        }
+    }
+}
+
+impl Loaded {
+    fn read(files: &Files) -> Result<Self, Error> {
+        let (chain, trusted) = (files::read_chain(&files.cert)?, files::read_chain(&files.cacert)?);
+        let (cert, cacert) = (files.cert.display(), files.cacert.display());
+        let Certificate { subject, expires_s, .. } =
+            Certificate::parse(&chain[0]).map_err(failed(&cert))?;
+        if subject.kind != Kind::Node {
+            return Err(Error(format!(
+                "{cert} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA"
+            )));
+        }
+        let nodes = NodeVerifier::new(&trusted);
+        let clients =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&nodes.roots), provider());
+        let optional = clients.clone().allow_unauthenticated().build().map_err(failed(&cacert))?;
+        let verifier = clients.build().map_err(failed(&cacert))?;
+        nodes
+            .verify(&chain[0], &chain[1..])
+            .and_then(|()| verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()))
+            .map_err(failed(format!("{cert} is not valid for the CAs in {cacert}")))?;
+        let key = CertifiedKey::from_der(chain.clone(), files::read_key(&files.key)?, &provider());
+        let key = key.map_err(failed(format!("cannot use {cert} with {}", files.key.display())))?;
+        let key = Arc::new(SingleCertAndKey::from(key));
+        let to_client_ports = client_builder()
+            .with_root_certificates(Arc::clone(&nodes.roots))
+            .with_client_cert_resolver(key.clone());
+        let mut to_peers = nodes.builder().with_client_cert_resolver(key.clone());
+        to_peers.resumption = Resumption::disabled();
+        let http = ["h2", "http/1.1", "http/1.0"];
+        Ok(Self {
+            expiry: Expiry {
+                node_s: expires_s,
+                ca_s: ca_expiry(&chain, &trusted).unwrap_or(expires_s),
+            },
+            for_any_client: server_config(&key, optional, &http),
+            for_known_clients: server_config(&key, Arc::clone(&verifier), &http),
+            for_peers: server_config(&key, Arc::clone(&verifier), &[]),
+            for_new_nodes: server_config(&key, WebPkiClientVerifier::no_client_auth(), &[]),
+            to_peers: Arc::new(to_peers),
+            to_client_ports: ClientTls(Arc::new(to_client_ports)),
+            chain,
+            trusted,
+            subject,
+            verifier,
+        })
+    }
+}
+
+/// Returns the earliest expiry of the intermediate certificates and the CA of a chain.
+fn ca_expiry(chain: &Chain, trusted: &Chain) -> Option<i64> {
+    let issuer = Certificate::parse(chain.last()?).ok()?.issuer;
+    let roots = trusted.iter().filter_map(|der| Certificate::parse(der).ok());
+    let root_s = roots.filter(|it| it.subject.name == issuer).map(|it| it.expires_s).max();
+    let intermediates = chain[1..].iter().filter_map(|der| Certificate::parse(der).ok());
+    intermediates.map(|it| it.expires_s).chain(root_s).min()
+}
+
+fn server_config(
+    key: &Arc<SingleCertAndKey>,
+    verifier: Arc<dyn ClientCertVerifier>,
+    protocols: &[&str],
+) -> Arc<ServerConfig> {
+    let mut config = ServerConfig::builder_with_provider(provider())
+        .with_safe_default_protocol_versions()
+        .expect("ring supports TLS 1.2 and 1.3")
+        .with_client_cert_verifier(verifier)
+        .with_cert_resolver(key.clone());
+    config.alpn_protocols = protocols.iter().map(|name| name.as_bytes().to_vec()).collect();
+    // A resumed session would skip the verification of the certificate.
+    config.session_storage = Arc::new(NoServerSessionStorage {});
+    config.send_tls13_tickets = 0;
+    Arc::new(config)
+}

@@ -1,0 +1,111 @@
+//! Creates join tokens, and the certificates of nodes that have a token. A member without the key of the CA passes
+//! these requests to the other members.
+
+use remex_model::{Error, ErrorCode, check_node_name};
+use remex_tls::{Authority, JoinToken, Subject, VALIDITY};
+
+use super::MembershipService;
+use crate::Security;
+use crate::cluster::Cluster;
+use crate::peer_protocol::client::send_request;
+use crate::peer_protocol::enroll::CaRequest;
+use crate::peer_protocol::handshake::Handshake;
+use crate::peer_protocol::request::{PeerRequest, PeerResponse};
+
+impl MembershipService {
+    /// Carries out a request on this node, or on another member that has the key of the CA.
+    pub(crate) async fn request_ca(&self, request: CaRequest) -> Result<PeerResponse, Error> {
+        if self.security.tls.is_none() {
+            return Err(Error::new(ErrorCode::Conflict, "join tokens need a cluster with TLS")
+                .hint("to turn on TLS, see: remex cert --help"));
+        }
+        let replica = self.running_replica().ok_or_else(unavailable)?;
+        let cluster = &replica.cluster;
+        if let Some(authority) = self.authority() {
+            return carry_out(&authority, cluster, request);
+        }
+        // A token must never travel without encryption.
+        let only_tls = Security { transition: false, ..self.security.clone() };
+        let (request, limit) = (PeerRequest::Ca(request), self.timeouts.request);
+        for peer in cluster.peers().values() {
+            if peer.is_provisional() || !cluster.is_alive(peer) {
+                continue;
+            }
+            let (member, handshake) = (peer.info().member, self.handshake());
+            let address = &member.peer_address;
+            match send_request(&only_tls, &handshake, address, Some(&member), &request, limit).await
+            {
+                Ok((_, PeerResponse::Error(error))) if error.code == ErrorCode::NotReady => {}
+                Ok((_, PeerResponse::Error(error))) => return Err(error),
+                Ok((_, response)) => return Ok(response),
+                Err(reason) => {
+                    tracing::debug!(member = %member.name, %reason, "member did not respond to a request for the CA")
+                }
+            }
+        }
+        Err(unavailable())
+    }
+
+    /// Handles a request that another member has passed on. The listener has verified the certificate of the sender.
+    pub(crate) fn handle_ca_request(
+        &self,
+        from: &Handshake,
+        request: CaRequest,
+    ) -> Result<PeerResponse, Error> {
+        let replica = self.running_replica().ok_or_else(unavailable)?;
+        let membership = replica.cluster.membership();
+        if membership.get(from.node.id).is_none_or(|(member, _)| member.name != from.node.name) {
+            return Err(unavailable());
+        }
+        carry_out(&self.authority().ok_or_else(unavailable)?, &replica.cluster, request)
+    }
+
+    fn authority(&self) -> Option<Authority> {
+        self.security.tls.as_ref()?.authority()
+    }
+}
+
+/// Strangers can receive this error, so it contains no names.
+fn unavailable() -> Error {
+    Error::new(ErrorCode::NotReady, "no running member has both a leader and the key of the CA")
+        .hint("copy ca.key into the --tls directory of one member")
+        .retry_after(1000)
+}
+
+fn carry_out(
+    authority: &Authority,
+    cluster: &Cluster,
+    request: CaRequest,
+) -> Result<PeerResponse, Error> {
+    let (token, name, hosts, public_key) = match request {
+        CaRequest::CreateToken { ttl_s } => {
+            return Ok(PeerResponse::JoinToken(JoinToken::create(
+                authority,
+                cluster.id.get(),
+                ttl_s,
+            )));
+        }
+        CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
+    };
+    let invalid = |detail: String| Error::new(ErrorCode::BadRequest, detail);
+    if !token.is_valid(authority, cluster.id.get()) {
+        return Err(invalid("the join token is invalid or has expired".to_owned()));
+    }
+    check_node_name(&name).map_err(invalid)?;
+    let membership = cluster.membership();
+    // Without a leader, this node may not know all members.
+    if cluster.leader().is_none() || membership.is_empty() {
+        return Err(unavailable());
+    }
+    if membership.named(&name).is_some() {
+        let detail = format!("the cluster already has a member with the name {name}");
+        return Err(Error::new(ErrorCode::MemberExists, detail).hint(format!(
+            "choose another --name, or remove the member first: remex cluster remove {name}"
+        )));
+    }
+    let subject = Subject::node(&name, hosts);
+    let certificate = authority.sign(&subject, &public_key, VALIDITY);
+    let certificate = certificate.map_err(|error| invalid(error.to_string()))?;
+    tracing::info!(node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token");
+    Ok(PeerResponse::Certificate(certificate))
+}

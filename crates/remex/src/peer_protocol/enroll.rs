@@ -1,0 +1,105 @@
+//! A new node exchanges a join token for its certificate. The private key never leaves the new node.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use remex_model::{DecodeError, Decoder, Encoder, Error, ErrorCode};
+use remex_tls::{Files, JoinToken, NewKey, Subject};
+use tokio::net::TcpStream;
+
+use super::authenticate::{self, JOIN_TOKEN};
+use super::frame;
+use super::request::{PeerRequest, PeerResponse};
+
+/// Time limit of one attempt.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// A request that needs the private key of the CA.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum CaRequest {
+    CreateToken { ttl_s: u32 },
+    Sign { token: JoinToken, name: String, hosts: Vec<String>, public_key: Vec<u8> },
+}
+
+impl CaRequest {
+    pub(super) fn encode(&self, encoder: &mut Encoder<'_>) {
+        match self {
+            Self::CreateToken { ttl_s } => {
+                encoder.u8(0);
+                encoder.u32(*ttl_s);
+            }
+            Self::Sign { token, name, hosts, public_key } => {
+                encoder.u8(1);
+                encoder.bytes(token.reveal().as_bytes());
+                encoder.bytes(name.as_bytes());
+                encoder.count(hosts.len());
+                hosts.iter().for_each(|host| encoder.bytes(host.as_bytes()));
+                encoder.bytes(public_key);
+            }
+        }
+    }
+
+    pub(super) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+        match decoder.u8("request to the CA")? {
+            0 => Ok(Self::CreateToken { ttl_s: decoder.u32("time to live")? }),
+            1 => Ok(Self::Sign {
+                token: decode_token(decoder)?,
+                name: decoder.text("name")?,
+                hosts: decoder.list(4, "number of hosts", |decoder| decoder.text("host"))?,
+                public_key: decoder.bytes("public key")?.to_vec(),
+            }),
+            other => Err(DecodeError::unknown("request to the CA", other)),
+        }
+    }
+}
+
+pub(super) fn decode_token(decoder: &mut Decoder) -> Result<JoinToken, DecodeError> {
+    decoder.text("join token")?.parse().ok().ok_or(DecodeError::Truncated("join token"))
+}
+
+/// Creates a private key, and requests its certificate from the member at a peer address. Writes the key, the
+/// certificate and the trusted CAs to `files`.
+///
+/// # Errors
+/// [`ErrorCode::NotReady`] if a retry or another member can succeed. Another code if the token is invalid, a member
+/// has the name, or a file cannot be written.
+pub async fn enroll(
+    address: &str,
+    token: &JoinToken,
+    node: &Subject,
+    files: &Files,
+) -> Result<(), Error> {
+    let internal = |error: remex_tls::Error| Error::new(ErrorCode::Internal, error.to_string());
+    let key = NewKey::generate().map_err(internal)?;
+    let Subject { name, hosts, .. } = node.clone();
+    let request =
+        CaRequest::Sign { token: token.clone(), name, hosts, public_key: key.public_key() };
+    let exchange = async {
+        let mut socket = TcpStream::connect(address).await?;
+        let accepted = authenticate::request(&mut socket, JOIN_TOKEN).await?;
+        accepted.ok_or_else(|| io::Error::other("the node runs without TLS"))?;
+        let mut stream = token.connect(socket).await?;
+        frame::write(&mut stream, |out| PeerRequest::Ca(request).encode(out)).await?;
+        let payload =
+            frame::read(&mut stream, &mut BytesMut::new(), frame::HANDSHAKE_BYTES_MAX).await?;
+        PeerResponse::decode(payload).map_err(io::Error::other)
+    };
+    match frame::within(TIMEOUT, exchange).await {
+        Ok(PeerResponse::Certificate(certificate)) => token
+            .store_trusted(files)
+            .and_then(|()| key.store(files, &certificate))
+            .map_err(internal),
+        Ok(PeerResponse::Error(error)) => Err(error),
+        Ok(other) => {
+            Err(Error::new(ErrorCode::Internal, format!("unexpected response: {other:?}")))
+        }
+        Err(error) => Err(match remex_tls::explain_refusal(&error) {
+            Some(reason) => Error::new(
+                ErrorCode::OtherCluster,
+                format!("the join token does not match the node: {reason}"),
+            ),
+            None => Error::new(ErrorCode::NotReady, error.to_string()),
+        }),
+    }
+}

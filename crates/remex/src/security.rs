@@ -1,0 +1,52 @@
+//! How a node authenticates other nodes, and the task that keeps its certificates current.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use remex_tls::{EXPIRY_WARNING_DAYS, NodeTls, PeerSecret, days_until};
+
+/// Interval in which a node reads its certificate files.
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Invalid files are reported after this many reads. A certificate and its key cannot be replaced in one step.
+const FAILED_READS_MAX: u32 = 3;
+
+/// How a node authenticates other nodes. The node uses only the strongest method that it has: TLS, then the peer
+/// secret, then no authentication.
+#[derive(Clone, Debug, Default)]
+pub struct Security {
+    /// The certificate of the node. The node reloads the files when they change.
+    pub tls: Option<Arc<NodeTls>>,
+    /// The secret that all nodes know.
+    pub peer_secret: Option<PeerSecret>,
+    /// Whether the node also uses its second strongest method, so that a running cluster can change node by node.
+    pub transition: bool,
+}
+
+/// Reloads the certificates when their files change, and warns once a day before they expire. Never returns.
+pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
+    let (mut failed_reads, mut warned_days) = (0_u32, None);
+    loop {
+        let expiry = tls.expiry();
+        let days_left = days_until(expiry.node_s.min(expiry.ca_s));
+        if days_left < EXPIRY_WARNING_DAYS && warned_days.replace(days_left) != Some(days_left) {
+            let files = tls.files();
+            let file = if expiry.ca_s < expiry.node_s { &files.cacert } else { &files.cert };
+            tracing::warn!(
+                file = %file.display(), days_left,
+                "certificate expires soon, and then connections to this node fail; to replace it, see: \
+                 remex cert rotate --help"
+            );
+        }
+        tokio::time::sleep(RELOAD_INTERVAL).await;
+        let tls = Arc::clone(&tls);
+        let Ok(Err(reason)) = tokio::task::spawn_blocking(move || tls.reload()).await else {
+            failed_reads = 0;
+            continue;
+        };
+        failed_reads = failed_reads.saturating_add(1);
+        if failed_reads == FAILED_READS_MAX {
+            tracing::warn!(%reason, "cannot load the new certificates; the old ones stay in use");
+        }
+    }
+}

@@ -109,7 +109,7 @@ pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
     cargo("crash", &[&test, filter.as_slice(), &quietly].concat(), &variables)
 }
 
-/// Runs the tests that need other programs: etcd, curl and Python.
+/// Runs the tests that need other programs: etcd, openssl, sslyze, curl and Python.
 ///
 /// # Errors
 /// Fails if a test fails, a program is not installed, or an argument is unknown.
@@ -122,7 +122,7 @@ pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
     let test = ["test", "--locked", "--package", "remex-cli", "--test", "dialects", "--"];
     cargo("browser", &[&test[..], &["browser::"], &ignored].concat(), &[])?;
     let test = ["test", "--locked", "--package", "remex-cli", "--test", "cluster", "--"];
-    cargo("documents", &[&test[..], &["documents::"], &ignored].concat(), &[])
+    cargo("documents", &[&test[..], &["documents::", "tls_tools::"], &ignored].concat(), &[])
 }
 
 /// Builds an earlier commit, and upgrades a cluster from it to the current program while clients

@@ -172,8 +172,10 @@ pub(crate) fn table(heading: &[&str], mut rows: Vec<Vec<String>>) -> String {
 }
 
 /// Formats pairs of a name and a value, one pair per line.
-pub(crate) fn fields<const N: usize>(fields: [(&str, String); N]) -> String {
-    columns(&fields.map(|(name, value)| vec![name.to_owned(), value]))
+pub(crate) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) -> String {
+    columns(
+        &fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>(),
+    )
 }
 
 fn columns(rows: &[Vec<String>]) -> String {

@@ -34,6 +34,8 @@ mod settings;
 mod shutdown;
 mod slow_disks;
 mod snapshots;
+mod tls;
+mod tls_tools;
 mod transactions;
 mod users;
 mod watch;

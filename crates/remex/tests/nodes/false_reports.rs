@@ -13,13 +13,13 @@ use super::cluster::TestCluster;
 use super::{TIMEOUT, put, value};
 
 const REPLICATE: u8 = 0;
-const ASK: u8 = 1;
+pub(super) const ASK: u8 = 1;
 
 /// No log has so many entries.
 const HUGE: u64 = 1 << 62;
 
 /// The first frame of a connection between nodes.
-fn handshake(purpose: u8, cluster: u64, node: &Member) -> Vec<u8> {
+pub(super) fn handshake(purpose: u8, cluster: u64, node: &Member) -> Vec<u8> {
     let mut out = Vec::new();
     let mut encoder = Encoder::new(&mut out);
     encoder.u32(u32::from_le_bytes(*b"RMXP"));
@@ -31,11 +31,13 @@ fn handshake(purpose: u8, cluster: u64, node: &Member) -> Vec<u8> {
     [1, HUGE, HUGE].into_iter().for_each(|number| encoder.u64(number));
     encoder.bytes(b"0.1.0");
     // The oldest and the newest supported version, and no extensions.
-    [1, 2, 0].into_iter().for_each(|number| encoder.u32(number));
+    [1, remex_model::SupportedVersions::OWN.newest.0, 0]
+        .into_iter()
+        .for_each(|number| encoder.u32(number));
     out
 }
 
-async fn send(stream: &mut TcpStream, payload: &[u8]) {
+pub(super) async fn send(stream: &mut (impl AsyncWriteExt + Unpin), payload: &[u8]) {
     let length = u32::try_from(payload.len()).expect("a short frame");
     let mut frame = length.to_le_bytes().to_vec();
     frame.extend_from_slice(&crc32c::crc32c(payload).to_le_bytes());
@@ -44,14 +46,19 @@ async fn send(stream: &mut TcpStream, payload: &[u8]) {
 }
 
 /// Connects to a node. Returns its reply without the frame header.
-async fn connect(address: &str, handshake: &[u8]) -> (TcpStream, Vec<u8>) {
+pub(super) async fn connect(address: &str, handshake: &[u8]) -> (TcpStream, Vec<u8>) {
     let mut stream = TcpStream::connect(address).await.expect("the node runs");
     send(&mut stream, handshake).await;
-    let length = stream.read_u32_le().await.expect("a reply");
-    stream.read_u32_le().await.expect("a checksum");
-    let mut reply = vec![0; length as usize];
-    stream.read_exact(&mut reply).await.expect("a complete reply");
+    let reply = receive(&mut stream).await.expect("a reply");
     (stream, reply)
+}
+
+/// Returns the payload of the next frame, or `None` at the end of the connection.
+pub(super) async fn receive(stream: &mut (impl AsyncReadExt + Unpin)) -> Option<Vec<u8>> {
+    let mut payload = vec![0; stream.read_u32_le().await.ok()? as usize];
+    stream.read_u32_le().await.expect("a checksum");
+    stream.read_exact(&mut payload).await.expect("a complete frame");
+    Some(payload)
 }
 
 /// Returns the id of a node's cluster, and the member that the node is.
@@ -83,10 +90,10 @@ fn raft_message(kind: Kind, from: NodeId, to: NodeId, term: u64) -> Vec<u8> {
     out
 }
 
-/// Connects to a node as the member `liar`, and sends false reports until the node has read all of them.
-async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members: &[NodeId]) {
+/// Opens a connection for the Raft messages of a stopped member.
+pub(super) async fn connect_as(address: &str, cluster: u64, liar: &Member) -> TcpStream {
     let begin = Instant::now();
-    let mut stream = loop {
+    loop {
         let (stream, reply) = connect(address, &handshake(REPLICATE, cluster, liar)).await;
         if reply[0] == 0 {
             break stream;
@@ -94,7 +101,12 @@ async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members
         // The node may not have noticed yet that the real member has stopped.
         assert!(begin.elapsed() < TIMEOUT, "refused: {}", String::from_utf8_lossy(&reply));
         tokio::time::sleep(Duration::from_millis(50)).await;
-    };
+    }
+}
+
+/// Connects to a node as the member `liar`, and sends false reports until the node has read all of them.
+async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members: &[NodeId]) {
+    let mut stream = connect_as(address, cluster, liar).await;
     for (term, index) in [(1, HUGE), (HUGE, 1)] {
         let mark = Mark { term: Term(term), index: Index(index) };
         let marks = members.iter().map(|&id| (id, mark)).collect::<Marks>();

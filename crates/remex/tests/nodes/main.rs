@@ -1,9 +1,11 @@
 //! Tests of complete nodes in one process, with real sockets and files.
 
+mod authentication;
 mod basics;
 mod cluster;
 mod conflict;
 mod data_dirs;
+mod false_frames;
 mod false_reports;
 mod first_start;
 mod membership;

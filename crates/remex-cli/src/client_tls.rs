@@ -52,6 +52,16 @@ impl TlsOptions {
         })
     }
 
+    /// Adds the options to a hint that ends with an `https://` endpoint, so that its command works as printed.
+    pub(crate) fn complete_hint(&self, mut failure: Failure) -> Failure {
+        if let Some(hint) = &mut failure.hint
+            && hint.rsplit_once(" -e https://").is_some_and(|(_, rest)| !rest.contains(' '))
+        {
+            hint.push_str(&self.as_arguments());
+        }
+        failure
+    }
+
     /// Returns the options for a command line of `remex` or `curl`, each after a space.
     pub(crate) fn as_arguments(&self) -> String {
         let files = self.files().into_iter();

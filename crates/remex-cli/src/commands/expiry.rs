@@ -35,5 +35,5 @@ pub(super) async fn warnings(cluster: &Cluster, session: &Session<'_>) -> Vec<St
         (expiry.days_left < EXPIRY_WARNING_DAYS).then_some(line)
     };
     let members = cluster.members.iter().filter(|_| cluster.certificate.is_some());
-    join_all(members.map(|member| warning(member))).await.into_iter().flatten().collect()
+    join_all(members.map(warning)).await.into_iter().flatten().collect()
 }

@@ -44,7 +44,7 @@ use crate::shell;
 /// Runs the command of a command line.
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let globals = &cli.globals;
-    match cli.command {
+    let result = match cli.command {
         Command::Serve(serve) => serve.run(globals),
         Command::Dev(dev) => dev.run(globals),
         Command::As(imitate) => imitate.run(globals),
@@ -67,7 +67,8 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Cert(cert) => cert.run(globals),
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
-    }
+    };
+    result.map_err(|failure| globals.tls.complete_hint(failure))
 }
 
 /// Runs a command until it returns or the user presses Ctrl-C.

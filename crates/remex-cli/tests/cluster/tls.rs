@@ -195,6 +195,7 @@ fn client_certificate_names_user_and_expiry_is_reported() {
     };
     let without = remex_on(node, &dir, "get a");
     assert!(without.stderr.contains("requires a client certificate"), "{without:?}");
+    assert!(with("client-root", "get a").stderr.contains("--cacert"), "the hint needs the option");
     expect_success(with("client-root", "auth enable"));
     expect_success(with("client-root", "auth user add ada --no-password"));
     assert!(expect_success(with("client-ada", "auth whoami")).contains("ada"));

@@ -9,7 +9,6 @@ use remex_model::{
 };
 use remex_replica::{Damage, Damaged, Step};
 use tokio::io::AsyncWriteExt;
-use tokio::io::AsyncWriteExt;
 
 use super::*;
 use crate::Security;
@@ -372,4 +371,10 @@ async fn idle_clients_do_not_keep_other_nodes_out() {
     .await;
     assert!(response.is_ok(), "{:?}", response.err());
     assert_eq!(idle[0].read(&mut [0]).await.unwrap(), 0, "the oldest connection is closed");
+}
+
+#[test]
+fn flood_from_one_address_does_not_close_handshakes_of_other_addresses() {
+    let addresses = [1, 2, 3, 2].map(|host| IpAddr::from([10, 0, 0, host]));
+    assert_eq!(first_of_most_frequent(addresses.into_iter()), Some(1));
 }

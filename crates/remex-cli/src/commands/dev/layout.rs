@@ -128,7 +128,7 @@ mod tests {
         let names = ["a", "b", "c"].map(str::to_owned).to_vec();
         let layout = Layout::new(names, vec![clients, peers, raftexample]).unwrap();
         let last = layout.members.last().unwrap();
-        assert_eq!(last.url(), "http://127.0.0.1:7500");
+        assert_eq!(local(last.client_port), "127.0.0.1:7500");
         assert_eq!(last.peer_address(), "127.0.0.1:7501");
         assert_eq!(last.dialects, [(dialect, 32_380)]);
     }

@@ -67,6 +67,11 @@ impl Bench {
         let report = bench::run(plan, show_progress).await;
         if let Some(rejected) = report.rejected {
             let message = format!("the server rejected the requests: {}", rejected.detail);
+            if ["unauthenticated", "denied"].contains(&rejected.code.as_str()) {
+                return Err(Failure::new(Exit::Denied, message).hint(
+                    "use --token-file with a token that may read and write the keys of --prefix",
+                ));
+            }
             let hint = rejected.hint.unwrap_or_default();
             return Err(Failure::new(Exit::Failure, message).hint(hint));
         }

@@ -20,20 +20,22 @@ use crate::session::Session;
 
 /// Manage users, roles and tokens
 #[derive(Debug, Args)]
-#[command(after_help = "\
+#[command(
+    disable_help_subcommand = true,
+    after_help = "\
 A user has roles, and a role has permissions for keys. The role root allows everything.
 Tokens also work before `remex auth enable`, so running clients can get their tokens first.
 
 Output formats: value (default), json.
 
 Examples:
-  remex auth enable > root.token
-  export REMEX_TOKEN_FILE=root.token
+  remex auth enable > root.token && export REMEX_TOKEN_FILE=root.token
   remex auth role add app
   remex auth role grant app read,write --prefix app/
   remex auth user add shop --role app --no-password
   remex auth token create shop > shop.token
-  remex auth check shop write app/config")]
+  remex auth check shop write app/config"
+)]
 pub(crate) struct Auth {
     #[command(subcommand)]
     action: Action,

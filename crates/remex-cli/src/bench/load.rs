@@ -39,7 +39,7 @@ struct Run {
 /// A failed request.
 #[derive(Clone, Debug)]
 pub(crate) struct Failed {
-    code: String,
+    pub(crate) code: String,
     pub(crate) detail: String,
     /// What the user can do if the request is invalid. `None` for other errors.
     pub(crate) hint: Option<String>,

@@ -43,6 +43,8 @@ Cluster:
   settings   Show or change settings that are equal on all nodes
   snapshot   Save, verify and restore the whole store as a file
   auth       Manage users, roles and tokens
+  audit      Show who changed what, and when
+  quota      Limit what a user or a prefix may use
   cert       Create, show and replace certificates for TLS
 Other:
   bench      Measure the speed of a cluster
@@ -110,6 +112,8 @@ pub(crate) enum Command {
     Settings(commands::settings::Settings),
     Snapshot(commands::snapshot::Snapshot),
     Auth(commands::auth::Auth),
+    Audit(commands::audit::Audit),
+    Quota(commands::quota::Quota),
     Cert(commands::cert::Cert),
     Bench(commands::bench::Bench),
     Version(commands::version::Version),

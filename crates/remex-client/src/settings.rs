@@ -1,4 +1,4 @@
-//! Settings of the cluster: `/v1/settings`.
+//! Settings of the cluster: `/v1/settings` and `/v1/quotas`.
 
 use http::Method;
 
@@ -16,6 +16,18 @@ pub enum SettingAction {
 }
 
 impl Call {
+    /// Creates a request that sets a quota. `json` is an object such as `{"prefix":"app/","keys":1000}`.
+    #[must_use]
+    pub fn set_quota(name: &str, json: String) -> Self {
+        Self::data_write(Method::PUT, format!("/v1/quotas/{}", Self::text(name)), None).body(json)
+    }
+
+    /// Creates a request that removes a quota.
+    #[must_use]
+    pub fn remove_quota(name: &str) -> Self {
+        Self::data_write(Method::DELETE, format!("/v1/quotas/{}", Self::text(name)), None)
+    }
+
     /// Creates a request for all settings.
     #[must_use]
     pub fn settings() -> Self {

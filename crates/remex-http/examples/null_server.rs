@@ -53,6 +53,7 @@ impl Service for Null {
             mod_revision: revision,
             version: 1,
             lease: 0,
+            owner: 0,
             time_ms: 0,
             value: self.value.clone(),
         };

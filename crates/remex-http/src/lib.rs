@@ -42,6 +42,7 @@ use std::sync::Arc;
 use axum::Router;
 
 pub use config::{LogControl, NonHttpProtocol, Options, PeerLookup, ServerConfig};
+pub use native::audit_lines;
 pub use server::{Listener, serve};
 pub use tls::{ServerTls, TlsClients};
 

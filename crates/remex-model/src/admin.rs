@@ -2,7 +2,9 @@
 
 use std::{fmt, io};
 
+use crate::audit::AuditPage;
 use crate::auth::Users;
+use crate::quota::QuotaUsage;
 use crate::{
     ClusterId, ClusterVersion, Context, Incarnation, Index, Metric, NodeId, QuorumView,
     ResultFuture, Revision, Term,
@@ -69,6 +71,33 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     ) -> ResultFuture<'a, (String, i64)> {
         let error = crate::Error::new(crate::ErrorCode::Conflict, "this node has no TLS");
         Box::pin(std::future::ready(Err(error)))
+    }
+    /// Returns the next records of the audit log, starting at a sequence number. By default, the log is empty.
+    ///
+    /// # Errors
+    /// Every error of a read. The caller needs the role root.
+    fn read_audit<'a>(
+        &'a self,
+        _context: &'a Context<'a>,
+        _from: u64,
+    ) -> ResultFuture<'a, AuditPage> {
+        Box::pin(std::future::ready(Ok(AuditPage::default())))
+    }
+    /// Adds an action to the audit log that an API has authorized and carried out by itself.
+    fn record_action<'a>(
+        &'a self,
+        _context: &'a Context<'a>,
+        _action: &'a str,
+        _detail: &'a str,
+    ) -> std::pin::Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(std::future::ready(()))
+    }
+    /// Returns all quotas with their usage. By default, the list is empty.
+    ///
+    /// # Errors
+    /// Every error of a read. The caller needs the role root.
+    fn quotas<'a>(&'a self, _context: &'a Context<'a>) -> ResultFuture<'a, Vec<QuotaUsage>> {
+        Box::pin(std::future::ready(Ok(Vec::new())))
     }
     /// Takes a snapshot of the whole state. Any node can start from it. Writes continue meanwhile.
     /// A linearizable snapshot contains every write that was acknowledged before the call. A stale one

@@ -83,6 +83,14 @@ impl<'a> Encoder<'a> {
     pub fn raw(&mut self, bytes: &[u8]) {
         self.out.put_slice(bytes);
     }
+
+    /// Appends a byte that shows whether a value follows, and the value.
+    pub fn option<T>(&mut self, value: Option<T>, encode: impl FnOnce(&mut Self, T)) {
+        self.bool(value.is_some());
+        if let Some(value) = value {
+            encode(self, value);
+        }
+    }
 }
 
 /// Reads encoded values from a buffer. Decoded byte strings share the memory of the buffer.
@@ -220,6 +228,18 @@ impl Decoder {
             let invalid = error.as_bytes()[error.utf8_error().valid_up_to()];
             DecodeError::unknown(field, invalid)
         })
+    }
+
+    /// Reads the encoding of [`Encoder::option`].
+    ///
+    /// # Errors
+    /// Fails if the input is too short, or if `decode` fails.
+    pub fn option<T>(
+        &mut self,
+        field: &'static str,
+        decode: impl FnOnce(&mut Self, &'static str) -> Result<T, DecodeError>,
+    ) -> Result<Option<T>, DecodeError> {
+        self.bool(field)?.then(|| decode(self, field)).transpose()
     }
 
     /// Returns the unread bytes.

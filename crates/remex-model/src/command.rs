@@ -23,6 +23,7 @@
 //!     8 revoke a lease:      u64 lease
 //!     9 change a setting:    u8 setting, bytes prefix, u8 has value, [u64 value]
 //!     11 change the rules:   see `auth`
+//!     12 quotas and audit:   see `admin_write`
 //! range: bytes start, u8 has end, [bytes end]
 //! ```
 //!
@@ -33,8 +34,8 @@ use bytes::Bytes;
 
 use crate::auth::RuleChange;
 use crate::{
-    ClusterVersion, Condition, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Origin,
-    Predicate, Revision, Setting, Transaction, Value,
+    AdminWrite, ClusterVersion, Condition, DecodeError, Decoder, Encoder, Key, KeyRange, Operation,
+    Origin, Predicate, Revision, Setting, Transaction, Value,
 };
 
 /// The newest version of the encoding.
@@ -169,6 +170,8 @@ pub enum Write {
     },
     /// Changes users, roles or tokens. It must be the only write, and ignores an idempotency key.
     Auth(Box<RuleChange>),
+    /// Changes a quota, or adds an audit record. It must be the only write.
+    Admin(Box<AdminWrite>),
 }
 
 impl Command {
@@ -317,6 +320,11 @@ impl Write {
     /// the same number, so it is part of the log format.
     pub const DELETE_RANGE_KEYS_MAX: u64 = 10_000;
 
+    /// Returns whether the audit log always records the write.
+    pub fn is_administrative(&self) -> bool {
+        matches!(self, Self::Set { .. } | Self::Auth(_) | Self::Admin(_))
+    }
+
     /// Returns whether the write permanently needs disk space. Deletes free it.
     pub fn needs_disk_space(&self) -> bool {
         match self {
@@ -330,6 +338,7 @@ impl Write {
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }
             | Self::Auth(_)
+            | Self::Admin(_)
             | Self::Set { .. } | Self::SetFirst { .. } => false,
         }
     }
@@ -346,6 +355,7 @@ impl Write {
             Self::GrantLease { .. }
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }
+            | Self::Admin(_)
             | Self::SetFirst { .. } => 0,
         }
     }
@@ -391,6 +401,10 @@ impl Write {
             Self::Auth(change) => {
                 encoder.u8(11);
                 encoder.raw(&change.to_bytes());
+            }
+            Self::Admin(write) => {
+                encoder.u8(12);
+                write.encode(encoder);
             }
             Self::SetFirst { setting, value } => {
                 encoder.u8(10);
@@ -441,6 +455,7 @@ impl Write {
                 value: decoder.u64("value of the setting")?,
             }),
             11 => Ok(Self::Auth(Box::new(RuleChange::decode(decoder)?))),
+            12 => Ok(Self::Admin(Box::new(AdminWrite::decode(decoder)?))),
             other => Err(DecodeError::unknown("kind of write", other)),
         }
     }

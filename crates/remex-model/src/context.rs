@@ -19,6 +19,8 @@ pub struct Context<'a> {
     pub address: Option<SocketAddr>,
     /// Whether the caller needs the values that a write replaces. They require the permission to read.
     pub wants_previous: bool,
+    /// Whether the call continues a request that already counted for the rate of a quota.
+    pub is_follow_up: bool,
     /// Identifies the request in log lines and in its response. Empty for calls within the process.
     pub request_id: &'a str,
     /// Consistency of a read, a watch or a snapshot. Writes ignore it.
@@ -33,6 +35,7 @@ impl Context<'_> {
             caller: Caller::Anonymous,
             address: None,
             wants_previous: false,
+            is_follow_up: false,
             request_id: "",
             consistency: Consistency::Linearizable,
         }

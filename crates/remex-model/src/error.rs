@@ -120,6 +120,10 @@ pub enum ErrorCode {
     Timeout,
     /// The disk is full.
     NoSpace,
+    /// The write would exceed the bytes, keys or leases of a quota.
+    QuotaExceeded,
+    /// The request would exceed the rate or the watches of a quota.
+    RateLimited,
     /// A bug in Remex.
     Internal,
 }
@@ -167,6 +171,8 @@ impl ErrorCode {
             Self::Draining => ("draining", Unavailable, "Shutting down"),
             Self::Timeout => ("timeout", Timeout, "Timed out"),
             Self::NoSpace => ("no_space", Exhausted, "No space left"),
+            Self::QuotaExceeded => ("quota_exceeded", Exhausted, "Quota exceeded"),
+            Self::RateLimited => ("rate_limited", Exhausted, "Too many requests for a quota"),
             Self::Internal => ("internal", Internal, "Internal error"),
         }
     }

@@ -11,6 +11,8 @@
 //! nodes with different settings would apply different results.
 
 mod admin;
+mod admin_write;
+pub mod audit;
 pub mod auth;
 mod batch;
 mod codec;
@@ -28,6 +30,7 @@ mod name;
 mod operation;
 mod origin;
 mod outcome;
+pub mod quota;
 mod service;
 mod settings;
 mod transaction;
@@ -41,6 +44,7 @@ pub use admin::{
     Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
     MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus, SnapshotSource,
 };
+pub use admin_write::AdminWrite;
 pub use batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use codec::{DecodeError, Decoder, Encoder};
 pub use command::{Command, DeleteStep, RequestKey, SessionRequest, Write};

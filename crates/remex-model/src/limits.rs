@@ -145,10 +145,11 @@ impl Limits {
             | Write::GrantLease { .. }
             | Write::RenewLease { .. }
             | Write::Auth(_)
+            | Write::Admin(_)
             | Write::RevokeLease { .. } => Ok(()),
             Write::SetFirst { setting, value } => setting.check(*value),
             Write::Set { setting, prefix, value } => {
-                if !prefix.is_empty() && !setting.is_history() {
+                if !prefix.is_empty() && !setting.allows_prefix() {
                     let name = setting.name();
                     let detail = format!("the setting `{name}` cannot have a value for a prefix");
                     return Err(Error::new(ErrorCode::BadRequest, detail)
@@ -203,6 +204,7 @@ fn separate(write: &Write) -> Option<&'static str> {
         Write::DeleteRange { .. } => Some("range delete"),
         Write::Transaction(_) => Some("transaction"),
         Write::Auth(_) => Some("change of users"),
+        Write::Admin(_) => Some("change of a quota"),
         Write::GrantLease { .. } | Write::RenewLease { .. } | Write::RevokeLease { .. } => {
             Some("change of a lease")
         }

@@ -1,9 +1,11 @@
 //! Settings of the cluster: rules that must be equal on all nodes, so they are part of the replicated state.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::quota::Quotas;
 use crate::units;
 use crate::{DecodeError, Error, ErrorCode, Limits};
 
@@ -26,6 +28,14 @@ pub enum Setting {
     HistoryBytes,
     /// Number of revisions that stay readable.
     HistoryRevisions,
+    /// Whether the audit log records changes of keys.
+    AuditKeys,
+    /// Whether the audit records of keys contain the new values.
+    AuditValues,
+    /// Time for which audit records are kept, in milliseconds.
+    AuditAge,
+    /// Maximum size of each class of audit records.
+    AuditBytes,
 }
 
 /// The unit of a [`Setting`].
@@ -37,6 +47,8 @@ pub enum Unit {
     Bytes,
     /// A number of milliseconds.
     Milliseconds,
+    /// 1 for `on`, 0 for `off`.
+    Switch,
 }
 
 impl Unit {
@@ -46,6 +58,11 @@ impl Unit {
     /// Returns the reason why the text is not a value with this unit.
     pub fn parse(self, text: &str) -> Result<u64, String> {
         match self {
+            Self::Switch => match text {
+                "on" | "true" | "1" => Ok(1),
+                "off" | "false" | "0" => Ok(0),
+                _ => Err("it must be `on` or `off`".to_owned()),
+            },
             Self::Count => text.parse().map_err(|_invalid| "it must be a number".to_owned()),
             Self::Bytes => units::size(text).map(|bytes| bytes as u64),
             Self::Milliseconds => {
@@ -58,6 +75,7 @@ impl Unit {
     /// Returns a value as text, with the largest unit that divides it.
     pub fn format(self, value: u64) -> String {
         let units: &[(u64, &str)] = match self {
+            Self::Switch => return if value == 0 { "off" } else { "on" }.to_owned(),
             Self::Count => &[],
             Self::Bytes => &[(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")],
             Self::Milliseconds => &[(3_600_000, "h"), (60_000, "m"), (1000, "s"), (1, "ms")],
@@ -69,7 +87,7 @@ impl Unit {
 
 impl Setting {
     /// All settings, in the order in which they are shown.
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 12] = [
         Self::KeyChars,
         Self::ValueBytes,
         Self::RequestBytes,
@@ -78,11 +96,15 @@ impl Setting {
         Self::HistoryAge,
         Self::HistoryBytes,
         Self::HistoryRevisions,
+        Self::AuditKeys,
+        Self::AuditValues,
+        Self::AuditAge,
+        Self::AuditBytes,
     ];
 
     /// Returns the number in the log format, the name, the unit and the largest value.
     fn properties(self) -> (u8, &'static str, Unit, u64) {
-        use Unit::{Bytes, Count, Milliseconds};
+        use Unit::{Bytes, Count, Milliseconds, Switch};
         let limit = |limit: usize| limit as u64;
         match self {
             Self::KeyChars => (0, "max-key-chars", Count, limit(Limits::KEY_CHARS_CEILING)),
@@ -97,6 +119,10 @@ impl Setting {
             Self::HistoryAge => (5, "history-age", Milliseconds, u64::MAX),
             Self::HistoryBytes => (6, "history-bytes", Bytes, u64::MAX),
             Self::HistoryRevisions => (7, "history-revisions", Count, u64::MAX),
+            Self::AuditKeys => (8, "audit-keys", Switch, 1),
+            Self::AuditValues => (9, "audit-values", Switch, 1),
+            Self::AuditAge => (10, "audit-age", Milliseconds, u64::MAX),
+            Self::AuditBytes => (11, "audit-bytes", Bytes, u64::MAX),
         }
     }
 
@@ -115,7 +141,17 @@ impl Setting {
         self.properties().2
     }
 
-    /// Returns whether the setting limits the history. Only such a setting can have a value for a prefix.
+    /// Returns whether the setting can have a value for a prefix.
+    pub fn allows_prefix(self) -> bool {
+        self.is_history() || self.unit() == Unit::Switch
+    }
+
+    /// Returns whether the setting controls the audit log.
+    pub fn is_audit(self) -> bool {
+        matches!(self, Self::AuditKeys | Self::AuditValues | Self::AuditAge | Self::AuditBytes)
+    }
+
+    /// Returns whether the setting limits the history.
     pub fn is_history(self) -> bool {
         matches!(self, Self::HistoryAge | Self::HistoryBytes | Self::HistoryRevisions)
     }
@@ -147,7 +183,7 @@ impl Setting {
     /// The error has the value and the allowed values.
     pub fn check(self, value: u64) -> Result<(), Error> {
         let (_, name, _, max) = self.properties();
-        let min = u64::from(!self.is_history());
+        let min = u64::from(!self.is_history() && self.unit() != Unit::Switch);
         if (min..=max).contains(&value) {
             return Ok(());
         }
@@ -163,12 +199,26 @@ impl Setting {
 pub struct Settings {
     /// The value of each setting for the keys with a prefix. The empty prefix stands for all keys.
     pub values: BTreeMap<(Bytes, Setting), u64>,
+    /// The quotas.
+    pub quotas: Arc<Quotas>,
 }
 
 impl Settings {
     /// Returns the value for all keys.
     pub fn get(&self, setting: Setting) -> Option<u64> {
         self.values.get(&(Bytes::new(), setting)).copied()
+    }
+
+    /// Returns whether a switch is on for a key. The longest prefix with a value decides.
+    pub fn is_on(&self, setting: Setting, key: &[u8]) -> bool {
+        let found =
+            self.values.iter().rfind(|((prefix, it), _)| *it == setting && key.starts_with(prefix));
+        found.is_some_and(|(_, value)| *value != 0)
+    }
+
+    /// Returns whether the audit log records the changes of any key.
+    pub fn audits_keys(&self) -> bool {
+        self.values.iter().any(|((_, it), value)| *it == Setting::AuditKeys && *value != 0)
     }
 
     /// Returns the prefixes with their own values.
@@ -229,7 +279,7 @@ mod tests {
         let values = [(Setting::ValueBytes, 4_000_000), (Setting::KeyChars, 10)];
         let values = values.map(|(setting, value)| ((Bytes::new(), setting), value));
         let own = Limits::default();
-        let limits = Settings { values: values.into() }.limits(&own);
+        let limits = Settings { values: values.into(), ..Settings::default() }.limits(&own);
         assert_eq!((limits.key_chars_max, limits.value_bytes_max), (10, 4_000_000));
         assert_eq!(limits.request_bytes_max, 4_000_000, "a request must hold the largest value");
         assert_eq!(limits.batch_writes_max, own.batch_writes_max);

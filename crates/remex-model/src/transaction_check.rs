@@ -104,7 +104,8 @@ impl Limits {
             | Write::RevokeLease { .. }
             | Write::Set { .. }
             | Write::SetFirst { .. }
-            | Write::Auth(_) => {
+            | Write::Auth(_)
+            | Write::Admin(_) => {
                 let detail =
                     "a transaction cannot change a setting, or grant, renew or revoke a lease";
                 Err(Error::new(ErrorCode::BadRequest, detail)

@@ -52,6 +52,8 @@ pub struct Record {
     pub version: u64,
     /// Lease of the key; 0 for no lease.
     pub lease: u64,
+    /// The id of the user that has written the key last, or 0. The key counts for the quota of this user.
+    pub owner: u64,
     /// Wall-clock time of the leader when it proposed the write, in milliseconds since 1970. Only for
     /// display: no decision depends on it.
     pub time_ms: u64,

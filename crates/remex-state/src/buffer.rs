@@ -15,6 +15,7 @@ use std::collections::btree_map::Entry;
 use bytes::Bytes;
 use remex_model::{Record, Revision};
 
+use crate::audit::CLASSES;
 use crate::error::Fatal;
 
 /// Memory that each key in the write buffer needs in addition to its data, in bytes. Includes its
@@ -174,6 +175,8 @@ pub(crate) struct Buffer {
     pub(crate) log: Vec<ChangeLine>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
     pub(crate) leased: BTreeMap<(u64, Bytes), bool>,
+    /// The encoded audit records of each class, with their sequence numbers.
+    pub(crate) audit: [Vec<(u64, Bytes)>; CLASSES],
     /// Memory use of the buffer in bytes.
     pub(crate) bytes: usize,
 }

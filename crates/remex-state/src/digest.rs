@@ -69,6 +69,17 @@ impl Digest {
         self.bytes(change);
     }
 
+    /// Adds the number of an audit record. The content follows from the command.
+    pub(crate) fn audit(&mut self, number: u64) {
+        self.numbers([11, number, 0, 0, 0, 0, 0, 0]);
+    }
+
+    /// Adds the row with all quotas and their usage, after a change of a quota.
+    pub(crate) fn quotas(&mut self, row: &[u8]) {
+        self.numbers([12, 0, 0, 0, 0, 0, 0, 0]);
+        self.bytes(row);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

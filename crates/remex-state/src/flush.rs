@@ -14,6 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use remex_engine::{Engine, EngineError, RowSink};
 use remex_model::Index;
 
+use crate::audit::AuditIndex;
 use crate::buffer::{Buffer, ChainKey, Version};
 use crate::error::Fatal;
 use crate::leases::{Clock, Lease};
@@ -47,6 +48,8 @@ struct SmallTables {
     sessions: Vec<((u64, Option<u64>), SessionRow)>,
     settings: SettingRows,
     rules: StoredRules,
+    quotas: Option<Vec<u8>>,
+    audit: AuditIndex,
     prefix_limits: PrefixLimits,
 }
 
@@ -95,6 +98,8 @@ impl<E: Engine> State<E> {
             sessions: self.sessions.take_unwritten(),
             settings: self.settings.take_unwritten(),
             rules: self.rules.take_unwritten(),
+            quotas: self.usage.to_row(&self.settings().quotas),
+            audit: self.audit,
             prefix_limits: self.settings.limits(),
         });
         let mut meta = self.meta.clone();
@@ -142,7 +147,7 @@ impl<E: Engine> FrozenBuffer<E> {
     /// stop, because the contents of the disk are unknown.
     pub fn write(&self) -> Result<(), Fatal> {
         self.engine.ingest(&mut |sink| self.fill(sink))?;
-        self.droppable.raise(&self.meta, self.tables.prefix_limits.clone());
+        self.droppable.raise(&self.meta, self.tables.prefix_limits.clone(), self.tables.audit);
         if self.drops_history {
             // The store has dropped its history to free disk space, so the engine can remove all
             // history rows.
@@ -227,7 +232,11 @@ impl<E: Engine> FrozenBuffer<E> {
             sink.put(&key, &value)?;
         }
         self.fill_settings(sink)?;
-        self.tables.rules.fill(sink)
+        self.tables.rules.fill(sink)?;
+        if let Some(row) = &self.tables.quotas {
+            sink.put(&[rows::QUOTAS], row)?;
+        }
+        self.tables.audit.fill(&self.buffer, sink)
     }
 
     fn fill_settings(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {

@@ -75,6 +75,8 @@ pub(crate) struct Leases {
     by_end: BTreeSet<(u64, u64)>,
     /// The owner and the id of each lease that has an owner.
     by_owner: BTreeSet<(u64, u64)>,
+    /// Number of leases of each owner, without client sessions.
+    counts: BTreeMap<u64, u64>,
     /// Leases that have changed since the last call of [`Leases::take_unwritten`].
     unwritten: BTreeSet<u64>,
     /// The clock of this node when it applied the last entry. It is only used to show the remaining time.
@@ -106,6 +108,10 @@ impl Leases {
     pub(crate) fn owned_by(&self, owner: u64, after: u64) -> impl Iterator<Item = u64> {
         let later = self.by_owner.range((Bound::Excluded((owner, after)), Bound::Unbounded));
         later.take_while(move |entry| **entry < (owner, SESSION_ID_MIN)).map(|(_, id)| *id)
+    }
+
+    pub(crate) fn count_of(&self, owner: u64) -> u64 {
+        self.counts.get(&owner).copied().unwrap_or_default()
     }
 
     pub(crate) fn exists(&self, lease: u64) -> bool {
@@ -156,6 +162,9 @@ impl Leases {
         self.by_end.insert((lease.end_ms, id));
         if lease.owner != 0 {
             self.by_owner.insert((lease.owner, id));
+            if id < SESSION_ID_MIN {
+                *self.counts.entry(lease.owner).or_default() += 1;
+            }
         }
         self.unwritten.insert(id);
     }
@@ -165,6 +174,11 @@ impl Leases {
         self.sessions -= usize::from(id >= SESSION_ID_MIN);
         self.by_end.remove(&(lease.end_ms, id));
         self.by_owner.remove(&(lease.owner, id));
+        if id < SESSION_ID_MIN
+            && let Some(count @ 2..) = self.counts.remove(&lease.owner)
+        {
+            self.counts.insert(lease.owner, count - 1);
+        }
         self.unwritten.insert(id);
         Some(lease)
     }
@@ -280,9 +294,13 @@ impl<E: Engine> State<E> {
         Ok(LeasePage { revision: self.revision(), leases, more })
     }
 
-    /// Returns whether the leader must make a batch now: a lease has ended, or the last batch is too old.
+    /// Returns whether the leader must make a batch now: a lease has ended, the last batch is too old, or keys
+    /// must be counted for a quota.
     /// `term` and `steady_ms` are the term and the monotonic clock of the leader.
     pub fn needs_lease_batch(&self, term: Term, steady_ms: u64) -> bool {
+        if self.usage.next_step().is_some() {
+            return true;
+        }
         let Some((end_ms, _)) = self.leases.by_end.first() else { return false };
         let clock = &self.leases.clock;
         let (last_term, last_ms) = clock.last;

@@ -41,6 +41,7 @@
 //! The store has no compaction on request.
 
 mod apply;
+mod audit;
 mod buffer;
 mod digest;
 mod error;
@@ -58,6 +59,7 @@ mod sessions;
 mod settings;
 pub mod snapshot;
 mod state;
+mod usage;
 
 pub use apply::{Applied, AppliedMembership, Change};
 pub use error::{Fatal, ReadError};

@@ -89,6 +89,7 @@ mod tests {
             mod_revision: Revision(revision),
             version: 1,
             lease: 0,
+            owner: 0,
             time_ms: 0,
             value: Value::raw(vec![b'x'; bytes]),
         }

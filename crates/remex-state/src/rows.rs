@@ -16,6 +16,9 @@
 //! 08 u8 setting, prefix                settings: a setting of the cluster, see `settings`
 //! 09 prefix                            prefixes: the history of a prefix with its own limits
 //! 0a u8 kind, name or hash             rules: users, roles and tokens, see `rules`
+//! 0b                                   quotas: all quotas and their usage, see `usage`
+//! 0c                                   audit: the numbers of the kept records, see `audit`
+//! 0c u8 class, u64 sequence            audit: a record
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -46,6 +49,12 @@ pub(crate) const SESSIONS: u8 = 7;
 pub(crate) const SETTINGS: u8 = 8;
 pub(crate) const PREFIXES: u8 = 9;
 pub(crate) const RULES: u8 = 10;
+pub(crate) const QUOTAS: u8 = 11;
+pub(crate) const AUDIT: u8 = 12;
+
+/// Flags of a record.
+const IS_JSON: u8 = 1;
+const HAS_OWNER: u8 = 2;
 
 /// Number of bytes before the key in a row key of `leased`.
 pub(crate) const LEASED_PREFIX: usize = 9;
@@ -251,30 +260,39 @@ pub(crate) fn is_expired(
 /// Encodes the value of a row in `current` or `history`:
 ///
 /// ```text
-/// u8 version = 1, u8 flags (bit 0: JSON), u64 create revision, u64 mod revision, u64 version,
-/// u64 lease, u64 time in ms, the value up to the end
+/// u8 version = 1, u8 flags (bit 0: JSON, bit 1: owner), u64 create revision, u64 mod revision, u64 version,
+/// u64 lease, u64 time in ms, [u64 owner], the value up to the end
 /// ```
 pub(crate) fn encode_record(record: &Record, out: &mut Vec<u8>) {
     let mut encoder = value_encoder(out);
-    encoder.bool(record.value.json);
+    let json = if record.value.json { IS_JSON } else { 0 };
+    encoder.u8(if record.owner == 0 { json } else { json | HAS_OWNER });
     encoder.u64(record.create_revision.get());
     encoder.u64(record.mod_revision.get());
     encoder.u64(record.version);
     encoder.u64(record.lease);
     encoder.u64(record.time_ms);
+    if record.owner != 0 {
+        encoder.u64(record.owner);
+    }
     encoder.raw(&record.value.bytes);
 }
 
 /// Decodes the value of a row in `current` or `history`. The record shares the memory of `row`.
 pub(crate) fn decode_record(table: &'static str, row: Bytes) -> Result<Record, Fatal> {
     decode_value(table, row, |decoder| {
-        let json = decoder.bool("record flags")?;
+        let flags = decoder.u8("record flags")?;
+        if flags & !(IS_JSON | HAS_OWNER) != 0 {
+            return Err(DecodeError::unknown("record flags", flags));
+        }
+        let json = flags & IS_JSON != 0;
         Ok(Record {
             create_revision: Revision(decoder.u64("create revision")?),
             mod_revision: Revision(decoder.u64("mod revision")?),
             version: decoder.u64("version")?,
             lease: decoder.u64("lease")?,
             time_ms: decoder.u64("time")?,
+            owner: if flags & HAS_OWNER == 0 { 0 } else { decoder.u64("owner")? },
             value: Value { bytes: decoder.rest(), json },
         })
     })
@@ -366,6 +384,7 @@ mod tests {
             mod_revision: Revision(3),
             version: 4,
             lease: 5,
+            owner: 0,
             time_ms: 6,
             value: Value::json("7"),
         };

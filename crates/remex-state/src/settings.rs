@@ -29,6 +29,8 @@ pub(crate) fn oldest_of_key(limits: &PrefixLimits, key: &[u8]) -> Option<Revisio
 #[derive(Debug, Default)]
 pub(crate) struct StoredSettings {
     pub(crate) settings: Arc<Settings>,
+    /// The result of [`Settings::audits_keys`], which every command needs.
+    pub(crate) audits_keys: bool,
     /// The history of each prefix with its own limits.
     prefixes: BTreeMap<Bytes, History>,
     /// Settings that have changed since the last flush.
@@ -63,7 +65,7 @@ impl StoredSettings {
             }
         }
         let settings = Arc::new(settings);
-        Ok(Self { settings, prefixes, ..Self::default() })
+        Ok(Self { audits_keys: settings.audits_keys(), settings, prefixes, ..Self::default() })
     }
 
     /// Changes a setting. `None` removes its value. `store` is the history of all keys. A new prefix starts
@@ -83,8 +85,10 @@ impl StoredSettings {
             None => settings.values.remove(&id),
         };
         self.unwritten.insert(id.clone());
+        self.audits_keys = settings.audits_keys();
         let prefix = id.0;
-        if !self.prefixes.contains_key(&prefix) && settings.prefixes().any(|it| *it == prefix) {
+        let limits_history = setting.is_history() && value.is_some() && !prefix.is_empty();
+        if limits_history && !self.prefixes.contains_key(&prefix) {
             let outer = self.prefixes.iter().rev().find(|(outer, _)| prefix.starts_with(outer));
             let history = outer.map_or(store, |(_, history)| history).without_sizes();
             self.prefixes.insert(prefix, history);

@@ -8,6 +8,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use remex_engine::{Direction, Engine};
 use remex_model::{Index, KeyRange, Membership, Revision, Settings, Term};
 
+use crate::audit::AuditIndex;
 use crate::buffer::Buffer;
 use crate::error::Fatal;
 use crate::history::Retention;
@@ -20,6 +21,7 @@ use crate::rows;
 use crate::rules::StoredRules;
 use crate::sessions::Sessions;
 use crate::settings::{PrefixLimits, StoredSettings};
+use crate::usage::Usage;
 
 /// Options for memory use and retention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,16 +68,21 @@ pub(crate) struct Droppable {
     oldest: AtomicU64,
     first_request: AtomicU64,
     prefixes: RwLock<PrefixLimits>,
+    audit: RwLock<AuditIndex>,
 }
 
 impl Droppable {
-    pub(crate) fn raise(&self, meta: &Meta, prefixes: PrefixLimits) {
+    pub(crate) fn raise(&self, meta: &Meta, prefixes: PrefixLimits, audit: AuditIndex) {
+        *self.audit.write().unwrap_or_else(PoisonError::into_inner) = audit;
         *self.prefixes.write().unwrap_or_else(PoisonError::into_inner) = prefixes;
         self.oldest.store(meta.history.oldest().get(), Ordering::Release);
         self.first_request.store(meta.requests.0, Ordering::Release);
     }
 
     fn drops(&self, row: &[u8]) -> bool {
+        if row.first() == Some(&rows::AUDIT) {
+            return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
+        }
         let oldest = Revision(self.oldest.load(Ordering::Acquire));
         let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
         rows::is_expired(row, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
@@ -96,6 +103,8 @@ pub struct State<E> {
     pub(crate) sessions: Sessions,
     pub(crate) settings: StoredSettings,
     pub(crate) rules: StoredRules,
+    pub(crate) usage: Usage,
+    pub(crate) audit: AuditIndex,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
@@ -132,8 +141,10 @@ impl<E: Engine> State<E> {
         let requests = read_requests(&*engine, &options, meta.requests)?;
         let (leases, sessions) = (Leases::read(&*engine)?, Sessions::read(&*engine)?);
         let droppable = Arc::new(Droppable::default());
-        let settings = StoredSettings::read(&*engine)?;
-        droppable.raise(&meta, settings.limits());
+        let mut settings = StoredSettings::read(&*engine)?;
+        let ((quotas, usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
+        Arc::make_mut(&mut settings.settings).quotas = Arc::new(quotas);
+        droppable.raise(&meta, settings.limits(), audit);
         let filter = Arc::clone(&droppable);
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
         let durable = meta.applied;
@@ -152,6 +163,8 @@ impl<E: Engine> State<E> {
             sessions,
             settings,
             rules,
+            usage,
+            audit,
             durable,
             drops_history: false,
             droppable,

@@ -17,6 +17,7 @@ use crate::generation::Generation;
 use crate::identity::{Identity, Phase};
 use crate::membership_service::{MembershipService, REJOIN};
 use crate::meters::Meters;
+use crate::node_audit::record_in_background;
 use crate::node_context::NodeContext;
 use crate::peer_protocol::port::PeerPort;
 use crate::request_handler::RequestHandler;
@@ -100,6 +101,7 @@ impl Node {
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
         tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
         tasks.spawn(store_first_values(Arc::clone(&node_context)));
+        tasks.spawn(record_in_background(Arc::clone(&node_context)));
         tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
         if let Some(tls) = &node_context.config.security.tls {
             tasks.spawn(watch_certificates(Arc::clone(tls)));

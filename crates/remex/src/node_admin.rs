@@ -1,11 +1,14 @@
 //! Implements the interface [`Admin`] for a node: status, cluster, metrics, changes of the membership, and
 //! snapshots.
 
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use remex_consensus::Role;
 use remex_engine::Engine;
+use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
+use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterVersion, ClusterView, Context, EngineUsage, Error, ErrorCode, HealthCheck,
     KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo,
@@ -18,6 +21,7 @@ use crate::locks::read;
 use crate::membership_changes::ChangedMember;
 use crate::metrics;
 use crate::no_leader::no_leader;
+use crate::node_audit::describe_request;
 use crate::node_context::NodeContext;
 use crate::peer_protocol::enroll::CaRequest;
 use crate::peer_protocol::handshake::VERSION;
@@ -81,6 +85,8 @@ impl NodeContext {
         let file = built.open().map_err(|error| {
             Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))
         })?;
+        let detail = format!("download a snapshot at revision {}", built.summary.header.revision);
+        self.audit(context, "snapshot.save", &detail).await;
         Ok(SnapshotSource {
             cluster_id: replica.cluster.id,
             index: built.index(),
@@ -228,6 +234,9 @@ impl Admin for NodeContext {
     ) -> ResultFuture<'a, MemberView> {
         Box::pin(async move {
             self.authorize_change(context, Need::Root).await?;
+            // The record comes first, because the change can remove this node or the quorum.
+            let (action, detail) = describe_request(&request);
+            self.audit(context, &action, &detail).await;
             let changed = self.membership_service.change_members(context, request).await?;
             Ok(self.member(&changed))
         })
@@ -240,6 +249,9 @@ impl Admin for NodeContext {
     ) -> ResultFuture<'a, (NodeId, Term)> {
         Box::pin(async move {
             self.authorize_change(context, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+            let detail =
+                format!("request to make {} the leader", to.as_deref().unwrap_or("another voter"));
+            self.audit(context, "leader.transfer", &detail).await;
             self.membership_service.transfer_leadership(context, to).await
         })
     }
@@ -253,11 +265,54 @@ impl Admin for NodeContext {
             // A member can read and change everything.
             self.authorize_change(context, Need::Root).await?;
             match self.membership_service.request_ca(CaRequest::CreateToken { ttl_s }).await? {
-                PeerResponse::JoinToken(token) => Ok((token.reveal(), token.expires_s)),
+                PeerResponse::JoinToken(token) => {
+                    let detail = format!("create a join token that is valid for {ttl_s} s");
+                    self.audit(context, "join-token.create", &detail).await;
+                    Ok((token.reveal(), token.expires_s))
+                }
                 _ => {
                     Err(Error::new(ErrorCode::Internal, "a member responded without a join token"))
                 }
             }
+        })
+    }
+
+    fn read_audit<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        from: u64,
+    ) -> ResultFuture<'a, AuditPage> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            self.requests.authorize(context, Need::Root).await?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            let page = read(&replica.state).read_audit(from);
+            replica.authorize_read(context, Need::Root)?;
+            replica.check_running(page.map_err(Into::into))
+        })
+    }
+
+    fn record_action<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        action: &'a str,
+        detail: &'a str,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(self.audit(context, action, detail))
+    }
+
+    fn quotas<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Vec<QuotaUsage>> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            replica.authorize_read(context, Need::Root)?;
+            let mut quotas = read(&replica.state).quotas();
+            for QuotaUsage { quota, used, .. } in &mut quotas {
+                used[Resource::Watches as usize] =
+                    Some(self.requests.limits.quotas.watches(&quota.scope));
+            }
+            quotas.sort_by_key(|usage| usage.quota.name);
+            Ok(quotas)
         })
     }
 

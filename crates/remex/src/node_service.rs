@@ -40,14 +40,16 @@ impl NodeContext {
             .hint("the end of a range must be greater than its start"));
         }
         let replica = requests.wait_readable(context, None).await?;
-        requests.authorize(context, Need::Ranges(Verb::Read, &watch.ranges)).await?;
+        let need = Need::Ranges(Verb::Read, &watch.ranges);
+        let identity = requests.admit(context, need).await?;
+        let permit = requests.limits.quotas.open_watch(&identity, need)?;
         let (newest, oldest) = {
             let state = read(&replica.state);
             let oldest = watch.ranges.iter().map(|range| state.oldest_in(range)).max();
             (state.revision(), oldest.unwrap_or_default())
         };
         let from = watch.from.unwrap_or(newest.next());
-        let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller);
+        let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
         if watcher.position() < oldest {
             return Err(compacted(watcher.position(), oldest));
         }
@@ -61,7 +63,7 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             let need = Need::Key(Verb::Read, get.key.as_bytes());
-            requests.authorize(context, need).await?;
+            requests.admit(context, need).await?;
             if let Err(error) = requests.limits.get().admit_key(&get.key) {
                 self.limits_for_stored_key(&get.key, error)?;
             }
@@ -78,7 +80,7 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             let need = Need::Range(Verb::Read, &list.range);
-            requests.authorize(context, need).await?;
+            requests.admit(context, need).await?;
             let replica = requests.wait_readable(context, list.options.min_revision).await?;
             let page = replica.list(context, list.clone()).await;
             replica.authorize_read(context, need).and(page)
@@ -100,6 +102,7 @@ impl Service for NodeContext {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;
+            requests.admit(context, Need::User).await?;
             requests.wait_readable(context, None).await?.leases(context, &read)
         })
     }
@@ -114,9 +117,7 @@ impl Service for NodeContext {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
             let wants_previous = context.wants_previous;
-            requests
-                .authorize(context, Need::Command { command: &command, wants_previous })
-                .await?;
+            requests.admit(context, Need::Command { command: &command, wants_previous }).await?;
             if let Err(error) = requests.limits.get().admit_command(&command) {
                 let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;

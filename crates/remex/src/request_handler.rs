@@ -1,6 +1,6 @@
 //! Accepts client requests, waits until the replica runs, and passes the requests to the driver.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
@@ -55,6 +55,8 @@ pub(crate) struct RequestHandler {
     pub(crate) password_queue: Semaphore,
     pub(crate) password_thread: Arc<Semaphore>,
     catch_ups: Semaphore,
+    /// Commands with audit records that are not stored yet.
+    pub(crate) audit_queue: Mutex<Vec<Command>>,
 }
 
 impl RequestHandler {
@@ -77,6 +79,7 @@ impl RequestHandler {
             password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
             password_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
+            audit_queue: Mutex::default(),
         }
     }
 
@@ -206,6 +209,16 @@ impl RequestHandler {
         }
     }
 
+    /// Authorizes a request, and counts it for the rates of its quotas.
+    pub(crate) async fn admit(
+        &self,
+        context: &Context<'_>,
+        need: Need<'_>,
+    ) -> Result<Identity, Error> {
+        let identity = self.authorize(context, need).await?;
+        self.limits.quotas.admit(context, &identity, need).map(|()| identity)
+    }
+
     /// Checks a request against rules that contain all acknowledged changes.
     pub(crate) async fn authorize_current(
         &self,
@@ -232,9 +245,10 @@ impl RequestHandler {
     }
 
     /// Returns whether the log must contain the sender of a command. An origin needs cluster version 3, so a
-    /// cluster without users gets none.
+    /// write of keys gets one only for users or for the audit log.
     fn needs_origin(&self, context: &Context<'_>, command: &Command) -> bool {
-        matches!(command.writes[..], [Write::Auth(_)])
+        command.writes.iter().any(Write::is_administrative)
+            || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }
 

@@ -12,6 +12,7 @@ use remex_model::{
 use remex_replica::watch::{Accepted, Next};
 
 use crate::locks::read;
+use crate::node_quotas::WatchPermit;
 use crate::node_rules::{NodeRules, authorize_now, wall_ms};
 use crate::replica_handle::{ChangesError, stopped};
 use crate::request_handler::RequestHandler;
@@ -34,6 +35,7 @@ pub(crate) struct Watcher {
     cursor: Cursor,
     is_over: bool,
     caller: Caller,
+    _permit: WatchPermit,
     /// The position before the changes that the caller was not allowed to get.
     denied_at: Option<Revision>,
 }
@@ -42,12 +44,19 @@ impl Watcher {
     /// Creates a watcher for these ranges that starts with a revision.
     pub(crate) fn new(sources: Sources, ranges: Vec<KeyRange>, revision: Revision) -> Self {
         let cursor = Cursor::new(Arc::clone(&sources.hub), ranges, revision);
-        Self { sources, cursor, is_over: false, caller: Caller::Node, denied_at: None }
+        Self {
+            sources,
+            cursor,
+            is_over: false,
+            caller: Caller::Node,
+            _permit: WatchPermit::default(),
+            denied_at: None,
+        }
     }
 
     /// Ends the watch as soon as this caller may no longer read the ranges.
-    pub(crate) fn for_caller(self, caller: Caller) -> Self {
-        Self { caller, ..self }
+    pub(crate) fn for_caller(self, caller: Caller, permit: WatchPermit) -> Self {
+        Self { caller, _permit: permit, ..self }
     }
 
     fn authorize(&self) -> Result<(), Error> {

@@ -1,6 +1,8 @@
 //! The commands, each in its own file or directory.
 
 mod announce;
+pub(crate) mod audit;
+mod audit_file;
 pub(crate) mod auth;
 pub(crate) mod bench;
 mod cause;
@@ -20,6 +22,7 @@ pub(crate) mod lock;
 pub(crate) mod ls;
 mod peers;
 pub(crate) mod put;
+pub(crate) mod quota;
 mod secure;
 pub(crate) mod serve;
 pub(crate) mod settings;
@@ -65,6 +68,8 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Snapshot(snapshot) => interruptible(snapshot.run(globals)),
         Command::Auth(auth) => interruptible(auth.run(globals)),
         Command::Cert(cert) => cert.run(globals),
+        Command::Audit(audit) => interruptible(audit.run(globals)),
+        Command::Quota(quota) => interruptible(quota.run(globals)),
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
     };

@@ -19,7 +19,7 @@ use tokio::time::timeout;
 
 use super::announce::{Addresses, announce, client_url};
 use super::peers::{PeerConnections, look_up_peer};
-use super::{foreign_files, join, runtime, secure};
+use super::{audit_file, foreign_files, join, runtime, secure};
 use crate::cli::Globals;
 use crate::exit::{Exit, Failure};
 use crate::logs::Logs;
@@ -199,6 +199,7 @@ async fn serve(
     };
     stop.certificates.clone_from(&config.security.tls);
 
+    let _audit_file = audit_file::start(server.audit_file.as_deref(), node.admin())?;
     let (begin_drain, drain) = oneshot::channel::<()>();
     let drain = async move {
         drain.await.ok();

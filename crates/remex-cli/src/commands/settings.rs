@@ -22,6 +22,10 @@ options such as --max-value-bytes.
   history-age         how long previous values stay readable, such as 24h
   history-bytes       maximum size of all previous values, such as 1GiB
   history-revisions   number of readable revisions
+  audit-keys          on: remex audit records changes of keys; also with --prefix
+  audit-values        on: these records contain the new values; also with --prefix
+  audit-age           how long audit records are kept; 90 days by default
+  audit-bytes         maximum size of each class of audit records; 64MiB by default
 
 With --prefix, a history setting applies to the keys with this prefix. It can only make their
 history shorter than the history of the store.

@@ -1,6 +1,7 @@
 //! All settings of a server, parsed and checked.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use remex::Config;
@@ -75,6 +76,7 @@ pub(crate) struct Server {
     /// Nodes in the `--join` list that are given by their URL for clients instead of their peer address.
     pub(crate) join_urls: Vec<Endpoint>,
     pub(crate) security: SecuritySettings,
+    pub(crate) audit_file: Option<PathBuf>,
     pub(crate) request_timeout_ms: u64,
     pub(crate) log_format: LogFormat,
     pub(crate) log_level: LogFilter,
@@ -132,6 +134,7 @@ impl Server {
             node,
             join_urls,
             security,
+            audit_file: layers.optional("audit-file", path)?,
             request_timeout_ms: layers.value("request-timeout", milliseconds)?,
             log_format: layers.value("log-format", log_format)?,
             log_level: layers.value("log-level", str::parse)?,

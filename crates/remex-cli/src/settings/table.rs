@@ -105,6 +105,7 @@ pub(crate) const TABLE: &[Setting] = &[
     setting(SECURITY, "require-client-cert", "", None, "With TLS: refuse clients without a certificate of a trusted CA"),
     setting(SECURITY, "peer-secret-file", "FILE", None, "Without TLS: refuse nodes that do not know the secret in this file; at least 16 bytes"),
     setting(SECURITY, "security-transition", "", None, "While a running cluster changes to --tls or --peer-secret-file: also accept nodes and clients that have not changed yet"),
+    setting(SECURITY, "audit-file", "FILE", None, "Append the audit log of the cluster to this file as JSON lines; at 64 MiB, the file is renamed to FILE.1"),
     setting(LIMITS, "max-key-chars", "N", Some("128"), "Maximum length of a key, in characters; at most 4096"),
     setting(LIMITS, "max-value-bytes", "SIZE", Some("16KiB"), "Maximum size of a value; at most 1536KiB"),
     setting(LIMITS, "max-batch-ops", "N", Some("1024"), "Maximum number of operations in a batch request"),

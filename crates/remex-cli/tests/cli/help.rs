@@ -2,9 +2,10 @@
 
 use crate::run;
 
-const COMMANDS: [&str; 21] = [
+const COMMANDS: [&str; 23] = [
     "serve", "dev", "as", "get", "put", "del", "ls", "watch", "txn", "lock", "elect", "lease",
-    "touch", "status", "health", "cluster", "settings", "snapshot", "auth", "bench", "version",
+    "touch", "status", "health", "cluster", "settings", "snapshot", "auth", "audit", "quota",
+    "bench", "version",
 ];
 
 #[test]

@@ -23,6 +23,10 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
     let mut ids: Vec<(String, String)> = Vec::new();
     for (line, next) in page.lines().zip(page.lines().skip(1)) {
         let Some(arguments) = line.strip_prefix("$ curl ") else { continue };
+        // The cluster of this test has no TLS.
+        if arguments.starts_with("--cacert") {
+            continue;
+        }
         // A watch never ends by itself.
         let seconds = if arguments.starts_with("-N") { 3 } else { 60 };
         let command = format!("curl -s -m {seconds} -w '%{{stderr}}%{{http_code}}' {arguments}");

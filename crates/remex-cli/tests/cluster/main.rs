@@ -7,6 +7,7 @@
     reason = "clippy allows unwrap in test functions, but not in their helper functions"
 )]
 
+mod audit_and_quotas;
 mod client;
 mod cluster_creation;
 mod configuration;

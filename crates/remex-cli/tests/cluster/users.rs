@@ -14,10 +14,10 @@ use remex_testkit::http::Reply;
 use crate::{CommandOutput, binary, expect_success, put, start, text_at, wait_for};
 
 /// A client of one node with a token, which may be empty.
-struct User<'a>(&'a Node, &'a str);
+pub(crate) struct User<'a>(pub(crate) &'a Node, pub(crate) &'a str);
 
 impl User<'_> {
-    fn run(&self, line: &str, input: &str) -> CommandOutput {
+    pub(crate) fn run(&self, line: &str, input: &str) -> CommandOutput {
         let mut command = Command::new(binary());
         command
             .args(line.split(' '))
@@ -40,12 +40,12 @@ impl User<'_> {
         }
     }
 
-    fn auth(&self, line: &str) -> String {
+    pub(crate) fn auth(&self, line: &str) -> String {
         expect_success(self.run(&format!("auth {line}"), "")).trim().to_owned()
     }
 
     /// Adds a user with a role of the same name for the prefix `app/`. Returns a token.
-    fn add_user(&self, name: &str, verbs: &str) -> String {
+    pub(crate) fn add_user(&self, name: &str, verbs: &str) -> String {
         self.auth(&format!("role add {name}"));
         self.auth(&format!("role grant {name} {verbs} --prefix app/"));
         self.auth(&format!("user add {name} --role {name} --no-password"));
@@ -53,7 +53,7 @@ impl User<'_> {
     }
 
     /// Sends a request of the form `METHOD TARGET [BODY]`.
-    fn send(&self, request: &str) -> Reply {
+    pub(crate) fn send(&self, request: &str) -> Reply {
         let mut parts = request.splitn(3, ' ');
         let [method, target, body] = [(); 3].map(|()| parts.next().unwrap_or_default());
         let header = format!("Bearer {}", self.1);
@@ -65,7 +65,7 @@ impl User<'_> {
     }
 
     /// Opens a watch, and reads it up to the event `sync` or its end.
-    fn watch(&self) -> (BufReader<TcpStream>, String) {
+    pub(crate) fn watch(&self) -> (BufReader<TcpStream>, String) {
         let mut stream = TcpStream::connect(self.0.address()).unwrap();
         stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
         let target = "/v1/watch?prefix=app/&initial&prev&heartbeat=5m";

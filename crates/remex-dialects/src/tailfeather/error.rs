@@ -13,7 +13,7 @@ use crate::api;
 fn status(code: ErrorCode) -> StatusCode {
     match (code, code.kind()) {
         (ErrorCode::MethodNotAllowed, _) => StatusCode::METHOD_NOT_ALLOWED,
-        (ErrorCode::NoSpace, _) => StatusCode::INSUFFICIENT_STORAGE,
+        (ErrorCode::NoSpace | ErrorCode::QuotaExceeded, _) => StatusCode::INSUFFICIENT_STORAGE,
         (_, ErrorKind::Invalid | ErrorKind::OutOfRange) => StatusCode::BAD_REQUEST,
         (_, ErrorKind::Denied) => StatusCode::FORBIDDEN,
         (_, ErrorKind::NotFound) => StatusCode::NOT_FOUND,

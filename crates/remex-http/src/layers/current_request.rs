@@ -30,6 +30,8 @@ pub struct CurrentRequest {
     pub(super) arrival: Option<Instant>,
     /// End of the client's timeout. `None` if the client sent no timeout.
     pub(super) client_deadline: Option<Instant>,
+    /// See [`Context::is_follow_up`].
+    pub(super) is_follow_up: bool,
 }
 
 impl CurrentRequest {
@@ -45,6 +47,7 @@ impl CurrentRequest {
                 safe_method_of: None,
                 arrival: None,
                 client_deadline: None,
+                is_follow_up: false,
             }
         })
     }
@@ -52,6 +55,11 @@ impl CurrentRequest {
     /// Returns the request for a task that waits: the time limit of each call begins with the call.
     pub(crate) fn restarted(self) -> Self {
         Self { arrival: None, client_deadline: None, ..self }
+    }
+
+    /// Sets [`Context::is_follow_up`], so that a request with several calls counts once for a quota.
+    pub(crate) fn with_follow_up(self, is_follow_up: bool) -> Self {
+        Self { is_follow_up, ..self }
     }
 
     /// Returns the request with another caller.
@@ -70,6 +78,7 @@ impl CurrentRequest {
             request_id: request_id::text(&self.id),
             caller: self.caller,
             address: self.address,
+            is_follow_up: self.is_follow_up,
             ..Context::until(deadline)
         }
     }

@@ -39,10 +39,12 @@ pub fn error_text(error: &Error) -> String {
 /// Returns `status`, or status 500 if `status` is a client error but the request may have been applied. Clients
 /// assume that a request with a client error was not applied.
 pub fn status_of(error: &Error, status: StatusCode) -> StatusCode {
-    // The imitated stores have no users, so all protocols use the statuses of HTTP.
+    // The imitated stores have no users or quotas, so all protocols use the statuses of HTTP.
     let status = match error.code {
         ErrorCode::Unauthenticated => StatusCode::UNAUTHORIZED,
         ErrorCode::Denied => StatusCode::FORBIDDEN,
+        ErrorCode::QuotaExceeded => StatusCode::INSUFFICIENT_STORAGE,
+        ErrorCode::RateLimited => StatusCode::TOO_MANY_REQUESTS,
         _ => status,
     };
     match error.effect {

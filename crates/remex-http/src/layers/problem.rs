@@ -204,6 +204,9 @@ fn default_hint(code: ErrorCode) -> &'static str {
         ErrorCode::NotReady => "use another node; GET /readyz?verbose shows the failed checks",
         ErrorCode::Draining => "use another node, because this node is shutting down",
         ErrorCode::Timeout => "if `outcome` is `unknown`, read the key before you retry",
+        ErrorCode::QuotaExceeded | ErrorCode::RateLimited => {
+            "root can list the quotas: GET /v1/quotas"
+        }
         ErrorCode::NoSpace => "free disk space on the nodes, or delete keys",
         ErrorCode::Internal => "report this bug with the log lines that have this `request_id`",
     }

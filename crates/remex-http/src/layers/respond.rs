@@ -68,6 +68,7 @@ pub(crate) async fn respond<B: Body<Data = Bytes, Error: Display>>(
                 address: client.address,
                 safe_method_of: request.method().is_safe().then(protocol),
                 arrival: Some(arrival.time),
+                is_follow_up: false,
                 client_deadline,
             };
             let user = match needs_user {

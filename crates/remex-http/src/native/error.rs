@@ -17,7 +17,7 @@ fn status(code: ErrorCode) -> StatusCode {
         (_, ErrorCode::RevisionMismatch | ErrorCode::AlreadyExists) => {
             StatusCode::PRECONDITION_FAILED
         }
-        (_, ErrorCode::NoSpace) => StatusCode::INSUFFICIENT_STORAGE,
+        (_, ErrorCode::NoSpace | ErrorCode::QuotaExceeded) => StatusCode::INSUFFICIENT_STORAGE,
         (ErrorKind::Invalid | ErrorKind::OutOfRange, _) => StatusCode::BAD_REQUEST,
         (ErrorKind::Denied, _) => StatusCode::FORBIDDEN,
         (ErrorKind::NotFound, _) => StatusCode::NOT_FOUND,

@@ -7,7 +7,7 @@ use remex_model::{Error, ErrorCode};
 use crate::server::Server;
 
 /// All error codes, in the order of [`ErrorCode`].
-pub(crate) const ALL: [ErrorCode; 34] = [
+pub(crate) const ALL: [ErrorCode; 36] = [
     ErrorCode::BadRequest,
     ErrorCode::InvalidKey,
     ErrorCode::KeyTooLong,
@@ -42,6 +42,8 @@ pub(crate) const ALL: [ErrorCode; 34] = [
     ErrorCode::LockHeld,
     ErrorCode::RequestTooOld,
     ErrorCode::Unauthenticated,
+    ErrorCode::QuotaExceeded,
+    ErrorCode::RateLimited,
 ];
 
 /// Returns the position in [`ALL`] and the documented status. A new code does not compile until it is here.
@@ -81,6 +83,8 @@ fn documented(code: ErrorCode) -> (usize, u16) {
         ErrorCode::LockHeld => (31, 409),
         ErrorCode::RequestTooOld => (32, 409),
         ErrorCode::Unauthenticated => (33, 401),
+        ErrorCode::QuotaExceeded => (34, 507),
+        ErrorCode::RateLimited => (35, 429),
     }
 }
 

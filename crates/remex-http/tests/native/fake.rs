@@ -380,7 +380,7 @@ fn execute_one(
     revision: Revision,
 ) -> Result<WriteResult, Failure> {
     match write {
-        Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) => {
+        Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) | Write::Admin(_) => {
             panic!("the fake store has no settings")
         }
         Write::Put { lease, .. } | Write::SetLease { lease, .. } | Write::RenewLease { lease }
@@ -394,7 +394,8 @@ fn execute_one(
             let version = previous.as_ref().map_or(0, |old| old.version) + 1;
             let time_ms = TIME_MS + 1_000 * revision.get();
             let mod_revision = revision;
-            let record = Record { create_revision, mod_revision, version, lease, time_ms, value };
+            let record =
+                Record { create_revision, mod_revision, version, lease, owner: 0, time_ms, value };
             keys.insert(key, record);
             Ok(WriteResult::Put { create_revision, version, previous })
         }

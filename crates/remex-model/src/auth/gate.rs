@@ -204,9 +204,11 @@ impl<'a> Check<'a> {
                     false => Err(self.lacks(Verb::Write, "any key")),
                 }
             }
+            // The admin of a prefix must not be able to hide changes.
+            Write::Set { setting, .. } if setting.is_audit() => self.need(Need::Root),
             Write::Set { prefix, .. } => self.range(Verb::Admin, &KeyRange::prefix(prefix.clone())),
             Write::Auth(change) if self.is_own(change) => Ok(()),
-            Write::Auth(_) | Write::SetFirst { .. } => self.need(Need::Root),
+            Write::Admin(_) | Write::Auth(_) | Write::SetFirst { .. } => self.need(Need::Root),
         }
     }
 
@@ -307,6 +309,7 @@ fn add_lease_uses(write: &Write, uses: &mut BTreeSet<(u64, LeaseUse)>) {
         | Write::GrantLease { .. }
         | Write::Set { .. }
         | Write::SetFirst { .. }
-        | Write::Auth(_) => {}
+        | Write::Auth(_)
+        | Write::Admin(_) => {}
     }
 }

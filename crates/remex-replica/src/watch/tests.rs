@@ -76,6 +76,7 @@ fn put(revision: u64, key: Bytes, value: usize) -> Change {
         mod_revision: Revision(revision),
         version: 1,
         lease: 0,
+        owner: 0,
         time_ms: 0,
         value: Value::raw(vec![b'v'; value]),
     };

@@ -45,7 +45,7 @@ impl EqualRecords {
         })?;
         let mut hasher = DefaultHasher::new();
         for item in &response.items {
-            let Record { create_revision, mod_revision, version, lease, time_ms, value } =
+            let Record { create_revision, mod_revision, version, lease, owner: _, time_ms, value } =
                 &item.record;
             (item.key.as_bytes(), &value.bytes, value.json).hash(&mut hasher);
             (create_revision.get(), mod_revision.get(), version, lease, time_ms).hash(&mut hasher);

@@ -126,6 +126,7 @@ impl Replay {
                     mod_revision,
                     version: old.map_or(1, |old| old.version + 1),
                     lease: *lease,
+                    owner: 0,
                     time_ms: self.time_ms,
                     value: value.clone(),
                 };
@@ -142,7 +143,8 @@ impl Replay {
             | Write::RenewLease { .. }
             | Write::Set { .. }
             | Write::SetFirst { .. }
-            | Write::Auth(_) => {}
+            | Write::Auth(_)
+            | Write::Admin(_) => {}
             Write::SetLease { .. } => unreachable!("simulated clients attach keys with a put"),
         }
         Ok(())

@@ -62,6 +62,7 @@ impl<E: Engine> State<E> {
         self.meta.digest.rules(rules.revision, &change.to_bytes());
         self.rules.needs_flush |=
             rules.is_enabled && !matches!(change, RuleChange::AddToken { .. });
+        self.usage.forget_removed_users(&rules);
         self.rules.current = Arc::new(rules);
         let (revision, results) = (self.meta.revision, vec![WriteResult::Set]);
         Outcome::Written(Written { revision, results, repeated: false })

@@ -8,10 +8,12 @@
 //! transaction. Remex applies them in order: each put increases the version, the revision contains
 //! the last value, and the change log contains the key once.
 
+mod audit;
 mod auth;
 mod condition;
 mod lease;
 mod membership;
+mod quota;
 mod transaction;
 mod write;
 
@@ -94,7 +96,9 @@ impl<E: Engine> State<E> {
             self.active.bytes += payload.len();
             self.set_time(batch.time.wall_ms);
             self.leases.advance(term, batch.time.steady_ms);
+            let audit = self.audit;
             self.end_leases(&mut applied.changes)?;
+            self.audit_keys(&applied.changes, None, None);
             applied.outcomes.reserve(batch.commands.len());
             applied.changes.reserve(batch.commands.len());
             for proposed in batch.commands {
@@ -105,6 +109,8 @@ impl<E: Engine> State<E> {
                 let outcome = self.apply_command(command, &bytes, reads, &mut applied.changes)?;
                 applied.outcomes.push((proposed.id, outcome));
             }
+            self.count_older_keys()?;
+            self.trim_audit(&audit)?;
             let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);
             let retention = self.retention();
             self.meta.history.advance(revision, time_ms, &retention);
@@ -160,7 +166,7 @@ impl<E: Engine> State<E> {
     /// Applies a command if the rules allow it. `bytes` is the encoded command without its origin.
     fn apply_command(
         &mut self,
-        command: Command,
+        mut command: Command,
         bytes: &[u8],
         reads: Reads,
         changes: &mut Vec<Change>,
@@ -169,12 +175,18 @@ impl<E: Engine> State<E> {
             Ok(identity) => identity,
             Err(error) => return Ok(self.reject(error)),
         };
+        let records = self.describe_command(&command, identity.user);
         if let [Write::Auth(change)] = &command.writes[..] {
-            return Ok(self.change_rules(change));
+            let outcome = self.change_rules(change);
+            self.audit_command(&records, &outcome);
+            return Ok(outcome);
         }
         let gets_previous =
             identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
+        let (origin, first_change) = (command.origin.take(), changes.len());
         let mut outcome = self.apply_once(command, &identity, bytes, reads, changes)?;
+        self.audit_command(&records, &outcome);
+        self.audit_keys(&changes[first_change..], origin.as_deref(), identity.user);
         if !gets_previous && let Outcome::Written(written) = &mut outcome {
             written.results.iter_mut().for_each(auth::remove_previous);
         }
@@ -281,6 +293,9 @@ impl<E: Engine> State<E> {
         progress: Option<&mut Progress>,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
+        if let [Write::Admin(write)] = &writes[..] {
+            return Ok(self.apply_admin_write(write));
+        }
         let branches = match self.select_branches(&writes, &mut fetched)? {
             Ok(branches) => branches,
             Err(failure) => {
@@ -289,6 +304,9 @@ impl<E: Engine> State<E> {
                 return Ok(Outcome::Failed { revision, failure });
             }
         };
+        if let Err(error) = self.check_quotas(&writes, &branches, identity, &mut fetched)? {
+            return Ok(self.reject(error));
+        }
         let mut writer = self.writer(fetched, changes);
         if let Some(progress) = &progress {
             writer.deletes_through = progress.through;

@@ -178,8 +178,8 @@ impl<E: Engine> State<E> {
         };
         Ok(match write {
             Write::Put { lease, .. } => lease_exists(*lease),
-            Write::Auth(_) => {
-                let detail = "a change of users must be the only write of its request";
+            Write::Auth(_) | Write::Admin(_) => {
+                let detail = "a change of users or quotas must be the only write of its request";
                 Err(Failure::Rejected(Box::new(Error::new(ErrorCode::BadRequest, detail))))
             }
             Write::Delete { .. }

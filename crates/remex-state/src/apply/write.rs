@@ -123,7 +123,9 @@ impl<E: Engine> RevisionWriter<'_, E> {
                 None => WriteResult::Lease { lease, ttl_ms: 0 },
             }),
             Write::RevokeLease { lease } => self.revoke(lease),
-            Write::Auth(_) => unreachable!("`select_branches` rejects the command"),
+            Write::Auth(_) | Write::Admin(_) => {
+                unreachable!("`select_branches` rejects the command")
+            }
             Write::SetFirst { setting, value } => {
                 let value = self.state.settings().get(setting).or(Some(value));
                 self.write(Write::Set { setting, prefix: Bytes::new(), value }, branches)
@@ -206,12 +208,13 @@ impl<E: Engine> RevisionWriter<'_, E> {
 
     fn put(&mut self, key: Key, value: Value, lease: u64) -> Result<WriteResult, Fatal> {
         let (revision, time_ms) = (self.revision, self.state.meta.time_ms);
-        let mut written = None;
+        let (mut written, owner) = (None, self.user_id);
         let make = |previous: Option<&Record>| {
             let (create_revision, version) =
                 previous.map_or((revision, 1), |old| (old.create_revision, old.version + 1));
             let mod_revision = revision;
-            let record = Record { create_revision, mod_revision, version, lease, time_ms, value };
+            let record =
+                Record { create_revision, mod_revision, version, lease, owner, time_ms, value };
             written = Some(record.clone());
             Some(Version::Put(record))
         };
@@ -225,6 +228,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
         let (effect, record) = effect.zip(written).expect("a put always makes a version");
         self.state.meta.digest.put(key.bytes(), &record);
         self.state.lower.record_cache.put(key.bytes(), &record);
+        self.state.usage.replace(key.bytes(), effect.previous.as_ref(), Some(&record));
         self.finish_change(key.bytes(), &effect);
         self.note_detached(effect.previous.as_ref(), lease);
         let (create_revision, version) = (record.create_revision, record.version);
@@ -250,6 +254,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
         let version = effect.previous.as_ref().map_or(0, |previous| previous.version);
         self.state.meta.digest.delete(&key, revision, version);
         self.state.lower.record_cache.remove(&key);
+        self.state.usage.replace(&key, effect.previous.as_ref(), None);
         self.finish_change(&key, &effect);
         self.note_detached(effect.previous.as_ref(), 0);
         let is_expired = self.is_expiry;

@@ -9,7 +9,8 @@ use crate::error::Fatal;
 use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
-use crate::{rows, rules};
+use crate::usage::Usage;
+use crate::{audit, rows, rules};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -126,6 +127,10 @@ fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>,
         Some(&rows::RULES) => {
             rules::read_row(&mut Rules::default(), key, value.clone()).map_err(undecodable)?;
         }
+        Some(&rows::QUOTAS) if key.len() == 1 => {
+            drop(Usage::decode(value.clone()).map_err(undecodable)?)
+        }
+        Some(&rows::AUDIT) => audit::check_row(key, value.clone()).map_err(undecodable)?,
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }
     Ok(None)

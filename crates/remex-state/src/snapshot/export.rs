@@ -8,6 +8,7 @@ use remex_model::ClusterId;
 
 use super::writer::Writer;
 use super::{Header, SnapshotError, Summary, format};
+use crate::audit::AuditIndex;
 use crate::meta::Meta;
 use crate::rows;
 use crate::settings::StoredSettings;
@@ -42,11 +43,15 @@ pub fn export<E: Engine>(
     };
     let mut writer = Writer::new(out, header, format::salt(cluster, &row))?;
     writer.put(&key, &row)?;
+    let mut audit = AuditIndex::default();
     for row in scan {
         let (key, value) = row?;
+        if key[..] == [rows::AUDIT] {
+            audit = AuditIndex::decode(value.clone())?;
+        }
         // Rows are selected by the retention limits in the row `meta`, not by the current limits.
         // So equal states have equal snapshots.
-        if !meta.drops(&key, &prefixes) {
+        if !meta.drops(&key, &prefixes) && !audit.drops(&key) {
             writer.put(&key, &value)?;
         }
     }

@@ -44,6 +44,7 @@ fn record(revision: u64) -> Vec<u8> {
         mod_revision: Revision(revision),
         version: 1,
         lease: 0,
+        owner: 0,
         time_ms: 0,
         value: remex_model::Value::raw("value"),
     };

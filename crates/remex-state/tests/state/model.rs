@@ -144,7 +144,9 @@ impl Model {
                 let results = results.collect::<Result<_, _>>()?;
                 Ok(WriteResult::Transaction(TransactionResult { succeeded, results }))
             }
-            Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) => Ok(WriteResult::Set),
+            Write::Set { .. } | Write::SetFirst { .. } | Write::Auth(_) | Write::Admin(_) => {
+                Ok(WriteResult::Set)
+            }
             Write::GrantLease { lease, .. } if self.leases.contains_key(lease) => {
                 Err(Failure::LeaseExists(*lease))
             }
@@ -169,7 +171,15 @@ impl Model {
         let previous = self.get(key.bytes(), NEWEST);
         let create_revision = previous.as_ref().map_or(next, |old| old.create_revision);
         let version = previous.as_ref().map_or(1, |old| old.version + 1);
-        let record = Record { create_revision, mod_revision: next, version, lease, time_ms, value };
+        let record = Record {
+            create_revision,
+            mod_revision: next,
+            version,
+            lease,
+            owner: 0,
+            time_ms,
+            value,
+        };
         self.set(key.bytes(), Some(record), false);
         Ok(WriteResult::Put { create_revision, version, previous })
     }

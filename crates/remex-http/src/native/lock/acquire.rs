@@ -61,7 +61,7 @@ pub(crate) async fn acquire(
     let shared = Arc::clone(shared);
     let attempt = Attempt { shared, request, lease, removal: None, _stream: stream };
     // The server drops this function if the client disconnects. The task still removes the key.
-    tokio::spawn(CurrentRequest::get().run(attempt.run(client)));
+    tokio::spawn(CurrentRequest::get().with_follow_up(true).run(attempt.run(client)));
     result.await.unwrap_or_else(|_closed| {
         Err(Error::new(ErrorCode::Internal, "the task that takes the lock has failed"))
     })
@@ -107,7 +107,7 @@ impl Attempt {
         if let Lease::New { ttl } = self.request.lease {
             writes.insert(0, Write::grant_lease(self.lease, ttl)?);
         }
-        let written = self.write(writes).await?;
+        let written = CurrentRequest::get().with_follow_up(false).run(self.write(writes)).await?;
         let Some(&WriteResult::Put { create_revision: revision, .. }) = written.results.last()
         else {
             let detail = "the result of the write does not match its operation";

@@ -75,6 +75,7 @@ mod tests {
                 mod_revision: Revision(2),
                 version: 1,
                 lease,
+                owner: 0,
                 time_ms: 0,
                 value: Value::raw(""),
             };

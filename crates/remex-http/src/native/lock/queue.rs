@@ -88,7 +88,11 @@ async fn read(shared: &ServerState, name: &LockName, after: Revision) -> Result<
     let mut page = layers::list(shared, short, Consistency::Linearizable).await?;
     // A request with a permit reads only local state, so it never waits for a quorum.
     let read_local = |list| {
-        CurrentRequest::get().restarted().run(layers::list(shared, list, Consistency::Stale))
+        CurrentRequest::get().restarted().with_follow_up(true).run(layers::list(
+            shared,
+            list,
+            Consistency::Stale,
+        ))
     };
     let _permit;
     if page.more {
@@ -132,8 +136,11 @@ async fn wait_for_change(
     };
     let changed = async {
         let watch = Watch { ranges: vec![range], from: Some(queue.revision.next()) };
-        let mut watcher =
-            CurrentRequest::get().restarted().run(layers::watch(shared, watch)).await?;
+        let mut watcher = CurrentRequest::get()
+            .restarted()
+            .with_follow_up(true)
+            .run(layers::watch(shared, watch))
+            .await?;
         loop {
             let changes = watcher.next().await?;
             let mut records = changes.changes.iter().map(|change| (&change.key, &change.record));
@@ -161,6 +168,6 @@ pub(crate) async fn holder_value(
     let options = ReadOptions { min_revision: Some(queue.revision), at: None };
     let read =
         layers::read_key(shared, Get { key: holder.key.clone(), options }, Consistency::Stale);
-    let found = CurrentRequest::get().restarted().run(read).await?;
+    let found = CurrentRequest::get().restarted().with_follow_up(true).run(read).await?;
     Ok(found.record.map(|record| record.value))
 }

@@ -76,6 +76,9 @@ POST            /v1/cluster/leader/transfer   transfer leadership
 POST            /v1/cluster/join-tokens       create a token for a new node
 GET PUT         /v1/settings        limits and retention, equal on all nodes
 GET PUT DELETE  /v1/settings/{name}           show, change or remove a setting
+GET             /v1/audit           who changed what, and when
+GET             /v1/quotas          limits of users and prefixes, with their usage
+GET PUT DELETE  /v1/quotas/{name}   show, set or remove a quota
 POST            /v1/auth/login      get a token for a password
 GET             /v1/auth/whoami     user and permissions of a token
 GET POST        /v1/auth/users      list users, add one; also /roles and /tokens

@@ -31,7 +31,7 @@ pub(super) async fn get(shared: &ServerState, parts: &Parts, query: &Query<'_>) 
     let stream = shared.open_stream(&parts.extensions)?;
     wait_for_change(shared, query, key, after, wait).await?;
     // The time limit of the read begins after the wait.
-    let request = CurrentRequest::get().restarted();
+    let request = CurrentRequest::get().restarted().with_follow_up(true);
     let response = request.run(key::read(shared, parts, query)).await?;
     Ok(response.map(|body| stream.body(body)))
 }
@@ -54,7 +54,8 @@ async fn wait_for_change(
         // The key may have been deleted after this revision.
         None => after.next(),
     };
-    let mut watcher = match layers::watch(shared, Watch { ranges, from: Some(from) }).await {
+    let watch = layers::watch(shared, Watch { ranges, from: Some(from) });
+    let mut watcher = match CurrentRequest::get().with_follow_up(true).run(watch).await {
         Err(error) if error.code == ErrorCode::Compacted => return Ok(()),
         watcher => watcher?,
     };

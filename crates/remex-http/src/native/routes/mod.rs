@@ -3,6 +3,7 @@
 //! A handler decodes the request, calls `Service` or `Admin`, and creates the response. The outermost layer writes the body
 //! of a [`crate::layers::Problem`]. Every path supports OPTIONS, and responds with status 405 to other methods.
 
+mod audit;
 mod auth;
 mod batch;
 mod body;
@@ -17,6 +18,7 @@ mod locks;
 mod long_poll;
 mod members;
 mod node;
+mod quotas;
 mod sessions;
 mod settings;
 mod transaction;
@@ -30,6 +32,7 @@ use axum::routing::{MethodRouter, any, delete, get, post};
 use http::{Method, Uri};
 use remex_model::{Error, ErrorCode};
 
+pub use audit::audit_lines;
 pub(crate) use key::handle as handle_key;
 
 use crate::native::response::{HandlerResult, other_method};
@@ -89,6 +92,15 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
             only("GET, HEAD, PUT, OPTIONS", get(settings::list).put(settings::change)),
         )
         .route("/v1/settings/{name}", any(settings::one))
+        .route("/v1/audit", only(READ, get(audit::stream)))
+        .route("/v1/quotas", only(READ, get(quotas::list)))
+        .route(
+            "/v1/quotas/{name}",
+            only(
+                "GET, HEAD, PUT, DELETE, OPTIONS",
+                get(quotas::get).put(quotas::set).delete(quotas::remove),
+            ),
+        )
         .route("/v1/snapshot", only(READ, get(node::snapshot)))
         .route("/v1/watch", only(READ, get(watch::watch)))
         .route("/v1/log-level", any(node::log_level))

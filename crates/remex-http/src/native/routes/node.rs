@@ -108,5 +108,8 @@ async fn set_log_level(
         Error::new(ErrorCode::BadRequest, detail).hint(LEVEL_HINT)
     })?;
     tracing::info!(before, now = logs.filter(), "changed the log level");
+    let detail = format!("set the log level of {} to {level}", shared.admin.node().name);
+    let current = CurrentRequest::get();
+    shared.admin.record_action(&current.context(shared.deadline()), "log-level.set", &detail).await;
     Ok(())
 }

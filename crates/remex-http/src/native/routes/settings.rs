@@ -20,7 +20,7 @@ use crate::state::ServerState;
 /// Maximum number of prefixes with their own settings. Each of them costs some time for every write.
 const PREFIXES_MAX: usize = 100;
 
-const VALUE_HINT: &str = "use a value such as 2h, 16KiB or 1000";
+const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 
 /// Lists all settings that have a value.
 pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {

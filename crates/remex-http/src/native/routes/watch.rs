@@ -29,7 +29,7 @@ pub(crate) async fn watch(State(shared): Shared, parts: Parts) -> HandlerResult 
     let events = event_stream(Arc::clone(&shared), request, watcher);
     let mut response = Response::new(stream.body(events));
     response::add_revision(&mut response, position);
-    add_headers(&mut response, format);
+    add_stream_headers(&mut response, format.media_type());
     Ok(response)
 }
 
@@ -38,13 +38,13 @@ pub(crate) async fn watch(State(shared): Shared, parts: Parts) -> HandlerResult 
 fn compacted(format: Format, error: Error) -> Response {
     let mut response = Response::new(format.end(&error, None).into());
     *response.status_mut() = StatusCode::GONE;
-    add_headers(&mut response, format);
+    add_stream_headers(&mut response, format.media_type());
     final_error(response, error)
 }
 
-fn add_headers(response: &mut Response, format: Format) {
+pub(super) fn add_stream_headers(response: &mut Response, media_type: HeaderValue) {
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, format.media_type());
+    headers.insert(CONTENT_TYPE, media_type);
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(ACCEL_BUFFERING, HeaderValue::from_static("no"));
 }

@@ -27,3 +27,4 @@ pub(crate) use events::Format;
 pub(crate) use pacing::Pacing;
 pub(crate) use request::WatchRequest;
 pub(crate) use stream::{draining, event_stream};
+pub(crate) use written_body::{BodyWriter, written_body};

@@ -43,7 +43,7 @@ pub(crate) fn event_stream(
     watcher: Box<dyn Watcher>,
 ) -> Body {
     // The body is written after the handler has returned, and its reads need the caller.
-    let current = layers::CurrentRequest::get().restarted();
+    let current = layers::CurrentRequest::get().restarted().with_follow_up(true);
     written_body(|out| async move {
         let selection_name = SelectionName::from(&request.selection);
         let stream = EventStream { shared, request, selection_name, out };

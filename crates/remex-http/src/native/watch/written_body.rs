@@ -14,11 +14,11 @@ const PARTS_MAX: usize = 1;
 
 /// Writes the parts of a body.
 #[derive(Debug)]
-pub(super) struct BodyWriter(Sender<Bytes>);
+pub(crate) struct BodyWriter(Sender<Bytes>);
 
 impl BodyWriter {
     /// Appends a part to the body. Waits until the HTTP library has read the parts before it.
-    pub(super) async fn write(&self, part: impl Into<Bytes>) {
+    pub(crate) async fn write(&self, part: impl Into<Bytes>) {
         let part = part.into();
         if !part.is_empty() {
             self.0.send(part).await.expect("the body has the receiver, and runs the writer");
@@ -33,7 +33,7 @@ struct WrittenBody<F> {
 }
 
 /// Returns a body with the parts that `write` appends.
-pub(super) fn written_body<F>(write: impl FnOnce(BodyWriter) -> F) -> Body
+pub(crate) fn written_body<F>(write: impl FnOnce(BodyWriter) -> F) -> Body
 where
     F: Future<Output = ()> + Send + 'static,
 {

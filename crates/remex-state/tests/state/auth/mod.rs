@@ -2,6 +2,7 @@
 
 mod holes;
 mod matrix;
+mod quotas;
 
 use std::sync::Arc;
 

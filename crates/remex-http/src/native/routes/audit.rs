@@ -1,0 +1,128 @@
+//! `/v1/audit`: the audit log as JSON lines.
+
+use std::time::Duration;
+
+use axum::extract::State;
+use axum::response::Response;
+use http::request::Parts;
+use http::{HeaderName, HeaderValue};
+use remex_model::audit::{AuditPage, AuditRecord};
+use remex_model::{ClusterId, Error, Key};
+use serde::Serialize;
+
+use super::Shared;
+use crate::layers::CurrentRequest;
+use crate::native::query::Query;
+use crate::native::response::HandlerResult;
+use crate::native::watch::{BodyWriter, written_body};
+use crate::native::wire::{KeyBody, ValueBody};
+use crate::state::ServerState;
+
+/// Header with the sequence number of the newest record.
+const NEWEST: HeaderName = HeaderName::from_static("remex-audit-sequence");
+/// Interval at which a stream looks for new records. Each read also checks the quorum and the permission.
+const PAUSE: Duration = Duration::from_millis(200);
+
+#[derive(Debug, Serialize)]
+struct Line<'a> {
+    sequence: u64,
+    time: Option<String>,
+    action: &'a str,
+    user: Option<&'a str>,
+    credential: &'a str,
+    address: Option<&'a str>,
+    request_id: Option<&'a str>,
+    cluster: Option<String>,
+    revision: u64,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    detail: Option<&'a str>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    key: Option<KeyBody<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    value: Option<ValueBody<'a>>,
+}
+
+/// Returns audit records as JSON lines, in the format of `/v1/audit`.
+pub fn audit_lines(cluster: Option<ClusterId>, records: &[(u64, AuditRecord)]) -> Vec<u8> {
+    records.iter().flat_map(|(sequence, record)| encode_line(cluster, *sequence, record)).collect()
+}
+
+fn encode_line(cluster: Option<ClusterId>, sequence: u64, record: &AuditRecord) -> Vec<u8> {
+    let time =
+        record.time_ms.try_into().ok().and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
+    let key = record.key.clone().map(Key::new);
+    let line = Line {
+        sequence,
+        time: time.map(|time| format!("{time:.3}")),
+        action: &record.action,
+        user: record.user.as_ref().map(|user| user.as_str()),
+        credential: &record.credential,
+        address: record.address.as_deref(),
+        request_id: record.request_id.as_deref(),
+        cluster: cluster.map(|id| id.to_string()),
+        revision: record.revision.get(),
+        detail: record.detail.as_deref(),
+        key: key.as_ref().map(KeyBody),
+        value: record.value.as_ref().map(ValueBody),
+    };
+    let mut line = serde_json::to_vec(&line).expect("all names of fields are text");
+    // Line breaks in a JSON value would let its writer forge a record.
+    line.retain(|byte| !matches!(byte, b'\n' | b'\r'));
+    line.push(b'\n');
+    line
+}
+
+pub(crate) async fn stream(State(shared): Shared, parts: Parts) -> HandlerResult {
+    let query = Query::parse(parts.uri.query(), &["from", "follow", "page"])?;
+    let (from, follows, is_page) =
+        (query.number("from")?.unwrap_or(1), query.flag("follow")?, query.flag("page")?);
+    let page = read(&shared, from).await?;
+    let newest = page.newest;
+    let body = if is_page {
+        audit_lines(shared.admin.node().cluster_id, &page.records).into()
+    } else {
+        let (stream, current) =
+            (shared.open_stream(&parts.extensions)?, CurrentRequest::get().restarted());
+        stream.body(written_body(|out| {
+            current.run(async move {
+                if let Err(error) = write_pages(&shared, &out, page, from, follows).await {
+                    let line =
+                        serde_json::json!({"error": error.code.as_str(), "detail": error.detail});
+                    out.write(format!("{line}\n")).await;
+                }
+            })
+        }))
+    };
+    let mut response = Response::new(body);
+    super::watch::add_stream_headers(
+        &mut response,
+        HeaderValue::from_static("application/x-ndjson"),
+    );
+    response.headers_mut().insert(NEWEST, newest.into());
+    Ok(response)
+}
+
+async fn write_pages(
+    shared: &ServerState,
+    out: &BodyWriter,
+    mut page: AuditPage,
+    mut from: u64,
+    follows: bool,
+) -> Result<(), Error> {
+    let (cluster, newest) = (shared.admin.node().cluster_id, page.newest);
+    loop {
+        out.write(audit_lines(cluster, &page.records)).await;
+        from = from.max(page.records.last().map_or(page.newest, |last| last.0).saturating_add(1));
+        if !follows && from > newest {
+            return Ok(());
+        }
+        if from > page.newest {
+            tokio::time::sleep(PAUSE).await;
+        }
+        page = read(shared, from).await?;
+    }
+}
+
+async fn read(shared: &ServerState, from: u64) -> Result<AuditPage, Error> {
+    shared.admin.read_audit(&CurrentRequest::get().context(shared.deadline()), from).await
+}

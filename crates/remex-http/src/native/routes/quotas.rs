@@ -1,0 +1,117 @@
+//! `/v1/quotas`: limits for users and prefixes.
+
+use axum::body::Body;
+use axum::extract::{Path, State};
+use http::request::Parts;
+use http::{StatusCode, Uri};
+use remex_model::auth::Name;
+use remex_model::quota::{Quota, QuotaUsage, Resource, Scope};
+use remex_model::{AdminWrite, Command, Error, ErrorCode, Write};
+use serde_json::{Map, Value, json};
+
+use super::{Shared, body};
+use crate::layers::{self, CurrentRequest, Problem};
+use crate::native::query::Query;
+use crate::native::response::{self, HandlerResult};
+use crate::native::{convert, precondition};
+use crate::state::ServerState;
+
+const HINT: &str = r#"send `user` or `prefix`, and any of `bytes`, `keys`, `leases`, `rate` and `watches`: {"prefix":"app/","bytes":"1GiB"}"#;
+
+pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
+    let quotas: Vec<Value> = read(&shared).await?.iter().map(usage_json).collect();
+    response::info(&uri, &json!({ "quotas": quotas }))
+}
+
+pub(crate) async fn get(
+    State(shared): Shared,
+    Path(name): Path<String>,
+    uri: Uri,
+) -> HandlerResult {
+    let found = read(&shared).await?.into_iter().find(|it| it.quota.name.as_str() == name);
+    let found = found.ok_or_else(|| {
+        Error::new(ErrorCode::NotFound, format!("the quota `{name}` does not exist"))
+            .hint("list the quotas: GET /v1/quotas")
+    })?;
+    response::info(&uri, &usage_json(&found))
+}
+
+pub(crate) async fn set(
+    State(shared): Shared,
+    Path(name): Path<String>,
+    parts: Parts,
+    body: Body,
+) -> HandlerResult {
+    let fields =
+        body::json(&shared, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
+    let quota = parse(Name::new(&name)?, fields)?;
+    write(&shared, &parts, AdminWrite::SetQuota(quota.clone())).await?;
+    response::info(&parts.uri, &quota_json(&quota))
+}
+
+pub(crate) async fn remove(
+    State(shared): Shared,
+    Path(name): Path<String>,
+    parts: Parts,
+) -> HandlerResult {
+    write(&shared, &parts, AdminWrite::RemoveQuota(Name::new(&name)?)).await?;
+    Ok(response::empty(StatusCode::NO_CONTENT))
+}
+
+async fn read(shared: &ServerState) -> Result<Vec<QuotaUsage>, Error> {
+    shared.admin.quotas(&CurrentRequest::get().context(shared.deadline())).await
+}
+
+async fn write(shared: &ServerState, parts: &Parts, write: AdminWrite) -> Result<(), Problem> {
+    precondition::none(&parts.headers)?;
+    Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
+    let request_key = convert::request_key(&parts.headers)?;
+    let command =
+        Command { request_key, writes: vec![Write::Admin(Box::new(write))], ..Command::default() };
+    convert::written(layers::write(shared, command).await?, &[]).map(drop)
+}
+
+fn parse(name: Name, mut fields: Map<String, Value>) -> Result<Quota, Error> {
+    let invalid = |detail: &str| Error::new(ErrorCode::BadRequest, detail).hint(HINT);
+    fields.retain(|_, value| !value.is_null());
+    let scope = match (fields.remove("user"), fields.remove("prefix")) {
+        (Some(Value::String(user)), None) => Scope::User(Name::new(&user)?),
+        (None, Some(Value::String(prefix))) => Scope::Prefix(prefix.into()),
+        _ => return Err(invalid("a quota needs either `user` or `prefix` as text")),
+    };
+    let mut limits = [None; 5];
+    for (field, value) in fields {
+        let resource = Resource::ALL.into_iter().find(|it| it.name() == field);
+        let resource =
+            resource.ok_or_else(|| invalid(&format!("the field `{field}` is unknown")))?;
+        let limit = resource.unit().parse(value.to_string().trim_matches('"'));
+        limits[resource as usize] =
+            Some(limit.map_err(|reason| invalid(&format!("`{field}` is {value}: {reason}")))?);
+    }
+    Ok(Quota { name, scope, limits })
+}
+
+fn amounts_json(amounts: [Option<u64>; 5]) -> Value {
+    Resource::ALL
+        .into_iter()
+        .zip(amounts)
+        .filter_map(|(it, amount)| Some((it.name(), amount?)))
+        .collect()
+}
+
+fn quota_json(quota: &Quota) -> Value {
+    let mut json = amounts_json(quota.limits);
+    json["name"] = quota.name.as_str().into();
+    match &quota.scope {
+        Scope::Prefix(prefix) => json["prefix"] = String::from_utf8_lossy(prefix).into(),
+        Scope::User(user) => json["user"] = user.as_str().into(),
+    }
+    json
+}
+
+fn usage_json(usage: &QuotaUsage) -> Value {
+    let mut json = quota_json(&usage.quota);
+    json["usage"] = amounts_json(usage.used);
+    json["counting"] = usage.is_counting.into();
+    json
+}

@@ -14,14 +14,17 @@ use crate::session::Session;
 
 /// Limit what a user or a prefix may use
 #[derive(Debug, Args)]
-#[command(after_help = "\
+#[command(
+    disable_help_subcommand = true,
+    after_help = "\
 Bytes, keys and leases count for the whole cluster. Each node counts the rate and the watches
 separately. With users, these commands need the role root.
 
 Examples:
   remex quota set logs --prefix log/ --bytes 1GiB --keys 100000
   remex quota ls
-  remex quota remove logs")]
+  remex quota remove logs"
+)]
 pub(crate) struct Quota {
     #[command(subcommand)]
     action: Action,

@@ -40,7 +40,9 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
         let Ok(printed) = serde_json::from_str::<Map<String, Value>>(next) else { continue };
         let real: Map<String, Value> = serde_json::from_slice(&output.stdout).unwrap();
         assert!(printed.keys().eq(real.keys()), "{command}: {real:?}");
-        for field in ["id", "lease"].into_iter().filter(|field| printed.contains_key(*field)) {
+        for field in
+            ["id", "lease", "token"].into_iter().filter(|field| printed.contains_key(*field))
+        {
             ids.push([&printed, &real].map(|it| it[field].as_str().unwrap().to_owned()).into());
         }
     }

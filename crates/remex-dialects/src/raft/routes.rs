@@ -66,7 +66,7 @@ fn failed(mut error: Error) -> Response {
         ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge => StatusCode::PAYLOAD_TOO_LARGE,
         code => api::error_status(code),
     };
-    if api::status_of(&error, status).is_server_error() {
+    if api::status_of(&error, status).is_server_error() && error.code != ErrorCode::QuotaExceeded {
         error.detail.push_str(match error.effect {
             Effect::None => "; nothing was changed: try again",
             Effect::Unknown => "; read the key before you try again",

@@ -8,7 +8,9 @@
 
 mod bench;
 mod cli;
+mod client_tls;
 mod commands;
+mod credentials;
 mod exit;
 mod hints;
 mod log_queue;

@@ -1,5 +1,6 @@
 //! The client. It sends calls to its endpoints, and retries where a retry is safe.
 
+use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -13,7 +14,7 @@ use crate::call::Call;
 use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
 use crate::response::check_status;
 use crate::session::Sessions;
-use crate::{Code, Endpoint, Error, Outcome, Response, retry};
+use crate::{Code, Endpoint, Error, Outcome, Response, Token, retry};
 
 /// The node must respond before the client's timeout. This is the maximum difference between the two limits.
 const RESPONSE_TIME: Duration = Duration::from_millis(500);
@@ -103,6 +104,18 @@ impl Client {
     pub fn for_node(node: Endpoint, timeout: Duration) -> Self {
         let options = Options { timeout, retries: 0, ..Options::default() };
         Self::new(vec![node], options).expect("there is one endpoint")
+    }
+
+    /// Returns a client that authenticates with a token. It has its own connections and sessions.
+    ///
+    /// # Errors
+    /// See [`Token::new`].
+    pub fn with_token(&self, token: &str) -> Result<Self, Error> {
+        let token = Token::new(token)?;
+        Self::new(
+            self.endpoints().map(|it| it.clone().with_token(token.clone())).collect(),
+            *self.options(),
+        )
     }
 
     /// Returns the endpoints, starting with the endpoint that gets the next call.
@@ -342,6 +355,14 @@ impl Client {
         let endpoint = &pool.endpoint;
         let mut error = match timeout_at(deadline, work).await {
             Ok(Ok(done)) => return Ok(done),
+            Ok(Err(Failure::NotSent(cause) | Failure::Lost(cause)))
+                if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
+            {
+                let detail = format!("cannot use TLS with {endpoint}: {reason}");
+                Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
+                    .hint("check the trusted CAs and the client certificate")
+                    .caused_by(cause)
+            }
             Ok(Err(Failure::NotSent(cause))) => not_sent(endpoint, cause),
             Ok(Err(Failure::Lost(cause))) => lost(endpoint, cause, call.outcome_after_sending()),
             Err(_elapsed) => {
@@ -379,6 +400,11 @@ fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
         // The server accepted the connection, but closed it before the client sent the request. A port for peers does
         // this.
         PORT_HINT
+    } else if cause
+        .downcast_ref::<io::Error>()
+        .is_some_and(|it| it.kind() == io::ErrorKind::InvalidData)
+    {
+        "if the node runs without TLS, use http:// and no certificates"
     } else if cause.is::<UnknownHost>() {
         "check the host name of the endpoint"
     } else {
@@ -414,6 +440,9 @@ pub(crate) fn request(
         .header("host", endpoint.authority())
         .header("user-agent", concat!("remex-client/", env!("CARGO_PKG_VERSION")))
         .header("remex-timeout-ms", timeout_ms.min(u32::MAX.into()).to_string());
+    if let Some(token) = endpoint.token() {
+        builder = builder.header("authorization", token.authorization());
+    }
     for (name, value) in &call.headers {
         builder = builder.header(*name, value);
     }

@@ -18,7 +18,7 @@
 //!   `not_applied`.
 //! - Keys are taken from the raw path. Dots, double slashes and encoded percent signs are part of the key.
 //!
-//! The HTTP server does not support authentication, TLS or compression.
+//! The HTTP server does not support authentication or compression.
 
 mod activity;
 mod client_stream;
@@ -34,6 +34,7 @@ mod request_lines;
 mod server;
 mod state;
 mod streams;
+mod tls;
 mod traffic;
 
 use std::sync::Arc;
@@ -41,16 +42,18 @@ use std::sync::Arc;
 use axum::Router;
 
 pub use config::{LogControl, NonHttpProtocol, Options, PeerLookup, ServerConfig};
+pub use native::audit_lines;
 pub use server::{Listener, serve};
+pub use tls::{ServerTls, TlsClients};
 
 use state::ServerState;
 
 /// Types and functions for crates that serve their own [`Protocol`](mount::Protocol) through this server.
 pub mod mount {
     pub use crate::layers::{
-        CurrentRequest, PlusSign, change_members, decode, error_text, final_error, final_response,
-        get, indent, is_addressed_to, key_text, peer_address, read, retry_after, status_of, within,
-        write, write_all,
+        CurrentRequest, PlusSign, authorize, change_members, decode, error_text, final_error,
+        final_response, get, indent, is_addressed_to, key_text, peer_address, read, retry_after,
+        status_of, within, write, write_all,
     };
     pub use crate::protocol::{Availability, Protocol};
     pub use crate::state::ServerState;

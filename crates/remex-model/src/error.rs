@@ -64,7 +64,9 @@ pub enum ErrorCode {
     InvalidJson,
     /// The request has an unknown query parameter.
     UnknownParameter,
-    /// The request may come from a web page of another site.
+    /// The request has no valid credentials.
+    Unauthenticated,
+    /// The user lacks a permission, or the request may come from a web page of another site.
     Denied,
     /// The key does not exist.
     KeyNotFound,
@@ -118,6 +120,10 @@ pub enum ErrorCode {
     Timeout,
     /// The disk is full.
     NoSpace,
+    /// The write would exceed the bytes, keys or leases of a quota.
+    QuotaExceeded,
+    /// The request would exceed the rate or the watches of a quota.
+    RateLimited,
     /// A bug in Remex.
     Internal,
 }
@@ -135,6 +141,7 @@ impl ErrorCode {
             Self::KeyTooLong => ("key_too_long", Invalid, "Key too long"),
             Self::InvalidJson => ("invalid_json", Invalid, "Invalid JSON"),
             Self::UnknownParameter => ("unknown_parameter", Invalid, "Unknown parameter"),
+            Self::Unauthenticated => ("unauthenticated", Denied, "Not authenticated"),
             Self::Denied => ("denied", Denied, "Denied"),
             Self::KeyNotFound => ("key_not_found", NotFound, "Key not found"),
             Self::Compacted => ("compacted", OutOfRange, "Revision compacted"),
@@ -164,6 +171,8 @@ impl ErrorCode {
             Self::Draining => ("draining", Unavailable, "Shutting down"),
             Self::Timeout => ("timeout", Timeout, "Timed out"),
             Self::NoSpace => ("no_space", Exhausted, "No space left"),
+            Self::QuotaExceeded => ("quota_exceeded", Exhausted, "Quota exceeded"),
+            Self::RateLimited => ("rate_limited", Exhausted, "Too many requests for a quota"),
             Self::Internal => ("internal", Internal, "Internal error"),
         }
     }

@@ -103,7 +103,9 @@ impl Limits {
             | Write::RenewLease { .. }
             | Write::RevokeLease { .. }
             | Write::Set { .. }
-            | Write::SetFirst { .. } => {
+            | Write::SetFirst { .. }
+            | Write::Auth(_)
+            | Write::Admin(_) => {
                 let detail =
                     "a transaction cannot change a setting, or grant, renew or revoke a lease";
                 Err(Error::new(ErrorCode::BadRequest, detail)

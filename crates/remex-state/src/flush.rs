@@ -14,12 +14,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use remex_engine::{Engine, EngineError, RowSink};
 use remex_model::Index;
 
+use crate::audit::AuditIndex;
 use crate::buffer::{Buffer, ChainKey, Version};
 use crate::error::Fatal;
 use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
 use crate::rows;
+use crate::rules::StoredRules;
 use crate::sessions::SessionRow;
 use crate::settings::{PrefixLimits, SettingRows, oldest_of_key};
 use crate::state::{Droppable, State};
@@ -45,6 +47,9 @@ struct SmallTables {
     leases: Vec<(u64, Option<Lease>)>,
     sessions: Vec<((u64, Option<u64>), SessionRow)>,
     settings: SettingRows,
+    rules: StoredRules,
+    quotas: Option<Vec<u8>>,
+    audit: AuditIndex,
     prefix_limits: PrefixLimits,
 }
 
@@ -61,6 +66,11 @@ impl<E: Engine> State<E> {
     /// the caller should finish the flush before it applies more entries.
     pub fn should_flush(&self) -> bool {
         self.active.bytes >= self.options.buffer_bytes_max
+    }
+
+    /// Returns whether a change of the rules should be flushed at once, because it may withdraw access.
+    pub fn has_unflushed_rules(&self) -> bool {
+        self.rules.needs_flush
     }
 
     /// Returns whether a frozen buffer is not in the engine yet.
@@ -87,6 +97,9 @@ impl<E: Engine> State<E> {
             leases: self.leases.take_unwritten(),
             sessions: self.sessions.take_unwritten(),
             settings: self.settings.take_unwritten(),
+            rules: self.rules.take_unwritten(),
+            quotas: self.usage.to_row(&self.settings().quotas),
+            audit: self.audit,
             prefix_limits: self.settings.limits(),
         });
         let mut meta = self.meta.clone();
@@ -134,7 +147,7 @@ impl<E: Engine> FrozenBuffer<E> {
     /// stop, because the contents of the disk are unknown.
     pub fn write(&self) -> Result<(), Fatal> {
         self.engine.ingest(&mut |sink| self.fill(sink))?;
-        self.droppable.raise(&self.meta, self.tables.prefix_limits.clone());
+        self.droppable.raise(&self.meta, self.tables.prefix_limits.clone(), self.tables.audit);
         if self.drops_history {
             // The store has dropped its history to free disk space, so the engine can remove all
             // history rows.
@@ -218,7 +231,12 @@ impl<E: Engine> FrozenBuffer<E> {
             }
             sink.put(&key, &value)?;
         }
-        self.fill_settings(sink)
+        self.fill_settings(sink)?;
+        self.tables.rules.fill(sink)?;
+        if let Some(row) = &self.tables.quotas {
+            sink.put(&[rows::QUOTAS], row)?;
+        }
+        self.tables.audit.fill(&self.buffer, sink)
     }
 
     fn fill_settings(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {

@@ -41,6 +41,7 @@
 //! The store has no compaction on request.
 
 mod apply;
+mod audit;
 mod buffer;
 mod digest;
 mod error;
@@ -53,10 +54,12 @@ mod read;
 mod record_cache;
 mod requests;
 mod rows;
+mod rules;
 mod sessions;
 mod settings;
 pub mod snapshot;
 mod state;
+mod usage;
 
 pub use apply::{Applied, AppliedMembership, Change};
 pub use error::{Fatal, ReadError};

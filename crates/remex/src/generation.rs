@@ -86,8 +86,14 @@ impl Generation {
             snapshot.leadership.term = parts.position.term;
             snapshot.last = parts.position.index;
         });
-        let cluster =
-            Cluster::new(joined_cluster.cluster, local, session, Arc::clone(status), marks);
+        let cluster = Cluster::new(
+            joined_cluster.cluster,
+            local,
+            session,
+            Arc::clone(status),
+            marks,
+            node_context.config.security.clone(),
+        );
         let membership = {
             let state = read(&parts.state);
             status.set_revision(state.revision());
@@ -126,7 +132,7 @@ impl Generation {
         let fetcher = Arc::new(SnapshotFetcher::default());
         let settings = replica_settings(config, &parts.sizes, &cluster);
         let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));
-        requests.limits.apply(read(&state).settings());
+        requests.adopt_state(&read(&state));
         let started = Instant::now();
         let driver = Driver {
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
@@ -137,6 +143,7 @@ impl Generation {
                 status: Arc::clone(status),
                 hub: Arc::clone(hub),
                 limits: Arc::clone(&requests.limits),
+                rules: Arc::clone(&requests.rules),
                 inbox: Arc::clone(&inbox),
                 log: LogRunner::new(parts.log, Arc::clone(&inbox), Arc::clone(meters)),
                 jobs,
@@ -160,7 +167,7 @@ impl Generation {
             runtime,
             snapshot_server: Some(Arc::clone(&snapshot_server)),
         });
-        let tasks = tasks(node_context, &cluster, &inbox, fetcher);
+        let _tasks = tasks(node_context, &cluster, &inbox, fetcher);
         requests.start(ReplicaHandle {
             inbox: Arc::clone(&inbox),
             state: parts.state,
@@ -173,9 +180,7 @@ impl Generation {
             read_threads: ReplicaHandle::new_read_threads(),
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));
-        let generation =
-            Self { node_context, inbox, snapshot_server, driver, background, _tasks: tasks };
-        Ok((generation, ended))
+        Ok((Self { node_context, inbox, snapshot_server, driver, background, _tasks }, ended))
     }
 
     /// Stops the replica without writing its state to the storage engine. Returns false if a compaction is

@@ -1,14 +1,18 @@
 //! Implements the interface [`Admin`] for a node: status, cluster, metrics, changes of the membership, and
 //! snapshots.
 
+use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use remex_consensus::Role;
 use remex_engine::Engine;
+use remex_model::audit::AuditPage;
+use remex_model::auth::{Need, Users, Verb};
+use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterVersion, ClusterView, Context, EngineUsage, Error, ErrorCode, HealthCheck,
-    LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo, NodeRole,
-    NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
+    KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo,
+    NodeRole, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
 };
 
 use crate::cluster::Cluster;
@@ -17,8 +21,11 @@ use crate::locks::read;
 use crate::membership_changes::ChangedMember;
 use crate::metrics;
 use crate::no_leader::no_leader;
+use crate::node_audit::describe_request;
 use crate::node_context::NodeContext;
+use crate::peer_protocol::enroll::CaRequest;
 use crate::peer_protocol::handshake::VERSION;
+use crate::peer_protocol::request::PeerResponse;
 use crate::replica_handle::ReplicaHandle;
 use crate::snapshots::SnapshotUnavailable;
 use crate::status::{Stage, StatusValues};
@@ -42,6 +49,15 @@ impl NodeContext {
         found.unwrap_or_else(|| view(member, part, false))
     }
 
+    /// Checks a request that the leader executes without a check of its own.
+    async fn authorize_change(&self, context: &Context<'_>, need: Need<'_>) -> Result<(), Error> {
+        // A member waits for its replica, which restarts after a snapshot. Other nodes fail at once.
+        if self.membership_service.cluster().is_none() {
+            self.membership_service.require_replica()?;
+        }
+        self.requests.authorize_current(context, need).await.map(drop)
+    }
+
     async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
         // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
         // leader.
@@ -49,6 +65,7 @@ impl NodeContext {
         self.requests.check_open()?;
         let confirmed = Context { deadline, ..*context };
         let replica = self.requests.wait_readable(&confirmed, None).await?;
+        self.requests.authorize(&confirmed, Need::Root).await?;
         let applied = read(&replica.state).applied();
         let built = replica.snapshot_server.get_or_create(applied, |_| true).await.map_err(
             |unavailable| {
@@ -64,9 +81,12 @@ impl NodeContext {
                 }
             },
         )?;
+        replica.authorize_read(context, Need::Root)?;
         let file = built.open().map_err(|error| {
             Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))
         })?;
+        let detail = format!("download a snapshot at revision {}", built.summary.header.revision);
+        self.audit(context, "snapshot.save", &detail).await;
         Ok(SnapshotSource {
             cluster_id: replica.cluster.id,
             index: built.index(),
@@ -128,6 +148,10 @@ impl Admin for NodeContext {
             };
         }
         status
+    }
+
+    fn users(&self) -> Option<&dyn Users> {
+        Some(self)
     }
 
     fn leader(&self) -> Option<NodeId> {
@@ -209,6 +233,10 @@ impl Admin for NodeContext {
         request: MemberRequest,
     ) -> ResultFuture<'a, MemberView> {
         Box::pin(async move {
+            self.authorize_change(context, Need::Root).await?;
+            // The record comes first, because the change can remove this node or the quorum.
+            let (action, detail) = describe_request(&request);
+            self.audit(context, &action, &detail).await;
             let changed = self.membership_service.change_members(context, request).await?;
             Ok(self.member(&changed))
         })
@@ -219,7 +247,73 @@ impl Admin for NodeContext {
         context: &'a Context<'a>,
         to: Option<String>,
     ) -> ResultFuture<'a, (NodeId, Term)> {
-        Box::pin(self.membership_service.transfer_leadership(context, to))
+        Box::pin(async move {
+            self.authorize_change(context, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+            let detail =
+                format!("request to make {} the leader", to.as_deref().unwrap_or("another voter"));
+            self.audit(context, "leader.transfer", &detail).await;
+            self.membership_service.transfer_leadership(context, to).await
+        })
+    }
+
+    fn create_join_token<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        ttl_s: u32,
+    ) -> ResultFuture<'a, (String, i64)> {
+        Box::pin(async move {
+            // A member can read and change everything.
+            self.authorize_change(context, Need::Root).await?;
+            match self.membership_service.request_ca(CaRequest::CreateToken { ttl_s }).await? {
+                PeerResponse::JoinToken(token) => {
+                    let detail = format!("create a join token that is valid for {ttl_s} s");
+                    self.audit(context, "join-token.create", &detail).await;
+                    Ok((token.reveal(), token.expires_s))
+                }
+                _ => {
+                    Err(Error::new(ErrorCode::Internal, "a member responded without a join token"))
+                }
+            }
+        })
+    }
+
+    fn read_audit<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        from: u64,
+    ) -> ResultFuture<'a, AuditPage> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            self.requests.authorize(context, Need::Root).await?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            let page = read(&replica.state).read_audit(from);
+            replica.authorize_read(context, Need::Root)?;
+            replica.check_running(page.map_err(Into::into))
+        })
+    }
+
+    fn record_action<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        action: &'a str,
+        detail: &'a str,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(self.audit(context, action, detail))
+    }
+
+    fn quotas<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Vec<QuotaUsage>> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            replica.authorize_read(context, Need::Root)?;
+            let mut quotas = read(&replica.state).quotas();
+            for QuotaUsage { quota, used, .. } in &mut quotas {
+                used[Resource::Watches as usize] =
+                    Some(self.requests.limits.quotas.watches(&quota.scope));
+            }
+            quotas.sort_by_key(|usage| usage.quota.name);
+            Ok(quotas)
+        })
     }
 
     fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource> {

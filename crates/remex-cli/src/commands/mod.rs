@@ -1,12 +1,17 @@
 //! The commands, each in its own file or directory.
 
 mod announce;
+pub(crate) mod audit;
+mod audit_file;
+pub(crate) mod auth;
 pub(crate) mod bench;
 mod cause;
+pub(crate) mod cert;
 pub(crate) mod cluster;
 pub(crate) mod del;
 pub(crate) mod dev;
 pub(crate) mod elect;
+mod expiry;
 mod foreign_files;
 pub(crate) mod get;
 pub(crate) mod health;
@@ -17,6 +22,8 @@ pub(crate) mod lock;
 pub(crate) mod ls;
 mod peers;
 pub(crate) mod put;
+pub(crate) mod quota;
+mod secure;
 pub(crate) mod serve;
 pub(crate) mod settings;
 pub(crate) mod snapshot;
@@ -40,7 +47,7 @@ use crate::shell;
 /// Runs the command of a command line.
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let globals = &cli.globals;
-    match cli.command {
+    let result = match cli.command {
         Command::Serve(serve) => serve.run(globals),
         Command::Dev(dev) => dev.run(globals),
         Command::As(imitate) => imitate.run(globals),
@@ -59,9 +66,14 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Cluster(cluster) => interruptible(cluster.run(globals)),
         Command::Settings(settings) => interruptible(settings.run(globals)),
         Command::Snapshot(snapshot) => interruptible(snapshot.run(globals)),
+        Command::Auth(auth) => interruptible(auth.run(globals)),
+        Command::Cert(cert) => cert.run(globals),
+        Command::Audit(audit) => interruptible(audit.run(globals)),
+        Command::Quota(quota) => interruptible(quota.run(globals)),
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
-    }
+    };
+    result.map_err(|failure| globals.tls.complete_hint(failure))
 }
 
 /// Runs a command until it returns or the user presses Ctrl-C.

@@ -1,6 +1,7 @@
 //! All settings of a server, parsed and checked.
 
 use std::net::SocketAddr;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use remex::Config;
@@ -10,9 +11,10 @@ use remex_model::Limits;
 use tracing_subscriber::filter::{LevelFilter, Targets};
 
 use super::readers::{
-    address, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes, number, path,
-    size, switch, url,
+    address, dialect_names, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes,
+    number, path, size, switch, url,
 };
+use super::security::SecuritySettings;
 use super::{Layers, ports, units};
 use crate::exit::Failure;
 
@@ -67,10 +69,14 @@ pub(crate) struct Server {
     pub(crate) client_port_dialects: Vec<Dialect>,
     /// Additional host names of this node, from `--allow-host`.
     pub(crate) allow_hosts: Vec<String>,
+    /// Dialects whose GET requests may write while users are enabled.
+    pub(crate) allow_get_writes: Vec<Dialect>,
     /// Settings of the node. `client_url` and the peer addresses of the nodes in `join_urls` are added later.
     pub(crate) node: Config,
     /// Nodes in the `--join` list that are given by their URL for clients instead of their peer address.
     pub(crate) join_urls: Vec<Endpoint>,
+    pub(crate) security: SecuritySettings,
+    pub(crate) audit_file: Option<PathBuf>,
     pub(crate) request_timeout_ms: u64,
     pub(crate) log_format: LogFormat,
     pub(crate) log_level: LogFilter,
@@ -93,6 +99,8 @@ impl Server {
         node.peer_advertise = layers.optional("peer-advertise", host_and_port)?;
         let (dialects, client_port_dialects) =
             layers.optional("dialect", dialects)?.unwrap_or_default();
+        let security = SecuritySettings::from_layers(layers)?;
+        let nodes = |text: &str| nodes(text, security.join_token.is_some());
         let (join, join_urls) = layers.optional("join", nodes)?.unwrap_or_default();
         node.join = join;
         node.expect = layers.optional("expect", |text| number(text, 1, 99))?;
@@ -119,9 +127,14 @@ impl Server {
             advertise: layers.optional("advertise", url)?,
             dialects,
             client_port_dialects,
+            allow_get_writes: layers
+                .optional("allow-get-writes", dialect_names)?
+                .unwrap_or_default(),
             allow_hosts: layers.optional("allow-host", hosts)?.unwrap_or_default(),
             node,
             join_urls,
+            security,
+            audit_file: layers.optional("audit-file", path)?,
             request_timeout_ms: layers.value("request-timeout", milliseconds)?,
             log_format: layers.value("log-format", log_format)?,
             log_level: layers.value("log-level", str::parse)?,
@@ -282,7 +295,7 @@ mod tests {
             (&[("heartbeat", "500ms")], "three heartbeats"),
             (&[("log-format", "xml")], "text or json"),
             (&[("log-level", "loud")], "the log level must be error"),
-            (&[("advertise", "https://a")], "TLS"),
+            (&[("advertise", "ftp://a")], "https://"),
             (&[("advertise", "n1")], "did you mean http://n1?"),
             (&[("advertise", "http://!")], "host"),
             (&[("advertise", "http://0.0.0.0:7480")], "connect to"),

@@ -23,6 +23,10 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
     let mut ids: Vec<(String, String)> = Vec::new();
     for (line, next) in page.lines().zip(page.lines().skip(1)) {
         let Some(arguments) = line.strip_prefix("$ curl ") else { continue };
+        // The cluster of this test has no TLS.
+        if arguments.starts_with("--cacert") {
+            continue;
+        }
         // A watch never ends by itself.
         let seconds = if arguments.starts_with("-N") { 3 } else { 60 };
         let command = format!("curl -s -m {seconds} -w '%{{stderr}}%{{http_code}}' {arguments}");
@@ -36,7 +40,9 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
         let Ok(printed) = serde_json::from_str::<Map<String, Value>>(next) else { continue };
         let real: Map<String, Value> = serde_json::from_slice(&output.stdout).unwrap();
         assert!(printed.keys().eq(real.keys()), "{command}: {real:?}");
-        for field in ["id", "lease"].into_iter().filter(|field| printed.contains_key(*field)) {
+        for field in
+            ["id", "lease", "token"].into_iter().filter(|field| printed.contains_key(*field))
+        {
             ids.push([&printed, &real].map(|it| it[field].as_str().unwrap().to_owned()).into());
         }
     }

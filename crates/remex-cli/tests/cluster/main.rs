@@ -7,6 +7,7 @@
     reason = "clippy allows unwrap in test functions, but not in their helper functions"
 )]
 
+mod audit_and_quotas;
 mod client;
 mod cluster_creation;
 mod configuration;
@@ -34,7 +35,10 @@ mod settings;
 mod shutdown;
 mod slow_disks;
 mod snapshots;
+mod tls;
+mod tls_tools;
 mod transactions;
+mod users;
 mod watch;
 
 use std::fs;

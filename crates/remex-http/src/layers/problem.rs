@@ -152,6 +152,9 @@ fn default_hint(code: ErrorCode) -> &'static str {
             "use 1 to 128 printable characters, percent-encoded; --max-key-chars raises the limit"
         }
         ErrorCode::InvalidJson => "check the body with a JSON parser, for example: jq . FILE",
+        ErrorCode::Unauthenticated => {
+            "send the header `Authorization: Bearer TOKEN`; POST /v1/auth/login returns a token"
+        }
         ErrorCode::Denied => "the field `detail` has the reason",
         ErrorCode::KeyNotFound => "list the keys: GET /v1/kv?prefix=",
         ErrorCode::Compacted => {
@@ -201,6 +204,9 @@ fn default_hint(code: ErrorCode) -> &'static str {
         ErrorCode::NotReady => "use another node; GET /readyz?verbose shows the failed checks",
         ErrorCode::Draining => "use another node, because this node is shutting down",
         ErrorCode::Timeout => "if `outcome` is `unknown`, read the key before you retry",
+        ErrorCode::QuotaExceeded | ErrorCode::RateLimited => {
+            "root can list the quotas: GET /v1/quotas"
+        }
         ErrorCode::NoSpace => "free disk space on the nodes, or delete keys",
         ErrorCode::Internal => "report this bug with the log lines that have this `request_id`",
     }

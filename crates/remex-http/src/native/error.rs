@@ -12,11 +12,12 @@ fn status(code: ErrorCode) -> StatusCode {
         (_, ErrorCode::MethodNotAllowed) => StatusCode::METHOD_NOT_ALLOWED,
         (_, ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge) => StatusCode::PAYLOAD_TOO_LARGE,
         (_, ErrorCode::UnsupportedMediaType) => StatusCode::UNSUPPORTED_MEDIA_TYPE,
+        (_, ErrorCode::Unauthenticated) => StatusCode::UNAUTHORIZED,
         (_, ErrorCode::Compacted) => StatusCode::GONE,
         (_, ErrorCode::RevisionMismatch | ErrorCode::AlreadyExists) => {
             StatusCode::PRECONDITION_FAILED
         }
-        (_, ErrorCode::NoSpace) => StatusCode::INSUFFICIENT_STORAGE,
+        (_, ErrorCode::NoSpace | ErrorCode::QuotaExceeded) => StatusCode::INSUFFICIENT_STORAGE,
         (ErrorKind::Invalid | ErrorKind::OutOfRange, _) => StatusCode::BAD_REQUEST,
         (ErrorKind::Denied, _) => StatusCode::FORBIDDEN,
         (ErrorKind::NotFound, _) => StatusCode::NOT_FOUND,

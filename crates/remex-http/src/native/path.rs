@@ -37,9 +37,17 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
         "/v1/node" | "/v1/status" | "/v1/log-level" | "/metrics" | "/version" => Route::Node,
         _ if path.starts_with("/v1/locks/") => Route::Lock,
         _ if is_below("/v1/cluster") || is_below("/v1/settings") => Route::Cluster,
+        _ if is_below("/v1/audit") || is_below("/v1/quotas") => Route::Cluster,
         _ if is_below("/livez") || is_below("/readyz") => Route::Health,
         _ => return None,
     })
+}
+
+/// Returns whether a path works without credentials. A node that joins by URL reads the peer address from `/v1/node`.
+pub(crate) fn is_public(path: &str) -> bool {
+    matches!(path, "/v1/auth/login" | "/v1/auth/recover" | "/v1/node" | "/version" | "/docs/errors")
+        || path.starts_with("/docs/errors/")
+        || route_of(path) == Some(Route::Health)
 }
 
 /// Returns the key in a path. Dot segments and double slashes are part of the key.

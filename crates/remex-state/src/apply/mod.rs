@@ -8,9 +8,12 @@
 //! transaction. Remex applies them in order: each put increases the version, the revision contains
 //! the last value, and the change log contains the key once.
 
+mod audit;
+mod auth;
 mod condition;
 mod lease;
 mod membership;
+mod quota;
 mod transaction;
 mod write;
 
@@ -18,9 +21,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::Engine;
+use remex_model::auth::{Identity, Rules};
 use remex_model::{
-    Batch, Command, DeleteStep, Failure, Index, Key, Outcome, ProposalId, Record, RequestKey,
-    Revision, Settings, Term, Write, WriteResult, Written,
+    Batch, Command, DeleteStep, Failure, Index, Key, Origin, Outcome, ProposalId, Record,
+    RequestKey, Revision, Settings, Term, Write, WriteResult, Written,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -47,6 +51,8 @@ pub struct Applied {
     pub revision: Revision,
     /// The settings of the cluster, if this entry has changed them.
     pub settings: Option<Arc<Settings>>,
+    /// The users, roles and tokens, if this entry has changed them.
+    pub rules: Option<Arc<Rules>>,
 }
 
 /// The change of one key at one revision.
@@ -78,8 +84,10 @@ impl<E: Engine> State<E> {
             changes: Vec::new(),
             revision: self.meta.revision,
             settings: None,
+            rules: None,
         };
         let settings = Arc::clone(self.settings());
+        let rules_revision = self.rules().revision;
         self.poisoned = true;
         if !payload.is_empty() {
             let entry = |source| Fatal::Entry { index, source };
@@ -88,17 +96,21 @@ impl<E: Engine> State<E> {
             self.active.bytes += payload.len();
             self.set_time(batch.time.wall_ms);
             self.leases.advance(term, batch.time.steady_ms);
+            let audit = self.audit;
             self.end_leases(&mut applied.changes)?;
+            self.audit_keys(&applied.changes, None, None);
             applied.outcomes.reserve(batch.commands.len());
             applied.changes.reserve(batch.commands.len());
             for proposed in batch.commands {
-                let bytes = proposed.command;
-                let command = Command::decode(bytes.clone()).map_err(entry)?;
+                let (origin, bytes) = Origin::split(proposed.command).map_err(entry)?;
+                let command = Command { origin, ..Command::decode(bytes.clone()).map_err(entry)? };
                 let is_own = self.options.session.is_none_or(|own| own == proposed.id.session);
                 let reads = if is_own { Reads::new() } else { Reads::skipped() };
                 let outcome = self.apply_command(command, &bytes, reads, &mut applied.changes)?;
                 applied.outcomes.push((proposed.id, outcome));
             }
+            self.count_older_keys()?;
+            self.trim_audit(&audit)?;
             let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);
             let retention = self.retention();
             self.meta.history.advance(revision, time_ms, &retention);
@@ -112,6 +124,9 @@ impl<E: Engine> State<E> {
         applied.revision = self.meta.revision;
         if !Arc::ptr_eq(&settings, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));
+        }
+        if rules_revision != self.rules().revision {
+            applied.rules = Some(Arc::clone(self.rules()));
         }
         Ok(applied)
     }
@@ -148,22 +163,52 @@ impl<E: Engine> State<E> {
         Ok(())
     }
 
-    /// Applies a command, unless the same request was applied before. `bytes` is the encoded
-    /// command.
+    /// Applies a command if the rules allow it. `bytes` is the encoded command without its origin.
     fn apply_command(
         &mut self,
-        command: Command,
+        mut command: Command,
         bytes: &[u8],
         reads: Reads,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
-        let Command { request_key, conditions, writes, delete_step } = command;
+        let identity = match self.authorize(&command)? {
+            Ok(identity) => identity,
+            Err(error) => return Ok(self.reject(error)),
+        };
+        let records = self.describe_command(&command, identity.user);
+        if let [Write::Auth(change)] = &command.writes[..] {
+            let outcome = self.change_rules(change);
+            self.audit_command(&records, &outcome);
+            return Ok(outcome);
+        }
+        let gets_previous =
+            identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
+        let (origin, first_change) = (command.origin.take(), changes.len());
+        let mut outcome = self.apply_once(command, &identity, bytes, reads, changes)?;
+        self.audit_command(&records, &outcome);
+        self.audit_keys(&changes[first_change..], origin.as_deref(), identity.user);
+        if !gets_previous && let Outcome::Written(written) = &mut outcome {
+            written.results.iter_mut().for_each(auth::remove_previous);
+        }
+        Ok(outcome)
+    }
+
+    /// Applies an allowed command, unless the same request was applied before.
+    fn apply_once(
+        &mut self,
+        command: Command,
+        identity: &Identity,
+        bytes: &[u8],
+        reads: Reads,
+        changes: &mut Vec<Change>,
+    ) -> Result<Outcome, Fatal> {
+        let Command { request_key, conditions, writes, delete_step, origin: _ } = command;
         let named = request_key.map(|key| {
             let fingerprint = match &delete_step {
                 Some(step) => fingerprint_of_request(&key, step),
                 None => xxh3_64(bytes),
             };
-            (key, fingerprint)
+            (self.request_key_of(identity.user_id, key, fingerprint), fingerprint)
         });
         let mut progress =
             delete_step.as_ref().map(|it| Progress { through: it.through, count: 0 });
@@ -190,9 +235,12 @@ impl<E: Engine> State<E> {
                 self.meta.digest.refusal(&refusal);
                 Outcome::Refused(refusal)
             }
-            None => self.apply_writes(writes, fetched, reads, progress.as_mut(), changes)?,
+            None => {
+                self.apply_writes(writes, identity, fetched, reads, progress.as_mut(), changes)?
+            }
         };
-        if let Some((key, fingerprint)) = &named {
+        let is_rejected = matches!(outcome, Outcome::Failed { failure: Failure::Rejected(_), .. });
+        if !is_rejected && let Some((key, fingerprint)) = &named {
             let has_more_steps = delete_step.is_some_and(|step| !step.is_last);
             let progress = progress.filter(|_| has_more_steps);
             self.store(key, *fingerprint, &outcome, progress);
@@ -239,11 +287,15 @@ impl<E: Engine> State<E> {
     fn apply_writes(
         &mut self,
         writes: Vec<Write>,
+        identity: &Identity,
         mut fetched: Fetched,
         reads: Reads,
         progress: Option<&mut Progress>,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
+        if let [Write::Admin(write)] = &writes[..] {
+            return Ok(self.apply_admin_write(write));
+        }
         let branches = match self.select_branches(&writes, &mut fetched)? {
             Ok(branches) => branches,
             Err(failure) => {
@@ -252,11 +304,15 @@ impl<E: Engine> State<E> {
                 return Ok(Outcome::Failed { revision, failure });
             }
         };
+        if let Err(error) = self.check_quotas(&writes, &branches, identity, &mut fetched)? {
+            return Ok(self.reject(error));
+        }
         let mut writer = self.writer(fetched, changes);
         if let Some(progress) = &progress {
             writer.deletes_through = progress.through;
         }
         writer.reads = reads;
+        writer.user_id = identity.user_id;
         let mut results = writer.run(writes, branches)?;
         writer.finish();
         if let Some(progress) = progress {

@@ -2,13 +2,15 @@
 
 use bytes::Bytes;
 use remex_model::Revision;
+use remex_model::auth::Rules;
 
 use super::{Damage, Header};
 use crate::error::Fatal;
 use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
-use crate::rows;
+use crate::usage::Usage;
+use crate::{audit, rows, rules};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -122,6 +124,13 @@ fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>,
             let history = rows::decode_value("prefixes", value.clone(), History::decode);
             known("prefixes", history.map_err(undecodable)?.oldest())?;
         }
+        Some(&rows::RULES) => {
+            rules::read_row(&mut Rules::default(), key, value.clone()).map_err(undecodable)?;
+        }
+        Some(&rows::QUOTAS) if key.len() == 1 => {
+            drop(Usage::decode(value.clone()).map_err(undecodable)?)
+        }
+        Some(&rows::AUDIT) => audit::check_row(key, value.clone()).map_err(undecodable)?,
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }
     Ok(None)

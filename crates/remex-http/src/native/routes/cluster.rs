@@ -7,6 +7,7 @@ use http::request::Parts;
 use http::uri::Authority;
 
 use super::Shared;
+use super::certificates::with_expiry;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{ClusterBody, NodeBody, StatusBody, VersionBody};
@@ -20,7 +21,7 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &ClusterBody::from(shared.admin.cluster()))
+    response::info(&uri, &with_expiry(&shared, ClusterBody::from(shared.admin.cluster())))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
@@ -72,8 +73,15 @@ GET POST        /v1/cluster/members           list the members, add one
 GET DELETE      /v1/cluster/members/{name}    show or remove a member
 POST            /v1/cluster/members/{name}/promote   also /demote
 POST            /v1/cluster/leader/transfer   transfer leadership
+POST            /v1/cluster/join-tokens       create a token for a new node
 GET PUT         /v1/settings        limits and retention, equal on all nodes
 GET PUT DELETE  /v1/settings/{name}           show, change or remove a setting
+GET             /v1/audit           who changed what, and when
+GET             /v1/quotas          limits of users and prefixes, with their usage
+GET PUT DELETE  /v1/quotas/{name}   show, set or remove a quota
+POST            /v1/auth/login      get a token for a password
+GET             /v1/auth/whoami     user and permissions of a token
+GET POST        /v1/auth/users      list users, add one; also /roles and /tokens
 GET             /v1/snapshot        download a snapshot
 GET PUT         /v1/log-level       log level of this node
 GET             /metrics            metrics for Prometheus

@@ -9,7 +9,8 @@ use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
-use remex_model::{Error, ErrorCode};
+use remex_model::auth::{Need, Verb};
+use remex_model::{Error, ErrorCode, KeyRange};
 
 use super::{Shared, body};
 use crate::config::LogControl;
@@ -90,6 +91,7 @@ async fn set_log_level(
     parts: &Parts,
     body: Body,
 ) -> Result<(), Problem> {
+    layers::authorize(shared, Need::Range(Verb::Admin, &KeyRange::all())).await?;
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
     let body = body::bytes(shared, parts, body).await?;
@@ -106,5 +108,8 @@ async fn set_log_level(
         Error::new(ErrorCode::BadRequest, detail).hint(LEVEL_HINT)
     })?;
     tracing::info!(before, now = logs.filter(), "changed the log level");
+    let detail = format!("set the log level of {} to {level}", shared.admin.node().name);
+    let current = CurrentRequest::get();
+    shared.admin.record_action(&current.context(shared.deadline()), "log-level.set", &detail).await;
     Ok(())
 }

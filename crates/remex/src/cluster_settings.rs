@@ -15,18 +15,10 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Time limit for storing the first values.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Stores the first settings of the cluster. Gives up when the node begins to stop.
-pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
-    tokio::select! {
-        () = store(&node_context) => {}
-        () = node_context.requests.drained() => {}
-    }
-}
-
 /// Stores the options of the leader as the first settings of the cluster. Keeps values that a client has set before.
 /// In an existing cluster, waits until the cluster version has risen, because a stored setting would prevent
 /// a downgrade.
-async fn store(node_context: &NodeContext) {
+pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
     let requests = &node_context.requests;
     let is_new = read(&requests.next_replica().await.state).revision().get() == 1;
     loop {
@@ -41,7 +33,7 @@ async fn store(node_context: &NodeContext) {
         let set = |(setting, value)| Write::SetFirst { setting, value };
         let writes: Vec<Write> = missing.map(set).collect();
         if writes.is_empty() {
-            warn_about_ignored_options(node_context);
+            warn_about_ignored_options(&node_context);
             return;
         }
         let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);

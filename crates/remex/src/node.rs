@@ -100,8 +100,7 @@ impl Node {
         let mut tasks = JoinSet::new();
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
         tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
-        tasks.spawn(store_first_values(Arc::clone(&node_context)));
-        tasks.spawn(record_in_background(Arc::clone(&node_context)));
+        tasks.spawn(send_own_requests(Arc::clone(&node_context)));
         tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
         if let Some(tls) = &node_context.config.security.tls {
             tasks.spawn(watch_certificates(Arc::clone(tls)));
@@ -245,6 +244,16 @@ fn unlock(node_context: &NodeContext, stopped: bool) {
             "background disk work is still running; the data directory stays locked until that \
              work ends"
         );
+    }
+}
+
+/// Sends the requests that have no client, until the node begins to stop.
+async fn send_own_requests(node_context: Arc<NodeContext>) {
+    let settings = store_first_values(Arc::clone(&node_context));
+    let audit = record_in_background(Arc::clone(&node_context));
+    tokio::select! {
+        ((), ()) = async { tokio::join!(settings, audit) } => {}
+        () = node_context.requests.drained() => {}
     }
 }
 

@@ -128,6 +128,10 @@ pub(crate) async fn run(
                     && let Some((.., oldest)) = handshakes.remove(position)
                 {
                     oldest.abort();
+                    // The connection keeps its file descriptor until its task has ended.
+                    while !oldest.is_finished() {
+                        connections.join_next().await;
+                    }
                 }
             }
             Err(error) => {

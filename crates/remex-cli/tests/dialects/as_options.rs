@@ -103,7 +103,10 @@ fn u1_raft_accepts_the_largest_key_and_value_unless_an_option_limits_them() {
     assert!(send(api, "GET", &format!("/v1/data/{key}"), "").text() == body);
     sandbox.stop(node);
 
-    // `remex as raft` also accepts the options of `remex serve`, and environment variables.
+    // `remex as raft` also accepts the options of `remex serve`, and environment variables. They
+    // set only the first limits of a cluster, so the node needs a new data directory.
+    let sandbox = &mut Sandbox::new();
+    let line = raft(sandbox, all);
     let more = ["--max-value-bytes", "20KiB", "--log-format=json"];
     let mut command = sandbox.command(&[words(&line), more.to_vec()].concat());
     command.env("REMEX_MAX_KEY_CHARS", "200");
@@ -140,6 +143,9 @@ fn t1_tailfeather_has_its_documented_limits_unless_an_option_changes_them() {
         assert_eq!(send(address, "GET", &target, "").status, 400);
     }
     sandbox.stop(node);
+    // Options set only the first limits of a cluster.
+    let sandbox = &mut Sandbox::new();
+    assert_eq!(sandbox.run(&[&line[..], &["--Bootstrap"]].concat()).code, Some(0));
     let node = sandbox.start("again", &[&line[..], &["--max-value-bytes", "20KiB"]].concat());
     let more = set(1, 20 * 1024 - 2);
     sandbox.until(node, address, ("GET", &more, ""), |reply| reply.status == 202);

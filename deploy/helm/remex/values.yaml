@@ -28,7 +28,7 @@ dialects: []
 listenHost: 0.0.0.0
 
 service:
-  # ClusterIP, NodePort or LoadBalancer. There is no authentication yet: every client that can reach the
+  # ClusterIP, NodePort or LoadBalancer. Until `remex auth enable`, every client that can reach the
   # service can read and write all keys.
   type: ClusterIP
   annotations: {}

@@ -30,6 +30,9 @@ bugs! {
     /// Deliberate bug for simulator tests: the log does not keep the entries that a lagging member
     /// needs.
     LaggingForgotten,
+    /// Deliberate bug for simulator tests: the log does not keep the entries that a member needs
+    /// after its snapshot.
+    SnapshotOutrun,
     /// Deliberate bug for simulator tests: the node drops its history although its disk is not
     /// full.
     HistoryDropped,

@@ -272,7 +272,7 @@ impl<S: Storage, R> Replica<S, R> {
     /// fetches a snapshot.
     fn log_needed_after(&mut self, host: &mut impl Host<S, R>) -> Option<Index> {
         let (keep_bytes, log_bytes) = (self.settings.log_keep_bytes, self.maintenance.log_bytes);
-        let needed = host.log_needed();
+        let needed = host.log_needed().filter(|_| !host.has_bug(Bug::SnapshotOutrun));
         let held_bytes_max = &mut self.maintenance.held_bytes_max;
         let held_bytes_min = LAGGING_FACTOR * (keep_bytes + self.settings.segment_bytes);
         *held_bytes_max = held_bytes_min.max(match needed {

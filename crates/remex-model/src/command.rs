@@ -350,8 +350,8 @@ impl Write {
             Self::Delete { key } | Self::SetLease { key, .. } => key.bytes().len(),
             Self::DeleteRange { range } => range.data_bytes(),
             Self::Transaction(transaction) => transaction.data_bytes(),
-            Self::Set { prefix, .. } => prefix.len(),
-            Self::Auth(change) => change.to_bytes().len(),
+            // A low limit must not block the administration, which has its own limits.
+            Self::Set { .. } | Self::Auth(_) => 0,
             Self::GrantLease { .. }
             | Self::RenewLease { .. }
             | Self::RevokeLease { .. }

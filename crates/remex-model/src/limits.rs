@@ -2,6 +2,9 @@
 
 use crate::{Command, Error, ErrorCode, Key, Predicate, RequestKey, Write};
 
+/// Maximum length of a prefix with its own settings. Every write is compared with these prefixes.
+const SETTING_PREFIX_BYTES_MAX: usize = 1024;
+
 /// Limits on requests. A node checks them when a request arrives, before it proposes anything. The
 /// limits may differ between nodes, because every node applies what another node has accepted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -154,6 +157,13 @@ impl Limits {
                     let detail = format!("the setting `{name}` cannot have a value for a prefix");
                     return Err(Error::new(ErrorCode::BadRequest, detail)
                         .hint("omit the prefix to change the setting for all keys"));
+                }
+                let (bytes, max) = (prefix.len(), SETTING_PREFIX_BYTES_MAX);
+                if bytes > max {
+                    let detail = format!("the prefix has {bytes} bytes, the limit is {max}");
+                    return Err(
+                        Error::new(ErrorCode::KeyTooLong, detail).hint("shorten the prefix")
+                    );
                 }
                 value.map_or(Ok(()), |value| setting.check(value))
             }

@@ -11,7 +11,7 @@ use rcgen::{
 use ring::hmac;
 use rustls::pki_types::CertificateDer;
 
-use crate::certificate::NODE_UNIT;
+use crate::certificate::{CLOCK_TOLERANCE, NODE_UNIT};
 use crate::files::{self, Chain};
 use crate::{Certificate, Error, Files, Kind, Subject, failed, nonce};
 
@@ -20,9 +20,6 @@ pub const CA_VALIDITY: Duration = Duration::from_secs(3650 * 86_400);
 
 /// Default validity of the certificates of nodes and clients.
 pub const VALIDITY: Duration = Duration::from_secs(365 * 86_400);
-
-/// A certificate is valid this long before its creation, because the clocks of machines differ.
-const CLOCK_TOLERANCE: Duration = Duration::from_secs(3600);
 
 /// Maximum number of hosts in a certificate.
 const HOSTS_MAX: usize = 64;
@@ -42,7 +39,8 @@ impl NewKey {
     /// # Errors
     /// Fails if the system returns no random numbers.
     pub fn generate() -> Result<Self, Error> {
-        KeyPair::generate().map(Self).map_err(failed("cannot create a private key"))
+        let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256);
+        key.map(Self).map_err(failed("cannot create a private key"))
     }
 
     /// Returns the public key for [`Authority::sign`].
@@ -143,6 +141,17 @@ impl Authority {
     /// Returns whether a certificate names this CA as its issuer.
     pub fn has_issued(&self, certificate: &Certificate) -> bool {
         Certificate::parse(&self.certificate).is_ok_and(|it| it.subject.name == certificate.issuer)
+    }
+
+    /// Returns whether a certificate names any trusted CA as its issuer.
+    pub fn knows_issuer(&self, certificate: &Certificate) -> bool {
+        let mut trusted = self.trusted.iter().filter_map(|der| Certificate::parse(der).ok());
+        trusted.any(|ca| ca.subject.name == certificate.issuer)
+    }
+
+    /// Returns whether other CAs are trusted too.
+    pub fn has_others(&self) -> bool {
+        self.trusted.len() > 1
     }
 
     /// Makes this CA the only trusted CA of a directory.

@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 use std::path::Path;
+use std::time::Duration;
 
 use rustls::pki_types::UnixTime;
 use x509_parser::extensions::GeneralName;
@@ -10,6 +11,9 @@ use crate::{Error, failed, files};
 
 /// The organizational unit in the subject of every node certificate.
 pub(crate) const NODE_UNIT: &str = "remex-node";
+
+/// A certificate is valid this long before its creation, because the clocks of machines differ.
+pub(crate) const CLOCK_TOLERANCE: Duration = Duration::from_secs(3600);
 
 /// Warnings begin this many days before a certificate expires.
 pub const EXPIRY_WARNING_DAYS: i64 = 30;
@@ -70,6 +74,8 @@ pub struct Certificate {
     pub issuer: String,
     /// End of the validity, in seconds since 1970.
     pub expires_s: i64,
+    /// Time from the creation to the end of the validity.
+    pub validity: Duration,
     pub(crate) public_key: Vec<u8>,
 }
 
@@ -94,10 +100,13 @@ impl Certificate {
         };
         let names = parsed.subject_alternative_name().ok().flatten();
         let hosts = names.iter().flat_map(|it| &it.value.general_names).filter_map(host).collect();
+        let expires_s = parsed.validity().not_after.timestamp();
+        let validity_s = expires_s.abs_diff(parsed.validity().not_before.timestamp());
         Ok(Self {
             subject: Subject { kind, name: common_name(parsed.subject()), hosts },
             issuer: common_name(parsed.issuer()),
-            expires_s: parsed.validity().not_after.timestamp(),
+            expires_s,
+            validity: Duration::from_secs(validity_s).saturating_sub(CLOCK_TOLERANCE),
             public_key: parsed.public_key().raw.to_vec(),
         })
     }

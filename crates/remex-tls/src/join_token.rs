@@ -4,7 +4,7 @@
 //! remex-join-1.EXPIRY.SIGNATURE.CA[.CA]
 //! ```
 //!
-//! The signature is an HMAC of the cluster id and the expiry, with the private key of the CA. So the cluster stores no
+//! The signature is an HMAC of a scope and the expiry, with the private key of the CA. So the cluster stores no
 //! tokens. With the certificates of the CAs, the new node verifies a member before it sends the token.
 
 use std::path::Path;
@@ -40,10 +40,10 @@ impl fmt::Debug for JoinToken {
 }
 
 impl JoinToken {
-    /// Creates a token that is valid for `ttl_s` seconds.
-    pub fn create(authority: &Authority, cluster: u64, ttl_s: u32) -> Self {
+    /// Creates a token that is valid for `ttl_s` seconds. The scope describes the cluster that accepts the token.
+    pub fn create(authority: &Authority, scope: &[u8], ttl_s: u32) -> Self {
         let expires_s = now_s().saturating_add(ttl_s.into());
-        let signature = hmac::sign(&authority.token_key, &message(cluster, expires_s));
+        let signature = hmac::sign(&authority.token_key, &message(scope, expires_s));
         Self {
             expires_s,
             signature: signature.as_ref().to_vec(),
@@ -56,12 +56,17 @@ impl JoinToken {
     /// # Errors
     /// Fails if the file cannot be read or contains no token.
     pub fn read(path: &Path) -> Result<Self, Error> {
+        if path.to_string_lossy().starts_with(PREFIX) {
+            return Err(Error(
+                "expected the name of a file, but got the join token itself".to_owned(),
+            ));
+        }
         String::from_utf8_lossy(&files::read(path)?).parse().map_err(failed(path.display()))
     }
 
-    /// Returns whether this CA has created the token for this cluster, and the token has not expired.
-    pub fn is_valid(&self, authority: &Authority, cluster: u64) -> bool {
-        let message = message(cluster, self.expires_s);
+    /// Returns whether this CA has created the token for this scope, and the token has not expired.
+    pub fn is_valid(&self, authority: &Authority, scope: &[u8]) -> bool {
+        let message = message(scope, self.expires_s);
         hmac::verify(&authority.token_key, &message, &self.signature).is_ok() && !self.has_expired()
     }
 
@@ -94,13 +99,16 @@ impl JoinToken {
     /// Writes the file with the trusted CAs, unless the file exists.
     ///
     /// # Errors
-    /// Fails if the file cannot be written.
+    /// Fails if the file cannot be written, or contains only other CAs.
     pub fn store_trusted(&self, files: &Files) -> Result<(), Error> {
-        if files.cacert.exists() {
-            Ok(())
-        } else {
-            files::write_chain(&files.cacert, &self.trusted)
+        if !files.cacert.exists() {
+            return files::write_chain(&files.cacert, &self.trusted);
         }
+        if files::read_chain(&files.cacert)?.iter().any(|ca| self.trusted.contains(ca)) {
+            return Ok(());
+        }
+        let file = files.cacert.display();
+        Err(Error(format!("{file} does not contain the CA of the join token; delete this file")))
     }
 }
 
@@ -125,6 +133,6 @@ impl FromStr for JoinToken {
     }
 }
 
-fn message(cluster: u64, expires_s: i64) -> Vec<u8> {
-    [PREFIX.as_bytes(), &cluster.to_le_bytes(), &expires_s.to_le_bytes()].concat()
+fn message(scope: &[u8], expires_s: i64) -> Vec<u8> {
+    [PREFIX.as_bytes(), scope, &expires_s.to_le_bytes()].concat()
 }

@@ -110,7 +110,9 @@ impl NodeTls {
 
     /// Reads the CA. Returns `None` if this node does not have the key of a trusted CA.
     pub fn authority(&self) -> Option<Authority> {
-        Authority::read(&self.files.cacert, self.files.ca_key.as_ref()?).ok()
+        let authority = Authority::read(&self.files.cacert, self.files.ca_key.as_ref()?).ok()?;
+        // Until the next reload, this node may accept certificates of a CA that the file no longer contains.
+        (authority.trusted == self.current().trusted).then_some(authority)
     }
 
     /// Returns the settings for requests to the client ports of other nodes.

@@ -84,11 +84,13 @@ async fn open_connection_is_distrusted_when_its_ca_is_dropped() {
 #[tokio::test]
 async fn join_token_is_bound_to_ca_cluster_and_expiry() {
     let ((_kept, ca, _), (_also_kept, other_ca, other_node)) = (cluster(), cluster());
-    let mut token: JoinToken = JoinToken::create(&ca, 7, 600).reveal().parse().unwrap();
-    assert!(token.is_valid(&ca, 7) && !token.is_valid(&ca, 8) && !token.is_valid(&other_ca, 7));
-    assert!(!JoinToken::create(&ca, 7, 0).is_valid(&ca, 7));
+    let mut token: JoinToken = JoinToken::create(&ca, &[7], 600).reveal().parse().unwrap();
+    assert!(
+        token.is_valid(&ca, &[7]) && !token.is_valid(&ca, &[8]) && !token.is_valid(&other_ca, &[7])
+    );
+    assert!(!JoinToken::create(&ca, &[7], 0).is_valid(&ca, &[7]));
     token.expires_s += 1;
-    assert!(!token.is_valid(&ca, 7));
+    assert!(!token.is_valid(&ca, &[7]));
     let ((near, far), other_node) = (sockets().await, NodeTls::load(other_node).unwrap());
     tokio::join!(token.connect(near), other_node.accept_new_node(far)).0.unwrap_err();
 }

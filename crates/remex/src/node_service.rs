@@ -122,6 +122,14 @@ impl Service for NodeContext {
                 let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;
             }
+            for write in &command.writes {
+                if let Write::Set { setting, prefix, value: Some(_) } = write
+                    && setting.is_history()
+                    && let Some(replica) = requests.ready_replica()
+                {
+                    read(&replica.state).admit_history_prefix(prefix)?;
+                }
+            }
             // The boxes keep the future of a put small, which is copied several times.
             match &mut command.writes[..] {
                 [Write::Transaction(transaction)] if transaction.is_read_only() => {

@@ -7,6 +7,7 @@ use remex_model::auth::{
     Identity, Name, Need, PasswordHash, RECOVERY_FILE, Rules, Secret, TokenHash, Users,
 };
 use remex_model::{Caller, Context, Effect, Error, ErrorCode, ResultFuture};
+use tokio::sync::Semaphore;
 
 use crate::node_context::NodeContext;
 use crate::replica_handle::stopped;
@@ -21,16 +22,19 @@ impl NodeContext {
         context: &Context<'_>,
         work: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Error> {
-        let busy = || {
-            Error::new(ErrorCode::Overloaded, "too many password checks are waiting on this node")
-                .hint("retry later, and use one token for many requests")
-                .retry_after(1000)
-        };
         let requests = &self.requests;
         let _place = requests.password_queue.try_acquire().map_err(|_full| busy())?;
-        let permit = requests
-            .wait(context, Arc::clone(&requests.password_thread).acquire_owned(), busy)
-            .await?;
+        self.run_on_thread(context, &requests.password_thread, work).await
+    }
+
+    /// Runs blocking work once `threads` has a free permit.
+    async fn run_on_thread<T: Send + 'static>(
+        &self,
+        context: &Context<'_>,
+        threads: &Arc<Semaphore>,
+        work: impl FnOnce() -> T + Send + 'static,
+    ) -> Result<T, Error> {
+        let permit = self.requests.wait(context, Arc::clone(threads).acquire_owned(), busy).await?;
         let done = tokio::task::spawn_blocking(move || {
             // The thread keeps the permit even if the client disconnects.
             let _permit = permit;
@@ -38,6 +42,12 @@ impl NodeContext {
         });
         done.await.map_err(|_cancelled| stopped(Effect::None))
     }
+}
+
+fn busy() -> Error {
+    Error::new(ErrorCode::Overloaded, "too many checks of credentials are waiting on this node")
+        .hint("retry later, and use one token for many requests")
+        .retry_after(1000)
 }
 
 impl Users for NodeContext {
@@ -54,7 +64,17 @@ impl Users for NodeContext {
         context: &'a Context<'a>,
         need: Need<'a>,
     ) -> ResultFuture<'a, Identity> {
-        Box::pin(self.requests.authorize(context, need))
+        Box::pin(async move {
+            // A joining node does not know yet whether its cluster has users.
+            if !matches!(need, Need::User)
+                && self.requests.ready_replica().is_none()
+                && !self.is_enabled()
+                && !self.config.security.accepts_strangers()
+            {
+                return self.requests.authorize_current(context, need).await;
+            }
+            self.requests.authorize(context, need).await
+        })
     }
 
     fn authorize_current<'a>(
@@ -115,7 +135,7 @@ impl Users for NodeContext {
                 hash.is_some_and(|hash| caller == Caller::Token(TokenHash(hash)))
                     && std::fs::remove_file(&path).is_ok()
             };
-            if !self.run_limited(context, check).await? {
+            if !self.run_on_thread(context, &self.requests.recovery_thread, check).await? {
                 let detail =
                     "the data directory of this node has no recovery file for this request";
                 return Err(Error::new(ErrorCode::Unauthenticated, detail)

@@ -54,6 +54,8 @@ pub(crate) struct RequestHandler {
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) password_queue: Semaphore,
     pub(crate) password_thread: Arc<Semaphore>,
+    /// The recovery of root does not wait for password checks, which strangers can request.
+    pub(crate) recovery_thread: Arc<Semaphore>,
     catch_ups: Semaphore,
     /// Commands with audit records that are not stored yet.
     pub(crate) audit_queue: Mutex<Vec<Command>>,
@@ -71,13 +73,14 @@ impl RequestHandler {
             draining: watch::Sender::new(false),
             replica: ArcSwapOption::empty(),
             started: Notify::new(),
+            rules: Arc::clone(&membership_service.rules),
             membership_service,
             waits: config.wait,
             meters,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
-            rules: Arc::default(),
             password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
             password_thread: Arc::new(Semaphore::new(1)),
+            recovery_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
             audit_queue: Mutex::default(),
         }

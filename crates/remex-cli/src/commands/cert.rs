@@ -215,8 +215,12 @@ fn rotate(step: Step, dir: &Path, globals: &Globals) -> Result<(), Failure> {
         }
         Step::Renew => {
             let authority = Authority::open(dir)?;
-            for (_, certificate) in issued {
-                print_written(&authority.issue(dir, &certificate.subject, VALIDITY)?, globals);
+            for (file, old) in issued {
+                if authority.knows_issuer(&old) {
+                    print_written(&authority.issue(dir, &old.subject, old.validity)?, globals);
+                } else {
+                    globals.note(&format!("skipped {}: its CA is not in ca.crt", file.display()));
+                }
             }
             globals.note("Copy each certificate and its key to their node or client.");
         }

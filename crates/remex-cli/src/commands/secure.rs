@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use remex::{Config, ErrorCode, Security, host_name};
+use remex::{Config, ErrorCode, Security, host_name, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
 use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, Subject, VALIDITY};
@@ -55,7 +55,7 @@ pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
 /// Returns the files of this node in a directory. Creates its certificate if the certificate is missing, or lacks an
 /// address of the node.
 async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
-    let name = server.node.node_name();
+    let name = offline::node_name(&server.node.data_dir).unwrap_or_else(|| server.node.node_name());
     let (files, wanted) = (Files::of_node(directory, &name), Subject::node(&name, hosts(server)));
     let mut hosts = wanted.hosts.clone();
     let exists = files.cert.exists();

@@ -114,7 +114,9 @@ fn interrupted_snapshot_transfer_is_resumed() {
         }
         cluster.wait_ready().unwrap();
         let node = &cluster.nodes()[lagging];
-        // The node can be ready before the transfer has begun, but a read waits for the snapshot.
+        // The node can be ready before the transfer has begun.
+        let is_read = || node.get("/v1/kv/filler/0000").is_ok_and(|reply| reply.status == 200);
+        wait_for("caught-up node", is_read);
         assert_eq!(get(node, &format!("filler/{:04}", FILLER_KEYS - 1)).len(), 15_000);
         let log = node.logs().stderr().unwrap()[log_length..].to_owned();
         resumed += usize::from(log.contains("continuing an interrupted download"));

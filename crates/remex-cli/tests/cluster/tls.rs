@@ -181,6 +181,42 @@ fn join_token_works_at_any_member_but_not_for_the_name_of_a_member() {
 }
 
 #[test]
+fn join_token_does_not_outlast_the_securing_of_a_cluster() {
+    let mut cluster = prepare(1);
+    let dir = init(&cluster, "");
+    let (node, create) = (cluster.node(0), "cluster join-token --timeout 60s");
+    start_with(node, &format!("--tls {dir} --security-transition"));
+    assert!(remex_on(node, &dir, create).stderr.contains("clients without TLS"));
+
+    start_with(node, &format!("--tls {dir}"));
+    let token = expect_success(remex_on(node, &dir, create));
+    fs::write(format!("{dir}/token"), &token).unwrap();
+    let root = expect_success(remex_on(node, &dir, "auth enable --timeout 60s"));
+    fs::write(format!("{dir}/root"), root).unwrap();
+    let join = format!("--listen 127.0.0.1:0 --single-port --join {}", node.peer_address());
+    let serve = format!("serve --name new --data-dir {dir}/new {join} --token-file");
+    assert_eq!(remex(&format!("{serve} {dir}/token")).code, Some(5));
+    let pasted = remex(&format!("{serve} {token}"));
+    assert!(pasted.code == Some(2) && !pasted.stderr.contains(token.trim()), "{pasted:?}");
+
+    expect_success(remex(&format!("cert rotate add-ca {dir}")));
+    wait_for("two CAs", || node.logs().stderr().unwrap().contains("loaded new certificates"));
+    let refused = remex_on(node, &dir, &format!("{create} --token-file {dir}/root"));
+    assert!(refused.stderr.contains("several CAs"), "{refused:?}");
+}
+
+#[test]
+fn renewal_keeps_the_validity_and_skips_certificates_of_other_cas() {
+    let (own, other) = (prepare(1), prepare(1));
+    let (own, other) = (init(&own, "--node n1 --ttl 60h"), init(&other, "--client root"));
+    fs::copy(format!("{other}/client-root.crt"), format!("{own}/other.crt")).unwrap();
+    expect_success(remex(&format!("cert rotate renew {own}")));
+    assert!(!Path::new(&own).join("client-root.key").exists());
+    let shown = expect_success(remex(&format!("cert show {own}/n1.crt -o table")));
+    assert!(shown.contains("(2 days left)"), "{shown}");
+}
+
+#[test]
 fn client_certificate_names_user_and_expiry_is_reported() {
     let mut cluster = prepare(1);
     let dir = init(&cluster, "--node n1 --node root --client root --client ada --ttl 10d");

@@ -303,3 +303,40 @@ fn login_and_recovery_work_and_store_no_secret() {
     User(node, &root).auth("disable");
     put(node, "open", "again");
 }
+
+#[test]
+fn settings_of_an_admin_are_bounded_and_do_not_block_root() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let token = User(node, "").add_user("ada", "admin");
+    let root = User(node, "").auth("enable");
+    let (ada, root) = (User(node, &token), User(node, &root));
+    let path = "/v1/settings/history-revisions?prefix=app/";
+    assert_eq!(ada.send(&format!("PUT {path}{} 0", "x".repeat(1024))).status, 400);
+    for number in 0..200 {
+        assert_eq!(ada.send(&format!("PUT {path}{number} 0")).status, 200);
+        assert!(ada.send("PUT /v1/kv/app/key value").status < 300);
+        if number < 100 {
+            assert_eq!(ada.send(&format!("DELETE {path}{number}")).status, 204);
+        }
+    }
+    assert_eq!(root.send("PUT /v1/settings/audit-keys?prefix=app/ on").status, 200);
+    assert_eq!(ada.send(&format!("DELETE {path}199")).status, 204);
+    assert_eq!(ada.send(&format!("PUT {path}200 0")).status, 413);
+
+    let limits = r#"PUT /v1/settings {"max-value-bytes":1,"max-request-bytes":1}"#;
+    assert_eq!(root.send(limits).status, 200);
+    root.auth("user remove ada");
+}
+
+#[test]
+fn protected_node_refuses_administration_until_it_knows_the_users() {
+    let mut cluster = crate::prepare(1);
+    let file = cluster.directory().join("secret").display().to_string();
+    std::fs::write(&file, "0123456789abcdef").unwrap();
+    let index = cluster.add(&["--wait", "--peer-secret-file", &file]).unwrap();
+    let node = cluster.node(index);
+    node.start().unwrap();
+    node.wait_reply("/livez", |reply| reply.status == 200).unwrap();
+    assert_eq!(User(node, "").send(r#"PUT /v1/log-level {"level":"debug"}"#).status, 503);
+}

@@ -19,10 +19,15 @@ impl MembershipService {
             return Err(Error::new(ErrorCode::Conflict, "join tokens need a cluster with TLS")
                 .hint("to turn on TLS, see: remex cert --help"));
         }
+        if self.security.transition && matches!(request, CaRequest::CreateToken { .. }) {
+            let detail = "this node creates no join tokens while it accepts clients without TLS";
+            return Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("restart the node without --security-transition"));
+        }
         let replica = self.running_replica().ok_or_else(unavailable)?;
         let cluster = &replica.cluster;
         if let Some(authority) = self.authority() {
-            return carry_out(&authority, cluster, request);
+            return carry_out(&authority, cluster, &self.token_scope(cluster), request);
         }
         // A token must never travel without encryption.
         let only_tls = Security { transition: false, ..self.security.clone() };
@@ -57,7 +62,13 @@ impl MembershipService {
         if membership.get(from.node.id).is_none_or(|(member, _)| member.name != from.node.name) {
             return Err(unavailable());
         }
-        carry_out(&self.authority().ok_or_else(unavailable)?, &replica.cluster, request)
+        let (authority, cluster) = (self.authority().ok_or_else(unavailable)?, &replica.cluster);
+        carry_out(&authority, cluster, &self.token_scope(cluster), request)
+    }
+
+    /// Without users, every client can create a join token. So enabling users makes these tokens invalid.
+    fn token_scope(&self, cluster: &Cluster) -> Vec<u8> {
+        [&cluster.id.get().to_le_bytes()[..], &[self.rules.get().is_enabled.into()]].concat()
     }
 
     fn authority(&self) -> Option<Authority> {
@@ -75,21 +86,26 @@ fn unavailable() -> Error {
 fn carry_out(
     authority: &Authority,
     cluster: &Cluster,
+    scope: &[u8],
     request: CaRequest,
 ) -> Result<PeerResponse, Error> {
     let (token, name, hosts, public_key) = match request {
+        // Otherwise a stolen certificate of the old CA could get a token of the new CA.
+        CaRequest::CreateToken { .. } if authority.has_others() => {
+            let detail = "the cluster creates no join tokens while it trusts several CAs";
+            return Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("complete the replacement of the CA: remex cert rotate drop-ca"));
+        }
         CaRequest::CreateToken { ttl_s } => {
-            return Ok(PeerResponse::JoinToken(JoinToken::create(
-                authority,
-                cluster.id.get(),
-                ttl_s,
-            )));
+            tracing::info!(ttl_s, "created a join token");
+            return Ok(PeerResponse::JoinToken(JoinToken::create(authority, scope, ttl_s)));
         }
         CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
     };
     let invalid = |detail: String| Error::new(ErrorCode::BadRequest, detail);
-    if !token.is_valid(authority, cluster.id.get()) {
-        return Err(invalid("the join token is invalid or has expired".to_owned()));
+    if !token.is_valid(authority, scope) {
+        let detail = "the join token is invalid, has expired, or is older than `remex auth enable`";
+        return Err(invalid(detail.to_owned()));
     }
     check_node_name(&name).map_err(invalid)?;
     let membership = cluster.membership();

@@ -30,6 +30,7 @@ use crate::directory::Directory;
 use crate::driver_inbox::DriverInbox;
 use crate::identity::{Identity, Phase};
 use crate::locks::lock;
+use crate::node_rules::NodeRules;
 use crate::peer_protocol::client::{RequestError, send_request};
 use crate::peer_protocol::handshake::{Handshake, Purpose};
 use crate::peer_protocol::request::{PeerRequest, PeerResponse};
@@ -97,6 +98,7 @@ pub(crate) struct MembershipService {
     join: Vec<String>,
     pub(crate) timeouts: PeerTimeouts,
     pub(crate) security: Security,
+    pub(crate) rules: Arc<NodeRules>,
     /// Whether this process has run without interruption since the cluster was created. Then it knows every
     /// node that has joined under an id that the cluster had reserved for it. See [`claim`].
     ran_since_creation: AtomicBool,
@@ -141,6 +143,7 @@ impl MembershipService {
             join: config.join.clone(),
             timeouts: PeerTimeouts::of(config),
             security: config.security.clone(),
+            rules: Arc::default(),
             ran_since_creation: AtomicBool::new(false),
             phase_changes: watch::Sender::new(0),
             replica: ArcSwapOption::empty(),

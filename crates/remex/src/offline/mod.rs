@@ -50,6 +50,11 @@ pub fn is_member(data_dir: &Path) -> bool {
     matches!(identity, Ok(Some(Identity { phase: Phase::Member { .. }, .. })))
 }
 
+/// Returns the name of the node that a data directory belongs to. Returns `None` if the directory cannot be read.
+pub fn node_name(data_dir: &Path) -> Option<String> {
+    Some(read_identity(&data_dir.join("identity")).ok()??.name)
+}
+
 /// Verifies a snapshot file completely.
 ///
 /// # Errors

@@ -1,6 +1,6 @@
 //! `/v1/settings`: limits and retention, which are equal on all nodes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -51,6 +51,7 @@ pub(crate) async fn change(State(shared): Shared, parts: Parts, body: Body) -> H
         Error::new(ErrorCode::BadRequest, "the body is not a JSON object with at least one setting")
             .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)
     })?;
+    let settings = layers::settings(&shared).await?;
     let mut writes = Vec::new();
     for (name, json) in &mut values {
         let setting = Setting::from_name(name).map_err(|mut error| {
@@ -60,9 +61,8 @@ pub(crate) async fn change(State(shared): Shared, parts: Parts, body: Body) -> H
         let value = parse_value(setting, json.to_string().trim_matches('"'))?;
         *json = value_json(setting, value);
         writes.push(Write::Set { setting, prefix: prefix.clone(), value: Some(value) });
+        check_prefixes(&settings, setting, &prefix)?;
     }
-    let settings = layers::settings(&shared).await?;
-    check_prefixes(&settings, &prefix)?;
     set(&shared, &parts, writes).await?;
     Ok(response::json(StatusCode::OK, &values, is_pretty))
 }
@@ -99,7 +99,7 @@ pub(crate) async fn one(
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
             let value = parse_value(setting, text)?;
             let settings = layers::settings(&shared).await?;
-            check_prefixes(&settings, &prefix)?;
+            check_prefixes(&settings, setting, &prefix)?;
             set(&shared, &parts, vec![Write::Set { setting, prefix, value: Some(value) }]).await?;
             value
         }
@@ -109,10 +109,11 @@ pub(crate) async fn one(
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
-/// Checks the number of prefixes with their own settings.
-fn check_prefixes(settings: &Settings, prefix: &Bytes) -> Result<(), Error> {
-    let is_known = prefix.is_empty() || settings.prefixes().any(|known| known == prefix);
-    if is_known || settings.prefixes().count() < PREFIXES_MAX {
+/// Checks the number of prefixes with their own settings. The audit has its own limit, which only root can use.
+fn check_prefixes(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<(), Error> {
+    let alike = settings.values.keys().filter(|(_, other)| other.is_audit() == setting.is_audit());
+    let known: BTreeSet<_> = alike.map(|(known, _)| known).filter(|it| !it.is_empty()).collect();
+    if prefix.is_empty() || known.contains(prefix) || known.len() < PREFIXES_MAX {
         return Ok(());
     }
     let detail =

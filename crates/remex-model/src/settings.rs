@@ -183,7 +183,12 @@ impl Setting {
     /// The error has the value and the allowed values.
     pub fn check(self, value: u64) -> Result<(), Error> {
         let (_, name, _, max) = self.properties();
-        let min = u64::from(!self.is_history() && self.unit() != Unit::Switch);
+        let min = match self {
+            // A number without its unit must not erase the audit log, including the record of this change.
+            Self::AuditBytes => 4096,
+            Self::AuditAge => 1000,
+            _ => u64::from(!self.is_history() && self.unit() != Unit::Switch),
+        };
         if (min..=max).contains(&value) {
             return Ok(());
         }

@@ -50,6 +50,24 @@ impl Files {
     pub fn of_ca(directory: &Path) -> Self {
         Self::of_node(directory, "ca")
     }
+
+    /// Returns the path of the file that exists once a node has joined with a token of this CA.
+    pub fn joined_marker(&self) -> PathBuf {
+        self.cacert.with_file_name("has-joined-nodes")
+    }
+
+    /// Records beside the CA that a node has joined with a token. A replacement of the CA then includes this node.
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be written.
+    pub fn record_joined(&self, name: &str, certificate: &[u8]) -> Result<(), Error> {
+        let text =
+            "While this file exists, a node with these certificates creates no new cluster.\n";
+        write(&self.joined_marker(), text, 0o644)?;
+        let copy = self.cacert.with_file_name(format!("{name}.crt"));
+        // An existing certificate must keep matching its key.
+        if copy.exists() { Ok(()) } else { write_chain(&copy, &[certificate.into()]) }
+    }
 }
 
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {

@@ -90,6 +90,7 @@ impl Node {
         });
         let slot = Arc::new(GenerationSlot::default());
         if is_single {
+            check_ca_has_no_cluster(&node_context.config)?;
             let created = node_context.membership_service.create_single_node_cluster()?;
             tracing::info!(cluster = %created.cluster, "created a cluster of one node");
         }
@@ -255,6 +256,18 @@ async fn send_own_requests(node_context: Arc<NodeContext>) {
         ((), ()) = async { tokio::join!(settings, audit) } => {}
         () = node_context.requests.drained() => {}
     }
+}
+
+/// The first node of a cluster often has no `--join`. After the loss of its data, it would create a cluster without
+/// users, where every client could get a certificate that the other members trust.
+fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
+    let marker = config.security.tls.as_ref().map(|tls| tls.files().joined_marker());
+    let Some(marker) = marker.filter(|marker| marker.exists()) else { return Ok(()) };
+    Err(OpenError::Config(format!(
+        "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
+         address of a member, or delete {} to create a new cluster",
+        marker.display()
+    )))
 }
 
 /// Checks that other nodes will accept the certificate of this node.

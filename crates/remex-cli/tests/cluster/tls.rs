@@ -178,6 +178,15 @@ fn join_token_works_at_any_member_but_not_for_the_name_of_a_member() {
         fs::remove_file(&file).unwrap();
         start_with(cluster.node(new), &flags);
     }
+
+    // After the loss of its data, the first node must not create a second cluster with the same CA.
+    let node = cluster.node(0);
+    node.kill().unwrap();
+    fs::remove_dir_all(node.data_directory()).unwrap();
+    node.start().unwrap();
+    assert!(!node.wait_exit(TEST_TIMEOUT).unwrap().success());
+    assert!(node.logs().stderr().unwrap().contains("belongs to an existing cluster"));
+    assert!(remex(&format!("cert rotate renew {dir}")).stderr.contains("n3.key"));
 }
 
 #[test]

@@ -324,6 +324,7 @@ fn settings_of_an_admin_are_bounded_and_do_not_block_root() {
     assert_eq!(ada.send(&format!("DELETE {path}199")).status, 204);
     assert_eq!(ada.send(&format!("PUT {path}200 0")).status, 413);
 
+    assert_eq!(root.send("PUT /v1/settings/audit-bytes 64").status, 400);
     let limits = r#"PUT /v1/settings {"max-value-bytes":1,"max-request-bytes":1}"#;
     assert_eq!(root.send(limits).status, 200);
     root.auth("user remove ada");

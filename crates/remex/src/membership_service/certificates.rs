@@ -27,7 +27,7 @@ impl MembershipService {
         let replica = self.running_replica().ok_or_else(unavailable)?;
         let cluster = &replica.cluster;
         if let Some(authority) = self.authority() {
-            return carry_out(&authority, cluster, &self.token_scope(cluster), request);
+            return self.carry_out(&authority, cluster, request);
         }
         // A token must never travel without encryption.
         let only_tls = Security { transition: false, ..self.security.clone() };
@@ -63,12 +63,59 @@ impl MembershipService {
             return Err(unavailable());
         }
         let (authority, cluster) = (self.authority().ok_or_else(unavailable)?, &replica.cluster);
-        carry_out(&authority, cluster, &self.token_scope(cluster), request)
+        self.carry_out(&authority, cluster, request)
     }
 
-    /// Without users, every client can create a join token. So enabling users makes these tokens invalid.
-    fn token_scope(&self, cluster: &Cluster) -> Vec<u8> {
-        [&cluster.id.get().to_le_bytes()[..], &[self.rules.get().is_enabled.into()]].concat()
+    fn carry_out(
+        &self,
+        authority: &Authority,
+        cluster: &Cluster,
+        request: CaRequest,
+    ) -> Result<PeerResponse, Error> {
+        // Without users, every client can create a join token. So enabling users makes these tokens invalid.
+        let has_users = u8::from(self.rules.get().is_enabled);
+        let scope = &[&cluster.id.get().to_le_bytes()[..], &[has_users]].concat();
+        let (token, name, hosts, public_key) = match request {
+            // Otherwise a stolen certificate of the old CA could get a token of the new CA.
+            CaRequest::CreateToken { .. } if authority.has_others() => {
+                let detail = "the cluster creates no join tokens while it trusts several CAs";
+                return Err(Error::new(ErrorCode::Conflict, detail)
+                    .hint("complete the replacement of the CA: remex cert rotate drop-ca"));
+            }
+            CaRequest::CreateToken { ttl_s } => {
+                tracing::info!(ttl_s, "created a join token");
+                return Ok(PeerResponse::JoinToken(JoinToken::create(authority, scope, ttl_s)));
+            }
+            CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
+        };
+        let invalid = |detail: String| Error::new(ErrorCode::BadRequest, detail);
+        if !token.is_valid(authority, scope) {
+            let detail =
+                "the join token is invalid, has expired, or is older than `remex auth enable`";
+            return Err(invalid(detail.to_owned()));
+        }
+        check_node_name(&name).map_err(invalid)?;
+        let membership = cluster.membership();
+        // Without a leader, this node may not know all members.
+        if cluster.leader().is_none() || membership.is_empty() {
+            return Err(unavailable());
+        }
+        if membership.named(&name).is_some() {
+            let detail = format!("the cluster already has a member with the name {name}");
+            return Err(Error::new(ErrorCode::MemberExists, detail).hint(format!(
+                "choose another --name, or remove the member first: remex cluster remove {name}"
+            )));
+        }
+        let subject = Subject::node(&name, hosts);
+        let certificate = authority.sign(&subject, &public_key, VALIDITY);
+        let certificate = certificate.map_err(|error| invalid(error.to_string()))?;
+        tracing::info!(node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token");
+        if let Some(tls) = &self.security.tls
+            && let Err(error) = tls.files().record_joined(&name, &certificate)
+        {
+            tracing::warn!(%error, "cannot record the new node beside the CA; `remex cert rotate` will omit this node");
+        }
+        Ok(PeerResponse::Certificate(certificate))
     }
 
     fn authority(&self) -> Option<Authority> {
@@ -81,47 +128,4 @@ fn unavailable() -> Error {
     Error::new(ErrorCode::NotReady, "no running member has both a leader and the key of the CA")
         .hint("copy ca.key into the --tls directory of one member")
         .retry_after(1000)
-}
-
-fn carry_out(
-    authority: &Authority,
-    cluster: &Cluster,
-    scope: &[u8],
-    request: CaRequest,
-) -> Result<PeerResponse, Error> {
-    let (token, name, hosts, public_key) = match request {
-        // Otherwise a stolen certificate of the old CA could get a token of the new CA.
-        CaRequest::CreateToken { .. } if authority.has_others() => {
-            let detail = "the cluster creates no join tokens while it trusts several CAs";
-            return Err(Error::new(ErrorCode::Conflict, detail)
-                .hint("complete the replacement of the CA: remex cert rotate drop-ca"));
-        }
-        CaRequest::CreateToken { ttl_s } => {
-            tracing::info!(ttl_s, "created a join token");
-            return Ok(PeerResponse::JoinToken(JoinToken::create(authority, scope, ttl_s)));
-        }
-        CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
-    };
-    let invalid = |detail: String| Error::new(ErrorCode::BadRequest, detail);
-    if !token.is_valid(authority, scope) {
-        let detail = "the join token is invalid, has expired, or is older than `remex auth enable`";
-        return Err(invalid(detail.to_owned()));
-    }
-    check_node_name(&name).map_err(invalid)?;
-    let membership = cluster.membership();
-    // Without a leader, this node may not know all members.
-    if cluster.leader().is_none() || membership.is_empty() {
-        return Err(unavailable());
-    }
-    if membership.named(&name).is_some() {
-        let detail = format!("the cluster already has a member with the name {name}");
-        return Err(Error::new(ErrorCode::MemberExists, detail).hint(format!(
-            "choose another --name, or remove the member first: remex cluster remove {name}"
-        )));
-    }
-    let subject = Subject::node(&name, hosts);
-    let certificate = authority.sign(&subject, &public_key, VALIDITY);
-    let certificate = certificate.map_err(|error| invalid(error.to_string()))?;
-    tracing::info!(node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token");
-    Ok(PeerResponse::Certificate(certificate))
 }

@@ -116,6 +116,7 @@ pub(crate) async fn accept(
 ) -> io::Result<Authenticated> {
     for method in security.methods() {
         match method {
+            Method::None if [TLS, SECRET].iter().any(|it| first.starts_with(&prefix(*it))) => break,
             Method::None => return Ok(Authenticated::NotRequired(socket.into())),
             Method::Tls(tls) => {
                 if proceed(&mut socket, first, TLS).await?.is_some() {

@@ -139,7 +139,7 @@ mod tests {
             ("-haddr nowhere d", false, "-haddr: 'nowhere' is invalid: the port is missing"),
             ("-haddr :12000 d", false, "choose two"),
             ("-id a/b d", false, "-id: 'a/b' is invalid: a node name must be"),
-            ("-join https://a d", false, "-join: "),
+            ("-join ftp://a d", false, "-join: "),
         ] {
             let failure = read(line).unwrap_err();
             assert_eq!(failure.is_from_flag_package, is_from_flag_package, "{line}");

@@ -34,7 +34,10 @@ pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
 /// Returns the cryptography for all connections. A program that embeds Remex may have another default.
 #[expect(deprecated, reason = "ring has no post-quantum key exchange, but needs only a C compiler")]
 pub(crate) fn provider() -> Arc<crypto::CryptoProvider> {
-    Arc::new(crypto::ring::default_provider())
+    let mut provider = crypto::ring::default_provider();
+    // A key exchange with P-384 needs several times the processor time of the other groups.
+    provider.kx_groups.sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
+    Arc::new(provider)
 }
 
 pub(crate) fn client_builder() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {

@@ -38,10 +38,11 @@ const CAUGHT_UP_ENTRIES: u64 = 1000;
 const CONFIRM_MAX: Duration = Duration::from_secs(5);
 
 impl NodeContext {
-    /// Returns the current view of a member. A node that does not know a new member yet uses the result of
-    /// the change instead.
+    /// Returns the current view of a member. A node that has not applied the change yet uses the result of
+    /// the leader instead.
     fn member(&self, (member, role): &ChangedMember) -> MemberView {
-        let found = self.cluster().members.into_iter().find(|view| view.id == member.id);
+        let is_current = |view: &MemberView| view.id == member.id && view.role == *role;
+        let found = self.cluster().members.into_iter().find(is_current);
         let part = match role {
             MemberRole::Voter => VotingRole::Voter,
             MemberRole::Learner => VotingRole::Learner,

@@ -112,6 +112,7 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
     let replace = || -> io::Result<()> {
         let path = std::path::absolute(path)?;
         let directory = path.parent().unwrap_or(&path);
+        let missing = directory.ancestors().take_while(|folder| !folder.exists()).count();
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let new = path.with_added_extension("new");
         // A file from an interrupted write could have other permissions.
@@ -120,7 +121,11 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
         file.write_all(text.as_bytes())?;
         file.sync_all()?;
         fs::rename(&new, &path)?;
-        File::open(directory)?.sync_all()
+        // A new directory survives a power failure only if its parent is synced too.
+        directory
+            .ancestors()
+            .take(1 + missing)
+            .try_for_each(|folder| File::open(folder)?.sync_all())
     };
     replace().map_err(failed(format!("cannot write {}", path.display())))
 }

@@ -66,6 +66,23 @@ fn saved_and_restored_snapshots_survive_power_failure() {
 }
 
 #[test]
+fn certificates_survive_power_failure() {
+    let shim = match Shim::build() {
+        Ok(shim) => shim,
+        Err(missing) => return skip("a power failure after `remex cert init`", &missing),
+    };
+    let cluster = prepare(1);
+    let directory = cluster.directory().join("certs");
+    let init = ["cert", "init", &directory.display().to_string()];
+    let created = run_and_cut_power(&shim, &directory, &init, Vec::new());
+    assert!(created.status.success(), "{created:?}");
+    for name in ["ca.crt", "ca.key"] {
+        let text = fs::read_to_string(directory.join(name)).unwrap();
+        assert!(text.contains("-----END"), "{name} is incomplete");
+    }
+}
+
+#[test]
 fn recovery_can_be_repeated_after_power_failure() {
     let shim = match Shim::build() {
         Ok(shim) => shim,

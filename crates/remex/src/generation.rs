@@ -167,13 +167,14 @@ impl Generation {
             runtime,
             snapshot_server: Some(Arc::clone(&snapshot_server)),
         });
-        let _tasks = tasks(node_context, &cluster, &inbox, fetcher);
+        let _tasks = tasks(node_context, &cluster, &inbox, Arc::clone(&fetcher));
         requests.start(ReplicaHandle {
             inbox: Arc::clone(&inbox),
             state: parts.state,
             engine: parts.engine,
             cluster,
             snapshot_server: Arc::clone(&snapshot_server),
+            fetcher,
             has_state: !status.membership().is_empty(),
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,

@@ -205,11 +205,16 @@ impl Admin for NodeContext {
             Some(leader) => format!("{} is the leader", cluster.name(leader)),
             None => no_leader(cluster).detail,
         };
-        let lag = format!("{behind} committed entries are not applied yet");
+        // The commit index of a follower is never after the end of its log, so it does not show missing entries.
+        let needs_snapshot = replica.fetcher.is_requested();
+        let lag = match needs_snapshot {
+            true => "this node lags too far behind the leader and needs a snapshot".to_owned(),
+            false => format!("{behind} committed entries are not applied yet"),
+        };
         vec![
             check("cluster", true, format!("cluster {}", cluster.id)),
             check("leader", leader.is_some(), leader_state),
-            check("applied", behind <= CAUGHT_UP_ENTRIES, lag),
+            check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
             disk_check(cluster, &snapshot),
             check(
                 "serving",

@@ -19,7 +19,7 @@ use crate::driver_inbox::{DriverInbox, Input};
 use crate::forward_timeout::ForwardTimeout;
 use crate::locks::read;
 use crate::node_rules::authorize_now;
-use crate::snapshots::SnapshotServer;
+use crate::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::watch::Cursor;
 
 /// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
@@ -37,6 +37,7 @@ pub(crate) struct ReplicaHandle {
     pub(crate) engine: Arc<LsmEngine>,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
+    pub(crate) fetcher: Arc<SnapshotFetcher>,
     /// Whether the replica has the data of its cluster. A node that has just joined runs a replica without
     /// data until it has fetched a snapshot.
     pub(crate) has_state: bool,

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
 
 use crate::disks::{Kind, Mount};
-use crate::run::{Context, verify_present};
+use crate::run::{self, Context, verify_present};
 use crate::settings::{binary, print, skip};
 use crate::writer::{WriteResult, Writer, client};
 
@@ -33,7 +33,7 @@ impl Ballast {
     /// Creates a large file in `set-aside`, the only directory in which a node accepts files of other programs.
     fn create(data: &Path) -> Self {
         let folder = data.join("set-aside");
-        fs::create_dir(&folder).unwrap();
+        fs::create_dir_all(&folder).unwrap();
         let path = folder.join("ballast");
         let mut file = File::create(&path).unwrap();
         for _ in 0..BALLAST_MIB {
@@ -236,6 +236,46 @@ fn snapshot_does_not_fill_disk() {
         number += 1;
     }
     assert!(!is_full(node));
+    drop(cluster);
+    drop(mount);
+}
+
+/// A lagging follower has no disk space for its snapshot. The follower keeps its old data and is not ready, until space is
+/// free.
+#[test]
+fn follower_without_space_for_snapshot_keeps_its_data() {
+    let mut cluster = run::prepare(3);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = match Mount::make(Kind::Tmpfs, BALLAST_MIB + 10, &data, cluster.directory()) {
+        Ok(mount) => mount,
+        Err(missing) => return skip("a follower without space for a snapshot", &missing),
+    };
+    for node in cluster.nodes_mut() {
+        node.start().unwrap();
+    }
+    cluster.wait_ready().unwrap();
+    transfer_leadership(&cluster, 1);
+    let mut writers = [Writer::new(0)];
+    put_keys(&cluster.nodes()[0], &mut writers[0], 0..FULL_PUTS);
+    cluster.node(0).kill().unwrap();
+    let ballast = Ballast::create(&data);
+    // The snapshot and the new engine need about 8 MiB each.
+    put_keys(&cluster.nodes()[1], &mut writers[0], 0..1_000);
+
+    let follower = cluster.node(0);
+    follower.start().unwrap();
+    let mut deadline = Deadline::default();
+    while !follower.logs().stderr().unwrap().contains("no disk space to install a snapshot") {
+        assert!(deadline.pause(), "no snapshot was refused\n{}", follower.logs().tail());
+    }
+    assert_eq!(follower.get("/readyz/applied").unwrap().status, 503);
+    assert_eq!(follower.get("/v1/kv/w0/k000000?consistency=stale").unwrap().status, 200);
+    put_keys(&cluster.nodes()[1], &mut writers[0], 1_000..1_001);
+
+    ballast.remove();
+    cluster.node(0).wait_reply("/v1/kv/w0/k001000", |reply| reply.status == 200).unwrap();
+    cluster.wait_ready().unwrap();
+    verify_present(&cluster.nodes()[0], &mut writers);
     drop(cluster);
     drop(mount);
 }

@@ -40,6 +40,11 @@ impl SnapshotFetcher {
         self.requested.send_replace(Some((from, index)));
     }
 
+    /// Returns whether the replica waits for a snapshot.
+    pub(crate) fn is_requested(&self) -> bool {
+        self.requested.borrow().is_some()
+    }
+
     /// Cancels the request for a snapshot. A download that has already started continues.
     pub(crate) fn stop(&self) {
         self.requested.send_replace(None);

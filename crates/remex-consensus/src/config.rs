@@ -36,6 +36,17 @@ pub struct Config {
     pub uncommitted_bytes_max: u64,
     /// Limit for the applied entries that stay in memory for lagging followers, in bytes.
     pub tail_bytes_max: usize,
+    /// A deliberate bug. Only the simulator sets this field.
+    pub bug: Option<CoreBug>,
+}
+
+/// Deliberate bugs that the simulator activates, to test that it detects them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CoreBug {
+    /// The leader accepts an address update that was prepared before the member was demoted.
+    OutdatedUpdateAccepted,
+    /// The leader believes an acknowledgement for entries that do not exist.
+    FalseAckBelieved,
 }
 
 impl Config {
@@ -54,6 +65,7 @@ impl Config {
             inflight_messages_max: 64,
             uncommitted_bytes_max: 64 * 1024 * 1024,
             tail_bytes_max: 16 * 1024 * 1024,
+            bug: None,
         }
     }
 }

@@ -46,7 +46,7 @@ mod timeout;
 mod wire;
 
 pub use self::clock::BatchClock;
-pub use self::config::{Config, InitialState, StartError};
+pub use self::config::{Config, CoreBug, InitialState, StartError};
 pub use self::core::Core;
 pub use self::entry::{Entry, EntryKind, HardState};
 pub use self::event::{ChangeRefusal, Effect, Event, FetchId, Leadership, Progress, Role};

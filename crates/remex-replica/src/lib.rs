@@ -63,7 +63,8 @@ pub use self::replica::{Replica, Settings, SharedState};
 pub use self::space::{Capacity, Space};
 pub use self::storage::{Storage, StorageDone, StorageJob};
 pub use self::transfer::{
-    CHUNK_BYTES, HashingWriter, Hold, LogHolds, NeededLog, Sha256, SnapshotInfo, SnapshotOffer,
-    SnapshotReceiver, SnapshotRequest, TransferError, check_snapshot,
+    CHUNK_BYTES, HashingWriter, Hold, InstallSpace, LogHolds, NeededLog, Sha256, SnapshotInfo,
+    SnapshotOffer, SnapshotReceiver, SnapshotRequest, TransferError, check_snapshot,
+    keeps_unused_snapshot, snapshot_bytes_max,
 };
 pub use self::vitals::{Stamp, VITALS_TAG, Vitals};

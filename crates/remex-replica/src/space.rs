@@ -60,7 +60,7 @@ impl Capacity {
     }
 
     /// Returns the size of the largest new file after which the disk is not full.
-    pub fn file_bytes_max(self) -> u64 {
+    pub(crate) fn file_bytes_max(self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_with_margin(RESERVE_BYTES))
     }
 

@@ -125,6 +125,8 @@ coverage! {
     changes_by_no_leader,
     /// Membership changes refused because another change was in progress.
     changes_in_progress,
+    /// Address updates refused because the member had changed since they were prepared.
+    changes_outdated,
     /// Membership changes refused because they would have removed or demoted the leader.
     changes_of_the_leader,
     /// Membership changes refused because the cluster would have lost its quorum.
@@ -139,6 +141,12 @@ coverage! {
     peers_refused,
     /// Snapshots that a node created for another node.
     snapshots_made,
+    /// Snapshots that were not created, because they would have filled the disk.
+    snapshots_without_space,
+    /// Unused snapshots that a node deleted.
+    unused_snapshots_deleted,
+    /// Installations of a snapshot that had to wait for disk space.
+    installs_without_space,
     /// Parts of snapshots that were transferred.
     snapshot_pieces,
     /// Snapshot requests that failed because the source was not available.

@@ -89,6 +89,16 @@ planted_bugs! {
     ChangesLeftOut,
     /// Planted bug: a leader whose disk hangs keeps its leadership.
     HungLeaderStays,
+    /// Planted bug: a node creates a snapshot without checking its free disk space.
+    SnapshotFillsDisk,
+    /// Planted bug: a node keeps an unused snapshot, even on a full disk.
+    UnusedSnapshotKept,
+    /// Planted bug: a node removes its engine although the disk has no space to install the snapshot.
+    EngineRemovedTooEarly,
+    /// Planted bug: a late address update promotes a demoted member again.
+    OutdatedUpdateAccepted,
+    /// Planted bug: a leader believes an acknowledgement for entries that do not exist.
+    FalseAckBelieved,
 }
 
 impl PlantedBug {

@@ -7,7 +7,9 @@ use remex_testkit::cluster::{Cluster, Deadline, TEST_TIMEOUT};
 use remex_testkit::http::{HttpClient, Reply};
 
 use crate::load::Load;
-use crate::{expect_success, get, put, run_on, start, start_small, wait_for, wait_voters};
+use crate::{
+    expect_success, get, put, run_on, start, start_small, wait_for, wait_for_log_line, wait_voters,
+};
 
 /// Exit code of a removed node and of a refused change that would lose the quorum.
 const PROTECTED: i32 = 9;
@@ -220,4 +222,24 @@ fn refused_membership_changes_have_distinct_exit_codes() {
     assert!(output.stderr.contains("--force"), "{output:?}");
     expect_success(run_on(&cluster.nodes()[leader], &["cluster", "remove", &name(down)]));
     put(&cluster.nodes()[rest], "color", "blue");
+}
+
+#[test]
+fn demoted_member_stays_learner_at_new_address() {
+    let mut cluster = start(3);
+    expect_success(run_on(&cluster.nodes()[0], &["cluster", "demote", "n3"]));
+    // The fourth node never starts. It only reserves two ports.
+    let unused = cluster.add(&[]).unwrap();
+    let addresses = (cluster.nodes()[unused].address(), cluster.nodes()[unused].peer_address());
+    cluster.node(2).kill().unwrap();
+    cluster.node(2).move_to(addresses);
+    cluster.node(2).start().unwrap();
+    let voters = [&cluster.nodes()[0], &cluster.nodes()[1]];
+    wait_for_log_line(&voters, &["stored the new name or addresses", "n3"]);
+    // After this write, the node has applied the new address.
+    put(voters[0], "color", "blue");
+    let view = voters[0].get("/v1/cluster").unwrap().json().unwrap();
+    let members = view["members"].as_array().unwrap();
+    let moved = members.iter().find(|member| member["name"] == "n3").unwrap();
+    assert!(moved["role"] == "learner" && moved["auto_promote"] != true, "{moved}");
 }

@@ -43,7 +43,7 @@ use remex_model::{Index, Member, MemberChange, MembershipChange, NodeId, Proposa
 use super::{Core, HeldMessages};
 use crate::conf::{conf_change, is_same_membership};
 use crate::entry::payload;
-use crate::{ChangeRefusal, Effect, EntryKind, Progress};
+use crate::{ChangeRefusal, CoreBug, Effect, EntryKind, Progress};
 
 /// The leader promotes a learner that lacks at most this many committed entries.
 const PROMOTE_LAG_ENTRIES: u64 = 16;
@@ -83,7 +83,9 @@ impl Core {
         if self.is_changing() || self.raft.raft.lead_transferee.is_some() {
             return Err(ChangeRefusal::InProgress);
         }
-        if let Some(id) = changes.iter().find_map(|change| self.find_outdated_update(change)) {
+        if let Some(id) = changes.iter().find_map(|change| self.find_outdated_update(change))
+            && self.config.bug != Some(CoreBug::OutdatedUpdateAccepted)
+        {
             return Err(ChangeRefusal::Outdated(id));
         }
         let id = ProposalId { session: self.config.session, sequence };

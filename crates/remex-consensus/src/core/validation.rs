@@ -7,8 +7,8 @@ use raft::eraftpb::{self, MessageType};
 use remex_model::NodeId;
 
 use super::Core;
-use crate::Effect;
 use crate::marks::TERM_STEP_MAX;
+use crate::{CoreBug, Effect};
 
 /// What the node does with a received message.
 pub(super) enum Validation {
@@ -137,7 +137,7 @@ impl Core {
     fn is_possible_response(&self, message: &eraftpb::Message) -> bool {
         let last = self.last_index().get();
         self.is_leader()
-            && message.index <= last
+            && (message.index <= last || self.config.bug == Some(CoreBug::FalseAckBelieved))
             && (!message.reject || message.reject_hint <= last)
     }
 }

@@ -8,6 +8,7 @@
 //! and receives this data.
 
 mod holds;
+mod space;
 mod wire;
 
 use std::io::{self, Read, Write};
@@ -18,6 +19,7 @@ use sha2::{Digest, Sha256 as Hasher};
 use thiserror::Error;
 
 pub use self::holds::{Hold, LogHolds, NeededLog};
+pub use self::space::{InstallSpace, keeps_unused_snapshot, snapshot_bytes_max};
 pub use self::wire::{CHUNK_BYTES, Sha256, SnapshotOffer, SnapshotRequest};
 
 /// A snapshot that a member can send to others.

@@ -63,6 +63,14 @@ impl Memberships {
         Ok(())
     }
 
+    /// Checks that a node that has lost its vote after the entry `since` has not become a voter again.
+    pub(crate) fn check_stays_demoted(&self, node: NodeId, since: Index) -> CheckResult {
+        let votes = |membership: &Membership| membership.voters().any(|voter| voter == node);
+        let was_demoted = self.0.range(since..).any(|(_, membership)| !votes(membership));
+        ensure!(!was_demoted || !votes(self.latest()), NAME, "demoted node {node} votes again");
+        Ok(())
+    }
+
     /// Finds the membership that is valid at `index`, and returns the last log index before this
     /// membership.
     pub(crate) fn change_before(&self, index: Index) -> Index {

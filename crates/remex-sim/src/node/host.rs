@@ -336,9 +336,8 @@ fn count_refusal(refusal: &ChangeRefusal, env: &mut Environment) {
     let coverage = &mut env.coverage;
     let refused = match refusal {
         ChangeRefusal::NotLeader => &mut coverage.changes_by_no_leader,
-        ChangeRefusal::InProgress | ChangeRefusal::Busy | ChangeRefusal::Outdated(_) => {
-            &mut coverage.changes_in_progress
-        }
+        ChangeRefusal::InProgress | ChangeRefusal::Busy => &mut coverage.changes_in_progress,
+        ChangeRefusal::Outdated(_) => &mut coverage.changes_outdated,
         ChangeRefusal::IsLeader => &mut coverage.changes_of_the_leader,
         ChangeRefusal::WouldLoseQuorum { .. } => &mut coverage.changes_without_quorum,
         ChangeRefusal::Invalid(_) => &mut coverage.changes_invalid,

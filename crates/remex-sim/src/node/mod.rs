@@ -15,13 +15,14 @@ mod peers;
 mod process;
 mod running;
 mod snapshot;
+mod snapshot_space;
 mod start;
 mod storage;
 
 use std::sync::Arc;
 
 use remex_consensus::{Marks, Message};
-use remex_model::{Index, NodeId};
+use remex_model::{Index, MemberChange, NodeId};
 use remex_replica::{Input, PeerRefusal, Step, StorageJob, VITALS_TAG};
 
 use self::disk_faults::Backup;
@@ -52,6 +53,8 @@ pub(crate) enum NodeEvent {
     Refused { by: NodeId, refusal: PeerRefusal },
     /// A faulty member reports something that it cannot know.
     FalseReport,
+    /// The node proposes a membership change that it has prepared earlier.
+    LateChange(Box<MemberChange>),
     /// The process ends.
     Exit(ExitReason),
     /// A storage job of the replica ends.
@@ -159,6 +162,7 @@ impl Node {
             NodeEvent::Input(input) => running.process.push_input(*input, env),
             NodeEvent::Refused { by, refusal } => running.refused(by, refusal, env)?,
             NodeEvent::FalseReport => running.receive_false_report(env)?,
+            NodeEvent::LateChange(change) => running.change(vec![*change], false, env),
             // Cancels power failures that were planned before the random faults ended.
             NodeEvent::Exit(ExitReason::PowerCut) if env.faults_ended => {}
             NodeEvent::Exit(reason) => return Err(NodeError::Exited(reason)),

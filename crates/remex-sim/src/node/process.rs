@@ -11,7 +11,6 @@ use remex_model::{Index, Membership, NodeId};
 use remex_replica::{Input, LogHolds, LogRequest, Space, Vitals};
 
 use super::running::TICK;
-use super::snapshot::OutgoingSnapshot;
 use super::{ExitReason, NodeEvent, NodeInput};
 use crate::checks;
 use crate::client::{ClientRequest, ClientResponse, RequestId};
@@ -103,8 +102,6 @@ pub(crate) struct Process {
     pub(crate) connected: BTreeMap<NodeId, u64>,
     /// The member that has the needed snapshot, and the last entry that the snapshot must contain.
     pub(crate) snapshot_fetch: Option<(NodeId, Index)>,
-    /// The snapshot that this node offers to others.
-    pub(crate) outgoing: Option<OutgoingSnapshot>,
     pub(crate) holds: LogHolds,
     /// The log must keep all entries after this one for a member that fetches a snapshot, since the
     /// given time.

@@ -241,6 +241,7 @@ impl Running {
         if ticks {
             self.ticks += 1;
             self.send_vitals(env);
+            self.remove_unused_snapshot(env)?;
         }
         ensure!(
             lost_peer.is_none() || self.core().leadership().leader != lost_peer,

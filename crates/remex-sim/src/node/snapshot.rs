@@ -26,7 +26,9 @@ use crate::violation::{BrokenInvariant, CheckResult, NodeError};
 /// A snapshot that a node sends to others.
 #[derive(Clone, Debug)]
 pub(crate) struct OutgoingSnapshot {
-    info: SnapshotInfo,
+    pub(super) info: SnapshotInfo,
+    /// The time when a member last requested a part of the snapshot.
+    pub(super) used_us: u64,
     bytes: Bytes,
 }
 
@@ -70,30 +72,41 @@ impl Running {
         if self.process.log_extent.0 <= at_least.next() {
             self.process.log_promised.get_or_insert((at_least, env.now_us));
         }
-        if let Some(outgoing) = &self.process.outgoing
+        let mut files = self.storage.files();
+        if let Some(outgoing) = &mut files.outgoing
             && outgoing.info.serves(request)
         {
+            outgoing.used_us = env.now_us;
             return Ok(Some(outgoing.clone()));
         }
+        files.outgoing = None;
         let is_old = env.bug == Some(PlantedBug::SnapshotTooOld);
         if self.state().durable() < at_least.max(INITIAL_ENTRY.0) && !is_old {
             self.process.push_input(Input::Flush, env);
             return Ok(None);
         }
-        if self.storage.files().engine_corrupt {
+        if files.engine_corrupt {
             return Err(NodeError::Exited(ExitReason::damaged(Damaged::Engine)));
         }
+        let Some(bytes_max) = files.snapshot_bytes_max() else {
+            env.coverage.snapshots_without_space += 1;
+            return Ok(None);
+        };
         let mut bytes = Vec::new();
         let mut hashing = HashingWriter::new(&mut bytes);
-        let made = snapshot::export(&*self.storage.files().engine, CLUSTER, &mut hashing);
+        let made = snapshot::export(&*files.engine, CLUSTER, &mut hashing);
         let summary =
             made.map_err(|error| ("snapshot", format!("node {}: {error}", self.process.machine)))?;
-        env.coverage.snapshots_made += 1;
         let (length, sha256) = hashing.finish();
+        if length > bytes_max {
+            env.coverage.snapshots_without_space += 1;
+            return Ok(None);
+        }
+        env.coverage.snapshots_made += 1;
         let snapshot::Header { index, term, .. } = summary.header;
         let info = SnapshotInfo { index, term, bytes: length, sha256 };
-        self.process.outgoing = Some(OutgoingSnapshot { info, bytes: bytes.into() });
-        Ok(self.process.outgoing.clone())
+        files.outgoing = Some(OutgoingSnapshot { info, used_us: env.now_us, bytes: bytes.into() });
+        Ok(files.outgoing.clone())
     }
 }
 
@@ -156,7 +169,11 @@ impl Node {
             Err(error) => return Err(broken(&error)),
         }
         files.snapshot = Some(partial.bytes.into());
+        let becomes_full = files.fills_after_fetch;
         drop(files);
+        if becomes_full {
+            self.set_disk_full(true);
+        }
         if let Some(running) = &mut self.running {
             running.process.snapshot_fetch = None;
             let fetched = Input::SnapshotFetched { index: receiver.info().index };

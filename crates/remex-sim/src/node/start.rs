@@ -3,7 +3,8 @@
 use std::sync::{Arc, RwLock};
 use std::time::Duration;
 
-use remex_consensus::{Config, Core, InitialState};
+use remex_consensus::{Config, Core, CoreBug, InitialState};
+use remex_engine::Engine as _;
 use remex_log::memory_disk::MemoryDisk;
 use remex_log::{Log, LogError, OpenError, Options, Owner};
 use remex_model::{ClusterId, Index, Membership, NodeId};
@@ -70,7 +71,13 @@ impl Node {
             let has_wrong_members = env.bug == Some(PlantedBug::SnapshotOfOtherMembers);
             files.wrong_members = has_wrong_members.then(|| env.initial_membership.clone());
         }
+        let engine_bytes = storage.files().engine.disk_bytes();
         let opened = Recovery::open(&storage, self.recovery_options(id, session, env));
+        if matches!(&opened, Err(RecoveryError::Snapshot(error)) if error.is_full()) {
+            env.coverage.installs_without_space += 1;
+            let is_kept = storage.files().engine.disk_bytes() == engine_bytes;
+            ensure!(is_kept, "snapshot_space", "node {id} has lost its engine on a full disk");
+        }
         let mut recovery = opened.map_err(|error| self.classify_recovery_error(&error, env))?;
         let recovered = &recovery.log_end;
         env.coverage.torn_tails += u64::from(recovered.truncated_tail.is_some());
@@ -279,6 +286,11 @@ impl Node {
 
 /// Simulates known bugs of the recovery, to test whether the checks of the simulator find them.
 fn apply_start_bugs(bug: Option<PlantedBug>, config: &mut Config, start: &mut InitialState) {
+    config.bug = match bug {
+        Some(PlantedBug::OutdatedUpdateAccepted) => Some(CoreBug::OutdatedUpdateAccepted),
+        Some(PlantedBug::FalseAckBelieved) => Some(CoreBug::FalseAckBelieved),
+        Some(_) | None => None,
+    };
     if bug == Some(PlantedBug::HungLeaderStays) {
         config.hung_disk_timeouts = u64::MAX;
     }

@@ -15,13 +15,12 @@ use remex_replica::{Capacity, Damaged, Ending, Input, Sha256, Storage, StorageDo
 use remex_state::snapshot::{self, SnapshotError};
 
 use super::running::Running;
+use super::snapshot::OutgoingSnapshot;
 use super::{ExitReason, Node};
 use crate::environment::Environment;
 use crate::planted_bug::PlantedBug;
 use crate::rng::Rng;
 use crate::violation::NodeError;
-
-const DISK_BYTES: u64 = 1 << 40;
 
 /// Offset of the state hash in the row `meta`, which is the first row of the engine.
 const STATE_HASH: usize = 33;
@@ -52,11 +51,17 @@ pub(super) struct Files {
     pub(super) partial: PartialSnapshot,
     /// A complete and checked snapshot that will replace the engine. It is synced.
     pub(super) snapshot: Option<Bytes>,
+    /// The snapshot that this node offers to others. The file is deleted when the replica ends.
+    pub(super) outgoing: Option<OutgoingSnapshot>,
     /// Whether the engine will detect damage when it is opened.
     pub(super) engine_corrupt: bool,
     /// Whether the log contains damaged bytes.
     pub(super) log_corrupt: bool,
     pub(super) is_full: bool,
+    /// The free disk space without `outgoing`, if a scenario limits the space.
+    pub(super) free_bytes: Option<u64>,
+    /// Whether the disk becomes full when the node has fetched a snapshot.
+    pub(super) fills_after_fetch: bool,
     /// Number of durable steps of a snapshot installation before the simulated power failure.
     pub(super) steps_left: Option<u64>,
     /// Whether the power has failed while the node installed a snapshot.
@@ -112,6 +117,7 @@ impl SimulatedStorage {
     /// Removes the data that does not survive this kind of exit.
     pub(super) fn survive(&self, reason: &ExitReason, rng: &mut Rng) {
         let mut files = self.files();
+        files.outgoing = None;
         match reason {
             ExitReason::PowerCut => {
                 self.log.power_cut();
@@ -243,12 +249,17 @@ impl Storage for SimulatedStorage {
         snapshot: snapshot::Reader<Reader<Bytes>>,
     ) -> Result<(), SnapshotError> {
         let mut files = self.files();
-        if files.is_full {
+        let bytes = files.snapshot.as_ref().map_or(0, |snapshot| snapshot.len() as u64);
+        if !files.may_install(bytes, 0) && files.bug != Some(PlantedBug::EngineRemovedTooEarly) {
             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
         }
         files.step()?;
+        let freed_bytes = files.engine.disk_bytes();
         (files.engine, files.engine_corrupt) = (Arc::default(), false);
         files.step()?;
+        if files.is_full && bytes > freed_bytes {
+            return Err(io::Error::from(io::ErrorKind::StorageFull).into());
+        }
         let engine = MemoryEngine::new();
         snapshot::import(&engine, snapshot, files.wrong_members.clone())?;
         match files.bug {
@@ -267,8 +278,7 @@ impl Storage for SimulatedStorage {
     }
 
     fn measure(&self) -> Result<Vec<Capacity>, Ending> {
-        let free_bytes = if self.files().is_full { 0 } else { DISK_BYTES };
-        Ok(vec![Capacity { total_bytes: DISK_BYTES, free_bytes }])
+        Ok(vec![self.files().capacity()])
     }
 }
 

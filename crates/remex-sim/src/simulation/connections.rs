@@ -108,7 +108,7 @@ impl Simulation {
     }
 
     /// Transfers the next part of a snapshot between two machines. Returns whether the snapshot is
-    /// complete, or `None` if the other machine sends no snapshot.
+    /// complete, or `None` if the other machine sends no snapshot or the snapshot does not fit.
     fn fetch_part(
         &mut self,
         node: usize,
@@ -128,7 +128,7 @@ impl Simulation {
                 None
             }
         };
-        let Some(offer) = offer else {
+        let Some(offer) = offer.filter(|offer| self.nodes[node].has_space_for(offer)) else {
             self.env.coverage.snapshot_sources_missing += 1;
             self.nodes[node].fetch_interrupted = true;
             return Ok(None);

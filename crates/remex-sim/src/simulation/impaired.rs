@@ -2,7 +2,7 @@
 
 use super::Simulation;
 use super::recovery::RECOVERY_MAX_US;
-use crate::node::ExitReason;
+use crate::node::{ExitReason, Node};
 use crate::settings::Fault;
 
 /// A duration that no run reaches.
@@ -32,6 +32,7 @@ impl Simulation {
         self.impaired = None;
         self.env.print(|| format!("n{node} recovers"));
         self.env.network.heal();
+        self.nodes.iter().for_each(Node::end_space_limits);
         let now_us = self.env.now_us;
         if self.nodes[node].running().is_some_and(|running| running.hangs(now_us)) {
             // A process that hangs does not end by itself.

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use remex_consensus::Mark;
-use remex_model::{MemberChange, NodeId};
+use remex_model::{Index, Member, MemberChange, NodeId, VotingRole};
 use remex_replica::Input;
 
 use super::Simulation;
@@ -59,6 +59,12 @@ const LEAVE_TICKS: u64 = 10;
 /// Time that a node is down before it must catch up.
 const DOWN_US: u64 = 1_500_000;
 
+/// Time after which a lagging follower has requested its snapshot, from the start of the scenario.
+const REQUESTED_US: u64 = DOWN_US + 2_000_000;
+
+/// Maximum delay of an address update.
+const UPDATE_US: u64 = 500_000;
+
 /// Number of writes after which all nodes have compared their states.
 const COMPARED_WRITES: usize = 80;
 
@@ -88,6 +94,12 @@ listed_enum! {
         WrongState,
         /// A node stops on request. Its disk may be full.
         Stop,
+        /// A follower may need a snapshot while the leader has little disk space.
+        LowSpaceForSnapshot,
+        /// The disk of a follower becomes full between the transfer and the installation of a snapshot.
+        FullDiskAtInstall,
+        /// The leader prepares the address update of a voter, but demotes the voter first.
+        LateAddressUpdate,
     }
 }
 
@@ -109,6 +121,8 @@ pub(super) struct Scenarios {
     snapshots_before: u64,
     /// Whether the stopped follower must catch up without a snapshot.
     needs_no_snapshot: bool,
+    /// The member that the scenario demotes, and the last log entry before the scenario.
+    demoted: Option<(NodeId, Index)>,
 }
 
 impl Simulation {
@@ -276,12 +290,14 @@ impl Simulation {
                 if self.env.rng.chance(5_000) {
                     self.crash(follower, ExitReason::Killed);
                 } else {
-                    let until_us = self.env.now_us + DOWN_US;
-                    self.env.network.cut(leader, follower, until_us);
-                    self.env.network.cut(follower, leader, until_us);
+                    self.disconnect(leader, follower);
                 }
                 self.probe_node(leader, COMPARED_WRITES, u64::MAX, 1);
             }
+            Scenario::LowSpaceForSnapshot | Scenario::FullDiskAtInstall => {
+                self.lag_with_low_space(scenario, leader)
+            }
+            Scenario::LateAddressUpdate => self.demote_before_update(leader),
             Scenario::WrongState => {
                 let Some(follower) = self.follower(leader) else { return };
                 self.crash(follower, ExitReason::Killed);
@@ -295,6 +311,41 @@ impl Simulation {
             }
             _ => {}
         }
+    }
+
+    /// Cuts the connection between the leader and a follower for [`DOWN_US`].
+    fn disconnect(&mut self, leader: usize, follower: usize) {
+        let until_us = self.env.now_us + DOWN_US;
+        self.env.network.cut(leader, follower, until_us);
+        self.env.network.cut(follower, leader, until_us);
+    }
+
+    /// Lets a follower lag while a disk has little space for its snapshot. The leader must serve
+    /// meanwhile. The follower must catch up once the space is free.
+    fn lag_with_low_space(&mut self, scenario: Scenario, leader: usize) {
+        let Some(follower) = self.follower(leader) else { return };
+        match scenario {
+            Scenario::LowSpaceForSnapshot => self.nodes[leader].limit_free_space(),
+            _ => self.nodes[follower].plan_full_disk_after_fetch(),
+        }
+        self.impaired = Some(follower);
+        self.disconnect(leader, follower);
+        self.env.settings.value_bytes_max = 200;
+        self.probe_node(leader, COMPARED_WRITES, u64::MAX, 1);
+        self.probe_node(leader, 1, BURST_US, REQUESTED_US);
+    }
+
+    /// Demotes a follower, and then proposes a new address together with the old role.
+    fn demote_before_update(&mut self, leader: usize) {
+        let Some(id) = self.follower(leader).and_then(|node| self.member_at(node)) else { return };
+        let running = self.nodes[leader].running_mut().expect("the leader runs");
+        let Some((member, VotingRole::Voter)) = running.core().membership().get(id) else { return };
+        let moved = Member { peer_address: format!("{}0", member.peer_address), ..member.clone() };
+        running.change(vec![MemberChange::Demote(id)], false, &mut self.env);
+        let update = NodeEvent::LateChange(Box::new(MemberChange::Update(moved)));
+        running.process.schedule(self.env.rng.between(0, UPDATE_US), update, &mut self.env);
+        self.scenarios.demoted = Some((id, running.applied()));
+        self.scenarios.until_us = self.env.now_us + 2 * UPDATE_US;
     }
 
     /// Kills the process of the leader.
@@ -321,6 +372,9 @@ impl Simulation {
         {
             let snapshots = self.env.coverage.snapshots_made - self.scenarios.snapshots_before;
             ensure!(snapshots == 0, "catch_up", "a follower that was down needs a snapshot");
+        }
+        if let Some((id, since)) = self.scenarios.demoted {
+            self.env.checks.memberships.check_stays_demoted(id, since)?;
         }
         if self.scenarios.current != Some(Scenario::Rest) {
             return Ok(());

@@ -14,7 +14,7 @@ use remex_engine::{Engine as _, LsmEngine};
 use remex_model::{ClusterId, Index};
 use remex_replica::{
     CHUNK_BYTES, Ending, HashingWriter, Hold, LogHolds, NeededLog, Sha256, SharedState,
-    SnapshotInfo, SnapshotOffer, SnapshotRequest,
+    SnapshotInfo, SnapshotOffer, SnapshotRequest, keeps_unused_snapshot, snapshot_bytes_max,
 };
 use remex_state::snapshot;
 use remex_tls::Stream;
@@ -33,10 +33,6 @@ use crate::timeouts::{SNAPSHOT_PEER_MAX, VITALS_INTERVAL, millis};
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FLUSH_PAUSE: Duration = Duration::from_millis(50);
-
-/// An unused snapshot is kept for this time, so that a member can continue an interrupted transfer. The time
-/// is enough for a restart of that member.
-const RESUME_TIME: Duration = Duration::from_secs(30);
 
 /// A snapshot file. Dropping the last reference deletes the file.
 #[derive(Debug)]
@@ -212,7 +208,7 @@ impl SnapshotServer {
         let Some((built, used)) = newest.as_mut() else { return };
         if Arc::strong_count(built) > 1 {
             *used = Instant::now();
-        } else if is_disk_full || used.elapsed() > RESUME_TIME {
+        } else if !keeps_unused_snapshot(used.elapsed(), is_disk_full) {
             *newest = None;
         }
     }
@@ -267,15 +263,14 @@ impl SnapshotServer {
         Ok(built)
     }
 
-    /// Returns the maximum size of a new snapshot. A larger one would fill the disk, and then the node would
-    /// refuse puts. Returns an error if even a snapshot of the expected size is too large. The engine
-    /// compresses its data, so a snapshot can be larger than the engine.
+    /// Returns the maximum size of a new snapshot. The engine compresses its data, so a snapshot can be
+    /// larger than the engine.
     fn check_space(&self, bytes_min: u64) -> Result<u64, SnapshotUnavailable> {
         let disk = self.snapshot_dir.capacity().map_err(|error| {
             SnapshotUnavailable::Failed(format!("cannot read the free disk space: {error}"))
         })?;
-        let (bytes, bytes_max) = (bytes_min.max(self.engine.disk_bytes()), disk.file_bytes_max());
-        if bytes > bytes_max { Err(SnapshotUnavailable::NoSpace) } else { Ok(bytes_max) }
+        let expected_bytes = bytes_min.max(self.engine.disk_bytes());
+        snapshot_bytes_max(disk, expected_bytes).ok_or(SnapshotUnavailable::NoSpace)
     }
 
     /// Waits until the engine contains this entry.

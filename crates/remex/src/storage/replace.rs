@@ -7,6 +7,7 @@ use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
 use remex_model::Membership;
+use remex_replica::InstallSpace;
 use remex_state::snapshot;
 
 use super::capacity;
@@ -40,10 +41,13 @@ pub(crate) fn check_space(
     missing_bytes: u64,
 ) -> io::Result<()> {
     let (engines, snapshots) = (directory.engine_parent(), directory.snapshots_parent());
-    let free_bytes = capacity(engines)?.free_bytes + folder_bytes(&directory.engine())?;
     let has_one_disk = fs::metadata(engines)?.dev() == fs::metadata(snapshots)?.dev();
-    let needed_bytes = snapshot_bytes + if has_one_disk { missing_bytes } else { 0 };
-    if needed_bytes <= free_bytes && missing_bytes <= capacity(snapshots)?.free_bytes {
+    let space = InstallSpace {
+        old_engine_bytes: folder_bytes(&directory.engine())?,
+        engine_free_bytes: capacity(engines)?.free_bytes,
+        snapshot_free_bytes: (!has_one_disk).then_some(capacity(snapshots)?.free_bytes),
+    };
+    if space.fits(snapshot_bytes, missing_bytes) {
         return Ok(());
     }
     // The free space changes all the time. A message without it is logged only once.

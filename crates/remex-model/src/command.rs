@@ -5,6 +5,7 @@
 //! not know them:
 //!
 //! ```text
+//! [origin: see `origin`]
 //! u8  version = 1, 2 or 3
 //! u8  flags: bit 0 = an idempotency key follows, bit 1 = a delete step follows, bit 2 = a session follows
 //! [bytes idempotency key]
@@ -12,18 +13,7 @@
 //! [delete step: range, u64 revision before the delete, u8 is last]
 //! u32 number of conditions, each: u8 predicate (0 revision, 1 exists, 2 absent, 3 value), bytes key,
 //!                                 [u64 revision | bytes value]
-//! u32 number of writes, each:     u8 kind
-//!     0 put raw, 1 put JSON: bytes key, bytes value, u64 lease
-//!     2 delete:              bytes key
-//!     3 delete range:        range
-//!     4 transaction:         see `transaction`
-//!     5 set lease of a key:  bytes key, u64 lease
-//!     6 grant a lease:       u64 lease, u64 time to live in ms
-//!     7 renew a lease:       u64 lease
-//!     8 revoke a lease:      u64 lease
-//!     9 change a setting:    u8 setting, bytes prefix, u8 has value, [u64 value]
-//!     11 change the rules:   see `auth`
-//!     12 quotas and audit:   see `admin_write`
+//! u32 number of writes, each:     see `write`
 //! range: bytes start, u8 has end, [bytes end]
 //! ```
 //!
@@ -32,10 +22,9 @@
 
 use bytes::Bytes;
 
-use crate::auth::RuleChange;
 use crate::{
-    AdminWrite, ClusterVersion, Condition, DecodeError, Decoder, Encoder, Key, KeyRange, Operation,
-    Origin, Predicate, Revision, Setting, Transaction, Value,
+    ClusterVersion, Condition, DecodeError, Decoder, Encoder, Key, KeyRange, Origin, Predicate,
+    Revision, Value, Write,
 };
 
 /// The newest version of the encoding.
@@ -98,80 +87,6 @@ pub struct DeleteStep {
     pub through: Revision,
     /// Whether the step is the last one of the range delete.
     pub is_last: bool,
-}
-
-/// One write of a command.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Write {
-    /// Sets the value of a key.
-    Put {
-        /// The key.
-        key: Key,
-        /// The new value.
-        value: Value,
-        /// Lease of the key; 0 for no lease.
-        lease: u64,
-    },
-    /// Deletes a key. Does nothing if the key does not exist.
-    Delete {
-        /// The key.
-        key: Key,
-    },
-    /// Deletes the keys in a range. Outside of a transaction it must be the only write; the node executes it
-    /// in steps, see [`DeleteStep`]. A transaction refuses a range with more than
-    /// [`Write::DELETE_RANGE_KEYS_MAX`] keys. Old releases wrote this outside of transactions to the log,
-    /// where it deletes the first [`Write::DELETE_RANGE_KEYS_MAX`] keys.
-    DeleteRange {
-        /// The range.
-        range: KeyRange,
-    },
-    /// Applies one branch of a transaction. In a request it must be the only write.
-    Transaction(Box<Transaction>),
-    /// Attaches an existing key to a lease, or detaches it, and keeps its value.
-    SetLease {
-        /// The key.
-        key: Key,
-        /// The lease; 0 detaches the key.
-        lease: u64,
-    },
-    /// Creates a lease. If this is the first of several writes in a command, the other writes can attach keys
-    /// to the lease. Such a lease also ends as soon as no key is attached to it.
-    GrantLease {
-        /// The id of the lease, which no other lease may have.
-        lease: u64,
-        /// Time from a renewal to the end of the lease, in milliseconds.
-        ttl_ms: u64,
-    },
-    /// Starts the time to live of a lease again.
-    RenewLease {
-        /// The lease.
-        lease: u64,
-    },
-    /// Ends a lease, and deletes all keys that are attached to it.
-    RevokeLease {
-        /// The lease.
-        lease: u64,
-    },
-    /// Changes a setting of the cluster.
-    Set {
-        /// The setting.
-        setting: Setting,
-        /// The setting applies to the keys with this prefix. Empty for all keys.
-        prefix: Bytes,
-        /// The new value. `None` removes the stored value.
-        value: Option<u64>,
-    },
-    /// Stores the first value of a setting for all keys. Keeps an existing value.
-    SetFirst {
-        /// The setting.
-        setting: Setting,
-        /// The value.
-        value: u64,
-    },
-    /// Changes users, roles or tokens. It must be the only write, and ignores an idempotency key.
-    Auth(Box<RuleChange>),
-    /// Changes a quota, or adds an audit record. It must be the only write.
-    Admin(Box<AdminWrite>),
 }
 
 impl Command {
@@ -254,7 +169,7 @@ impl Command {
         Bytes::from(out)
     }
 
-    /// Returns an upper bound for the encoded size of a command without transactions.
+    /// Returns an upper bound for the encoded size of a command without transactions and administrative writes.
     fn encoded_bytes_max(&self) -> usize {
         let request_key = match &self.request_key {
             Some(RequestKey::Text(key)) => 4 + key.len(),
@@ -315,155 +230,10 @@ impl Command {
     }
 }
 
-impl Write {
-    /// Maximum number of keys that a [`Write::DeleteRange`] in a log entry deletes. All nodes must apply
-    /// the same number, so it is part of the log format.
-    pub const DELETE_RANGE_KEYS_MAX: u64 = 10_000;
-
-    /// Returns whether the audit log always records the write.
-    pub fn is_administrative(&self) -> bool {
-        matches!(self, Self::Set { .. } | Self::Auth(_) | Self::Admin(_))
-    }
-
-    /// Returns whether the write permanently needs disk space. Deletes free it.
-    pub fn needs_disk_space(&self) -> bool {
-        match self {
-            Self::Put { .. } | Self::SetLease { .. } => true,
-            Self::Transaction(transaction) => transaction.operations().any(|operation| {
-                matches!(operation, Operation::Write(write) if write.needs_disk_space())
-            }),
-            Self::Delete { .. }
-            | Self::DeleteRange { .. }
-            | Self::GrantLease { .. }
-            | Self::RenewLease { .. }
-            | Self::RevokeLease { .. }
-            | Self::Auth(_)
-            | Self::Admin(_)
-            | Self::Set { .. } | Self::SetFirst { .. } => false,
-        }
-    }
-
-    /// Returns the number of bytes of all keys and values.
-    pub(crate) fn data_bytes(&self) -> usize {
-        match self {
-            Self::Put { key, value, .. } => key.bytes().len() + value.bytes.len(),
-            Self::Delete { key } | Self::SetLease { key, .. } => key.bytes().len(),
-            Self::DeleteRange { range } => range.data_bytes(),
-            Self::Transaction(transaction) => transaction.data_bytes(),
-            // A low limit must not block the administration, which has its own limits.
-            Self::Set { .. } | Self::Auth(_) => 0,
-            Self::GrantLease { .. }
-            | Self::RenewLease { .. }
-            | Self::RevokeLease { .. }
-            | Self::Admin(_)
-            | Self::SetFirst { .. } => 0,
-        }
-    }
-
-    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
-        match self {
-            Self::Put { key, value, lease } => {
-                encoder.u8(u8::from(value.json));
-                encoder.bytes(key.as_bytes());
-                encoder.bytes(&value.bytes);
-                encoder.u64(*lease);
-            }
-            Self::Delete { key } => {
-                encoder.u8(2);
-                encoder.bytes(key.as_bytes());
-            }
-            Self::DeleteRange { range } => {
-                encoder.u8(3);
-                range.encode(encoder);
-            }
-            Self::Transaction(transaction) => {
-                encoder.u8(4);
-                transaction.encode(encoder);
-            }
-            Self::SetLease { key, lease } => {
-                encoder.u8(5);
-                encoder.bytes(key.as_bytes());
-                encoder.u64(*lease);
-            }
-            Self::GrantLease { lease, ttl_ms } => {
-                encoder.u8(6);
-                encoder.u64(*lease);
-                encoder.u64(*ttl_ms);
-            }
-            Self::RenewLease { lease } => {
-                encoder.u8(7);
-                encoder.u64(*lease);
-            }
-            Self::RevokeLease { lease } => {
-                encoder.u8(8);
-                encoder.u64(*lease);
-            }
-            Self::Auth(change) => {
-                encoder.u8(11);
-                encoder.raw(&change.to_bytes());
-            }
-            Self::Admin(write) => {
-                encoder.u8(12);
-                write.encode(encoder);
-            }
-            Self::SetFirst { setting, value } => {
-                encoder.u8(10);
-                encoder.u8(setting.number());
-                encoder.u64(*value);
-            }
-            Self::Set { setting, prefix, value } => {
-                encoder.u8(9);
-                encoder.u8(setting.number());
-                encoder.bytes(prefix);
-                encoder.bool(value.is_some());
-                value.iter().for_each(|value| encoder.u64(*value));
-            }
-        }
-    }
-
-    /// Decodes a write that is inside `depth` transactions.
-    pub(crate) fn decode(decoder: &mut Decoder, depth: u32) -> Result<Self, DecodeError> {
-        match decoder.u8("kind of write")? {
-            kind @ (0 | 1) => {
-                let key = Key::new(decoder.bytes("put key")?);
-                let value = Value { bytes: decoder.bytes("put value")?, json: kind == 1 };
-                Ok(Self::Put { key, value, lease: decoder.u64("put lease")? })
-            }
-            2 => Ok(Self::Delete { key: Key::new(decoder.bytes("delete key")?) }),
-            3 => Ok(Self::DeleteRange { range: KeyRange::decode(decoder)? }),
-            4 => Ok(Self::Transaction(Box::new(Transaction::decode(decoder, depth)?))),
-            5 => {
-                let key = Key::new(decoder.bytes("key of the lease")?);
-                Ok(Self::SetLease { key, lease: decoder.u64("lease")? })
-            }
-            6 => Ok(Self::GrantLease {
-                lease: decoder.u64("lease")?,
-                ttl_ms: decoder.u64("time to live")?,
-            }),
-            7 => Ok(Self::RenewLease { lease: decoder.u64("lease")? }),
-            8 => Ok(Self::RevokeLease { lease: decoder.u64("lease")? }),
-            9 => Ok(Self::Set {
-                setting: Setting::from_number(decoder.u8("setting")?)?,
-                prefix: decoder.bytes("prefix of the setting")?,
-                value: match decoder.bool("has value")? {
-                    true => Some(decoder.u64("value of the setting")?),
-                    false => None,
-                },
-            }),
-            10 => Ok(Self::SetFirst {
-                setting: Setting::from_number(decoder.u8("setting")?)?,
-                value: decoder.u64("value of the setting")?,
-            }),
-            11 => Ok(Self::Auth(Box::new(RuleChange::decode(decoder)?))),
-            12 => Ok(Self::Admin(Box::new(AdminWrite::decode(decoder)?))),
-            other => Err(DecodeError::unknown("kind of write", other)),
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::Setting;
 
     fn sample() -> Command {
         Command {

@@ -39,6 +39,7 @@ pub mod units;
 mod value;
 mod version;
 mod watch;
+mod write;
 
 pub use admin::{
     Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
@@ -47,7 +48,7 @@ pub use admin::{
 pub use admin_write::AdminWrite;
 pub use batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use codec::{DecodeError, Decoder, Encoder};
-pub use command::{Command, DeleteStep, RequestKey, SessionRequest, Write};
+pub use command::{Command, DeleteStep, RequestKey, SessionRequest};
 pub use condition::{Condition, Predicate};
 pub use context::{Caller, Consistency, Context};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
@@ -75,3 +76,4 @@ pub use transaction::{
 pub use value::{Record, Value};
 pub use version::{ClusterVersion, SupportedVersions};
 pub use watch::{Change, RevisionChanges, Watch, Watcher};
+pub use write::Write;

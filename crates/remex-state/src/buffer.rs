@@ -11,8 +11,9 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::ops::RangeBounds;
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use remex_model::{Record, Revision};
 
 use crate::audit::CLASSES;
@@ -112,6 +113,10 @@ impl Chain {
         let is_repeated = self.latest.revision() == version.revision();
         let before = std::mem::replace(&mut self.latest, version);
         if !is_repeated {
+            if self.earlier.is_empty() {
+                // `push` alone would allocate four versions, and most keys get only one more.
+                self.earlier.reserve_exact(1);
+            }
             self.earlier.push(before);
         }
         is_repeated
@@ -146,10 +151,10 @@ pub(crate) struct Effect {
 
 /// A key in the write buffer. The order is that of its bytes.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct ChainKey {
+struct ChainKey {
     /// The first bytes, padded with zeros. Most comparisons end here, and so avoid a cache miss in a log entry.
     head: [u64; 4],
-    pub(crate) bytes: Bytes,
+    bytes: Bytes,
 }
 
 impl ChainKey {
@@ -167,10 +172,32 @@ impl Borrow<Bytes> for ChainKey {
     }
 }
 
+/// Memory for values that are freed together. Short values share one allocation.
+#[derive(Debug, Default)]
+pub(crate) struct ValueArena(BytesMut);
+
+impl ValueArena {
+    const BLOCK_BYTES: usize = 32 * 1024;
+
+    pub(crate) fn copy(&mut self, value: &[u8]) -> Bytes {
+        if value.len() > Self::BLOCK_BYTES / 16 {
+            return Bytes::copy_from_slice(value);
+        }
+        if value.len() > self.0.capacity() {
+            self.0 = BytesMut::with_capacity(Self::BLOCK_BYTES);
+        }
+        self.0.extend_from_slice(value);
+        self.0.split().freeze()
+    }
+}
+
 /// The write buffer of the store: applied changes that are not in the engine yet.
 #[derive(Debug, Default)]
 pub(crate) struct Buffer {
-    pub(crate) chains: BTreeMap<ChainKey, Chain>,
+    /// The position of each key in `chains`. A tree without the chains is small, so a search has fewer cache misses.
+    positions: BTreeMap<ChainKey, usize>,
+    chains: Vec<Chain>,
+    bases: ValueArena,
     /// The keys that each revision has changed, in the order of their first writes.
     pub(crate) log: Vec<ChangeLine>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
@@ -184,7 +211,22 @@ pub(crate) struct Buffer {
 impl Buffer {
     /// Returns the versions of a key, if the buffer contains the key.
     pub(crate) fn chain(&self, key: &Bytes) -> Option<&Chain> {
-        self.chains.get(&ChainKey::new(key.clone()))
+        self.positions.get(&ChainKey::new(key.clone())).map(|&position| &self.chains[position])
+    }
+
+    /// Returns the keys of a range in order, with their versions.
+    pub(crate) fn chains(
+        &self,
+        range: impl RangeBounds<Bytes>,
+    ) -> impl DoubleEndedIterator<Item = (&Bytes, &Chain)> {
+        self.positions.range(range).map(|(key, &position)| (&key.bytes, &self.chains[position]))
+    }
+
+    /// Returns the contents, and leaves an empty buffer with capacity for a similar number of changes.
+    pub(crate) fn take(&mut self) -> Self {
+        let chains = Vec::with_capacity(self.chains.len() * 3 / 2);
+        let log = Vec::with_capacity(self.log.len() * 3 / 2);
+        std::mem::replace(self, Self { chains, log, ..Self::default() })
     }
 
     /// Writes a key. If the buffer does not contain the key, `below` reads its record from an
@@ -193,14 +235,14 @@ impl Buffer {
     pub(crate) fn write(
         &mut self,
         key: Bytes,
-        below: impl FnOnce(&Bytes) -> Result<Option<Record>, Fatal>,
+        below: impl FnOnce(&Bytes, &mut ValueArena) -> Result<Option<Record>, Fatal>,
         make: impl FnOnce(Option<&Record>) -> Option<Version>,
     ) -> Result<Option<Effect>, Fatal> {
         let line_key = key.clone();
-        let entry = self.chains.entry(ChainKey::new(key));
+        let entry = self.positions.entry(ChainKey::new(key));
         let previous = match &entry {
-            Entry::Occupied(entry) => entry.get().latest.record().cloned(),
-            Entry::Vacant(entry) => below(&entry.key().bytes)?,
+            Entry::Occupied(entry) => self.chains[*entry.get()].latest.record().cloned(),
+            Entry::Vacant(entry) => below(&entry.key().bytes, &mut self.bases)?,
         };
         let Some(latest) = make(previous.as_ref()) else { return Ok(None) };
         let revision = latest.revision();
@@ -208,14 +250,15 @@ impl Buffer {
         let lease = |record: Option<&Record>| record.map_or(0, |record| record.lease);
         let (old_lease, new_lease) = (lease(previous.as_ref()), lease(latest.record()));
         let is_repeated = match entry {
-            Entry::Occupied(mut entry) => {
+            Entry::Occupied(entry) => {
                 self.bytes += VERSION_BYTES;
-                entry.get_mut().push(latest)
+                self.chains[*entry.get()].push(latest)
             }
             Entry::Vacant(entry) => {
                 let base = previous.clone();
                 self.bytes += CHAIN_BYTES + base.as_ref().map_or(0, |base| base.value.bytes.len());
-                entry.insert(Chain { base, earlier: Vec::new(), latest });
+                entry.insert(self.chains.len());
+                self.chains.push(Chain { base, earlier: Vec::new(), latest });
                 false
             }
         };

@@ -8,14 +8,16 @@
 //! also writes the index of the last applied entry, so this index always matches the other rows.
 
 use std::collections::BTreeMap;
+use std::hint::black_box;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use bytes::Bytes;
 use remex_engine::{Engine, EngineError, RowSink};
-use remex_model::Index;
+use remex_model::{Index, Record};
 
 use crate::audit::AuditIndex;
-use crate::buffer::{Buffer, ChainKey, Version};
+use crate::buffer::{Buffer, Chain, Version};
 use crate::error::Fatal;
 use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
@@ -89,7 +91,7 @@ impl<E: Engine> State<E> {
             // Also drop the history of the changes since the last call of `drop_history`.
             self.meta.drop_history();
         }
-        let buffer = Arc::new(std::mem::take(&mut self.active));
+        let buffer = Arc::new(self.active.take());
         self.lower.frozen = Some(Arc::clone(&buffer));
         let tables = Box::new(SmallTables {
             requests: self.requests.take_unwritten(),
@@ -164,7 +166,8 @@ impl<E: Engine> FrozenBuffer<E> {
         let oldest = self.meta.history.oldest();
         self.meta.encode(&mut value);
         sink.put(&[rows::META], &value)?;
-        for (ChainKey { bytes: name, .. }, chain) in &self.buffer.chains {
+        let chains: Vec<_> = self.buffer.chains(..).collect();
+        for (name, chain) in prefetched(&chains, |chain| chain.latest.record()) {
             rows::current_key(name, &mut key);
             match &chain.latest {
                 Version::Put(record) => {
@@ -177,7 +180,7 @@ impl<E: Engine> FrozenBuffer<E> {
                 Version::Deleted(_) => {}
             }
         }
-        for (ChainKey { bytes: name, .. }, chain) in &self.buffer.chains {
+        for (name, chain) in prefetched(&chains, |chain| chain.base.as_ref()) {
             let oldest =
                 oldest_of_key(&self.tables.prefix_limits, name).unwrap_or_default().max(oldest);
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {
@@ -269,4 +272,28 @@ impl<E: Engine> FrozenBuffer<E> {
         }
         Ok(())
     }
+}
+
+/// Iterates over `chains`, and loads the next keys and records into the processor cache in advance.
+///
+/// The order of the keys is unrelated to their addresses. In these short loops, the processor waits for many cache misses
+/// at the same time.
+fn prefetched<'a>(
+    chains: &[(&'a Bytes, &'a Chain)],
+    record_of: impl Fn(&Chain) -> Option<&Record>,
+) -> impl Iterator<Item = (&'a Bytes, &'a Chain)> {
+    const CHAINS: usize = 32;
+    const CACHE_LINE_BYTES: usize = 64;
+    const CACHE_LINES_MAX: usize = 8;
+    chains.chunks(CHAINS).flat_map(move |chunk| {
+        for (key, chain) in chunk {
+            black_box((key.first().copied(), chain.base.is_some(), chain.latest.revision()));
+        }
+        for record in chunk.iter().filter_map(|(_, chain)| record_of(chain)) {
+            let value = &record.value.bytes;
+            let lines = value.iter().step_by(CACHE_LINE_BYTES).take(CACHE_LINES_MAX);
+            black_box(lines.chain(value.last()).fold(0, |sum, byte| sum ^ byte));
+        }
+        chunk.iter().copied()
+    })
 }

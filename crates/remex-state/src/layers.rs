@@ -24,18 +24,13 @@ pub(crate) struct LowerLayers<E> {
 }
 
 impl<E: Engine> LowerLayers<E> {
-    /// Returns the record of a key at an available revision. `None` means the newest revision.
+    /// Returns the record of a key at an available revision, without searching the record cache. `None` means the
+    /// newest revision.
     pub(crate) fn record(
         &self,
         key: &Bytes,
         at: Option<Revision>,
     ) -> Result<Option<Record>, Fatal> {
-        let record_cache = self.record_cache.get(key);
-        if let Some(record) =
-            record_cache.filter(|record| at.is_none_or(|at| record.mod_revision <= at))
-        {
-            return Ok(Some(record));
-        }
         match self.look_up_frozen(key, at) {
             Lookup::Record(record) => Ok(Some(record.clone())),
             Lookup::Absent => Ok(None),
@@ -51,7 +46,16 @@ impl<E: Engine> LowerLayers<E> {
 
     /// Returns the newest record of a key as a copy, which does not keep log entries in memory.
     pub(crate) fn base(&self, key: &Bytes) -> Result<Option<Record>, Fatal> {
-        if let Some(record) = self.record_cache.get(key) {
+        self.base_with(key, Bytes::copy_from_slice)
+    }
+
+    /// Like [`Self::base`]. `copy` copies a value out of the record cache.
+    pub(crate) fn base_with(
+        &self,
+        key: &Bytes,
+        copy: impl FnOnce(&[u8]) -> Bytes,
+    ) -> Result<Option<Record>, Fatal> {
+        if let Some(record) = self.record_cache.get(key, copy) {
             return Ok(Some(record));
         }
         match self.look_up_frozen(key, None) {

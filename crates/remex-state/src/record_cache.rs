@@ -7,11 +7,14 @@
 //! ([`RecordCache::put`], [`RecordCache::remove`]), and a read adds records only while writes are
 //! locked out. The cache changes only the speed of reads, not their results.
 
+use std::sync::{PoisonError, RwLock, RwLockWriteGuard};
+
 use bytes::Bytes;
-use quick_cache::sync::{Cache, DefaultLifecycle};
-use quick_cache::{OptionsBuilder, Weighter};
+use quick_cache::Weighter;
+use quick_cache::unsync::{Cache, DefaultLifecycle};
 use remex_model::{Record, Value};
 use rustc_hash::FxBuildHasher;
+use xxhash_rust::xxh3::xxh3_64;
 
 /// Memory of a cached record without key and value, in bytes.
 const ENTRY_BYTES: usize = 192;
@@ -19,61 +22,84 @@ const ENTRY_BYTES: usize = 192;
 /// Values above this size are not cached, because copying them costs as much as reading them.
 const VALUE_BYTES_MAX: usize = 64 * 1024;
 
-/// The hash function is fast and has no random seed. Keys with intended collisions can only slow
-/// down one cache shard of limited size.
-type Records = Cache<Bytes, Record, Weight, FxBuildHasher, DefaultLifecycle<Bytes, Record>>;
+/// The records by the hash of their key. Keys with the same hash replace each other.
+type Records = Cache<u64, CachedRecord, Weight, FxBuildHasher>;
+
+/// The cache shares no memory with readers. So a put can overwrite a record without an allocation.
+#[derive(Debug)]
+struct CachedRecord {
+    /// The record without the bytes of its value.
+    metadata: Record,
+    key_bytes: usize,
+    key_and_value: Vec<u8>,
+}
+
+impl CachedRecord {
+    /// Copies a record into `memory`.
+    fn new(key: &[u8], record: &Record, mut memory: Vec<u8>) -> Self {
+        memory.clear();
+        memory.extend_from_slice(key);
+        memory.extend_from_slice(&record.value.bytes);
+        let metadata = with_value(record, Bytes::new());
+        Self { metadata, key_bytes: key.len(), key_and_value: memory }
+    }
+}
+
+fn with_value(record: &Record, bytes: Bytes) -> Record {
+    Record { value: Value { bytes, ..record.value }, ..*record }
+}
 
 #[derive(Clone, Debug)]
 struct Weight;
 
-impl Weighter<Bytes, Record> for Weight {
-    fn weight(&self, key: &Bytes, record: &Record) -> u64 {
-        (key.len() + record.value.bytes.len() + ENTRY_BYTES) as u64
+impl Weighter<u64, CachedRecord> for Weight {
+    fn weight(&self, _: &u64, cached: &CachedRecord) -> u64 {
+        (cached.key_and_value.capacity() + ENTRY_BYTES) as u64
     }
 }
 
 /// A cache of the newest records of recently used keys.
 #[derive(Debug)]
-pub(crate) struct RecordCache {
-    /// `None` if the cache is disabled.
-    cache: Option<Records>,
-}
+pub(crate) struct RecordCache(RwLock<Records>);
 
 impl RecordCache {
     /// Creates a cache with a memory limit in bytes. 0 disables the cache.
     pub(crate) fn new(bytes_max: usize) -> Self {
-        let options = OptionsBuilder::new()
-            .estimated_items_capacity((bytes_max / (2 * ENTRY_BYTES)).max(1))
-            .weight_capacity(bytes_max as u64)
-            .build();
-        let cache = options.ok().filter(|_| bytes_max > 0).map(|options| {
-            Cache::with_options(options, Weight, FxBuildHasher, DefaultLifecycle::default())
-        });
-        Self { cache }
+        let (records, lifecycle) = (bytes_max / (2 * ENTRY_BYTES), DefaultLifecycle::default());
+        Self(RwLock::new(Cache::with(records, bytes_max as u64, Weight, FxBuildHasher, lifecycle)))
     }
 
-    pub(crate) fn get(&self, key: &[u8]) -> Option<Record> {
-        self.cache.as_ref()?.get(key)
+    /// Returns the record of a key. `copy` copies its value out of the cache.
+    pub(crate) fn get(&self, key: &[u8], copy: impl FnOnce(&[u8]) -> Bytes) -> Option<Record> {
+        let records = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let cached = records.get(&xxh3_64(key))?;
+        let (cached_key, value) = cached.key_and_value.split_at(cached.key_bytes);
+        (cached_key == key).then(|| with_value(&cached.metadata, copy(value)))
     }
 
-    /// Stores the new record of a key as a copy, so that it does not keep a log entry in memory.
+    /// Stores the new record of a key.
     pub(crate) fn put(&self, key: &[u8], record: &Record) {
-        let Some(cache) = &self.cache else { return };
         if record.value.bytes.len() > VALUE_BYTES_MAX {
-            cache.remove(key);
-        } else {
-            // Key and value share one allocation, so reading them causes fewer cache misses.
-            let mut bytes = Bytes::from([key, &record.value.bytes].concat());
-            let key = bytes.split_to(key.len());
-            cache.insert(key, Record { value: Value { bytes, ..record.value }, ..*record });
+            return self.remove(key);
         }
+        let (hash, bytes) = (xxh3_64(key), key.len() + record.value.bytes.len());
+        let mut records = self.write();
+        if let Some(mut cached) = records.get_mut(&hash)
+            && (bytes..=2 * bytes).contains(&cached.key_and_value.capacity())
+        {
+            *cached = CachedRecord::new(key, record, std::mem::take(&mut cached.key_and_value));
+            return;
+        }
+        records.insert(hash, CachedRecord::new(key, record, Vec::with_capacity(bytes)));
     }
 
     /// Removes a key from the cache, because the key was deleted.
     pub(crate) fn remove(&self, key: &[u8]) {
-        if let Some(cache) = &self.cache {
-            cache.remove(key);
-        }
+        self.write().remove(&xxh3_64(key));
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Records> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -102,18 +128,35 @@ mod tests {
             let key = (revision % 997).to_string();
             let bytes = if revision % 13 == 0 { VALUE_BYTES_MAX + 1 } else { 300 };
             cache.put(key.as_bytes(), &record(revision, bytes));
-            let found = cache.get(key.as_bytes()).map(|record| record.mod_revision);
-            assert!(found.is_none_or(|found| found == Revision(revision)), "{found:?}");
+            let found = cache.get(key.as_bytes(), Bytes::copy_from_slice);
+            assert!(found.is_none_or(|found| found == record(revision, bytes)), "{revision}");
         }
         cache.put(b"k", &record(1, 1));
         cache.remove(b"k");
-        assert_eq!(cache.get(b"k"), None);
+        assert_eq!(cache.get(b"k", Bytes::copy_from_slice), None);
+    }
+
+    #[test]
+    fn put_replaces_a_record_of_any_size() {
+        let cache = RecordCache::new(4096);
+        for (revision, bytes) in (1..).zip([300, 300, 200, 300, 0, 301, 5000, 1]) {
+            cache.put(b"k", &record(revision, bytes));
+            let expected = (bytes < 4096).then(|| record(revision, bytes));
+            assert_eq!(cache.get(b"k", Bytes::copy_from_slice), expected);
+        }
+    }
+
+    #[test]
+    fn get_ignores_another_key_with_the_same_hash() {
+        let cache = RecordCache::new(4096);
+        cache.write().insert(xxh3_64(b"k"), CachedRecord::new(b"kk", &record(1, 1), Vec::new()));
+        assert_eq!(cache.get(b"k", Bytes::copy_from_slice), None);
     }
 
     #[test]
     fn cache_without_memory_is_empty() {
         let cache = RecordCache::new(0);
         cache.put(b"k", &record(1, 1));
-        assert_eq!(cache.get(b"k"), None);
+        assert_eq!(cache.get(b"k", Bytes::copy_from_slice), None);
     }
 }

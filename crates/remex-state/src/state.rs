@@ -240,7 +240,7 @@ impl<E> fmt::Debug for State<E> {
             .field("applied", &self.meta.applied)
             .field("durable", &self.durable)
             .field("revision", &self.meta.revision)
-            .field("buffered_keys", &self.active.chains.len())
+            .field("buffered_changes", &self.active.log.len())
             .finish_non_exhaustive()
     }
 }

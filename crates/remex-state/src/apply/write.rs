@@ -12,7 +12,7 @@ use remex_model::{
 use super::Change;
 use super::condition::Fetched;
 use super::transaction::{Branches, Reads, branch};
-use crate::buffer::{Buffer, ChangeKind, Effect, Version};
+use crate::buffer::{ChangeKind, Effect, ValueArena, Version};
 use crate::error::Fatal;
 use crate::layers::owned;
 use crate::leases::Lease;
@@ -82,8 +82,10 @@ impl<E: Engine> RevisionWriter<'_, E> {
             self.detached.insert(lease);
         }
         let mut branches = branches.into_iter();
-        let results = writes.into_iter().map(|write| self.write(write, &mut branches));
-        let results = results.collect::<Result<_, _>>()?;
+        let mut results = Vec::with_capacity(writes.len());
+        for write in writes {
+            results.push(self.write(write, &mut branches)?);
+        }
         for lease in std::mem::take(&mut self.detached) {
             if self.state.lease_keys_after(lease, &[], 1)?.is_empty() {
                 self.end_lease(lease);
@@ -191,13 +193,15 @@ impl<E: Engine> RevisionWriter<'_, E> {
         let Self { state, revision, changes, first_change, first_line, .. } = self;
         if self.has_repeated_key {
             changes.truncate(first_change);
-            let Buffer { chains, log, .. } = &mut state.active;
+            let mut log = std::mem::take(&mut state.active.log);
             for line in &mut log[first_line..] {
-                let chain = chains.get(&line.key).expect("the key of each line has a chain");
+                let chain =
+                    state.active.chain(&line.key).expect("the key of each line has a chain");
                 let (key, record) = (Key::new(line.key.clone()), chain.latest.record().cloned());
                 line.kind = if record.is_some() { ChangeKind::Put } else { ChangeKind::Deleted };
                 changes.push(Change { revision, key, record, is_expired: false });
             }
+            state.active.log = log;
         }
         if self.is_expiry {
             state.active.log[first_line..]
@@ -220,9 +224,9 @@ impl<E: Engine> RevisionWriter<'_, E> {
         };
         let State { active, lower, .. } = &mut *self.state;
         let fetched = &mut self.fetched;
-        let below = |key: &Bytes| match fetched.remove(key) {
+        let below = |key: &Bytes, bases: &mut ValueArena| match fetched.remove(key) {
             Some(record) => Ok(record),
-            None => lower.base(key),
+            None => lower.base_with(key, |value| bases.copy(value)),
         };
         let effect = active.write(key.bytes().clone(), below, make)?;
         let (effect, record) = effect.zip(written).expect("a put always makes a version");
@@ -245,7 +249,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
         };
         let State { active, lower, .. } = &mut *self.state;
         let fetched = &mut self.fetched;
-        let below = |key: &Bytes| match (stored, fetched.remove(key)) {
+        let below = |key: &Bytes, _: &mut ValueArena| match (stored, fetched.remove(key)) {
             (Some(record), _) => Ok(Some(owned(record))),
             (None, Some(record)) => Ok(record),
             (None, None) => lower.base(key),

@@ -13,7 +13,7 @@ use remex_engine::{Direction, Engine};
 use remex_model::{Key, KeyRange, Order, Record, Revision};
 
 use super::past::{StoredHistory, stored_current};
-use crate::buffer::{Buffer, ChainKey, Lookup};
+use crate::buffer::{Buffer, Lookup};
 use crate::error::Fatal;
 use crate::state::State;
 
@@ -159,14 +159,14 @@ fn copy(
     at: Option<Revision>,
     keys_max: usize,
 ) -> (Vec<(Bytes, Lookup<Record>)>, Option<Bytes>) {
-    let mut chains = buffer.chains.range::<Bytes, _>((bounds.start.as_ref(), bounds.end.as_ref()));
+    let mut chains = buffer.chains((bounds.start.as_ref(), bounds.end.as_ref()));
     let mut found = Vec::new();
     for number in 1.. {
         let next = match order {
             Order::Ascending => chains.next(),
             Order::Descending => chains.next_back(),
         };
-        let Some((ChainKey { bytes: key, .. }, chain)) = next else { break };
+        let Some((key, chain)) = next else { break };
         match chain.at(at) {
             Lookup::Record(record) => found.push((key.clone(), Lookup::Record(record.clone()))),
             Lookup::Absent => found.push((key.clone(), Lookup::Absent)),

@@ -11,6 +11,7 @@ mod past;
 
 use std::cmp::Ordering;
 
+use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{GetResponse, Key, KeyRange, Revision};
 
@@ -29,6 +30,12 @@ impl<E: Engine> State<E> {
     /// engine fails.
     pub fn get(&self, key: &Key, at: Option<Revision>) -> Result<GetResponse, ReadError> {
         let (revision, at) = self.readable(at, || self.oldest_in(&KeyRange::single(key)))?;
+        // The record cache is faster than the write buffer, and its records are always the newest ones.
+        if let Some(record) = self.lower.record_cache.get(key.bytes(), Bytes::copy_from_slice)
+            && record.mod_revision <= revision
+        {
+            return Ok(GetResponse { revision, record: Some(record) });
+        }
         let chain = self.active.chain(key.bytes());
         let record = match chain.map_or(Lookup::Unknown, |chain| chain.at(at)) {
             Lookup::Record(record) => Some(record.clone()),

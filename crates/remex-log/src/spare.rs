@@ -9,8 +9,9 @@ use crate::segment::{Segment, spare_name};
 use crate::split_mix::SplitMix;
 use crate::{Disk, DiskFile, Log, LogError};
 
-/// Number of zeros in one write.
-const FILL_BYTES: usize = 1024 * 1024;
+/// Number of zeros in one write. Linux caches the file in units of this size (folios), and each later append
+/// and sync examines a whole unit.
+const FILL_BYTES: usize = 64 * 1024;
 
 /// The file is synced after this number of bytes, so that syncs of the log on the same disk are not
 /// delayed for long.

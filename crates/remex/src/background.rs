@@ -10,6 +10,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use remex_engine::{Engine, EngineError, LsmEngine, Scrub};
+use remex_model::NodeId;
 use remex_replica::{Ending, StorageJob};
 
 use crate::driver_inbox::{DriverInbox, Input};
@@ -53,6 +54,7 @@ type Worker = (SyncSender<()>, mpsc::Receiver<()>);
 impl BackgroundThreads {
     /// Starts the threads. Storage jobs run in the order in which they are sent.
     pub(crate) fn start(
+        node: NodeId,
         storage: NodeStorage,
         engine: &Arc<LsmEngine>,
         snapshot_server: Arc<SnapshotServer>,
@@ -64,7 +66,8 @@ impl BackgroundThreads {
         let compaction = background.spawn("remex-compact", Some(NICE), inbox, move || {
             let is_disk_full = status.values().disk.full;
             snapshot_server.remove_unused(is_disk_full);
-            compact(&compacted, is_disk_full)
+            let position = status.membership().voters().position(|voter| voter == node);
+            compact(&compacted, position.unwrap_or(0), is_disk_full)
         })?;
         let (jobs, received) = mpsc::channel::<StorageJob<NodeStorage>>();
         let results = Arc::clone(inbox);
@@ -146,10 +149,14 @@ fn lower_priority(nice: i32) {
 }
 
 /// Compacts the engine while it has tables to merge. Returns the pause before the next step.
-fn compact(engine: &LsmEngine, is_disk_full: bool) -> Result<Duration, Ending> {
+fn compact(
+    engine: &LsmEngine,
+    voter_position: usize,
+    is_disk_full: bool,
+) -> Result<Duration, Ending> {
     let compacted = match is_disk_full {
         true => reclaim(engine),
-        false => engine.maintain(),
+        false => engine.maintain_staggered(voter_position),
     };
     match compacted {
         Ok(true) => Ok(PAUSE),
@@ -209,7 +216,7 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let engine = LsmEngine::open(folder.path(), LsmOptions::default()).unwrap();
         for is_disk_full in [false, true] {
-            assert_eq!(compact(&engine, is_disk_full), Ok(IDLE_PAUSE));
+            assert_eq!(compact(&engine, 0, is_disk_full), Ok(IDLE_PAUSE));
         }
     }
 }

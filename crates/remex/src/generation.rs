@@ -122,6 +122,7 @@ impl Generation {
             Arc::clone(meters),
         ));
         let (background, jobs) = BackgroundThreads::start(
+            cluster.local_member.id,
             parts.storage,
             &parts.engine,
             Arc::clone(&snapshot_server),

@@ -31,7 +31,8 @@ mod writeback;
 
 use std::fs::{self, File};
 use std::ops::Bound;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::{fmt, io};
 
@@ -97,7 +98,7 @@ impl Default for LsmOptions {
 /// An [`Engine`] that stores its data in a directory.
 pub struct LsmEngine {
     tree: AnyTree,
-    strategy: Arc<Leveled>,
+    pending_tables_max: u8,
     table_bytes: u64,
     hooks: Arc<Hooks>,
     failed_writes: FailedWrites,
@@ -120,8 +121,7 @@ impl LsmEngine {
             remove_temporary_files(directory)?;
         }
         let seqno = SequenceNumberCounter::default();
-        let (filter, writeback) = (RwLock::default(), Arc::new(Writeback::new(directory)));
-        let hooks = Arc::new(Hooks { filter, writeback });
+        let hooks = Arc::new(Hooks { directory: directory.to_owned(), ..Hooks::default() });
         // New sorted runs are in level 1 and merged soon, so compressing them is not worth the
         // time.
         let compression = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
@@ -139,18 +139,40 @@ impl LsmEngine {
             sync_parent(directory)?;
         }
         seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
-        let strategy = Leveled::default()
-            .with_l0_threshold(options.pending_tables_max)
-            .with_table_target_size(options.table_bytes);
-        let table_bytes = options.table_bytes;
-        let (strategy, failed_writes) = (Arc::new(strategy), FailedWrites::default());
+        let LsmOptions { table_bytes, pending_tables_max, .. } = options;
+        let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
-        Ok(Self { tree, strategy, table_bytes, hooks, failed_writes, compacting, ingesting })
+        Ok(Self {
+            tree,
+            pending_tables_max,
+            table_bytes,
+            hooks,
+            failed_writes,
+            compacting,
+            ingesting,
+        })
+    }
+
+    /// Like [`Engine::maintain`], for one of several engines that get the same writes. `position` is the number of this
+    /// engine. It raises [`LsmOptions::pending_tables_max`] by up to 50 %, so that the engines rarely compact at the same
+    /// time.
+    ///
+    /// # Errors
+    /// See [`Engine::maintain`].
+    pub fn maintain_staggered(&self, position: usize) -> Result<bool, EngineError> {
+        let tables = self.pending_tables_max;
+        let more_tables = [0, tables / 4, tables / 2][position % 3];
+        let strategy = Leveled::default()
+            .with_l0_threshold(tables.saturating_add(more_tables))
+            .with_table_target_size(self.table_bytes);
+        let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.close_gaps()?;
+        self.compact_with(Arc::new(strategy))
     }
 
     fn compact_with(&self, strategy: Strategy) -> Result<bool, EngineError> {
         self.failed_writes.write(&self.tree, || {
-            self.hooks.writeback.begin(self.tree.next_table_id());
+            self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let before = self.tree.current_version().id();
             let compacted = self.tree.compact(strategy, NEWEST);
             compacted.map_err(|error| self.locate_damage(error))?;
@@ -160,9 +182,9 @@ impl LsmEngine {
 
     fn write_run(&self, fill: &mut Fill<'_>) -> Result<(), EngineError> {
         self.failed_writes.write(&self.tree, || {
-            self.hooks.writeback.begin(self.tree.next_table_id());
+            let writeback = Writeback::new(&self.hooks.directory, self.tree.next_table_id());
             let ingestion = self.tree.ingestion().map_err(convert_error)?;
-            let mut run = Run { ingestion, writeback: &self.hooks.writeback, written: 0 };
+            let mut run = Run { ingestion, writeback };
             fill(&mut run)?;
             run.put(END, &[])?;
             run.ingestion.finish().map_err(convert_error)
@@ -255,9 +277,7 @@ impl Engine for LsmEngine {
     }
 
     fn maintain(&self) -> Result<bool, EngineError> {
-        let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.close_gaps()?;
-        self.compact_with(Arc::clone(&self.strategy) as _)
+        self.maintain_staggered(0)
     }
 
     fn reclaim(&self) -> Result<bool, EngineError> {
@@ -274,6 +294,7 @@ impl Engine for LsmEngine {
     fn compact(&self) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.failed_writes.write(&self.tree, || {
+            self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let compacted = self.tree.major_compact(self.table_bytes, NEWEST);
             compacted.map_err(|error| self.locate_damage(error))
         })
@@ -298,13 +319,12 @@ impl Engine for LsmEngine {
 
 struct Run<'a> {
     ingestion: AnyIngestion<'a>,
-    writeback: &'a Writeback,
-    written: usize,
+    writeback: Writeback,
 }
 
 impl RowSink for Run<'_> {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
-        self.writeback.add(&mut self.written, key.len() + value.len());
+        self.writeback.add(key.len() + value.len());
         self.ingestion.write(key, value).map_err(convert_error)
     }
 
@@ -315,9 +335,12 @@ impl RowSink for Run<'_> {
 
 /// The functions that the storage library calls for each row of a compaction. The state machine
 /// sets the drop filter later, because it must read the store first.
+#[derive(Default)]
 struct Hooks {
     filter: RwLock<Option<Arc<DropFilter>>>,
-    writeback: Arc<Writeback>,
+    directory: PathBuf,
+    /// The running compaction writes tables with this or a higher number.
+    first_table: AtomicU64,
 }
 
 impl Factory for Hooks {
@@ -327,20 +350,20 @@ impl Factory for Hooks {
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
         let filter = self.filter.read().unwrap_or_else(PoisonError::into_inner).clone();
-        Box::new(Filter { filter, writeback: Arc::clone(&self.writeback), written: 0 })
+        let writeback = Writeback::new(&self.directory, self.first_table.load(Ordering::Relaxed));
+        Box::new(Filter { filter, writeback })
     }
 }
 
 struct Filter {
     filter: Option<Arc<DropFilter>>,
-    writeback: Arc<Writeback>,
-    written: usize,
+    writeback: Writeback,
 }
 
 impl CompactionFilter for Filter {
     fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> lsm_tree::Result<Verdict> {
         let value = item.value()?;
-        self.writeback.add(&mut self.written, item.key().len() + value.len());
+        self.writeback.add(item.key().len() + value.len());
         let Some(filter) = &self.filter else { return Ok(Verdict::Keep) };
         // `Destroy` removes the row without a tombstone. This is correct because its key was
         // written only once.

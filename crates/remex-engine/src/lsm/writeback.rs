@@ -4,47 +4,81 @@
 //! at once, and the syncs of the Raft log on the same disk wait for up to 150 ms. So this module
 //! syncs a new table after each [`STEP_BYTES`].
 
-use std::fs::File;
+use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 
 use lsm_tree::TableId;
 
 /// Number of bytes between two syncs. A disk with 100 MB/s writes them in 10 ms.
-const STEP_BYTES: usize = 1 << 20;
+const STEP_BYTES: u64 = 1 << 20;
 
-/// Syncs the tables that are being written.
+/// Syncs the tables of one flush or one compaction.
+///
+/// The storage library does not report which tables it writes. A flush and a compaction can run at the same time, so
+/// any table since the start may still grow.
 pub(super) struct Writeback {
     tables: PathBuf,
-    /// Number of the oldest table that may be incomplete.
-    first: AtomicU64,
+    first: TableId,
+    /// The synced bytes of the table `first` and of each later table.
+    synced: Vec<u64>,
+    /// Size of the rows since the last check of the tables.
+    row_bytes: u64,
 }
 
 impl Writeback {
-    pub(super) fn new(directory: &Path) -> Self {
-        Self { tables: directory.join("tables"), first: AtomicU64::new(0) }
+    /// `first` is the number of the next table that the storage library creates.
+    pub(super) fn new(directory: &Path, first: TableId) -> Self {
+        Self { tables: directory.join("tables"), first, synced: Vec::new(), row_bytes: 0 }
     }
 
-    /// From now on, syncs only tables with this or a higher number.
-    pub(super) fn begin(&self, first: TableId) {
-        self.first.fetch_max(first, Ordering::Relaxed);
+    /// Counts a written row, and syncs the tables that have grown by [`STEP_BYTES`].
+    pub(super) fn add(&mut self, row_bytes: usize) {
+        self.row_bytes += row_bytes as u64;
+        if self.row_bytes >= STEP_BYTES / 4 {
+            self.row_bytes = 0;
+            for path in self.grown_tables() {
+                // Errors are ignored, because the storage library syncs each complete table again.
+                File::open(path).and_then(|table| table.sync_data()).ok();
+            }
+        }
     }
 
-    /// Adds the size of a written row to `written`. Syncs the new tables after each
-    /// [`STEP_BYTES`].
-    pub(super) fn add(&self, written: &mut usize, bytes: usize) {
-        *written += bytes;
-        if *written < STEP_BYTES {
-            return;
+    fn grown_tables(&mut self) -> Vec<PathBuf> {
+        let path_of = |table: TableId| self.tables.join(table.to_string());
+        while path_of(self.first + self.synced.len() as u64).exists() {
+            self.synced.push(0);
         }
-        *written = 0;
-        let mut next = self.first.load(Ordering::Relaxed);
-        // Errors are ignored, because the storage library syncs each complete table again.
-        while let Ok(table) = File::open(self.tables.join(next.to_string())) {
-            table.sync_data().ok();
-            next += 1;
+        let mut grown = Vec::new();
+        for (path, synced) in (self.first..).map(path_of).zip(&mut self.synced) {
+            let bytes = fs::metadata(&path).map_or(0, |table| table.len());
+            if bytes >= *synced + STEP_BYTES {
+                *synced = bytes;
+                grown.push(path);
+            }
         }
-        // Only the newest table can be incomplete, or the newest two during a flush and a compaction.
-        self.begin(next.saturating_sub(2));
+        grown
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_of_compaction_is_still_synced_after_flushes_created_later_tables() {
+        let folder = tempfile::tempdir().unwrap();
+        let mut writeback = Writeback::new(folder.path(), 7);
+        fs::create_dir(&writeback.tables).unwrap();
+        let resize = |table: TableId, bytes| {
+            let path = folder.path().join(format!("tables/{table}"));
+            File::create(&path).unwrap().set_len(bytes).unwrap();
+            path
+        };
+        let tables = [6, 7, 8, 9, 10].map(|table| resize(table, STEP_BYTES));
+        assert_eq!(writeback.grown_tables(), tables[1..]);
+        resize(7, 2 * STEP_BYTES - 1);
+        assert!(writeback.grown_tables().is_empty());
+        let compacted = resize(7, 2 * STEP_BYTES);
+        assert_eq!(writeback.grown_tables(), [compacted]);
     }
 }

@@ -47,6 +47,8 @@ struct Queue {
     /// The next [`Step`] of the node after the driver thread has ended. `None` while the driver thread runs.
     ending: Option<Step>,
     asleep: bool,
+    /// Whether a request in `inputs` will wake the driver soon.
+    wake_is_due: bool,
     /// Whether the driver has ended. Later inputs are dropped, which closes the response channels of their
     /// requests.
     closed: bool,
@@ -59,6 +61,18 @@ pub(crate) struct DriverInbox {
     drained: Notify,
 }
 
+/// Wakes the driver even if a request is cancelled, because other requests depend on this wake-up.
+struct WakeOnDrop<'a>(&'a DriverInbox);
+
+impl Drop for WakeOnDrop<'_> {
+    fn drop(&mut self) {
+        let mut queue = lock(&self.0.queue);
+        if std::mem::take(&mut queue.wake_is_due) {
+            self.0.signal(queue);
+        }
+    }
+}
+
 impl DriverInbox {
     pub(crate) fn push(&self, input: Input) {
         let mut queue = lock(&self.queue);
@@ -69,6 +83,23 @@ impl DriverInbox {
         }
         queue.inputs.push(input);
         self.signal(queue);
+    }
+
+    /// Adds a client request. The other ready tasks of this thread run before the driver wakes up, so that their requests
+    /// share one thread switch and one message to each peer.
+    pub(crate) fn push_request(&self, input: Input) -> impl Future<Output = ()> {
+        let mut queue = lock(&self.queue);
+        if !queue.closed {
+            queue.inputs.push(input);
+        }
+        let is_first = queue.asleep && !std::mem::replace(&mut queue.wake_is_due, true);
+        drop(queue);
+        let wake = is_first.then(|| WakeOnDrop(self));
+        async move {
+            if let Some(_wake) = wake {
+                tokio::task::yield_now().await;
+            }
+        }
     }
 
     /// Adds an input that the driver handles even while a write to the disk blocks the replica.
@@ -168,6 +199,7 @@ impl DriverInbox {
         let crowded = !is_blocked && queue.inputs.len() >= PEER_INPUTS_MAX;
         if !is_blocked {
             std::mem::swap(&mut queue.inputs, inputs);
+            queue.wake_is_due = false;
         }
         inputs.append(&mut queue.urgent);
         let ending = queue.ending.clone();
@@ -176,5 +208,45 @@ impl DriverInbox {
             self.drained.notify_waiters();
         }
         ending
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Waker};
+    use std::time::Duration;
+
+    use super::*;
+
+    const HOUR: Duration = Duration::from_secs(3600);
+
+    fn read() -> Input {
+        Input::Read { timeout: HOUR, reply: ResponseSender::Read(oneshot::channel().0) }
+    }
+
+    /// Runs `push` while the driver sleeps. Returns the number of inputs that the driver has taken afterwards.
+    async fn taken_after(inbox: &DriverInbox, push: impl AsyncFnOnce()) -> usize {
+        let (mut inputs, mut context) = (Vec::new(), Context::from_waker(Waker::noop()));
+        {
+            let mut drain = pin!(inbox.drain(&mut inputs, Instant::now() + HOUR, false));
+            assert!(drain.as_mut().poll(&mut context).is_pending());
+            push().await;
+            drop(drain.poll(&mut context));
+        }
+        inputs.len()
+    }
+
+    #[tokio::test]
+    async fn cancelled_request_wakes_driver_for_later_requests() {
+        let inbox = DriverInbox::default();
+        let push = async || {
+            let cancelled = inbox.push_request(read());
+            inbox.push_request(read()).await;
+            assert!(lock(&inbox.queue).asleep, "the requests share one wake-up");
+            drop(cancelled);
+        };
+        assert_eq!(taken_after(&inbox, push).await, 2);
+        assert_eq!(taken_after(&inbox, async || inbox.push_request(read()).await).await, 1);
     }
 }

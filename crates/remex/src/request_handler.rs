@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwapOption;
+use bytes::Bytes;
 use remex_engine::LsmEngine;
 use remex_model::auth::{Identity, Need};
 use remex_model::{
@@ -38,6 +39,20 @@ const PASSWORD_QUEUE_MAX: usize = 64;
 const CATCH_UPS_MAX: usize = 64;
 /// Longest time for which a denial waits for newer rules.
 const CATCH_UP_MAX: Duration = Duration::from_secs(2);
+
+/// A write without a result.
+struct PendingWrite {
+    command: Bytes,
+    /// The cluster version that the command requires.
+    version: ClusterVersion,
+    has_origin: bool,
+    needs_disk_space: bool,
+    /// A command with an idempotency key is applied only once. So it can be proposed again after a restart of the replica.
+    is_repeatable: bool,
+    /// Whether a replica stopped before it reported the result. Then the command may have been applied, even if a later
+    /// attempt fails.
+    is_in_doubt: bool,
+}
 
 /// Handles client requests. It exists as long as the node, even while the replica restarts.
 #[derive(Debug)]
@@ -260,70 +275,76 @@ impl RequestHandler {
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }
 
-    pub(crate) async fn commit(
-        &self,
-        context: &Context<'_>,
-        command: Command,
-    ) -> Result<Outcome, Error> {
-        let mut is_in_doubt = false;
-        let outcome = self.propose(context, command, &mut is_in_doubt).await;
-        outcome.map_err(|error| if is_in_doubt { error.effect_unknown() } else { error })
-    }
-
-    /// Proposes a command until there is a result. Sets `is_in_doubt` if the replica stopped before it
-    /// reported the result. Then the command may have been applied, even if a later attempt fails.
-    async fn propose(
+    /// Encodes a command at once. The request may wait for seconds, so its values must not be in memory twice.
+    pub(crate) fn commit(
         &self,
         context: &Context<'_>,
         mut command: Command,
-        is_in_doubt: &mut bool,
-    ) -> Result<Outcome, Error> {
-        let mut has_origin = self.needs_origin(context, &command);
+    ) -> impl Future<Output = Result<Outcome, Error>> {
+        let has_origin = self.needs_origin(context, &command);
         command.origin = has_origin.then(|| Box::new(Origin::of(context)));
-        let needs_disk_space = command.writes.iter().any(Write::needs_disk_space);
-        // A command with an idempotency key is applied only once. So it can be proposed again after a restart
-        // of the replica.
-        let repeatable = command.request_key.is_some();
-        let version = command.cluster_version();
-        let bytes = command.to_bytes();
-        // The request may wait for seconds, so its values must not be in memory twice.
-        drop(command);
-        let mut command = bytes;
-        let _active = self.enter_queue(context, command.len()).await?;
+        let mut write = PendingWrite {
+            command: command.to_bytes(),
+            version: command.cluster_version(),
+            has_origin,
+            needs_disk_space: command.writes.iter().any(Write::needs_disk_space),
+            is_repeatable: command.request_key.is_some(),
+            is_in_doubt: false,
+        };
+        async move {
+            let outcome = self.propose(context, &mut write).await;
+            outcome.map_err(|error| if write.is_in_doubt { error.effect_unknown() } else { error })
+        }
+    }
+
+    /// Proposes a command until there is a result.
+    async fn propose(
+        &self,
+        context: &Context<'_>,
+        write: &mut PendingWrite,
+    ) -> Result<Outcome, Error> {
+        let _active = self.enter_queue(context, write.command.len()).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
-            if version > ClusterVersion::FIRST {
-                Box::pin(self.membership_service.require_version(version, context.deadline))
+            if write.version > ClusterVersion::FIRST {
+                Box::pin(self.membership_service.require_version(write.version, context.deadline))
                     .await?;
             }
-            if command.len() > SHORT_WRITE_BYTES_MAX {
+            if write.command.len() > SHORT_WRITE_BYTES_MAX {
                 let pause = replica.cluster.status.values().write_pause;
                 if !pause.is_zero() {
                     tokio::time::sleep(pause.min(remaining_time(context)? / 2)).await;
                 }
             }
-            if needs_disk_space && !replica.reserve_disk_space(DISK_BYTES_FACTOR * command.len()) {
+            if write.needs_disk_space
+                && !replica.reserve_disk_space(DISK_BYTES_FACTOR * write.command.len())
+            {
                 return Err(no_space(&replica));
             }
             let (reply, replied) = oneshot::channel();
             let (timeout, begun) = (remaining_time(context)?, Instant::now());
             let reply = ResponseSender::Write(reply);
-            replica.inbox.push(Input::Write { command: command.clone(), timeout, reply });
+            replica
+                .inbox
+                .push_request(Input::Write { command: write.command.clone(), timeout, reply })
+                .await;
             let outcome = replica.wait(context, replied, Effect::Unknown).await;
             match outcome {
-                Err(RequestFailure::GenerationEnded) if repeatable && !self.is_draining() => {
-                    *is_in_doubt = true
+                Err(RequestFailure::GenerationEnded)
+                    if write.is_repeatable && !self.is_draining() =>
+                {
+                    write.is_in_doubt = true;
                 }
                 Ok(Outcome::Failed { failure: Failure::Rejected(error), .. }) => {
-                    let lacks_origin = !has_origin && context.caller != Caller::Anonymous;
+                    let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
                     if !lacks_origin || error.code != ErrorCode::Unauthenticated {
                         return Err(*error);
                     }
                     // This node did not know yet that the cluster has users.
                     let mut bytes = Vec::new();
                     Origin::of(context).encode(&mut Encoder::new(&mut bytes));
-                    bytes.extend_from_slice(&command);
-                    (command, has_origin) = (bytes.into(), true);
+                    bytes.extend_from_slice(&write.command);
+                    (write.command, write.has_origin) = (bytes.into(), true);
                 }
                 Ok(outcome) => {
                     self.meters.commit.record(begun.elapsed());
@@ -369,7 +390,10 @@ impl RequestHandler {
             let replica = self.wait_for_replica(context).await?;
             let (reply, replied) = oneshot::channel();
             let timeout = remaining_time(context)?;
-            replica.inbox.push(Input::Read { timeout, reply: ResponseSender::Read(reply) });
+            replica
+                .inbox
+                .push_request(Input::Read { timeout, reply: ResponseSender::Read(reply) })
+                .await;
             match replica.wait(context, replied, Effect::None).await {
                 Err(RequestFailure::GenerationEnded) if !self.is_draining() => {}
                 Ok(()) => return Ok(replica),

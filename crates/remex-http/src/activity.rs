@@ -154,7 +154,7 @@ impl Activity {
 
 /// Counts a request as in progress until it is dropped.
 #[derive(Debug)]
-pub(crate) struct RequestInProgress(pub(crate) Arc<Activity>);
+pub(crate) struct RequestInProgress(Arc<Activity>);
 
 impl RequestInProgress {
     pub(crate) fn begin(activity: &Arc<Activity>) -> Self {

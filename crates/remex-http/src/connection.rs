@@ -4,7 +4,6 @@
 //! timer operations for each request, starts only after the protocol is known, and ignores clients that do not
 //! read. Instead the server checks the [`Activity`] of each connection periodically.
 
-use std::convert::Infallible;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +19,7 @@ use remex_tls::{Kind, Stream, Verified};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::activity::{Activity, RequestInProgress};
+use crate::activity::Activity;
 use crate::client_stream::ClientStream;
 use crate::config::{NonHttpProtocol, Options};
 use crate::dispatch::Dispatch;
@@ -105,16 +104,11 @@ impl Connections {
         };
         let request_activity = Arc::clone(&activity);
         let service = service_fn(move |request: Request<Incoming>| {
-            let in_progress = RequestInProgress::begin(&request_activity);
-            let dispatch = Arc::clone(&dispatch);
-            async move {
-                let response =
-                    dispatch.respond(request, &in_progress.0, over_loopback, &client).await;
-                Ok::<_, Infallible>(response)
-            }
+            Arc::clone(&dispatch).respond(request, &request_activity, over_loopback, &client)
         });
         let connection = self.builder.serve_connection(client_stream, service);
         let mut connection = pin!(watcher.watch(connection));
+        let has_certificate = certificate.is_some();
         let mut distrusted = pin!(Verified::distrusted(certificate));
         let mut next_check = pin!(tokio::time::sleep(self.head_timeout));
         loop {
@@ -126,7 +120,7 @@ impl Connections {
                     }
                     return;
                 }
-                () = &mut distrusted => {
+                () = &mut distrusted, if has_certificate => {
                     tracing::debug!("closed the connection of a client whose certificate is no longer trusted");
                     return;
                 }

@@ -1,8 +1,13 @@
 //! Finds the handler of a request.
 //!
 //! Requests for one key are most of the traffic, so they bypass the router of axum. This saves a fifth of the
-//! instructions of such a request (`docs/reference/http-api.md`, "What a request costs").
+//! instructions of such a request.
+//!
+//! The functions here return futures, but are not `async`. Each `async fn` would store the request again, and with many
+//! connections this memory is not in the processor cache.
 
+use std::convert::Infallible;
+use std::future::ready;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,17 +16,20 @@ use axum::extract::Request as AnyRequest;
 use axum::middleware::{Next, from_fn};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
+use futures_util::FutureExt;
 use http::header::CONNECTION;
 use http::{HeaderValue, Method, Request, StatusCode, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
+use remex_model::auth::Need;
 use remex_model::{Error, ErrorCode, Retry};
 
-use crate::activity::Activity;
+use crate::activity::{Activity, RequestInProgress};
 use crate::connections::Admission;
-use crate::layers::{Client, CurrentRequest, Problem};
+use crate::layers::{CheckedRequest, Client, CurrentRequest, Exchange, Problem};
 use crate::memory::RequestBody;
+use crate::native::Handler;
 use crate::protocol::{Availability, Protocol};
 use crate::state::ServerState;
 use crate::traffic::{Arrival, Route};
@@ -113,13 +121,14 @@ impl Dispatch {
     }
 
     /// Checks a request, runs its handler, and completes the response.
-    pub(crate) async fn respond(
-        &self,
+    pub(crate) fn respond(
+        self: Arc<Self>,
         request: Request<Incoming>,
         connection: &Arc<Activity>,
         over_loopback: bool,
         client: &Client,
-    ) -> Response {
+    ) -> impl Future<Output = Result<Response, Infallible>> + use<> {
+        let in_progress = RequestInProgress::begin(connection);
         let path = request.uri().path();
         let route = match self.only {
             None if native::is_long_poll(request.uri()) => Route::Watch,
@@ -131,35 +140,64 @@ impl Dispatch {
         let stops_with_client = route == Route::Snapshot
             || (route == Route::Keys && request.method() == Method::DELETE);
         connection.record_request(arrival.time, stops_with_client);
-        let is_http2 = request.version() == Version::HTTP_2;
-        let handler = |request: Request<Incoming>| async move {
-            if connection.admission == Admission::HealthChecks && route != Route::Health {
-                return no_free_connection();
+        let exchange = Exchange::new(&self.shared, arrival, &request);
+        let handler = match exchange.check(&self.shared, client, self.only, &request) {
+            Ok(CheckedRequest { current, needs_user }) => {
+                current.run(self.handler(route, needs_user, request, connection)).left_future()
             }
-            if self.is_client_port() && is_long_write(&request) {
-                // Most requests are short. The box keeps their future small.
-                if let Err(error) = Box::pin(self.wait_for_capacity(connection)).await {
-                    return Box::pin(layers::reject_unread(&self.shared, request, error)).await;
-                }
-            }
-            let bytes = self.memory_bytes(route, &request);
-            let is_short = route == Route::Key
-                && bytes <= SHORT_BYTES_MAX
-                && !is_http2
-                && !connection.is_blocked();
-            if bytes == 0 || is_short {
-                return self.handle(request, connection).await;
-            }
-            let memory = &self.shared.memory;
-            match Box::pin(memory.reserve(connection, bytes, || self.shared.deadline())).await {
-                Ok(reservation) => {
-                    let request = request.map(|body| RequestBody::new(body, connection));
-                    reservation.attach(self.handle(request, connection).await)
-                }
-                Err(error) => Problem::from(error).into_response(),
-            }
+            Err(problem) => ready(Err(problem)).right_future(),
         };
-        layers::respond(&self.shared, arrival, client, self.only, request, handler).await
+        handler.map(move |result| {
+            drop(in_progress);
+            Ok(exchange.finish(&self.shared, result.unwrap_or_else(Problem::into_response)))
+        })
+    }
+
+    /// Returns the handler of a request, together with the steps that must precede the handler.
+    fn handler(
+        self: &Arc<Self>,
+        route: Route,
+        needs_user: bool,
+        request: Request<Incoming>,
+        connection: &Arc<Activity>,
+    ) -> Handler {
+        let is_refused = connection.admission == Admission::HealthChecks && route != Route::Health;
+        let needs_capacity = self.is_client_port() && is_long_write(&request);
+        let bytes = self.memory_bytes(route, &request);
+        let is_short = route == Route::Key
+            && bytes <= SHORT_BYTES_MAX
+            && request.version() != Version::HTTP_2
+            && !connection.is_blocked();
+        let needs_memory = bytes > 0 && !is_short;
+        if !(needs_user || is_refused || needs_capacity || needs_memory) {
+            return self.handle(request, connection);
+        }
+        let (this, connection) = (Arc::clone(self), Arc::clone(connection));
+        Box::pin(async move {
+            let shared = &this.shared;
+            let admitted = async {
+                if needs_user {
+                    layers::authorize(shared, Need::User).await?;
+                }
+                if needs_capacity && !is_refused {
+                    this.wait_for_capacity(&connection).await?;
+                }
+                Ok(())
+            };
+            if let Err(error) = admitted.await {
+                return Ok(Box::pin(layers::reject_unread(shared, request, error)).await);
+            }
+            if is_refused {
+                return Ok(no_free_connection());
+            }
+            if !needs_memory {
+                return this.handle(request, &connection).await;
+            }
+            let reservation =
+                shared.memory.reserve(&connection, bytes, || shared.deadline()).await?;
+            let request = request.map(|body| RequestBody::new(body, &connection));
+            Ok(reservation.attach(this.handle(request, &connection).await.into_response()))
+        })
     }
 
     /// Waits until the store can accept another long write from this connection.
@@ -212,8 +250,8 @@ impl Dispatch {
         response_bytes.max(body_bytes)
     }
 
-    /// Runs the handler of a request.
-    async fn handle<B>(&self, mut request: Request<B>, connection: &Arc<Activity>) -> Response
+    /// Returns the handler of a request that may begin.
+    fn handle<B>(&self, mut request: Request<B>, connection: &Arc<Activity>) -> Handler
     where
         B: Body<Data = Bytes, Error = hyper::Error> + Send + 'static,
     {
@@ -221,12 +259,11 @@ impl Dispatch {
             && native::is_key(request.uri().path())
             && !native::is_long_poll(request.uri())
         {
-            return native::handle_key(&self.shared, request).await.into_response();
+            return native::handle_key(Arc::clone(&self.shared), request);
         }
         request.extensions_mut().insert(Arc::clone(connection));
-        let Ok(response) =
-            Box::pin(TowerToHyperService::new(self.routes.clone()).call(request)).await;
-        response
+        let routed = TowerToHyperService::new(self.routes.clone()).call(request);
+        Box::pin(routed.map(|Ok(response)| Ok(response)))
     }
 }
 

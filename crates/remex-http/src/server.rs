@@ -12,6 +12,7 @@ use hyper_util::server::graceful::GracefulShutdown;
 use rustix::net::sockopt;
 use rustix::process::{Resource, getrlimit};
 use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
 
 use crate::activity::Activity;
 use crate::config::ServerConfig;
@@ -75,13 +76,14 @@ pub async fn serve(
     let graceful = GracefulShutdown::new();
     let mut connections = OpenConnections::new(shared.options.connections_max);
     let mut shutdown = pin!(shutdown);
+    let mut paused_until = None;
     loop {
         tokio::select! {
             biased;
             () = &mut shutdown => break,
             Some(()) = connections.ended() => {}
             () = shared.memory.exhausted() => connections.close_slowest_client(),
-            (stream, address, dispatch) = accept(&mut sockets), if connections.can_accept() => {
+            (stream, address, dispatch) = accept(&mut sockets, &mut paused_until), if connections.can_accept() => {
                 let admission = connections.admit(address, shared.streams.connections());
                 let activity = Arc::new(Activity::new(admission, shared.memory.of_connection()));
                 let (settings, watcher) = (Arc::clone(&settings), graceful.watcher());
@@ -129,9 +131,16 @@ fn set_keepalive(socket: &TcpListener) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns the next connection to any of the sockets.
-async fn accept(sockets: &mut [Socket]) -> (TcpStream, IpAddr, Arc<Dispatch>) {
+/// Returns the next connection to any of the sockets. The pause after an error continues if the call is cancelled.
+async fn accept(
+    sockets: &mut [Socket],
+    paused_until: &mut Option<Instant>,
+) -> (TcpStream, IpAddr, Arc<Dispatch>) {
     loop {
+        if let Some(end) = *paused_until {
+            tokio::time::sleep_until(end).await;
+            *paused_until = None;
+        }
         let (position, accepted) = poll_fn(|context| {
             for (position, (socket, _)) in sockets.iter().enumerate() {
                 if let Poll::Ready(accepted) = socket.poll_accept(context) {
@@ -156,7 +165,7 @@ async fn accept(sockets: &mut [Socket]) -> (TcpStream, IpAddr, Arc<Dispatch>) {
             }
             Err(error) => {
                 tracing::warn!(%error, "cannot accept client connections, retrying");
-                tokio::time::sleep(ACCEPT_PAUSE).await;
+                *paused_until = Some(Instant::now() + ACCEPT_PAUSE);
             }
         }
     }

@@ -45,4 +45,4 @@ pub use pretty::indent;
 pub use problem::retry_after;
 pub(crate) use problem::{CheckBody, Problem, entity_tag};
 pub(crate) use request_id::RequestIds;
-pub(crate) use respond::{reject_unread, respond, wrap};
+pub(crate) use respond::{CheckedRequest, Exchange, reject_unread, wrap};

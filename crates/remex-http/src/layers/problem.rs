@@ -130,7 +130,8 @@ impl IntoResponse for Problem {
 
 /// Returns the entity tag of a key: the revision of its last write in quotes.
 pub(crate) fn entity_tag(revision: Revision) -> HeaderValue {
-    HeaderValue::try_from(format!("\"{revision}\"")).expect("digits in quotes are a header value")
+    let tag = ["\"", itoa::Buffer::new().format(revision.get()), "\""].concat();
+    HeaderValue::try_from(tag).expect("digits in quotes are a header value")
 }
 
 /// Returns the value of `Retry-After` in seconds.

@@ -1,4 +1,4 @@
-//! The outermost layer. It checks a request, runs its handler, and completes the response.
+//! The outermost layer. It checks a request before its handler runs, and completes the response afterwards.
 
 use std::fmt::Display;
 use std::sync::Arc;
@@ -34,74 +34,99 @@ pub(crate) fn wrap(router: Router, shared: Arc<ServerState>) -> Router {
         // has the stricter access check.
         let arrival = Arrival::now(route_of(&shared, request.uri().path()), request.method(), true);
         async move {
-            respond(&shared, arrival, &Client::default(), None, request, |request| {
-                next.run(request)
-            })
-            .await
+            let exchange = Exchange::new(&shared, arrival, &request);
+            let response = match exchange.check(&shared, &Client::default(), None, &request) {
+                Ok(CheckedRequest { current, needs_user }) => {
+                    let handler = async {
+                        if needs_user && let Err(error) = authorize(&shared, Need::User).await {
+                            return reject_unread(&shared, request, error).await;
+                        }
+                        next.run(request).await
+                    };
+                    current.run(handler).await
+                }
+                Err(problem) => problem.into_response(),
+            };
+            exchange.finish(&shared, response)
         }
     }))
 }
 
-/// Runs the handler of a request, and completes its response. `only` is the protocol of a separate listener.
-pub(crate) async fn respond<B: Body<Data = Bytes, Error: Display>>(
-    shared: &ServerState,
+/// The properties of a request that its response needs.
+#[derive(Debug)]
+pub(crate) struct Exchange {
     arrival: Arrival,
-    client: &Client,
-    only: Option<&'static Protocol>,
-    request: http::Request<B>,
-    handler: impl AsyncFnOnce(http::Request<B>) -> Response,
-) -> Response {
-    let request_id = shared.request_ids.of(request.headers());
-    let is_head = request.method() == Method::HEAD;
-    let is_public = if only.is_none() { native::is_public } else { |_: &str| false };
-    let mut response = match (
-        check_access(shared, &request, arrival.over_loopback)
-            .and_then(|()| needs_user(shared, &request, is_public)),
-        client_deadline(request.headers(), arrival.time),
-    ) {
-        (Ok(needs_user), Ok(client_deadline)) => {
-            let protocol =
-                || only.unwrap_or_else(|| protocol_of(shared, request.uri().path())).name;
-            let current = CurrentRequest {
-                id: request_id.clone(),
-                caller: client.caller(request.headers()),
-                address: client.address,
-                safe_method_of: request.method().is_safe().then(protocol),
-                arrival: Some(arrival.time),
-                is_follow_up: false,
-                client_deadline,
-            };
-            let user = match needs_user {
-                // The box keeps the future small for a cluster without users.
-                true => Box::pin(current.clone().run(authorize(shared, Need::User))).await,
-                false => Ok(()),
-            };
-            match user {
-                Ok(()) => current.run(handler(request)).await,
-                Err(error) => Box::pin(reject_unread(shared, request, error)).await,
+    request_id: HeaderValue,
+    is_head: bool,
+}
+
+/// A request that has passed the checks of its head.
+#[derive(Debug)]
+pub(crate) struct CheckedRequest {
+    pub(crate) current: CurrentRequest,
+    /// Whether [`authorize`] must find a user before the handler runs.
+    pub(crate) needs_user: bool,
+}
+
+impl Exchange {
+    pub(crate) fn new<B>(
+        shared: &ServerState,
+        arrival: Arrival,
+        request: &http::Request<B>,
+    ) -> Self {
+        let request_id = shared.request_ids.of(request.headers());
+        Self { arrival, request_id, is_head: request.method() == Method::HEAD }
+    }
+
+    /// Checks the head of the request. `only` is the protocol of a separate listener.
+    pub(crate) fn check<B>(
+        &self,
+        shared: &ServerState,
+        client: &Client,
+        only: Option<&'static Protocol>,
+        request: &http::Request<B>,
+    ) -> Result<CheckedRequest, Problem> {
+        let is_public = if only.is_none() { native::is_public } else { |_: &str| false };
+        let needs_user = check_access(shared, request, self.arrival.over_loopback)
+            .and_then(|()| needs_user(shared, request, is_public))
+            .map_err(|error| Problem::new(StatusCode::FORBIDDEN, error))?;
+        let client_deadline = client_deadline(request.headers(), self.arrival.time)
+            .map_err(|error| Problem::new(StatusCode::BAD_REQUEST, error))?;
+        let protocol = || only.unwrap_or_else(|| protocol_of(shared, request.uri().path())).name;
+        let current = CurrentRequest {
+            id: self.request_id.clone(),
+            caller: client.caller(request.headers()),
+            address: client.address,
+            safe_method_of: request.method().is_safe().then(protocol),
+            arrival: Some(self.arrival.time),
+            is_follow_up: false,
+            client_deadline,
+        };
+        Ok(CheckedRequest { current, needs_user })
+    }
+
+    /// Completes the response, and counts it.
+    pub(crate) fn finish(self, shared: &ServerState, mut response: Response) -> Response {
+        let Self { arrival, request_id, is_head } = self;
+        if let Some(FinalResponse { error }) = response.extensions_mut().remove::<FinalResponse>() {
+            if let Some(error) = error {
+                log_error(&error, &request_id);
             }
+        } else if response.status().is_client_error() || response.status().is_server_error() {
+            response = write_error(response, &request_id, shared.node_headers.name());
         }
-        (Err(error), _) => Problem::new(StatusCode::FORBIDDEN, error).into_response(),
-        (Ok(_), Err(error)) => Problem::new(StatusCode::BAD_REQUEST, error).into_response(),
-    };
-    if let Some(FinalResponse { error }) = response.extensions_mut().remove::<FinalResponse>() {
-        if let Some(error) = error {
-            log_error(&error, &request_id);
+        if response.status() == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
-    } else if response.status().is_client_error() || response.status().is_server_error() {
-        response = write_error(response, &request_id, shared.node_headers.name());
+        let headers = response.headers_mut();
+        headers.insert(REQUEST_ID, request_id);
+        shared.node_headers.add(headers, &*shared.admin);
+        if is_head {
+            remove_body(&mut response);
+        }
+        shared.traffic.count(arrival, response.status());
+        response
     }
-    if response.status() == StatusCode::UNAUTHORIZED {
-        response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-    }
-    let headers = response.headers_mut();
-    headers.insert(REQUEST_ID, request_id);
-    shared.node_headers.add(headers, &*shared.admin);
-    if is_head {
-        remove_body(&mut response);
-    }
-    shared.traffic.count(arrival, response.status());
-    response
 }
 
 /// Returns the response to a request whose body the server has not read.

@@ -35,6 +35,7 @@ mod watch;
 mod wire;
 
 pub(crate) use path::{is_key, is_long_poll, is_public};
+pub(crate) use response::Handler;
 pub use routes::audit_lines;
 pub(crate) use routes::handle_key;
 pub(crate) use watch::{EncodedEvents, Pacing};

@@ -40,8 +40,8 @@ pub(crate) fn none(headers: &HeaderMap) -> Result<(), Error> {
 }
 
 /// Returns whether the client already has the key at `revision`. The status of a read is then 304.
-pub(crate) fn client_has(headers: &HeaderMap, revision: Revision) -> bool {
-    headers.get_all(IF_NONE_MATCH).iter().any(|value| {
+pub(crate) fn client_has(if_none_match: &[HeaderValue], revision: Revision) -> bool {
+    if_none_match.iter().any(|value| {
         value.as_bytes().split(|&byte| byte == b',').any(|tag| {
             let tag = tag.trim_ascii();
             tag == b"*" || parse_tag(tag.strip_prefix(b"W/").unwrap_or(tag)) == Some(revision)
@@ -91,7 +91,7 @@ mod tests {
 
     #[test]
     fn client_has_accepts_weak_tags_and_lists() {
-        let has = |value| client_has(&headers(IF_NONE_MATCH, value), Revision(42));
+        let has = |value| client_has(&[HeaderValue::from_static(value)], Revision(42));
         assert!(has("\"42\"") && has("W/\"42\"") && has("\"1\", \"42\"") && has("*"));
         assert!(!has("\"41\"") && !has("42") && !has("\"a,b\""));
     }

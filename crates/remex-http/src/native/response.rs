@@ -1,5 +1,7 @@
 //! Functions that create responses.
 
+use std::pin::Pin;
+
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -28,6 +30,9 @@ const HEADERS_USUAL: usize = 12;
 
 /// The result of a handler.
 pub(crate) type HandlerResult = Result<Response, Problem>;
+
+/// A handler that has received its request.
+pub(crate) type Handler = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
 /// Returns a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Response {
@@ -83,16 +88,21 @@ fn with_body(status: StatusCode, body: Bytes, media_type: HeaderValue) -> Respon
     response
 }
 
+/// Returns a number as a header value. `HeaderValue::from` needs one more allocation.
+fn number(number: u64) -> HeaderValue {
+    HeaderValue::from_str(itoa::Buffer::new().format(number)).expect("digits are a header value")
+}
+
 /// Adds a header with the revision of the store.
 pub(crate) fn add_revision(response: &mut Response, revision: Revision) {
-    response.headers_mut().insert(REVISION, HeaderValue::from(revision.get()));
+    response.headers_mut().insert(REVISION, number(revision.get()));
 }
 
 /// Adds headers with the metadata of a key.
 pub(crate) fn add_metadata(headers: &mut HeaderMap, record: &Record) {
     headers.insert(ETAG, entity_tag(record.mod_revision));
-    headers.insert(CREATE_REVISION, HeaderValue::from(record.create_revision.get()));
-    headers.insert(VERSION, HeaderValue::from(record.version));
+    headers.insert(CREATE_REVISION, number(record.create_revision.get()));
+    headers.insert(VERSION, number(record.version));
     if record.lease != 0 {
         add_lease(headers, record.lease);
     }

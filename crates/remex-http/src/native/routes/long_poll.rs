@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use http::request::Parts;
 use remex_model::{Error, ErrorCode, Get, Key, KeyRange, ReadOptions, Revision, Watch};
 
-use super::key;
+use super::key::KeyRead;
 use crate::layers::{self, CurrentRequest, limit_deadline};
 use crate::native::query::{Query, invalid};
 use crate::native::response::HandlerResult;
@@ -32,7 +32,7 @@ pub(super) async fn get(shared: &ServerState, parts: &Parts, query: &Query<'_>) 
     wait_for_change(shared, query, key, after, wait).await?;
     // The time limit of the read begins after the wait.
     let request = CurrentRequest::get().restarted().with_follow_up(true);
-    let response = request.run(key::read(shared, parts, query)).await?;
+    let response = request.run(KeyRead::parse(parts, query)?.respond(shared)).await?;
     Ok(response.map(|body| stream.body(body)))
 }
 

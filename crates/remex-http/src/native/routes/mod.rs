@@ -124,7 +124,7 @@ fn only(
 }
 
 async fn one_key(State(shared): Shared, request: Request) -> HandlerResult {
-    key::handle(&shared, request).await
+    key::handle(shared, request).await
 }
 
 async fn unknown_path(method: Method, uri: Uri) -> HandlerResult {

@@ -65,7 +65,7 @@ pub fn golden(arguments: &[&str]) -> anyhow::Result<()> {
 /// # Errors
 /// Fails if a seed violates an invariant. The simulator prints how to replay it.
 pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
-    let run = ["run", "--release", "--locked", "--package", "remex-sim", "--"];
+    let run = ["run", "--profile", "dist", "--locked", "--package", "remex-sim", "--"];
     // A panic must end only its seed, so that `--keep-going` can run the other seeds.
     let variables = [("CARGO_PROFILE_DIST_PANIC", "unwind")];
     cargo("simulator", &[run.as_slice(), arguments].concat(), &variables)

@@ -34,7 +34,7 @@ pub(crate) const TERM_STEP_MAX: u64 = 1 << 32;
 
 /// A node can lack at most this number of entries. A cluster needs years to write this number of
 /// entries.
-const ENTRIES_MISSED_MAX: u64 = 1 << 48;
+pub(crate) const ENTRIES_MISSED_MAX: u64 = 1 << 48;
 
 /// Lower bounds for the term and the log that a node has synced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

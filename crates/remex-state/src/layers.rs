@@ -13,7 +13,7 @@ use crate::error::Fatal;
 use crate::record_cache::RecordCache;
 use crate::rows;
 
-/// The parts of the store that a read searches after the active write buffer.
+/// The parts of the store other than the active write buffer.
 #[derive(Debug)]
 pub(crate) struct LowerLayers<E> {
     pub(crate) engine: Arc<E>,

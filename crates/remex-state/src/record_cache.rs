@@ -14,7 +14,7 @@ use quick_cache::Weighter;
 use quick_cache::unsync::{Cache, DefaultLifecycle};
 use remex_model::{Record, Value};
 use rustc_hash::FxBuildHasher;
-use xxhash_rust::xxh3::xxh3_64;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// Memory of a cached record without key and value, in bytes.
 const ENTRY_BYTES: usize = 192;
@@ -60,19 +60,24 @@ impl Weighter<u64, CachedRecord> for Weight {
 
 /// A cache of the newest records of recently used keys.
 #[derive(Debug)]
-pub(crate) struct RecordCache(RwLock<Records>);
+pub(crate) struct RecordCache {
+    records: RwLock<Records>,
+    seed: u64,
+}
 
 impl RecordCache {
-    /// Creates a cache with a memory limit in bytes. 0 disables the cache.
-    pub(crate) fn new(bytes_max: usize) -> Self {
-        let (records, lifecycle) = (bytes_max / (2 * ENTRY_BYTES), DefaultLifecycle::default());
-        Self(RwLock::new(Cache::with(records, bytes_max as u64, Weight, FxBuildHasher, lifecycle)))
+    /// Creates a cache with a memory limit in bytes. 0 disables the cache. Clients must not know `seed`, or they could
+    /// choose keys that make the hash table slow.
+    pub(crate) fn new(bytes_max: usize, seed: u64) -> Self {
+        let (count, lifecycle) = (bytes_max / (2 * ENTRY_BYTES), DefaultLifecycle::default());
+        let records = Cache::with(count, bytes_max as u64, Weight, FxBuildHasher, lifecycle);
+        Self { records: RwLock::new(records), seed }
     }
 
     /// Returns the record of a key. `copy` copies its value out of the cache.
     pub(crate) fn get(&self, key: &[u8], copy: impl FnOnce(&[u8]) -> Bytes) -> Option<Record> {
-        let records = self.0.read().unwrap_or_else(PoisonError::into_inner);
-        let cached = records.get(&xxh3_64(key))?;
+        let records = self.records.read().unwrap_or_else(PoisonError::into_inner);
+        let cached = records.get(&self.hash(key))?;
         let (cached_key, value) = cached.key_and_value.split_at(cached.key_bytes);
         (cached_key == key).then(|| with_value(&cached.metadata, copy(value)))
     }
@@ -82,7 +87,7 @@ impl RecordCache {
         if record.value.bytes.len() > VALUE_BYTES_MAX {
             return self.remove(key);
         }
-        let (hash, bytes) = (xxh3_64(key), key.len() + record.value.bytes.len());
+        let (hash, bytes) = (self.hash(key), key.len() + record.value.bytes.len());
         let mut records = self.write();
         if let Some(mut cached) = records.get_mut(&hash)
             && (bytes..=2 * bytes).contains(&cached.key_and_value.capacity())
@@ -95,11 +100,15 @@ impl RecordCache {
 
     /// Removes a key from the cache, because the key was deleted.
     pub(crate) fn remove(&self, key: &[u8]) {
-        self.write().remove(&xxh3_64(key));
+        self.write().remove(&self.hash(key));
+    }
+
+    fn hash(&self, key: &[u8]) -> u64 {
+        xxh3_64_with_seed(key, self.seed)
     }
 
     fn write(&self) -> RwLockWriteGuard<'_, Records> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner)
+        self.records.write().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -123,7 +132,7 @@ mod tests {
 
     #[test]
     fn cache_never_returns_an_old_record() {
-        let cache = RecordCache::new(256 * 1024);
+        let cache = RecordCache::new(256 * 1024, 1);
         for revision in 1..20_000 {
             let key = (revision % 997).to_string();
             let bytes = if revision % 13 == 0 { VALUE_BYTES_MAX + 1 } else { 300 };
@@ -138,7 +147,7 @@ mod tests {
 
     #[test]
     fn put_replaces_a_record_of_any_size() {
-        let cache = RecordCache::new(4096);
+        let cache = RecordCache::new(4096, 1);
         for (revision, bytes) in (1..).zip([300, 300, 200, 300, 0, 301, 5000, 1]) {
             cache.put(b"k", &record(revision, bytes));
             let expected = (bytes < 4096).then(|| record(revision, bytes));
@@ -148,14 +157,14 @@ mod tests {
 
     #[test]
     fn get_ignores_another_key_with_the_same_hash() {
-        let cache = RecordCache::new(4096);
-        cache.write().insert(xxh3_64(b"k"), CachedRecord::new(b"kk", &record(1, 1), Vec::new()));
+        let cache = RecordCache::new(4096, 1);
+        cache.write().insert(cache.hash(b"k"), CachedRecord::new(b"kk", &record(1, 1), Vec::new()));
         assert_eq!(cache.get(b"k", Bytes::copy_from_slice), None);
     }
 
     #[test]
     fn cache_without_memory_is_empty() {
-        let cache = RecordCache::new(0);
+        let cache = RecordCache::new(0, 1);
         cache.put(b"k", &record(1, 1));
         assert_eq!(cache.get(b"k", Bytes::copy_from_slice), None);
     }

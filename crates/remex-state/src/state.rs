@@ -155,7 +155,10 @@ impl<E: Engine> State<E> {
             lower: LowerLayers {
                 engine,
                 frozen: None,
-                record_cache: RecordCache::new(options.recent_bytes_max),
+                record_cache: RecordCache::new(
+                    options.recent_bytes_max,
+                    options.session.unwrap_or(0),
+                ),
             },
             meta,
             requests,

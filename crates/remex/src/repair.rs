@@ -123,7 +123,7 @@ async fn fetch_engine(
             let refusal = error.get_ref().and_then(|error| error.downcast_ref::<Refusal>());
             match refusal.map(|refusal| refusal.code) {
                 Some(RefusalCode::Removed) => return Ok(Step::Leave(error.to_string())),
-                Some(RefusalCode::RolledBack(_)) => {
+                Some(RefusalCode::RolledBack(mark)) if mark.is_reachable_from(position) => {
                     tracing::error!(reason = %error, "Raft log of this node has lost entries; the node will rejoin the cluster under a new node id");
                     return Ok(Step::Rejoin);
                 }

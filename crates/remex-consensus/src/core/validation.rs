@@ -7,7 +7,7 @@ use raft::eraftpb::{self, MessageType};
 use remex_model::NodeId;
 
 use super::Core;
-use crate::marks::TERM_STEP_MAX;
+use crate::marks::{ENTRIES_MISSED_MAX, TERM_STEP_MAX};
 use crate::{CoreBug, Effect};
 
 /// What the node does with a received message.
@@ -26,6 +26,10 @@ impl Core {
         // The Raft library takes a message without a term for a local one. A new node has term 0,
         // and does not know the term of its cluster.
         if message.term == 0 || (raft.term > 0 && message.term > raft.term + TERM_STEP_MAX) {
+            return Validation::Ignore;
+        }
+        let position = message.commit.max(message.get_snapshot().get_metadata().index);
+        if position.saturating_sub(self.last_index().get()) > ENTRIES_MISSED_MAX {
             return Validation::Ignore;
         }
         match (self.validate_type(from, message), message.get_msg_type()) {

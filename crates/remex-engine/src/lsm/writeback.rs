@@ -45,7 +45,9 @@ impl Writeback {
 
     fn grown_tables(&mut self) -> Vec<PathBuf> {
         let path_of = |table: TableId| self.tables.join(table.to_string());
-        while path_of(self.first + self.synced.len() as u64).exists() {
+        // The storage library deletes an empty table, so a number can be missing.
+        while (self.first + self.synced.len() as u64..).take(2).any(|table| path_of(table).exists())
+        {
             self.synced.push(0);
         }
         let mut grown = Vec::new();
@@ -74,7 +76,7 @@ mod tests {
             File::create(&path).unwrap().set_len(bytes).unwrap();
             path
         };
-        let tables = [6, 7, 8, 9, 10].map(|table| resize(table, STEP_BYTES));
+        let tables = [6, 7, 8, 10, 11].map(|table| resize(table, STEP_BYTES));
         assert_eq!(writeback.grown_tables(), tables[1..]);
         resize(7, 2 * STEP_BYTES - 1);
         assert!(writeback.grown_tables().is_empty());

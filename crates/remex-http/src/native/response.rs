@@ -31,7 +31,8 @@ const HEADERS_USUAL: usize = 12;
 /// The result of a handler.
 pub(crate) type HandlerResult = Result<Response, Problem>;
 
-/// A handler that has received its request.
+/// A handler that has received its request. The [`CurrentRequest`](crate::layers::CurrentRequest) and its deadline are
+/// available only inside this future, not in the function that creates the future.
 pub(crate) type Handler = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
 /// Returns a response without a body.

@@ -45,6 +45,22 @@ fn follower_detects_loss_of_acknowledged_entries() {
 }
 
 #[test]
+fn node_without_leader_ignores_impossible_positions() {
+    let (mut cluster, leader, follower, term) = pair();
+    cluster.disconnected = vec![NodeId(follower)];
+    cluster.restart(follower);
+    let mut heartbeat = message(MessageType::MsgHeartbeat, leader, follower, term);
+    heartbeat.commit = 1 << 62;
+    let mut offer = message(MessageType::MsgSnapshot, leader, follower, term);
+    offer.mut_snapshot().mut_metadata().index = 1 << 62;
+    for message in [heartbeat, offer] {
+        deliver(&mut cluster, message);
+        assert_eq!(cluster.node(follower).rolled_back, None);
+        assert_eq!(cluster.node(follower).core.leadership().leader, None);
+    }
+}
+
+#[test]
 fn leader_ignores_false_positions_of_a_follower() {
     let (mut cluster, leader, follower, term) = pair();
     let last = cluster.node(leader).core.last_index().get();

@@ -4,12 +4,15 @@
 //! no request began and no byte of a response was sent. A request in progress is not idle, because it has its own
 //! deadline. A stream is not idle while its source has nothing to send.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use crate::connections::Admission;
 use crate::memory::Budget;
+
+/// A client is slow if the server has had unsent responses for it during this whole time.
+const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Activity of one connection and its requests.
 #[derive(Debug)]
@@ -20,7 +23,7 @@ pub(crate) struct Activity {
     last_request_us: AtomicU64,
     /// Whether the last request stops if its client disconnects.
     stops_with_client: AtomicBool,
-    /// Time from the start of the connection until the client may send another long write, in microseconds.
+    /// Time from the start of the connection until the client may retry after an overload, in microseconds.
     paused_until_us: AtomicU64,
     /// Memory for the requests of the connection.
     pub(crate) memory: Budget,
@@ -30,6 +33,8 @@ pub(crate) struct Activity {
     is_blocked: AtomicBool,
     /// Number of request bodies whose next bytes have not arrived yet.
     waiting_bodies: AtomicUsize,
+    /// Number of unsent responses with reserved memory, and since when the number is above 0.
+    unsent: Mutex<(usize, Instant)>,
     /// Number of requests without a response.
     requests: AtomicUsize,
     /// Number of open streams.
@@ -51,6 +56,7 @@ impl Activity {
             is_active: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             waiting_bodies: AtomicUsize::new(0),
+            unsent: Mutex::new((0, Instant::now())),
             requests: AtomicUsize::new(0),
             streams: AtomicUsize::new(0),
             waiting: AtomicUsize::new(0),
@@ -63,12 +69,12 @@ impl Activity {
         self.last_request_us.store(self.since_opened_us(time), Ordering::Relaxed);
     }
 
-    /// Records that the client may send the next long write at this time.
+    /// Records that the client may retry after an overload at this time.
     pub(crate) fn pause_until(&self, time: Instant) {
         self.paused_until_us.store(self.since_opened_us(time), Ordering::Relaxed);
     }
 
-    /// Returns when the client may send the next long write. The time may have passed.
+    /// Returns when the client may retry after an overload. The time may have passed.
     pub(crate) fn paused_until(&self) -> Instant {
         self.opened + Duration::from_micros(self.paused_until_us.load(Ordering::Relaxed))
     }
@@ -100,6 +106,30 @@ impl Activity {
     /// Returns whether the server waits for the client to read a response, or to send the rest of a request body.
     pub(crate) fn is_blocked(&self) -> bool {
         self.is_blocked.load(Ordering::Relaxed) || self.waiting_bodies.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns whether reserved memory waits for the client. The flow control of HTTP/2 can stop responses although the
+    /// socket is not blocked.
+    pub(crate) fn is_slow(&self) -> bool {
+        let (count, since) = *self.unsent();
+        self.is_blocked() || (count > 0 && since.elapsed() > UNSENT_TIME_MAX)
+    }
+
+    /// Counts a response with reserved memory until [`Self::end_response`].
+    pub(crate) fn begin_response(&self) {
+        let (count, since) = &mut *self.unsent();
+        if *count == 0 {
+            *since = Instant::now();
+        }
+        *count += 1;
+    }
+
+    pub(crate) fn end_response(&self) {
+        self.unsent().0 -= 1;
+    }
+
+    fn unsent(&self) -> MutexGuard<'_, (usize, Instant)> {
+        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records whether the server waits for the next bytes of a request body.
@@ -154,7 +184,7 @@ impl Activity {
 
 /// Counts a request as in progress until it is dropped.
 #[derive(Debug)]
-pub(crate) struct RequestInProgress(Arc<Activity>);
+pub(crate) struct RequestInProgress(pub(crate) Arc<Activity>);
 
 impl RequestInProgress {
     pub(crate) fn begin(activity: &Arc<Activity>) -> Self {

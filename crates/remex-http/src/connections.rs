@@ -126,7 +126,7 @@ impl OpenConnections {
     /// sends and reads at the moment, and connections without reserved memory.
     pub(crate) fn close_slowest_client(&mut self) {
         let blocked =
-            self.connections.iter().filter(|(_, connection)| connection.activity.is_blocked());
+            self.connections.iter().filter(|(_, connection)| connection.activity.is_slow());
         let reserved = blocked.map(|(&id, connection)| {
             (connection.activity.memory.reserved(), id, connection.address)
         });

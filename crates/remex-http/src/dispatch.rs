@@ -142,14 +142,18 @@ impl Dispatch {
         connection.record_request(arrival.time, stops_with_client);
         let exchange = Exchange::new(&self.shared, arrival, &request);
         let handler = match exchange.check(&self.shared, client, self.only, &request) {
-            Ok(CheckedRequest { current, needs_user }) => {
-                current.run(self.handler(route, needs_user, request, connection)).left_future()
-            }
+            Ok(CheckedRequest { current, needs_user }) => current
+                .run(self.handler(route, arrival.time, needs_user, request, connection))
+                .left_future(),
             Err(problem) => ready(Err(problem)).right_future(),
         };
         handler.map(move |result| {
+            let response = result.unwrap_or_else(Problem::into_response);
+            if uses_queue(route) {
+                record_retry_time(&in_progress.0, &response);
+            }
             drop(in_progress);
-            Ok(exchange.finish(&self.shared, result.unwrap_or_else(Problem::into_response)))
+            Ok(exchange.finish(&self.shared, response))
         })
     }
 
@@ -157,30 +161,39 @@ impl Dispatch {
     fn handler(
         self: &Arc<Self>,
         route: Route,
+        now: Instant,
         needs_user: bool,
         request: Request<Incoming>,
         connection: &Arc<Activity>,
     ) -> Handler {
         let is_refused = connection.admission == Admission::HealthChecks && route != Route::Health;
         let needs_capacity = self.is_client_port() && is_long_write(&request);
+        let is_http2 = request.version() == Version::HTTP_2;
+        // One HTTP/2 connection can serve many callers, so one rejection must not delay all their requests.
+        let is_early =
+            (needs_capacity || (uses_queue(route) && !is_http2)) && now < connection.paused_until();
         let bytes = self.memory_bytes(route, &request);
         let is_short = route == Route::Key
             && bytes <= SHORT_BYTES_MAX
-            && request.version() != Version::HTTP_2
+            && !is_http2
             && !connection.is_blocked();
         let needs_memory = bytes > 0 && !is_short;
-        if !(needs_user || is_refused || needs_capacity || needs_memory) {
+        if !(needs_user || is_refused || is_early || needs_capacity || needs_memory) {
             return self.handle(request, connection);
         }
         let (this, connection) = (Arc::clone(self), Arc::clone(connection));
         Box::pin(async move {
             let shared = &this.shared;
             let admitted = async {
+                if is_early {
+                    this.wait_for_retry_time(&connection).await;
+                }
                 if needs_user {
                     layers::authorize(shared, Need::User).await?;
                 }
                 if needs_capacity && !is_refused {
-                    this.wait_for_capacity(&connection).await?;
+                    let current = CurrentRequest::get();
+                    shared.service.wait_for_capacity(&current.context(shared.deadline())).await?;
                 }
                 Ok(())
             };
@@ -200,23 +213,11 @@ impl Dispatch {
         })
     }
 
-    /// Waits until the store can accept another long write from this connection.
-    async fn wait_for_capacity(&self, connection: &Activity) -> Result<(), Error> {
-        let (now, deadline) = (Instant::now(), self.shared.deadline());
-        // Rejected requests need processor time too. So a client that ignores the header `Retry-After` has to wait.
-        let paused_until = connection.paused_until().min(now + (deadline - now) / 2);
-        if paused_until > now {
-            tokio::time::sleep_until(paused_until.into()).await;
-        }
-        let current = CurrentRequest::get();
-        let result = self.shared.service.wait_for_capacity(&current.context(deadline)).await;
-        if let Err(Error {
-            code: ErrorCode::Overloaded, retry: Retry::After { pause_ms }, ..
-        }) = result
-        {
-            connection.pause_until(Instant::now() + Duration::from_millis(pause_ms));
-        }
-        result
+    /// Delays a client that ignores the header `Retry-After`, because rejected requests need processor time too.
+    async fn wait_for_retry_time(&self, connection: &Activity) {
+        let now = Instant::now();
+        let end = connection.paused_until().min(now + (self.shared.deadline() - now) / 2);
+        tokio::time::sleep_until(end.into()).await;
     }
 
     /// Returns how much memory the body or the response of a request can use. 0 means that the request needs no
@@ -271,10 +272,21 @@ impl Dispatch {
 /// Other protocols have their own error formats, so their handlers read the body first.
 fn is_long_write(request: &Request<Incoming>) -> bool {
     request.body().size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX)
-        && matches!(
-            (native::PROTOCOL.route_of)(request.uri().path()),
-            Some(Route::Key | Route::Batch | Route::Transaction)
-        )
+        && (native::PROTOCOL.route_of)(request.uri().path()).is_some_and(uses_queue)
+}
+
+/// Returns whether requests of this route can overload the request queue of the store.
+fn uses_queue(route: Route) -> bool {
+    matches!(route, Route::Key | Route::Batch | Route::Transaction)
+}
+
+/// Records when the client may retry, if the response reports an overload.
+fn record_retry_time(connection: &Activity, response: &Response) {
+    if let Some(error) = response.extensions().get::<Problem>().map(Problem::error)
+        && let (ErrorCode::Overloaded, Retry::After { pause_ms }) = (error.code, error.retry)
+    {
+        connection.pause_until(Instant::now() + Duration::from_millis(pause_ms));
+    }
 }
 
 /// Returns the response to a request on a connection that accepts only health checks.

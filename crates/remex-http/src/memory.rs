@@ -160,7 +160,7 @@ impl RequestMemory {
         own.forget();
         shared.forget();
         let (memory, connection) = (Arc::clone(self), Arc::clone(connection));
-        Reservation { memory, connection, own_bytes, shared_bytes }
+        Reservation { memory, connection, own_bytes, shared_bytes, has_response: false }
     }
 }
 
@@ -180,6 +180,7 @@ pub(crate) struct Reservation {
     own_bytes: usize,
     /// Bytes from the budget of the server.
     shared_bytes: usize,
+    has_response: bool,
 }
 
 impl Reservation {
@@ -192,6 +193,8 @@ impl Reservation {
             return response;
         }
         self.resize(length);
+        self.has_response = true;
+        self.connection.begin_response();
         let reservation = Arc::new(self);
         response.map(|body| Body::new(ReservedBody { body, reservation }))
     }
@@ -205,6 +208,9 @@ impl Reservation {
 impl Drop for Reservation {
     fn drop(&mut self) {
         self.resize(0);
+        if self.has_response {
+            self.connection.end_response();
+        }
     }
 }
 

@@ -45,8 +45,8 @@ const WAITING_BYTES_MAX: usize = ACTIVE_BYTES_MIN;
 /// Maximum time that a long write waits outside of the queue.
 const CAPACITY_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// Times after which the clients of rejected long writes may retry, in milliseconds. A rejected request needs a sixth of
-/// the processor time of a successful one, so shorter times would leave less processor time for successful requests. The
+/// Times after which the clients of rejected requests may retry, in milliseconds. A rejected request needs
+/// processor time too, so shorter times would leave less processor time for successful requests. The
 /// clients get different times, so that they do not all return at the same moment.
 const RETRY_PAUSES_MS: [u64; 4] = [2_000, 3_000, 4_000, 5_000];
 
@@ -65,7 +65,7 @@ pub(crate) struct RequestQueue {
     bytes_max: usize,
     /// One permit for each long write that may enter the queue although the queue is long.
     admitted: Semaphore,
-    /// Number of rejected long writes.
+    /// Number of rejected requests.
     rejected: AtomicUsize,
     /// When the last long write was rejected.
     rejected_at: Mutex<Option<Instant>>,
@@ -129,14 +129,16 @@ impl RequestQueue {
             Ok(permit) => permit.expect("the semaphore is never closed").forget(),
             Err(_elapsed) if self.is_long() => {
                 *lock(&self.rejected_at) = Some(Instant::now());
-                let number = self.rejected.fetch_add(1, Ordering::Relaxed);
-                return Err(
-                    too_slow(limit).retry_after(RETRY_PAUSES_MS[number % RETRY_PAUSES_MS.len()])
-                );
+                return Err(self.with_retry_time(too_slow(limit)));
             }
             Err(_elapsed) => {}
         }
         Ok(())
+    }
+
+    fn with_retry_time(&self, error: Error) -> Error {
+        let number = self.rejected.fetch_add(1, Ordering::Relaxed);
+        error.retry_after(RETRY_PAUSES_MS[number % RETRY_PAUSES_MS.len()])
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -191,7 +193,8 @@ impl RequestQueue {
                 permit
             }
             Err(_) => {
-                Box::pin(wait(&self.active, permits, self.wait_max(limit, Instant::now()))).await?
+                let waited = wait(&self.active, permits, self.wait_max(limit, Instant::now()));
+                Box::pin(waited).await.map_err(|error| self.with_retry_time(error))?
             }
         };
         let begin = Instant::now();

@@ -36,7 +36,7 @@ pub(crate) struct State {
     outcomes: Vec<(Command, Outcome)>,
     /// The time to live of each lease in milliseconds. No time passes.
     leases: BTreeMap<u64, u64>,
-    failure: Option<Error>,
+    pub(crate) failure: Option<Error>,
     /// Whether the store has no capacity for writes with a long body.
     pub(crate) is_full: bool,
     pub(crate) leader: Option<NodeId>,

@@ -14,7 +14,7 @@ use http_body::{Body, Frame};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use remex_http::mount::{Availability, Protocol};
-use remex_model::Limits;
+use remex_model::{Error, ErrorCode, Limits};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 
@@ -49,6 +49,26 @@ async fn client_that_does_not_read_loses_its_connection_to_one_that_reads() {
     let response = other.request("GET /long HTTP/1.1", b"").await;
     assert_eq!((response.status(), response.body.len()), (200, BODY_BYTES));
     assert!(greedy.read_to_end().await < BODY_BYTES);
+}
+
+#[tokio::test]
+async fn client_with_full_http_2_window_loses_its_connection() {
+    let server = Server::start_with(|config| {
+        config.protocols.push(&PROTOCOL);
+        config.options.memory_bytes_max = BODY_BYTES;
+    })
+    .await;
+    let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
+    let mut builder = http2::Builder::new(TokioExecutor::new());
+    builder.initial_stream_window_size(1024);
+    let (mut sender, connection) = builder.handshake(TokioIo::new(stream)).await.unwrap();
+    let connection = tokio::spawn(connection);
+    let request = http::Request::get("http://localhost/long").body(String::new()).unwrap();
+    let unread = sender.send_request(request).await.unwrap();
+    assert_eq!(unread.status(), 200);
+    let mut other = server.connect().await;
+    assert_eq!(other.request("GET /v1/kv HTTP/1.1", b"").await.status(), 200);
+    drop(connection.await.unwrap());
 }
 
 #[tokio::test]
@@ -192,6 +212,20 @@ async fn client_that_ignores_retry_after_waits_longer_than_others() {
     hasty.send(&encode_request("PUT /v1/kv/a HTTP/1.1", &long)).await;
     let mut other = server.connect().await;
     assert_eq!(other.request("PUT /v1/kv/a HTTP/1.1", &long).await.status(), 201, "it is first");
+    assert_eq!(hasty.response(false).await.unwrap().status(), 200);
+}
+
+#[tokio::test]
+async fn early_retry_of_short_write_waits_too() {
+    let server = Server::start().await;
+    let (mut hasty, mut other) = (server.connect().await, server.connect().await);
+    server.fake.state().failure =
+        Some(Error::new(ErrorCode::Overloaded, "full").retry_after(3_600_000));
+    assert_eq!(hasty.request("PUT /v1/kv/a HTTP/1.1", b"1").await.status(), 429);
+    server.fake.state().failure = None;
+    hasty.send(&encode_request("PUT /v1/kv/a HTTP/1.1", b"1")).await;
+    assert_eq!(other.request("GET /livez HTTP/1.1", b"").await.status(), 200);
+    assert_eq!(other.request("PUT /v1/kv/a HTTP/1.1", b"2").await.status(), 201, "it is first");
     assert_eq!(hasty.response(false).await.unwrap().status(), 200);
 }
 

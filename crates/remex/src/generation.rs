@@ -130,11 +130,10 @@ impl Generation {
             &inbox,
         )
         .map_err(thread_error)?;
-        let fetcher = Arc::new(SnapshotFetcher::default());
+        let (fetcher, started) = (Arc::new(SnapshotFetcher::default()), Instant::now());
         let settings = replica_settings(config, &parts.sizes, &cluster);
         let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));
         requests.adopt_state(&read(&state));
-        let started = Instant::now();
         let driver = Driver {
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
             started,

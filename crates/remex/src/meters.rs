@@ -1,7 +1,8 @@
 //! Counters and histograms that a node updates while it works. [`crate::metrics`] exports them.
 
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use remex_model::MetricValue;
 use remex_replica::Damaged;
@@ -60,6 +61,8 @@ impl Count {
 
 #[derive(Debug, Default)]
 pub(crate) struct Meters {
+    /// When the running write of the log began.
+    pub(crate) log_busy_since: Mutex<Option<Instant>>,
     /// Time to write and sync log entries.
     pub(crate) log_sync: Durations,
     /// Time from accepting a write to its result, on the node that received it.

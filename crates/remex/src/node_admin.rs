@@ -17,7 +17,7 @@ use remex_model::{
 
 use crate::cluster::Cluster;
 use crate::config::host_name;
-use crate::locks::read;
+use crate::locks::{lock, read};
 use crate::membership_changes::ChangedMember;
 use crate::metrics;
 use crate::no_leader::no_leader;
@@ -215,7 +215,7 @@ impl Admin for NodeContext {
             check("cluster", true, format!("cluster {}", cluster.id)),
             check("leader", leader.is_some(), leader_state),
             check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
-            disk_check(cluster, &snapshot),
+            hung_disk_check(self).unwrap_or_else(|| disk_check(cluster, &snapshot)),
             check(
                 "serving",
                 !draining,
@@ -342,6 +342,15 @@ fn disk_check(cluster: &Cluster, snapshot: &StatusValues) -> HealthCheck {
     let is_ready = !(cluster.status.refuses_puts() && leader_accepts_puts);
     let detail = format!("{} bytes are free", snapshot.disk.free_bytes);
     check("disk", is_ready, detail)
+}
+
+/// Returns a failed check if the disk of the log hangs. The node then cannot complete any write.
+fn hung_disk_check(node_context: &NodeContext) -> Option<HealthCheck> {
+    const HUNG_SECONDS: u64 = 3;
+    let since = (*lock(&node_context.meters.log_busy_since))?;
+    let seconds = since.elapsed().as_secs();
+    let detail = format!("the disk of the Raft log has not responded for {seconds} s");
+    (seconds >= HUNG_SECONDS).then(|| check("disk", false, detail))
 }
 
 fn failure_check(node_context: &NodeContext) -> HealthCheck {

@@ -73,6 +73,9 @@ fn cluster_serves_while_any_disk_hangs() {
             let status = cluster.nodes()[victim].get("/v1/status").unwrap().json().unwrap();
             status["role"] != "leader"
         });
+        wait_for("failed readiness check", || {
+            cluster.nodes()[victim].get("/readyz/disk").unwrap().status == 503
+        });
         disks[victim].resume();
         // The node catches up and serves again.
         load.use_nodes(&[victim]);

@@ -14,6 +14,7 @@ use remex_log::{FileDisk, Log};
 use remex_replica::{Ending, LogDone, LogRequest, LogWriter};
 
 use crate::driver_inbox::{DriverInbox, Input};
+use crate::locks::lock;
 use crate::meters::Meters;
 
 /// If syncs take longer than this on average, a separate thread writes the log, so that the driver thread
@@ -118,7 +119,10 @@ impl TimedWriter {
         requests: &mut Vec<LogRequest<FileDisk>>,
     ) -> Result<LogDone<FileDisk>, Ending> {
         let begun = Instant::now();
-        let done = self.writer.run(requests)?;
+        *lock(&self.meters.log_busy_since) = Some(begun);
+        let done = self.writer.run(requests);
+        *lock(&self.meters.log_busy_since) = None;
+        let done = done?;
         if done.synced.is_some() {
             self.record(begun.elapsed());
         }

@@ -28,7 +28,7 @@ impl RequestIds {
         // The hasher of the standard library has a random seed. So each server process has another
         // prefix for its request ids.
         let prefix = RandomState::new().hash_one(std::process::id()) >> 16;
-        Self { prefix: format!("{prefix:012x}-"), next: AtomicU64::new(1) }
+        Self { prefix: format!("{prefix:012x}"), next: AtomicU64::new(1) }
     }
 
     /// Returns the client's request id if it is valid, or a new one.
@@ -38,7 +38,7 @@ impl RequestIds {
 
     fn create(&self) -> HeaderValue {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        HeaderValue::try_from([&self.prefix, itoa::Buffer::new().format(number)].concat())
+        HeaderValue::try_from(format!("{}-{number:x}", self.prefix))
             .expect("hexadecimal digits and a hyphen are valid in a header")
     }
 }

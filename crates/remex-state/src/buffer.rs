@@ -26,6 +26,8 @@ const CHAIN_BYTES: usize = 340;
 const VERSION_BYTES: usize = 96;
 /// Memory of a line in the change log, in bytes.
 const LINE_BYTES: usize = 48;
+/// A buffer with a higher limit reserves lists only for this size, in bytes.
+const RESERVED_BYTES_MAX: usize = 64 << 20;
 
 /// The state of a key from one revision on.
 #[derive(Clone, Debug)]
@@ -174,7 +176,11 @@ impl Borrow<Bytes> for ChainKey {
 
 /// Memory for values that are freed together. Short values share one allocation.
 #[derive(Debug, Default)]
-pub(crate) struct ValueArena(BytesMut);
+pub(crate) struct ValueArena {
+    /// The last block receives the next value.
+    used: Vec<BytesMut>,
+    empty: Vec<BytesMut>,
+}
 
 impl ValueArena {
     const BLOCK_BYTES: usize = 32 * 1024;
@@ -183,11 +189,19 @@ impl ValueArena {
         if value.len() > Self::BLOCK_BYTES / 16 {
             return Bytes::copy_from_slice(value);
         }
-        if value.len() > self.0.capacity() {
-            self.0 = BytesMut::with_capacity(Self::BLOCK_BYTES);
+        if self.used.last().is_none_or(|block| block.capacity() < value.len()) {
+            let new_block = || BytesMut::with_capacity(Self::BLOCK_BYTES);
+            self.used.push(self.empty.pop().unwrap_or_else(new_block));
         }
-        self.0.extend_from_slice(value);
-        self.0.split().freeze()
+        let block = self.used.last_mut().expect("a block was just added if there was none");
+        block.extend_from_slice(value);
+        block.split().freeze()
+    }
+
+    /// Keeps the used blocks for later values, unless a value in them is still referenced.
+    fn clear(&mut self) {
+        self.empty = std::mem::take(&mut self.used);
+        self.empty.retain_mut(|block| block.try_reclaim(Self::BLOCK_BYTES));
     }
 }
 
@@ -209,6 +223,22 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
+    /// Creates a buffer that is flushed at about `bytes_max`. It reserves its lists in advance. Otherwise, all nodes would
+    /// copy megabytes at the same log entry, and no node would respond meanwhile.
+    pub(crate) fn new(bytes_max: usize) -> Self {
+        let keys = bytes_max.min(RESERVED_BYTES_MAX) / (CHAIN_BYTES + LINE_BYTES);
+        Self { chains: Vec::with_capacity(keys), log: Vec::with_capacity(keys), ..Self::default() }
+    }
+
+    /// Returns an empty buffer that reuses the memory of this one. New memory would cause page faults in `apply`.
+    pub(crate) fn recycle(self) -> Self {
+        let Self { mut chains, mut log, mut bases, .. } = self;
+        chains.clear();
+        log.clear();
+        bases.clear();
+        Self { chains, log, bases, ..Self::default() }
+    }
+
     /// Returns the versions of a key, if the buffer contains the key.
     pub(crate) fn chain(&self, key: &Bytes) -> Option<&Chain> {
         self.positions.get(&ChainKey::new(key.clone())).map(|&position| &self.chains[position])
@@ -220,13 +250,6 @@ impl Buffer {
         range: impl RangeBounds<Bytes>,
     ) -> impl DoubleEndedIterator<Item = (&Bytes, &Chain)> {
         self.positions.range(range).map(|(key, &position)| (&key.bytes, &self.chains[position]))
-    }
-
-    /// Returns the contents, and leaves an empty buffer with capacity for a similar number of changes.
-    pub(crate) fn take(&mut self) -> Self {
-        let chains = Vec::with_capacity(self.chains.len() * 3 / 2);
-        let log = Vec::with_capacity(self.log.len() * 3 / 2);
-        std::mem::replace(self, Self { chains, log, ..Self::default() })
     }
 
     /// Writes a key. If the buffer does not contain the key, `below` reads its record from an
@@ -286,6 +309,18 @@ impl Buffer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn arena_reuses_a_block_only_after_its_last_value_is_dropped() {
+        let mut arena = ValueArena::default();
+        let dropped_at = arena.copy(b"dropped").as_ptr();
+        arena.clear();
+        let kept = arena.copy(b"kept");
+        assert_eq!(kept.as_ptr(), dropped_at);
+        arena.clear();
+        assert!(arena.empty.is_empty());
+        assert_eq!((&arena.copy(b"new")[..], &kept[..]), (&b"new"[..], &b"kept"[..]));
+    }
 
     #[test]
     fn chain_keys_have_the_order_of_their_bytes() {

@@ -9,8 +9,8 @@
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 use remex_engine::{Engine, EngineError, RowSink};
@@ -21,6 +21,7 @@ use crate::buffer::{Buffer, Chain, Version};
 use crate::error::Fatal;
 use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
+use crate::prefetch::prefetch;
 use crate::requests::StoredRequest;
 use crate::rows;
 use crate::rules::StoredRules;
@@ -59,9 +60,22 @@ struct SmallTables {
 /// milliseconds. So drop this value after the lock on the state is released: `let flushed =
 /// state.write().finish_flush(frozen); drop(flushed);`
 #[derive(Debug)]
-pub struct FlushedBuffer(
-    #[expect(dead_code, reason = "the caller drops it to free the memory")] Arc<Buffer>,
-);
+pub struct FlushedBuffer {
+    buffer: Arc<Buffer>,
+    spare: SpareBuffer,
+}
+
+/// An empty buffer for the next call of [`State::freeze`].
+pub(crate) type SpareBuffer = Arc<Mutex<Option<Buffer>>>;
+
+impl Drop for FlushedBuffer {
+    fn drop(&mut self) {
+        if let Some(buffer) = Arc::get_mut(&mut self.buffer) {
+            let empty = std::mem::take(buffer).recycle();
+            *self.spare.lock().unwrap_or_else(PoisonError::into_inner) = Some(empty);
+        }
+    }
+}
 
 impl<E: Engine> State<E> {
     /// Returns whether the write buffer is full. During a flush, a second buffer is in memory. Then
@@ -91,7 +105,9 @@ impl<E: Engine> State<E> {
             // Also drop the history of the changes since the last call of `drop_history`.
             self.meta.drop_history();
         }
-        let buffer = Arc::new(self.active.take());
+        let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let empty = spare.unwrap_or_else(|| Buffer::new(self.options.buffer_bytes_max));
+        let buffer = Arc::new(std::mem::replace(&mut self.active, empty));
         self.lower.frozen = Some(Arc::clone(&buffer));
         let tables = Box::new(SmallTables {
             requests: self.requests.take_unwritten(),
@@ -125,7 +141,7 @@ impl<E: Engine> State<E> {
             "the buffer must be the frozen buffer of this state"
         );
         self.durable = frozen.meta.applied;
-        FlushedBuffer(frozen.buffer)
+        FlushedBuffer { buffer: frozen.buffer, spare: Arc::clone(&self.spare) }
     }
 }
 
@@ -283,16 +299,12 @@ fn prefetched<'a>(
     record_of: impl Fn(&Chain) -> Option<&Record>,
 ) -> impl Iterator<Item = (&'a Bytes, &'a Chain)> {
     const CHAINS: usize = 32;
-    const CACHE_LINE_BYTES: usize = 64;
-    const CACHE_LINES_MAX: usize = 8;
     chains.chunks(CHAINS).flat_map(move |chunk| {
         for (key, chain) in chunk {
             black_box((key.first().copied(), chain.base.is_some(), chain.latest.revision()));
         }
         for record in chunk.iter().filter_map(|(_, chain)| record_of(chain)) {
-            let value = &record.value.bytes;
-            let lines = value.iter().step_by(CACHE_LINE_BYTES).take(CACHE_LINES_MAX);
-            black_box(lines.chain(value.last()).fold(0, |sum, byte| sum ^ byte));
+            prefetch(&record.value.bytes);
         }
         chunk.iter().copied()
     })

@@ -50,6 +50,7 @@ mod history;
 mod layers;
 mod leases;
 mod meta;
+mod prefetch;
 mod read;
 mod record_cache;
 mod requests;

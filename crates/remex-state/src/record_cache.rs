@@ -16,6 +16,8 @@ use remex_model::{Record, Value};
 use rustc_hash::FxBuildHasher;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use crate::prefetch::prefetch;
+
 /// Memory of a cached record without key and value, in bytes.
 const ENTRY_BYTES: usize = 192;
 
@@ -80,6 +82,14 @@ impl RecordCache {
         let cached = records.get(&self.hash(key))?;
         let (cached_key, value) = cached.key_and_value.split_at(cached.key_bytes);
         (cached_key == key).then(|| with_value(&cached.metadata, copy(value)))
+    }
+
+    /// Loads the records of these keys into the processor cache.
+    pub(crate) fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        let hashes: Vec<u64> = keys.map(|key| self.hash(key)).collect();
+        let records = self.records.read().unwrap_or_else(PoisonError::into_inner);
+        let found: Vec<_> = hashes.iter().filter_map(|hash| records.peek(hash)).collect();
+        found.iter().for_each(|cached| prefetch(&cached.key_and_value));
     }
 
     /// Stores the new record of a key.

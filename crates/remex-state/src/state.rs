@@ -11,6 +11,7 @@ use remex_model::{Index, KeyRange, Membership, Revision, Settings, Term};
 use crate::audit::AuditIndex;
 use crate::buffer::Buffer;
 use crate::error::Fatal;
+use crate::flush::SpareBuffer;
 use crate::history::Retention;
 use crate::layers::LowerLayers;
 use crate::leases::Leases;
@@ -94,6 +95,7 @@ pub struct State<E> {
     pub(crate) options: Options,
     /// The write buffer that receives the changes of applied entries.
     pub(crate) active: Buffer,
+    pub(crate) spare: SpareBuffer,
     pub(crate) lower: LowerLayers<E>,
     /// The values of the row `meta`. [`Meta::requests`] is outdated here: a flush copies the current
     /// values from [`State::requests`].
@@ -151,7 +153,8 @@ impl<E: Engine> State<E> {
         let rules = StoredRules::read(&*engine)?;
         Ok(Self {
             options,
-            active: Buffer::default(),
+            active: Buffer::new(options.buffer_bytes_max),
+            spare: SpareBuffer::default(),
             lower: LowerLayers {
                 engine,
                 frozen: None,

@@ -23,8 +23,8 @@ use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::auth::{Identity, Rules};
 use remex_model::{
-    Batch, Command, DeleteStep, Failure, Index, Key, Origin, Outcome, ProposalId, Record,
-    RequestKey, Revision, Settings, Term, Write, WriteResult, Written,
+    Batch, Command, DecodeError, DeleteStep, Failure, Index, Key, Origin, Outcome, Proposal,
+    ProposalId, Record, RequestKey, Revision, Settings, Term, Write, WriteResult, Written,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -39,6 +39,9 @@ pub use membership::AppliedMembership;
 /// If the clock of a new leader is late by at most this many milliseconds, the store keeps its
 /// previous time.
 const CLOCK_DIFFERENCE_MS: u64 = 60_000;
+
+/// Number of commands whose records are prefetched together.
+const PREFETCHED_COMMANDS: usize = 32;
 
 /// The result of applying one entry.
 #[derive(Debug)]
@@ -101,13 +104,17 @@ impl<E: Engine> State<E> {
             self.audit_keys(&applied.changes, None, None);
             applied.outcomes.reserve(batch.commands.len());
             applied.changes.reserve(batch.commands.len());
-            for proposed in batch.commands {
-                let (origin, bytes) = Origin::split(proposed.command).map_err(entry)?;
-                let command = Command { origin, ..Command::decode(bytes.clone()).map_err(entry)? };
-                let is_own = self.options.session.is_none_or(|own| own == proposed.id.session);
-                let reads = if is_own { Reads::new() } else { Reads::skipped() };
-                let outcome = self.apply_command(command, &bytes, reads, &mut applied.changes)?;
-                applied.outcomes.push((proposed.id, outcome));
+            for proposals in batch.commands.chunks(PREFETCHED_COMMANDS) {
+                let decoded = proposals.iter().map(decode_command).collect::<Result<Vec<_>, _>>();
+                let decoded = decoded.map_err(entry)?;
+                self.prefetch_records(decoded.iter().map(|(command, _)| command));
+                for (Proposal { id, .. }, (command, bytes)) in proposals.iter().zip(decoded) {
+                    let is_own = self.options.session.is_none_or(|own| own == id.session);
+                    let reads = if is_own { Reads::new() } else { Reads::skipped() };
+                    let changes = &mut applied.changes;
+                    let outcome = self.apply_command(command, &bytes, reads, changes)?;
+                    applied.outcomes.push((*id, outcome));
+                }
             }
             self.count_older_keys()?;
             self.trim_audit(&audit)?;
@@ -129,6 +136,14 @@ impl<E: Engine> State<E> {
             applied.rules = Some(Arc::clone(self.rules()));
         }
         Ok(applied)
+    }
+
+    /// Loads the records that the puts of these commands replace into the processor cache.
+    fn prefetch_records<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
+        let keys = commands.flat_map(|command| &command.writes).filter_map(|write| {
+            if let Write::Put { key, .. } = write { Some(key.as_bytes()) } else { None }
+        });
+        self.lower.record_cache.prefetch(keys);
     }
 
     /// Sets the time of the store to the time in a batch. A small difference between the clocks of
@@ -325,6 +340,12 @@ impl<E: Engine> State<E> {
         }
         Ok(Outcome::Written(Written { revision: self.meta.revision, results, repeated: false }))
     }
+}
+
+/// Returns the command of a proposal, and its encoded form without the origin.
+fn decode_command(proposal: &Proposal) -> Result<(Command, Bytes), DecodeError> {
+    let (origin, bytes) = Origin::split(proposal.command.clone())?;
+    Ok((Command { origin, ..Command::decode(bytes.clone())? }, bytes))
 }
 
 /// Returns the fingerprint of the request that a delete step belongs to. All steps of a request

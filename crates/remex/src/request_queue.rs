@@ -45,10 +45,15 @@ const WAITING_BYTES_MAX: usize = ACTIVE_BYTES_MIN;
 /// Maximum time that a long write waits outside of the queue.
 const CAPACITY_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// Times after which the clients of rejected requests may retry, in milliseconds. A rejected request needs
-/// processor time too, so shorter times would leave less processor time for successful requests. The
-/// clients get different times, so that they do not all return at the same moment.
-const RETRY_PAUSES_MS: [u64; 4] = [2_000, 3_000, 4_000, 5_000];
+/// Time between the retries of two rejected short requests. A rejected request needs processor time too. So the node
+/// gives each client its own retry time, and the retries together need only a small share of the processor.
+const SHORT_RETRY_INTERVAL: Duration = Duration::from_micros(500);
+
+/// Like [`SHORT_RETRY_INTERVAL`], for long writes. The node must receive their data even if it rejects them.
+const LONG_RETRY_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Longest pause before a retry.
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Memory that a pending request uses in addition to its command, in bytes. Most of it belongs to the HTTP server.
 const REQUEST_BYTES: usize = 6 * 1024;
@@ -65,8 +70,8 @@ pub(crate) struct RequestQueue {
     bytes_max: usize,
     /// One permit for each long write that may enter the queue although the queue is long.
     admitted: Semaphore,
-    /// Number of rejected requests.
-    rejected: AtomicUsize,
+    /// When the client of the last rejected request may retry.
+    last_retry: Mutex<Instant>,
     /// When the last long write was rejected.
     rejected_at: Mutex<Option<Instant>>,
     /// One permit for each byte of long writes that the replica may handle.
@@ -107,7 +112,7 @@ impl RequestQueue {
             bytes: AtomicUsize::new(0),
             bytes_max,
             admitted: Semaphore::new(0),
-            rejected: AtomicUsize::new(0),
+            last_retry: Mutex::new(Instant::now()),
             rejected_at: Mutex::default(),
             long_writes: Semaphore::new(LONG_WRITES_BYTES_MAX),
             busy_since: Mutex::default(),
@@ -129,16 +134,28 @@ impl RequestQueue {
             Ok(permit) => permit.expect("the semaphore is never closed").forget(),
             Err(_elapsed) if self.is_long() => {
                 *lock(&self.rejected_at) = Some(Instant::now());
-                return Err(self.with_retry_time(too_slow(limit)));
+                return Err(self.reject(too_slow(limit), LONG_RETRY_INTERVAL));
             }
             Err(_elapsed) => {}
         }
         Ok(())
     }
 
-    fn with_retry_time(&self, error: Error) -> Error {
-        let number = self.rejected.fetch_add(1, Ordering::Relaxed);
-        error.retry_after(RETRY_PAUSES_MS[number % RETRY_PAUSES_MS.len()])
+    /// Rejects a request. Its client may retry `interval` after the previous rejected client.
+    fn reject(&self, detail: String, interval: Duration) -> Error {
+        let pause = self.next_retry_pause(interval, Instant::now());
+        Error::new(ErrorCode::Overloaded, detail)
+            .hint(
+                "send fewer requests at a time, and retry after the time in the header Retry-After",
+            )
+            .retry_after(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX).max(1))
+    }
+
+    fn next_retry_pause(&self, interval: Duration, now: Instant) -> Duration {
+        let mut last_retry = lock(&self.last_retry);
+        let pause = (last_retry.saturating_duration_since(now) + interval).min(RETRY_PAUSE_MAX);
+        *last_retry = now + pause;
+        pause
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -175,16 +192,20 @@ impl RequestQueue {
         remaining: Duration,
     ) -> Result<ActiveRequest<'_>, Error> {
         let bytes = command_bytes + REQUEST_BYTES;
-        let counted = self.count(bytes)?;
+        let is_long_write = command_bytes > SHORT_WRITE_BYTES_MAX;
+        let interval = if is_long_write { LONG_RETRY_INTERVAL } else { SHORT_RETRY_INTERVAL };
+        let reject = |detail| self.reject(detail, interval);
+        let counted = self.count(bytes).map_err(reject)?;
         let permits = u32::try_from(bytes.min(LONG_WRITES_BYTES_MAX)).expect("the limit fits");
         let (mut limit, mut long_write) = (remaining / 2, None);
-        if command_bytes > SHORT_WRITE_BYTES_MAX {
+        if is_long_write {
             if self.rejects_long_writes() {
                 limit = limit.min(CAPACITY_TIME_MAX);
             }
             let begin = Instant::now();
             // Requests rarely wait. The boxes keep the future of all other requests small.
-            long_write = Some(Box::pin(wait(&self.long_writes, permits, limit)).await?);
+            long_write =
+                Some(Box::pin(wait(&self.long_writes, permits, limit)).await.map_err(reject)?);
             limit = limit.saturating_sub(begin.elapsed());
         }
         let permit = match self.active.try_acquire_many(permits) {
@@ -194,7 +215,7 @@ impl RequestQueue {
             }
             Err(_) => {
                 let waited = wait(&self.active, permits, self.wait_max(limit, Instant::now()));
-                Box::pin(waited).await.map_err(|error| self.with_retry_time(error))?
+                Box::pin(waited).await.map_err(reject)?
             }
         };
         let begin = Instant::now();
@@ -207,14 +228,15 @@ impl RequestQueue {
         if is_overloaded { OVERLOADED_WAIT_MAX.min(limit) } else { limit }
     }
 
-    fn count(&self, bytes: usize) -> Result<Counted<'_>, Error> {
+    /// Counts the memory of a request. The error is the reason to reject the request.
+    fn count(&self, bytes: usize) -> Result<Counted<'_>, String> {
         let before = self.bytes.fetch_add(bytes, Ordering::Relaxed);
         let counted = Counted { queue: self, bytes };
         let max = self.bytes_max;
         if before > 0 && before.saturating_add(bytes) > max {
-            let detail =
-                format!("the pending requests use {before} bytes of memory; the limit is {max}");
-            return Err(overloaded(detail));
+            return Err(format!(
+                "the pending requests use {before} bytes of memory; the limit is {max}"
+            ));
         }
         Ok(counted)
     }
@@ -253,26 +275,21 @@ impl Drop for ActiveRequest<'_> {
     }
 }
 
+/// Waits for permits. The error is the reason to reject the request.
 async fn wait(
     semaphore: &Semaphore,
     permits: u32,
     limit: Duration,
-) -> Result<SemaphorePermit<'_>, Error> {
+) -> Result<SemaphorePermit<'_>, String> {
     match tokio::time::timeout(limit, semaphore.acquire_many(permits)).await {
         Ok(permit) => Ok(permit.expect("the semaphore is never closed")),
         Err(_elapsed) => Err(too_slow(limit)),
     }
 }
 
-fn too_slow(limit: Duration) -> Error {
+fn too_slow(limit: Duration) -> String {
     let ms = limit.as_millis();
-    overloaded(format!("the cluster is too slow for all requests: this one waited for {ms} ms"))
-}
-
-fn overloaded(detail: String) -> Error {
-    Error::new(ErrorCode::Overloaded, detail)
-        .hint("send fewer requests at a time, and retry after the time in the header Retry-After")
-        .retry_after(1000)
+    format!("the cluster is too slow for all requests: this one waited for {ms} ms")
 }
 
 #[cfg(test)]
@@ -306,11 +323,9 @@ mod tests {
     async fn long_write_waits_for_end_of_earlier_ones_or_is_rejected() {
         let queue = RequestQueue::new(usize::MAX);
         let earlier = queue.enter(ACTIVE_BYTES_MIN + WAITING_BYTES_MAX, LONG).await.unwrap();
-        for pause_ms in RETRY_PAUSES_MS {
-            let error = queue.wait_for_capacity(NO_TIME).await.unwrap_err();
-            assert_eq!((error.code, error.effect), (ErrorCode::Overloaded, Effect::None));
-            assert_eq!(error.retry, Retry::After { pause_ms });
-        }
+        let error = queue.wait_for_capacity(NO_TIME).await.unwrap_err();
+        assert_eq!((error.code, error.effect), (ErrorCode::Overloaded, Effect::None));
+        assert_eq!(error.retry, Retry::After { pause_ms: 2 });
         let end_earlier = async {
             tokio::task::yield_now().await;
             drop(earlier);
@@ -318,6 +333,16 @@ mod tests {
         let (waited, ()) = tokio::join!(queue.wait_for_capacity(LONG), end_earlier);
         waited.unwrap();
         queue.wait_for_capacity(NO_TIME).await.unwrap();
+    }
+
+    #[test]
+    fn retry_pause_grows_with_rejected_clients_and_ends_with_overload() {
+        let queue = RequestQueue::new(usize::MAX);
+        let (now, second) = (Instant::now(), Duration::from_secs(1));
+        let pauses = [(); 12].map(|()| queue.next_retry_pause(second, now).as_secs());
+        assert_eq!(pauses, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10]);
+        assert_eq!(queue.next_retry_pause(second, now + 7 * second), 4 * second);
+        assert_eq!(queue.next_retry_pause(second, now + LONG), second);
     }
 
     #[tokio::test]

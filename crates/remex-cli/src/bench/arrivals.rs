@@ -10,6 +10,9 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Semaphore;
 
+/// Pause of the thread while the clients lag by more than this time. Exact times would then only cost processor time.
+const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
+
 /// The times at which a benchmark must send its requests, at a constant rate.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -41,9 +44,11 @@ impl Arrivals {
             while self.moment(due as u64) <= now {
                 due += 1;
             }
+            let is_overloaded = self.backlog() as f64 > self.rate * BACKLOG_PAUSE.as_secs_f64();
+            let pause_min = if is_overloaded { BACKLOG_PAUSE } else { Duration::ZERO };
             self.due.add_permits(due - released);
             released = due;
-            let next = self.moment(released as u64).min(end);
+            let next = self.moment(released as u64).max(now + pause_min).min(end);
             thread::sleep(next.saturating_duration_since(Instant::now()));
         }
         self.due.close();

@@ -168,7 +168,11 @@ async fn client(run: Arc<Run>, number: usize) {
                     endpoint = endpoints.next().expect("the iterator repeats the endpoints");
                     writer = RequestWriter::new(plan, endpoint, &mut random);
                 }
-                sleep_until((end + failed.pause).min(run.measured.end).into()).await;
+                if end + failed.pause >= run.measured.end {
+                    // The server would delay an earlier retry, and the delay would count as latency.
+                    return sleep_until(run.measured.end.into()).await;
+                }
+                sleep(failed.pause).await;
             }
         }
     }

@@ -222,3 +222,36 @@ fn save(file: &Path, content: &Content) -> io::Result<()> {
     new.persist(file)?;
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use std::env;
+    use std::process::Command;
+
+    use remex_testkit::shim::{Plan, Shim, Trace};
+
+    use super::*;
+
+    /// The test runs itself again, in a process whose system calls are recorded.
+    #[test]
+    fn save_syncs_the_new_file() {
+        if let Some(file) = env::var_os("CACHE_FILE") {
+            let (prefix, values) = (String::new(), BTreeMap::new());
+            let content = Content { version: VERSION, prefix, revision: None, values };
+            return save(Path::new(&file), &content).unwrap();
+        }
+        let Ok(shim) = Shim::build() else { return };
+        let folder = tempfile::tempdir().unwrap();
+        let trace = folder.path().join("trace");
+        let output = Command::new(env::current_exe().unwrap())
+            .arg("save_syncs_the_new_file")
+            .env("CACHE_FILE", folder.path().join("cache.json"))
+            .envs(shim.variables(folder.path(), &trace, Plan::COUNT))
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{output:?}");
+        let trace = Trace::read(&trace);
+        let calls = trace.syncs_and_renames();
+        assert!(calls.first().is_some_and(|call| call.starts_with("fsync /.tmp")), "{calls:?}");
+    }
+}

@@ -12,6 +12,7 @@ const RUN: Duration = Duration::from_secs(3);
 
 fn main() -> Result<(), Box<dyn Error>> {
     let path = std::env::args().nth(1).ok_or("name a directory for the log")?;
+    std::fs::create_dir_all(&path)?;
     let started = Instant::now();
     let options = Options::new(Owner { cluster: 1, node: 1 }, 1);
     let (mut log, _) = Log::open(FileDisk::open(&path)?, options)?;

@@ -16,19 +16,13 @@ pub struct FileDisk {
 }
 
 impl FileDisk {
-    /// Opens a directory, or creates it and syncs its parent. The caller must prevent that another
+    /// Opens an existing directory. The caller must have synced its parent, and must prevent that another
     /// process uses it.
     ///
     /// # Errors
     /// Errors of the operating system.
     pub fn open(path: impl Into<PathBuf>) -> io::Result<Self> {
         let path = path.into();
-        if !path.is_dir() {
-            fs::create_dir_all(&path)?;
-            if let Some(parent) = path.parent().filter(|parent| *parent != Path::new("")) {
-                File::open(parent)?.sync_all()?;
-            }
-        }
         let directory = File::open(&path)?;
         Ok(Self { path, directory, is_read_only: false })
     }

@@ -5,6 +5,7 @@
 //! - `faults`: system calls fail with `EIO` or `ENOSPC`, or write only a part of the data
 //! - `power`: the file system of a node loses power
 //! - `unsynced`: the power fails during or after a command, and unsynced data is lost
+//! - `sync_order`: commands sync and rename their files in the expected order
 //! - `full`: the disk of a node becomes full
 //! - `overwrites`: overwrites keys for some minutes and measures the disk usage
 //!
@@ -28,5 +29,6 @@ mod power;
 mod run;
 mod settings;
 mod snapshots;
+mod sync_order;
 mod unsynced;
 mod writer;

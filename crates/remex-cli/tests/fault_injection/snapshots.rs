@@ -100,6 +100,16 @@ fn wait_revision(node: &mut Node, revision: u64) {
     }
 }
 
+/// Checks that the fetched snapshot is synced before it gets its final name, and that this name is synced.
+fn check_sync_order(trace: &Trace) {
+    let mut calls = trace.syncs_and_renames();
+    calls.retain(|call| call.contains(" /snapshots"));
+    let rename = calls.iter().position(|call| *call == "rename /snapshots/install").unwrap();
+    assert!(calls[rename - 1].starts_with("fsync /snapshots/incoming-"), "{calls:?}");
+    // The second sync follows the removal of the installed snapshot.
+    assert_eq!(calls[rename + 1..][..2], ["fsync /snapshots"; 2]);
+}
+
 #[test]
 fn node_killed_while_installing_snapshot_recovers() {
     let shim = match Shim::build() {
@@ -110,7 +120,9 @@ fn node_killed_while_installing_snapshot_recovers() {
     let start_time = Instant::now();
     in_parallel(&[false, true], 2, |wipe| {
         let mut test = TestCluster::start(*wipe);
-        let calls = test.round(&shim, None).calls();
+        let trace = test.round(&shim, None);
+        check_sync_order(&trace);
+        let calls = trace.calls();
         let installed = || {
             let log = test.cluster.nodes()[VICTIM].logs().stderr().unwrap();
             log.matches("installed a snapshot").count()

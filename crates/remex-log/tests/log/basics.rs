@@ -24,7 +24,7 @@ fn fill<D: Disk>(log: &mut Log<D>, indexes: std::ops::RangeInclusive<u64>, term:
 #[test]
 fn real_directory_returns_written_entries() {
     let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("made/log");
+    let path = directory.path().to_owned();
     let options = |seed| Options { segment_bytes: 256 * 1024, ..Options::new(OWNER, seed) };
     let mut expected = Vec::new();
     for run in 0..5 {

@@ -129,7 +129,7 @@ fn appends_continue_while_segments_are_released() {
     const ENTRIES: u64 = 2000;
     let directory = tempfile::tempdir().unwrap();
     let open = |seed| {
-        let disk = FileDisk::open(directory.path().join("log")).unwrap();
+        let disk = FileDisk::open(directory.path()).unwrap();
         Log::open(disk, options(64 * 1024, seed)).unwrap().0
     };
     let log = Arc::new(Mutex::new(open(1)));

@@ -186,6 +186,13 @@ impl Trace {
         self.lines.iter().map(|line| line.split(' ').nth(2).unwrap_or_default())
     }
 
+    /// Returns the name and the path of each sync and rename. A rename has the new path.
+    pub fn syncs_and_renames(&self) -> Vec<&str> {
+        let calls = self.lines.iter().filter_map(|line| Some(line.split_once(' ')?.1));
+        let names = ["fsync ", "fdatasync ", "rename "];
+        calls.filter(|call| names.iter().any(|name| call.starts_with(name))).collect()
+    }
+
     /// Returns the calls with an injected fault.
     pub fn faults(&self) -> Vec<&str> {
         let faults = self.lines.iter().filter(|line| line.ends_with(" FAULT"));

@@ -72,6 +72,7 @@ fn state_of(engine: Arc<LsmEngine>) -> (u64, Revision) {
 
 fn make_log(path: &Path, (terms, trimmed): (Terms, u64), hard_state: Option<HardState>) {
     let options = recovery::log_options(CLUSTER, NodeId(1), 1 << 20, 7);
+    std::fs::create_dir_all(path).unwrap();
     let (mut log, _) = Log::open(FileDisk::open(path).unwrap(), options).unwrap();
     let term = |index: u64| match usize::try_from(index).unwrap() {
         1 => 1,

@@ -78,8 +78,8 @@ pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
 pub fn example(name: &str, arguments: &[&str]) -> anyhow::Result<()> {
     let program = build()?.display().to_string();
     let example = ["--package", "remex-testkit", "--example", name];
-    let run = [&["run", "--release", "--locked"], &example[..], &["--", "--remex", &program]];
-    cargo(name, &[run.concat().as_slice(), arguments].concat(), &[])
+    let run = [&["run", "--release", "--locked"], &example[..], &["--"], arguments];
+    cargo(name, &[run.concat().as_slice(), &["--remex", &program]].concat(), &[])
 }
 
 /// Builds `remex` and returns the path of the program.

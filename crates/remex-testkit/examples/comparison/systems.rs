@@ -1,12 +1,13 @@
 //! The measured systems: nodes of Remex or etcd with default settings.
 //!
-//! The benchmark uses the JSON gateway of etcd, so that both systems have the same client. This
-//! gateway expects keys and values in base64, so all texts of the benchmark are valid base64.
+//! The requests in this module use the JSON gateway of etcd, so that both systems have the same client.
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, ensure};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
 use remex_testkit::cluster::{Cluster, Deadline, Logs, Plan, Process, Signal, ports};
 use remex_testkit::http::{Failure, HttpClient, Reply};
 
@@ -15,9 +16,18 @@ use crate::TIMEOUT;
 /// Size of a value.
 pub(crate) const VALUE_BYTES: usize = 256;
 
-/// Returns a value of [`VALUE_BYTES`] bytes in base64.
-fn etcd_value() -> String {
-    format!("{}dg==", "dnZ2".repeat(VALUE_BYTES / 3))
+/// Number of keys in one request. This is the limit of etcd.
+const BATCH_KEYS: usize = 128;
+
+/// Returns the key with this number.
+pub(crate) fn key(number: usize) -> String {
+    format!("bench/{number:010}")
+}
+
+/// Returns the JSON of a put for the gateway of etcd.
+fn etcd_put(key: &str) -> String {
+    let (key, value) = (STANDARD.encode(key), STANDARD.encode([b'v'; VALUE_BYTES]));
+    format!("{{\"key\":\"{key}\",\"value\":\"{value}\"}}")
 }
 
 /// The HTTP API that a measured system has.
@@ -28,23 +38,30 @@ pub(crate) enum Dialect {
 }
 
 impl Dialect {
-    /// Writes a key of eight characters. Returns true if the write was acknowledged.
+    /// Writes a key. Returns true if the write was acknowledged.
     pub(crate) fn put(self, client: &mut HttpClient, key: &str) -> Result<bool, Failure> {
         let reply = match self {
             Self::Remex => {
                 let value = "v".repeat(VALUE_BYTES);
                 client.request("PUT", &format!("/v1/kv/{key}"), &[], value.as_bytes())?
             }
-            Self::Etcd => {
-                let body = format!("{{\"key\":\"{key}\",\"value\":\"{}\"}}", etcd_value());
-                client.request("POST", "/v3/kv/put", &[], body.as_bytes())?
-            }
+            Self::Etcd => client.request("POST", "/v3/kv/put", &[], etcd_put(key).as_bytes())?,
         };
         Ok(matches!(reply.status, 200 | 201))
     }
 
+    /// Writes the keys with the numbers below `keys`.
+    pub(crate) fn fill(self, address: SocketAddr, keys: usize) -> anyhow::Result<()> {
+        let mut client = HttpClient::new(address, TIMEOUT);
+        for first in (0..keys).step_by(BATCH_KEYS) {
+            let batch: Vec<String> = (first..keys).take(BATCH_KEYS).map(key).collect();
+            self.put_all(&mut client, &batch)?;
+        }
+        Ok(())
+    }
+
     /// Writes several keys in one request, which must succeed.
-    pub(crate) fn put_all(self, client: &mut HttpClient, keys: &[String]) -> anyhow::Result<()> {
+    fn put_all(self, client: &mut HttpClient, keys: &[String]) -> anyhow::Result<()> {
         let (target, body) = match self {
             Self::Remex => {
                 let value = "v".repeat(VALUE_BYTES);
@@ -53,9 +70,7 @@ impl Dialect {
                 ("/v1/batch", format!("[{}]", puts.join(",")))
             }
             Self::Etcd => {
-                let value = etcd_value();
-                let put =
-                    |key| format!("{{\"requestPut\":{{\"key\":\"{key}\",\"value\":\"{value}\"}}}}");
+                let put = |key: &String| format!("{{\"requestPut\":{}}}", etcd_put(key));
                 let puts: Vec<String> = keys.iter().map(put).collect();
                 ("/v3/kv/txn", format!("{{\"success\":[{}]}}", puts.join(",")))
             }

@@ -143,7 +143,6 @@ fn run_client(
     let mut done = Vec::new();
     let mut node = preferred;
     while !stop.load(Ordering::Relaxed) {
-        // etcd accepts only keys in base64. Eight digits are valid base64.
         let key = format!("{:04}{:04}", id % 10_000, done.len() % 10_000);
         let begin = Instant::now();
         while !matches!(dialect.put(&mut clients[node], &key), Ok(true)) {

@@ -1,9 +1,12 @@
-//! Measures how long requests fail after the loss of a leader, and how long a restart takes. Also
-//! measures etcd if it is installed.
+//! Measures Remex, and also etcd if it is installed.
 //!
 //! ```text
+//! cargo xtask throughput [--etcd PATH] [--rounds N] [--keys N]
 //! cargo xtask failover [--etcd PATH] [--rounds N] [--keys N]
 //! ```
+//!
+//! **Throughput**: Clients write or read random keys on three nodes. The table shows rates, latencies, the longest
+//! time without a response, and the processor time and thread switches of a request.
 //!
 //! **Failover**: Clients write keys to a cluster of three nodes. If a request fails, the client
 //! retries it through the next node. Then the leader is killed with `kill -9` or paused with
@@ -16,16 +19,18 @@
 
 #![expect(clippy::print_stdout, reason = "the tables are the purpose of this program")]
 
+mod failover;
+mod process;
 mod restart;
-mod rounds;
 mod systems;
+mod throughput;
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::{Context, bail};
 
-use rounds::LeaderFailure;
+use failover::LeaderFailure;
 use systems::{Etcd, System, remex};
 
 /// Time limit for one request.
@@ -34,25 +39,24 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 struct Arguments {
     remex: PathBuf,
     etcd: Option<PathBuf>,
-    rounds: usize,
-    keys: usize,
+    rounds: Option<usize>,
+    keys: Option<usize>,
 }
 
 impl Arguments {
-    fn read() -> anyhow::Result<Self> {
-        let (mut remex, mut etcd, mut rounds, mut keys) = (None, None, 10, 1_000_000);
-        let mut arguments = std::env::args().skip(1);
+    fn read(mut arguments: impl Iterator<Item = String>) -> anyhow::Result<Self> {
+        let (mut remex, mut etcd, mut rounds, mut keys) = (None, None, None, None);
         while let Some(flag) = arguments.next() {
             let value = arguments.next().with_context(|| format!("{flag} needs a value"))?;
             match flag.as_str() {
                 "--remex" => remex = Some(PathBuf::from(value)),
                 "--etcd" => etcd = Some(PathBuf::from(value)),
-                "--rounds" => rounds = value.parse().context("--rounds")?,
-                "--keys" => keys = value.parse().context("--keys")?,
+                "--rounds" => rounds = Some(value.parse().context("--rounds")?),
+                "--keys" => keys = Some(value.parse().context("--keys")?),
                 _ => bail!("unknown option {flag}"),
             }
         }
-        let remex = remex.context("--remex PATH is missing: cargo xtask failover sets it")?;
+        let remex = remex.context("--remex PATH is missing: cargo xtask sets it")?;
         Ok(Self { remex, etcd: etcd.or_else(find_etcd), rounds, keys })
     }
 }
@@ -64,16 +68,28 @@ fn find_etcd() -> Option<PathBuf> {
 }
 
 fn main() -> anyhow::Result<()> {
-    let Arguments { remex: binary, etcd, rounds, keys } = Arguments::read()?;
-    if etcd.is_none() {
+    let mut arguments = std::env::args().skip(1);
+    let measure = match arguments.next().as_deref() {
+        Some("throughput") => throughput::measure,
+        Some("failover") => measure_failures,
+        _ => bail!("the first argument must be `throughput` or `failover`"),
+    };
+    let arguments = Arguments::read(arguments)?;
+    if arguments.etcd.is_none() {
         println!("etcd is not in PATH; use --etcd PATH to measure it too\n");
     }
+    measure(arguments)
+}
+
+fn measure_failures(arguments: Arguments) -> anyhow::Result<()> {
+    let Arguments { remex: binary, etcd, rounds, keys } = arguments;
+    let (rounds, keys) = (rounds.unwrap_or(10), keys.unwrap_or(1_000_000));
     if rounds > 0 {
-        println!("{}", rounds::HEADING);
+        println!("{}", failover::HEADING);
         for failure in [LeaderFailure::Killed, LeaderFailure::Silent] {
-            rounds::measure("remex", &mut remex(&binary, 3)?, rounds, failure)?;
+            failover::measure("remex", &mut remex(&binary, 3)?, rounds, failure)?;
             if let Some(etcd) = &etcd {
-                rounds::measure("etcd", &mut Etcd::start(etcd, 3)?, rounds, failure)?;
+                failover::measure("etcd", &mut Etcd::start(etcd, 3)?, rounds, failure)?;
             }
         }
     }

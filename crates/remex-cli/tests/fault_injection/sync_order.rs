@@ -56,7 +56,8 @@ fn commands_sync_and_rename_in_expected_order() {
     // The engine syncs a table in steps only if the table is larger than 1 MiB.
     let mut client = cluster.nodes()[0].client();
     for key in 0..100 {
-        let reply = client.request("PUT", &format!("/v1/kv/{key}"), &[], &[b'v'; 16 * 1024]);
+        let value = [0; 16 * 1024].map(|_| fastrand::u8(..));
+        let reply = client.request("PUT", &format!("/v1/kv/{key}"), &[], &value);
         assert_eq!(reply.unwrap().status, 201);
     }
     let root = cluster.directory().canonicalize().unwrap().join("root");

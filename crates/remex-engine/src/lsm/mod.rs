@@ -122,10 +122,9 @@ impl LsmEngine {
         }
         let seqno = SequenceNumberCounter::default();
         let hooks = Arc::new(Hooks { directory: directory.to_owned(), ..Hooks::default() });
-        // New sorted runs are in level 1 and merged soon, so compressing them is not worth the
-        // time.
-        let compression = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
-        let compression = CompressionPolicy::new(compression);
+        // The storage library numbers the levels from the first filled one. If any level were not compressed, a merge
+        // could decompress the whole store and fill the disk.
+        let compression = CompressionPolicy::all(CompressionType::Lz4);
         let tree = Config::new(directory, seqno.clone(), SequenceNumberCounter::default())
             .use_cache(Arc::new(Cache::with_capacity_bytes(options.cache_bytes)))
             .data_block_compression_policy(compression)

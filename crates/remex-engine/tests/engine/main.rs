@@ -251,3 +251,18 @@ fn aborted_run_leaves_no_rows() {
     let map = Map::from([(vec![1], vec![1]), (vec![3], vec![3])]);
     check(&open(directory.path()).unwrap(), &map, &mut Rng::with_seed(1));
 }
+
+#[test]
+fn merge_does_not_decompress_the_store() {
+    let directory = tempfile::tempdir().unwrap();
+    let engine = open(directory.path()).unwrap();
+    let rows = |bytes| (0..100).map(move |key: u8| (vec![key], Some(vec![b'v'; bytes])));
+    ingest(&engine, &rows(10_000).collect());
+    engine.compact().unwrap();
+    for _ in 0..OPTIONS.pending_tables_max {
+        ingest(&engine, &rows(1).step_by(50).collect());
+    }
+    assert!(engine.maintain().unwrap());
+    while engine.maintain().unwrap() {}
+    assert!(engine.disk_bytes() < 200_000, "{} bytes", engine.disk_bytes());
+}

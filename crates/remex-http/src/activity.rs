@@ -14,6 +14,10 @@ use crate::memory::Budget;
 /// A client is slow if the server has had unsent responses for it during this whole time.
 const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
 
+/// A request that stops with its client runs for at least this time. The server cannot distinguish a client that has
+/// disconnected from a client that has only closed its sending side.
+const RUN_TIME_MIN: Duration = Duration::from_secs(2);
+
 /// Activity of one connection and its requests.
 #[derive(Debug)]
 pub(crate) struct Activity {
@@ -87,16 +91,24 @@ impl Activity {
     /// Returns when the last request began. `None` if a request is in progress or a stream is open.
     pub(crate) fn idle_since(&self) -> Option<Instant> {
         let is_idle = self.requests.load(Ordering::Relaxed) == 0 && !self.has_stream();
-        let last_request = Duration::from_micros(self.last_request_us.load(Ordering::Relaxed));
-        is_idle.then(|| self.opened + last_request)
+        is_idle.then(|| self.last_request())
     }
 
-    /// Returns whether the server completes the response after the client has closed its sending side. A stream, and a
-    /// request that stops with its client, end instead.
+    /// Returns whether the server completes the response after the client has closed its sending side. A stream ends
+    /// instead. A request that stops with its client ends at [`Self::stop_time`].
     pub(crate) fn completes_response(&self) -> bool {
         let is_in_progress =
             self.requests.load(Ordering::Relaxed) > 0 || self.memory.reserved() > 0;
-        is_in_progress && !self.has_stream() && !self.stops_with_client.load(Ordering::Relaxed)
+        is_in_progress && !self.has_stream()
+    }
+
+    /// Returns when the last request stops if its client has disconnected. `None` if the request never stops.
+    pub(crate) fn stop_time(&self) -> Option<Instant> {
+        self.stops_with_client.load(Ordering::Relaxed).then(|| self.last_request() + RUN_TIME_MIN)
+    }
+
+    fn last_request(&self) -> Instant {
+        self.opened + Duration::from_micros(self.last_request_us.load(Ordering::Relaxed))
     }
 
     pub(crate) fn has_stream(&self) -> bool {

@@ -9,6 +9,7 @@ use std::task::{Context, Poll, ready};
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
 use remex_tls::Stream;
+use tokio::time::{Sleep, sleep_until};
 
 use crate::activity::Activity;
 use crate::request_lines::RequestLines;
@@ -22,22 +23,36 @@ const JOINED_BYTES_MAX: usize = 8 * 1024;
 /// The byte stream of a client connection.
 #[derive(Debug)]
 pub(crate) struct ClientStream {
-    pub(crate) stream: TokioIo<Stream>,
+    stream: TokioIo<Stream>,
     /// Escapes characters in request lines that the HTTP library would reject. `None` once the rest of the input needs
     /// no escaping.
-    pub(crate) lines: Option<RequestLines>,
-    pub(crate) activity: Arc<Activity>,
+    lines: Option<RequestLines>,
+    activity: Arc<Activity>,
+    /// Whether the client has closed its sending side, and the HTTP library does not know it yet.
+    hides_end: bool,
+    /// Runs until [`Activity::stop_time`].
+    stop_timer: Option<Pin<Box<Sleep>>>,
 }
 
 impl ClientStream {
+    pub(crate) fn new(
+        stream: Stream,
+        lines: Option<RequestLines>,
+        activity: Arc<Activity>,
+    ) -> Self {
+        Self { stream: TokioIo::new(stream), lines, activity, hides_end: false, stop_timer: None }
+    }
+
     /// Waits for more bytes. Hides the end of the input from the HTTP library, which would drop the response: a client
     /// may close its sending side after the request.
     fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match ready!(self.stream.inner_mut().poll_has_input(context))? {
-            // The client has closed its sending side. The HTTP library reads again after the response.
-            false => Poll::Pending,
-            true => Poll::Ready(Ok(())),
+        if ready!(self.stream.inner_mut().poll_has_input(context))? {
+            return Poll::Ready(Ok(()));
         }
+        self.hides_end = true;
+        let Some(stop_time) = self.activity.stop_time() else { return Poll::Pending };
+        let timer = self.stop_timer.get_or_insert_with(|| Box::pin(sleep_until(stop_time.into())));
+        timer.as_mut().poll(context).map(Ok)
     }
 
     fn record(&self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
@@ -115,7 +130,13 @@ impl Write for ClientStream {
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_flush(context)
+        ready!(Pin::new(&mut self.stream).poll_flush(context))?;
+        if self.hides_end && !self.activity.completes_response() {
+            // The response is sent. The HTTP library now finds the end of the input, and closes the connection.
+            self.hides_end = false;
+            context.waker().wake_by_ref();
+        }
+        Poll::Ready(Ok(()))
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {

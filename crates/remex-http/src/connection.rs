@@ -11,7 +11,7 @@ use std::time::Duration;
 use http::Request;
 use hyper::body::Incoming;
 use hyper::service::service_fn;
-use hyper_util::rt::{TokioExecutor, TokioIo};
+use hyper_util::rt::TokioExecutor;
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::Watcher;
 use remex_model::auth::Name;
@@ -97,11 +97,8 @@ impl Connections {
         };
         let client = Client { address, certificate: certificate.as_ref().and_then(user_of) };
         let prefixes = Arc::clone(&dispatch.unescaped);
-        let client_stream = ClientStream {
-            stream: TokioIo::new(stream),
-            lines: (!prefixes.is_empty()).then(|| RequestLines::new(prefixes, HEAD_BYTES_MAX)),
-            activity: Arc::clone(&activity),
-        };
+        let lines = (!prefixes.is_empty()).then(|| RequestLines::new(prefixes, HEAD_BYTES_MAX));
+        let client_stream = ClientStream::new(stream, lines, Arc::clone(&activity));
         let request_activity = Arc::clone(&activity);
         let service = service_fn(move |request: Request<Incoming>| {
             Arc::clone(&dispatch).respond(request, &request_activity, over_loopback, &client)

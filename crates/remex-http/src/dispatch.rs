@@ -24,6 +24,7 @@ use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use remex_model::auth::Need;
 use remex_model::{Error, ErrorCode, Retry};
+use tokio::sync::OwnedSemaphorePermit;
 
 use crate::activity::{Activity, RequestInProgress};
 use crate::connections::Admission;
@@ -141,13 +142,18 @@ impl Dispatch {
             || (route == Route::Keys && request.method() == Method::DELETE);
         connection.record_request(arrival.time, stops_with_client);
         let exchange = Exchange::new(&self.shared, arrival, &request);
-        let handler = match exchange.check(&self.shared, client, self.only, &request) {
+        let (head, checked) = match self.reserve_head(route, &request) {
+            Ok(head) => (head, exchange.check(&self.shared, client, self.only, &request)),
+            Err(error) => (None, Err(error.into())),
+        };
+        let handler = match checked {
             Ok(CheckedRequest { current, needs_user }) => current
                 .run(self.handler(route, arrival.time, needs_user, request, connection))
                 .left_future(),
             Err(problem) => ready(Err(problem)).right_future(),
         };
         handler.map(move |result| {
+            drop(head);
             let response = result.unwrap_or_else(Problem::into_response);
             if uses_queue(route) {
                 record_retry_time(&in_progress.0, &response);
@@ -155,6 +161,21 @@ impl Dispatch {
             drop(in_progress);
             Ok(exchange.finish(&self.shared, response))
         })
+    }
+
+    /// Reserves memory for the head of an HTTP/2 request. A health check must not fail because of other clients.
+    fn reserve_head(
+        &self,
+        route: Route,
+        request: &Request<Incoming>,
+    ) -> Result<Option<OwnedSemaphorePermit>, Error> {
+        if request.version() != Version::HTTP_2 {
+            return Ok(None);
+        }
+        match self.shared.memory.reserve_head(request) {
+            Err(_) if route == Route::Health => Ok(None),
+            reserved => reserved.map(Some),
+        }
     }
 
     /// Returns the handler of a request, together with the steps that must precede the handler.
@@ -173,7 +194,7 @@ impl Dispatch {
         let is_early =
             (needs_capacity || (uses_queue(route) && !is_http2)) && now < connection.paused_until();
         let bytes = self.memory_bytes(route, &request);
-        let is_short = route == Route::Key
+        let is_short = (route == Route::Key || native::is_keepalive(request.uri().path()))
             && bytes <= SHORT_BYTES_MAX
             && !is_http2
             && !connection.is_blocked();

@@ -14,10 +14,11 @@ use std::time::{Duration, Instant};
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use bytes::Bytes;
+use http::Request;
 use http_body::{Frame, SizeHint};
 use hyper::body::Incoming;
 use remex_model::{Error, ErrorCode, Metric};
-use tokio::sync::{Notify, Semaphore, SemaphorePermit};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{timeout, timeout_at};
 
 use crate::activity::Activity;
@@ -27,8 +28,17 @@ use crate::traffic::Counted;
 /// closed connection.
 const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
 
-/// Maximum number of requests that wait for memory. The server rejects further requests at once.
+/// Maximum number of requests that wait for memory of the server. The server rejects further requests at once.
 const WAITING_MAX: u64 = 4096;
+
+/// Maximum memory for the heads of all HTTP/2 requests in progress, in bytes. An HTTP/1.1 connection has only one head.
+const HEADS_BYTES_MAX: usize = 256 * 1024 * 1024;
+
+/// Memory of an HTTP/2 request without its target and its headers, in bytes.
+const REQUEST_BYTES: usize = 8 * 1024;
+
+/// Memory of a header without its name and value, in bytes.
+const HEADER_BYTES: usize = 128;
 
 /// A number of bytes that requests can reserve.
 #[derive(Debug)]
@@ -78,6 +88,8 @@ impl Budget {
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
     budget: Budget,
+    /// One permit for each free byte of [`HEADS_BYTES_MAX`].
+    heads: Arc<Semaphore>,
     /// Number of requests that wait for memory.
     waiting: AtomicU64,
     /// Notified when a request has waited for [`EXHAUSTED_MAX`].
@@ -86,7 +98,12 @@ pub(crate) struct RequestMemory {
 
 impl RequestMemory {
     pub(crate) fn new(max: usize) -> Self {
-        Self { budget: Budget::new(max), waiting: AtomicU64::new(0), exhausted: Notify::new() }
+        Self {
+            budget: Budget::new(max),
+            heads: Arc::new(Semaphore::new(HEADS_BYTES_MAX)),
+            waiting: AtomicU64::new(0),
+            exhausted: Notify::new(),
+        }
     }
 
     /// Returns the budget for a new connection.
@@ -105,6 +122,30 @@ impl RequestMemory {
     /// Waits until a request has waited too long for memory of the server.
     pub(crate) async fn exhausted(&self) {
         self.exhausted.notified().await;
+    }
+
+    /// Reserves memory for the head of an HTTP/2 request. Never waits, because the head is in memory already.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if the memory is in use.
+    pub(crate) fn reserve_head<B>(
+        &self,
+        request: &Request<B>,
+    ) -> Result<OwnedSemaphorePermit, Error> {
+        let target_bytes = request.uri().path_and_query().map_or(0, |it| it.as_str().len())
+            + request.uri().authority().map_or(0, |it| it.as_str().len());
+        let headers = request.headers().iter();
+        let header_bytes: usize =
+            headers.map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len()).sum();
+        let bytes = u32::try_from(REQUEST_BYTES + target_bytes + header_bytes).unwrap_or(u32::MAX);
+        Arc::clone(&self.heads).try_acquire_many_owned(bytes).map_err(|_no_permits| {
+            let detail = format!(
+                "the headers of the HTTP/2 requests in progress use all {HEADS_BYTES_MAX} bytes of their memory"
+            );
+            Error::new(ErrorCode::Overloaded, detail)
+                .hint("send fewer requests at the same time, or use HTTP/1.1")
+                .retry_after(1_000)
+        })
     }
 
     /// Reserves memory for the body and the response of a request on this connection.
@@ -133,21 +174,22 @@ impl RequestMemory {
         bytes: usize,
         deadline: Instant,
     ) -> Result<Reservation, Error> {
-        if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
-            return Err(exhausted());
-        }
-        let _waiting = Counted::new(&self.waiting);
         let reserved = async {
             let own = connection.memory.take(bytes).await;
+            // Only these requests count. Otherwise, a few connections could take all places.
+            if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
+                return Err(exhausted());
+            }
+            let _waiting = Counted::new(&self.waiting);
             let mut shared = pin!(self.budget.take(bytes));
             loop {
                 match timeout(EXHAUSTED_MAX, &mut shared).await {
-                    Ok(shared) => return self.reservation(connection, own, shared),
+                    Ok(shared) => return Ok(self.reservation(connection, own, shared)),
                     Err(_elapsed) => self.exhausted.notify_one(),
                 }
             }
         };
-        timeout_at(deadline.into(), reserved).await.map_err(|_elapsed| exhausted())
+        timeout_at(deadline.into(), reserved).await.unwrap_or_else(|_elapsed| Err(exhausted()))
     }
 
     fn reservation(

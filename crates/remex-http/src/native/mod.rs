@@ -34,7 +34,7 @@ mod transaction;
 mod watch;
 mod wire;
 
-pub(crate) use path::{is_key, is_long_poll, is_public};
+pub(crate) use path::{is_keepalive, is_key, is_long_poll, is_public};
 pub(crate) use response::Handler;
 pub use routes::audit_lines;
 pub(crate) use routes::handle_key;

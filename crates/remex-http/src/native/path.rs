@@ -14,6 +14,11 @@ pub(crate) fn is_key(path: &str) -> bool {
     path.starts_with(KEY_PATH)
 }
 
+/// Returns whether a request renews a lease.
+pub(crate) fn is_keepalive(path: &str) -> bool {
+    path.starts_with("/v1/leases/") && path.ends_with("/keepalive")
+}
+
 /// Returns whether a request for a key waits for a change of the key.
 pub(crate) fn is_long_poll(uri: &Uri) -> bool {
     let waits = |query: &str| query.split('&').any(|parameter| parameter.starts_with("wait="));

@@ -17,6 +17,7 @@ use remex_http::mount::{Availability, Protocol};
 use remex_model::{Error, ErrorCode, Limits};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
+use tokio::task::JoinSet;
 
 use crate::client::{Client, encode_request};
 use crate::server::Server;
@@ -153,10 +154,13 @@ async fn node_with_busy_connections_accepts_health_checks() {
 #[tokio::test]
 async fn client_gets_response_after_closing_its_sending_side() {
     let server = Server::start().await;
-    let mut client = server.connect().await;
-    client.send(&encode_request("PUT /v1/kv/a HTTP/1.1", b"1")).await;
-    client.stream.shutdown().await.unwrap();
-    assert_eq!(client.response(false).await.unwrap().status(), 201);
+    for (request, status) in [("PUT /v1/kv/a", 201), ("DELETE /v1/kv?prefix=a", 200)] {
+        let mut client = server.connect().await;
+        client.send(&encode_request(&format!("{request} HTTP/1.1"), b"")).await;
+        client.stream.shutdown().await.unwrap();
+        assert_eq!(client.response(false).await.unwrap().status(), status);
+        assert!(client.is_closed().await);
+    }
 }
 
 #[tokio::test]
@@ -282,4 +286,34 @@ async fn stalled_requests_on_http_2_connection_use_eighth_of_memory() {
     assert_eq!(other.request("POST /v1/batch HTTP/1.1", &batch).await.status(), 200);
     assert!(stalled.iter().all(|request| !request.is_finished()));
     connection.abort();
+}
+
+#[tokio::test]
+async fn http_2_requests_with_many_headers_cannot_use_all_memory() {
+    let server = Server::start().await;
+    server.fake.hold(true);
+    let mut responses = JoinSet::new();
+    // The headers of these requests need about 330 MB.
+    for _ in 0..4 {
+        let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
+        let (mut sender, connection) =
+            http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.unwrap();
+        tokio::spawn(connection);
+        let mut request = http::Request::get("http://localhost/v1/kv/a?wait=10m");
+        for _ in 0..3_000 {
+            request = request.header("x", "");
+        }
+        let request = request.body(String::new()).unwrap();
+        for _ in 0..210 {
+            responses.spawn(sender.send_request(request.clone()));
+        }
+    }
+    let mut statuses = Vec::new();
+    while let Some(response) = responses.join_next().await {
+        statuses.push(response.unwrap().unwrap().status());
+        if statuses.ends_with(&[http::StatusCode::TOO_MANY_REQUESTS]) {
+            return;
+        }
+    }
+    panic!("no request was rejected: {statuses:?}");
 }

@@ -1,35 +1,40 @@
 //! A response body that an asynchronous function writes. The function runs only while the HTTP library reads the body, in
 //! the task of the connection.
+//!
+//! After the HTTP library has taken a part, it may stop reading for as long as the client wants. So the function stays in
+//! [`BodyWriter::write`] until the library reads again. At any other point, the function could block other clients, for
+//! example with a permit of a semaphore.
 
+use std::future::poll_fn;
 use std::pin::Pin;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll};
 
 use axum::body::Body;
 use bytes::Bytes;
 use http_body::Frame;
-use tokio::sync::mpsc::{Receiver, Sender, channel};
 
-/// Number of parts that wait until the HTTP library reads them.
-const PARTS_MAX: usize = 1;
-
-/// Writes the parts of a body.
-#[derive(Debug)]
-pub(crate) struct BodyWriter(Sender<Bytes>);
+/// Writes the parts of a body. Contains the part that the HTTP library has not taken yet.
+#[derive(Debug, Default)]
+pub(crate) struct BodyWriter(Arc<Mutex<Option<Bytes>>>);
 
 impl BodyWriter {
-    /// Appends a part to the body. Waits until the HTTP library has read the parts before it.
+    /// Appends a part to the body. Waits until the HTTP library requests the next part.
     pub(crate) async fn write(&self, part: impl Into<Bytes>) {
-        let part = part.into();
-        if !part.is_empty() {
-            self.0.send(part).await.expect("the body has the receiver, and runs the writer");
-        }
+        *self.part() = Some(part.into()).filter(|part| !part.is_empty());
+        // The wait needs no waker: the body returns the part, so the library polls the body again.
+        poll_fn(|_| if self.part().is_some() { Poll::Pending } else { Poll::Ready(()) }).await;
+    }
+
+    fn part(&self) -> MutexGuard<'_, Option<Bytes>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 struct WrittenBody<F> {
     /// `None` after the function has returned.
     write: Option<Pin<Box<F>>>,
-    parts: Receiver<Bytes>,
+    writer: BodyWriter,
 }
 
 /// Returns a body with the parts that `write` appends.
@@ -37,8 +42,9 @@ pub(crate) fn written_body<F>(write: impl FnOnce(BodyWriter) -> F) -> Body
 where
     F: Future<Output = ()> + Send + 'static,
 {
-    let (sender, parts) = channel(PARTS_MAX);
-    Body::new(WrittenBody { write: Some(Box::pin(write(BodyWriter(sender)))), parts })
+    let writer = BodyWriter::default();
+    let write = Box::pin(write(BodyWriter(Arc::clone(&writer.0))));
+    Body::new(WrittenBody { write: Some(write), writer })
 }
 
 impl<F: Future<Output = ()>> http_body::Body for WrittenBody<F> {
@@ -54,6 +60,31 @@ impl<F: Future<Output = ()>> http_body::Body for WrittenBody<F> {
         {
             self.write = None;
         }
-        self.parts.poll_recv(context).map(|part| part.map(|part| Ok(Frame::data(part))))
+        match self.writer.part().take() {
+            None if self.write.is_some() => Poll::Pending,
+            part => Poll::Ready(part.map(|part| Ok(Frame::data(part)))),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt;
+    use tokio::sync::Semaphore;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn body_that_is_not_read_takes_no_permit() {
+        static PERMITS: Semaphore = Semaphore::const_new(0);
+        let mut body = written_body(|out| async move {
+            out.write("first").await;
+            drop(PERMITS.acquire().await);
+            out.write("second").await;
+        });
+        assert_eq!(body.frame().await.unwrap().unwrap().into_data().unwrap(), "first");
+        PERMITS.add_permits(1);
+        assert_eq!(PERMITS.available_permits(), 1);
+        assert_eq!(body.collect().await.unwrap().to_bytes(), "second");
     }
 }

@@ -280,6 +280,35 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
     drop(mount);
 }
 
+#[test]
+fn follower_fetches_from_another_member_if_leader_has_no_space_for_snapshot() {
+    let mut cluster = run::prepare(3);
+    let snapshots = cluster.directory().join("small");
+    let mount = match Mount::make(Kind::Tmpfs, 4, &snapshots, cluster.directory()) {
+        Ok(mount) => mount,
+        Err(missing) => return skip("a leader without space for a snapshot", &missing),
+    };
+    let mut flags = cluster.nodes()[0].flags().to_vec();
+    flags.push(format!("--snapshot-dir={}", snapshots.display()));
+    cluster.node(0).set_flags(&flags);
+    for node in cluster.nodes_mut() {
+        node.start().unwrap();
+    }
+    cluster.wait_ready().unwrap();
+    transfer_leadership(&cluster, 0);
+    cluster.node(2).kill().unwrap();
+    let mut writers = [Writer::new(0)];
+    put_keys(&cluster.nodes()[0], &mut writers[0], 0..1_000);
+    let follower = cluster.node(2);
+    follower.start().unwrap();
+    follower.wait_reply("/v1/kv/w0/k000999", |reply| reply.status == 200).unwrap();
+    verify_present(follower, &mut writers);
+    let log = follower.logs().stderr().unwrap();
+    assert!(log.contains("the disk has no space for a snapshot"), "{log}");
+    drop(cluster);
+    drop(mount);
+}
+
 fn free_mib(node: &Node) -> u64 {
     let status = node.get("/v1/status").unwrap().json().unwrap();
     status["disk"]["free_bytes"].as_u64().unwrap() >> 20

@@ -108,6 +108,11 @@ impl Node {
         self.process.as_ref().map(Process::id)
     }
 
+    /// Returns the additional arguments of `remex serve`.
+    pub fn flags(&self) -> &[String] {
+        &self.flags
+    }
+
     /// Replaces the additional arguments of `remex serve` for the next start.
     pub fn set_flags(&mut self, flags: &[String]) {
         self.flags = flags.to_vec();

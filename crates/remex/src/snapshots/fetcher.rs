@@ -1,5 +1,6 @@
 //! Fetches snapshots from other members.
 
+use std::collections::VecDeque;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufReader};
 use std::os::unix::fs::FileExt;
@@ -27,6 +28,12 @@ use crate::timeouts::{SNAPSHOT_SILENCE_MAX, START_MAX};
 
 /// Pause after a failed attempt to fetch a snapshot.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// Number of reasons for failed attempts that are remembered, so that they are not logged again.
+const REASONS_MAX: usize = 8;
+
+/// The kind of the error if the other member has no snapshot.
+const NO_SNAPSHOT: io::ErrorKind = io::ErrorKind::ResourceBusy;
 
 /// Fetches a snapshot when this node lags too far behind the leader.
 #[derive(Debug, Default)]
@@ -60,14 +67,18 @@ impl SnapshotFetcher {
     ) {
         let mut requested = self.requested.subscribe();
         let mut failure_log = FailureLog::default();
+        // The last member that had no snapshot, for example because its disk has no space for the file.
+        let mut without_snapshot = None;
         loop {
             let now = *requested.borrow_and_update();
-            let source = now.and_then(|(from, index)| {
+            let source = now.and_then(|(leader, index)| {
+                let from =
+                    without_snapshot.and_then(|id| next_source(&cluster, id)).unwrap_or(leader);
                 let peer = cluster.peers().get(&from).cloned()?;
                 Some((from, index, peer.info().member.peer_address))
             });
             let Some((from, index, address)) = source else {
-                failure_log = FailureLog::default();
+                (failure_log, without_snapshot) = (FailureLog::default(), None);
                 if requested.changed().await.is_err() {
                     return;
                 }
@@ -87,14 +98,16 @@ impl SnapshotFetcher {
                     inbox.push(Input::SnapshotFetched { index });
                 }
                 Err(error) => {
-                    match failure_log.record(format!("{name}: {error}"), Instant::now()) {
+                    if error.kind() == NO_SNAPSHOT {
+                        without_snapshot = Some(from);
+                    }
+                    let reason = format!("{name}: {error}");
+                    match failure_log.record(&reason, Instant::now()) {
                         Report::None => {}
                         Report::Interruption => {
-                            let reason = &failure_log.reason;
                             tracing::info!(%reason, "fetching a snapshot was interrupted, still retrying");
                         }
                         Report::Warning => {
-                            let reason = &failure_log.reason;
                             tracing::warn!(%reason, "cannot fetch a snapshot, still retrying");
                         }
                     }
@@ -105,19 +118,25 @@ impl SnapshotFetcher {
     }
 }
 
+/// Returns the connected member that follows this one in the order of the ids. The first member follows the last one.
+fn next_source(cluster: &Cluster, previous: NodeId) -> Option<NodeId> {
+    let peers = cluster.peers();
+    let connected = peers.values().filter(|peer| cluster.is_alive(peer)).map(|peer| peer.id);
+    connected.min_by_key(|&id| (id <= previous, id))
+}
+
 /// The failed attempts to fetch a snapshot since the last success. They decide what is logged.
 #[derive(Debug, Default)]
 struct FailureLog {
     since: Option<Instant>,
-    reason: String,
-    /// Whether the last reason for a failed fetch was logged as a warning.
-    is_warned: bool,
+    /// The latest reasons, and whether each was logged as a warning. Members with different reasons may take turns.
+    reasons: VecDeque<(String, bool)>,
 }
 
 /// What to log about a failed attempt to fetch a snapshot.
 #[derive(Debug, PartialEq, Eq)]
 enum Report {
-    /// The last attempt failed for the same reason, which was logged already.
+    /// A recent attempt failed for the same reason, which was logged already.
     None,
     /// The attempt failed for a new reason. The other node may be restarting.
     Interruption,
@@ -126,16 +145,16 @@ enum Report {
 }
 
 impl FailureLog {
-    fn record(&mut self, reason: String, now: Instant) -> Report {
+    fn record(&mut self, reason: &str, now: Instant) -> Report {
         let lasts = now.duration_since(*self.since.get_or_insert(now)) >= START_MAX;
-        let is_new = reason != self.reason;
-        if is_new {
-            (self.reason, self.is_warned) = (reason, false);
-        }
-        if lasts && !std::mem::replace(&mut self.is_warned, lasts) {
+        let known = self.reasons.iter().position(|(known, _)| known == reason);
+        let is_warned = known.and_then(|at| self.reasons.remove(at)).is_some_and(|known| known.1);
+        self.reasons.push_front((reason.to_owned(), lasts));
+        self.reasons.truncate(REASONS_MAX);
+        if lasts && !is_warned {
             return Report::Warning;
         }
-        if is_new { Report::Interruption } else { Report::None }
+        if known.is_none() { Report::Interruption } else { Report::None }
     }
 }
 
@@ -167,7 +186,8 @@ pub(crate) async fn fetch(
     .await?;
     let payload = next(&mut stream, &mut buffer).await?;
     let offer = SnapshotOffer::decode(payload).map_err(io::Error::other)?;
-    let continues = receiver.accept(offer).map_err(io::Error::other)?;
+    let kind = if let SnapshotOffer::None(_) = offer { NO_SNAPSHOT } else { io::ErrorKind::Other };
+    let continues = receiver.accept(offer).map_err(|error| io::Error::new(kind, error))?;
     let SnapshotInfo { index, sha256, bytes, .. } = receiver.info();
     let fits = check_space(directory, snapshot_dir, bytes).await;
     snapshot_dir.set_refused(fits.is_err().then_some(bytes));
@@ -282,12 +302,13 @@ mod tests {
         let create = Instant::now();
         let later = create + START_MAX;
         let mut failure_log = FailureLog::default();
-        let mut record = |reason: &str, now| failure_log.record(reason.to_owned(), now);
+        let mut record = |reason: &str, now| failure_log.record(reason, now);
         assert_eq!(record("the node stops", create), Report::Interruption);
         assert_eq!(record("the node stops", create), Report::None);
         assert_eq!(record("nothing answers", create), Report::Interruption);
         assert_eq!(record("nothing answers", later), Report::Warning);
         assert_eq!(record("nothing answers", later), Report::None);
         assert_eq!(record("its disk is full", later), Report::Warning);
+        assert_eq!(record("nothing answers", later), Report::None);
     }
 }

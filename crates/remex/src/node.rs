@@ -224,6 +224,9 @@ impl Drop for Node {
     }
 }
 
+/// Maximum number of connections on the peer port that the node has not accepted yet. The default is only 128.
+const BACKLOG: i32 = 4096;
+
 /// Listens for peers, unless they connect through another listener.
 async fn listen(config: &Config) -> Result<(Option<TcpListener>, SocketAddr), OpenError> {
     let address = config.peer_listen;
@@ -232,6 +235,7 @@ async fn listen(config: &Config) -> Result<(Option<TcpListener>, SocketAddr), Op
     }
     let failed = |source| OpenError::Listen { address, source };
     let socket = TcpListener::bind(address).await.map_err(failed)?;
+    rustix::net::listen(&socket, BACKLOG).map_err(|error| failed(error.into()))?;
     let address = socket.local_addr().map_err(failed)?;
     Ok((Some(socket), address))
 }

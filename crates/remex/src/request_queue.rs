@@ -20,6 +20,7 @@ use remex_model::{Error, ErrorCode};
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::locks::lock;
+use crate::timeouts::millis;
 
 /// Response time of the replica above which the limit falls. A cluster with members around the world is faster.
 const SLOW: Duration = Duration::from_millis(500);
@@ -70,14 +71,44 @@ pub(crate) struct RequestQueue {
     bytes_max: usize,
     /// One permit for each long write that may enter the queue although the queue is long.
     admitted: Semaphore,
-    /// When the client of the last rejected request may retry.
-    last_retry: Mutex<Instant>,
+    short_retries: RetryTimes,
+    long_retries: RetryTimes,
     /// When the last long write was rejected.
     rejected_at: Mutex<Option<Instant>>,
     /// One permit for each byte of long writes that the replica may handle.
     long_writes: Semaphore,
     /// Since when every request has had to wait for permits of `active`.
     busy_since: Mutex<Option<Instant>>,
+}
+
+/// Gives the clients of rejected requests their retry times, one after the other.
+#[derive(Debug)]
+struct RetryTimes {
+    interval: Duration,
+    last: Mutex<Instant>,
+}
+
+impl RetryTimes {
+    fn new(interval: Duration) -> Self {
+        Self { interval, last: Mutex::new(Instant::now()) }
+    }
+
+    /// Returns the error for a rejected request.
+    fn reject(&self, detail: String) -> Error {
+        let pause_ms = millis(self.next_pause(Instant::now())).max(1);
+        Error::new(ErrorCode::Overloaded, detail)
+            .hint(
+                "send fewer requests at a time, and retry after the time in the header Retry-After",
+            )
+            .retry_after(pause_ms)
+    }
+
+    fn next_pause(&self, now: Instant) -> Duration {
+        let mut last = lock(&self.last);
+        let pause = (last.saturating_duration_since(now) + self.interval).min(RETRY_PAUSE_MAX);
+        *last = now + pause;
+        pause
+    }
 }
 
 /// A request that the replica may handle. Drop it after the response.
@@ -112,7 +143,8 @@ impl RequestQueue {
             bytes: AtomicUsize::new(0),
             bytes_max,
             admitted: Semaphore::new(0),
-            last_retry: Mutex::new(Instant::now()),
+            short_retries: RetryTimes::new(SHORT_RETRY_INTERVAL),
+            long_retries: RetryTimes::new(LONG_RETRY_INTERVAL),
             rejected_at: Mutex::default(),
             long_writes: Semaphore::new(LONG_WRITES_BYTES_MAX),
             busy_since: Mutex::default(),
@@ -134,28 +166,11 @@ impl RequestQueue {
             Ok(permit) => permit.expect("the semaphore is never closed").forget(),
             Err(_elapsed) if self.is_long() => {
                 *lock(&self.rejected_at) = Some(Instant::now());
-                return Err(self.reject(too_slow(limit), LONG_RETRY_INTERVAL));
+                return Err(self.long_retries.reject(too_slow(limit)));
             }
             Err(_elapsed) => {}
         }
         Ok(())
-    }
-
-    /// Rejects a request. Its client may retry `interval` after the previous rejected client.
-    fn reject(&self, detail: String, interval: Duration) -> Error {
-        let pause = self.next_retry_pause(interval, Instant::now());
-        Error::new(ErrorCode::Overloaded, detail)
-            .hint(
-                "send fewer requests at a time, and retry after the time in the header Retry-After",
-            )
-            .retry_after(u64::try_from(pause.as_millis()).unwrap_or(u64::MAX).max(1))
-    }
-
-    fn next_retry_pause(&self, interval: Duration, now: Instant) -> Duration {
-        let mut last_retry = lock(&self.last_retry);
-        let pause = (last_retry.saturating_duration_since(now) + interval).min(RETRY_PAUSE_MAX);
-        *last_retry = now + pause;
-        pause
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -193,8 +208,8 @@ impl RequestQueue {
     ) -> Result<ActiveRequest<'_>, Error> {
         let bytes = command_bytes + REQUEST_BYTES;
         let is_long_write = command_bytes > SHORT_WRITE_BYTES_MAX;
-        let interval = if is_long_write { LONG_RETRY_INTERVAL } else { SHORT_RETRY_INTERVAL };
-        let reject = |detail| self.reject(detail, interval);
+        let retries = if is_long_write { &self.long_retries } else { &self.short_retries };
+        let reject = |detail| retries.reject(detail);
         let counted = self.count(bytes).map_err(reject)?;
         let permits = u32::try_from(bytes.min(LONG_WRITES_BYTES_MAX)).expect("the limit fits");
         let (mut limit, mut long_write) = (remaining / 2, None);
@@ -337,12 +352,12 @@ mod tests {
 
     #[test]
     fn retry_pause_grows_with_rejected_clients_and_ends_with_overload() {
-        let queue = RequestQueue::new(usize::MAX);
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
-        let pauses = [(); 12].map(|()| queue.next_retry_pause(second, now).as_secs());
+        let second = Duration::from_secs(1);
+        let (retries, now) = (RetryTimes::new(second), Instant::now());
+        let pauses = [(); 12].map(|()| retries.next_pause(now).as_secs());
         assert_eq!(pauses, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 10, 10]);
-        assert_eq!(queue.next_retry_pause(second, now + 7 * second), 4 * second);
-        assert_eq!(queue.next_retry_pause(second, now + LONG), second);
+        assert_eq!(retries.next_pause(now + 7 * second), 4 * second);
+        assert_eq!(retries.next_pause(now + LONG), second);
     }
 
     #[tokio::test]

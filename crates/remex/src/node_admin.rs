@@ -215,7 +215,7 @@ impl Admin for NodeContext {
             check("cluster", true, format!("cluster {}", cluster.id)),
             check("leader", leader.is_some(), leader_state),
             check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
-            hung_disk_check(self).unwrap_or_else(|| disk_check(cluster, &snapshot)),
+            hung_disk_check(self, &snapshot).unwrap_or_else(|| disk_check(cluster, &snapshot)),
             check(
                 "serving",
                 !draining,
@@ -344,13 +344,18 @@ fn disk_check(cluster: &Cluster, snapshot: &StatusValues) -> HealthCheck {
     check("disk", is_ready, detail)
 }
 
-/// Returns a failed check if the disk of the log hangs. The node then cannot complete any write.
-fn hung_disk_check(node_context: &NodeContext) -> Option<HealthCheck> {
+/// Returns a failed check if a disk hangs. The node then cannot complete any write.
+fn hung_disk_check(node_context: &NodeContext, snapshot: &StatusValues) -> Option<HealthCheck> {
     const HUNG_SECONDS: u64 = 3;
-    let since = (*lock(&node_context.meters.log_busy_since))?;
-    let seconds = since.elapsed().as_secs();
-    let detail = format!("the disk of the Raft log has not responded for {seconds} s");
-    (seconds >= HUNG_SECONDS).then(|| check("disk", false, detail))
+    let waits = [
+        ("Raft log", *lock(&node_context.meters.log_busy_since)),
+        ("storage engine", snapshot.blocked_since),
+    ];
+    waits.into_iter().find_map(|(part, since)| {
+        let seconds = since?.elapsed().as_secs();
+        let detail = format!("this node has waited {seconds} s for the disk of the {part}");
+        (seconds >= HUNG_SECONDS).then(|| check("disk", false, detail))
+    })
 }
 
 fn failure_check(node_context: &NodeContext) -> HealthCheck {

@@ -26,6 +26,8 @@ pub(crate) struct StatusValues {
     pub(crate) pending: u64,
     /// See [`remex_replica::Replica::write_pause`].
     pub(crate) write_pause: Duration,
+    /// Since when the replica waits for a flush. See [`remex_replica::Replica::is_blocked`].
+    pub(crate) blocked_since: Option<Instant>,
     pub(crate) log_first: Index,
     pub(crate) log_bytes: u64,
     pub(crate) disk: DiskUsage,
@@ -103,7 +105,7 @@ impl PublishedStatus {
             snapshot.leadership =
                 Leadership { term: snapshot.leadership.term, ..Leadership::default() };
             snapshot.progress.clear();
-            snapshot.pending = 0;
+            (snapshot.pending, snapshot.blocked_since) = (0, None);
         });
     }
 

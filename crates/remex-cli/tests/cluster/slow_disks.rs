@@ -23,16 +23,18 @@ struct SlowCluster {
     _shim: Shim,
 }
 
-/// Starts three nodes. Returns `None` if the machine cannot delay their syncs, and prints the reason.
-fn start_slow() -> Option<SlowCluster> {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => {
-            let line = format!("SKIPPED slow disks: this machine lacks {missing}\n");
-            std::io::stderr().write_all(line.as_bytes()).unwrap();
-            return None;
-        }
+/// Returns `None` if the machine cannot delay syncs, and prints the reason.
+fn build_shim() -> Option<Shim> {
+    let skip = |missing: &String| {
+        let line = format!("SKIPPED slow disks: this machine lacks {missing}\n");
+        std::io::stderr().write_all(line.as_bytes()).unwrap();
     };
+    Shim::build().inspect_err(skip).ok()
+}
+
+/// Starts three nodes, if the machine can delay their syncs.
+fn start_slow() -> Option<SlowCluster> {
+    let shim = build_shim()?;
     let mut cluster = prepare(3);
     let disks =
         cluster.nodes_mut().iter_mut().map(|node| SlowDisk::attach(&shim, node, SYNC)).collect();
@@ -84,4 +86,23 @@ fn cluster_serves_while_any_disk_hangs() {
     }
     cluster.wait_ready().unwrap();
     load.check_history();
+}
+
+#[test]
+fn node_is_not_ready_while_it_waits_for_its_engine() {
+    let Some(shim) = build_shim() else { return };
+    let mut cluster = prepare(1);
+    let node = cluster.node(0);
+    let disk = SlowDisk::attach_to(&shim, node, SYNC, "/engine");
+    node.set_flags(&["--buffer-bytes=96KiB".to_owned()]);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    disk.hang();
+    wait_for("failed readiness check", || {
+        // The put fails once the write buffers are full.
+        drop(node.client().request("PUT", "/v1/kv/a", &[], &[b'v'; 16 * 1024]));
+        node.get("/readyz/disk").unwrap().status == 503
+    });
+    disk.resume();
+    node.wait_ready().unwrap();
 }

@@ -17,9 +17,15 @@ pub struct SlowDisk {
 impl SlowDisk {
     /// Changes the disk of a node from the next start on. Each sync takes `sync` longer.
     pub fn attach(shim: &Shim, node: &mut Node, sync: Duration) -> Self {
+        Self::attach_to(shim, node, sync, "")
+    }
+
+    /// Like [`Self::attach`], but only for files whose path contains the text `only`.
+    pub fn attach_to(shim: &Shim, node: &mut Node, sync: Duration, only: &str) -> Self {
         let hang = node.data_directory().with_extension("hang");
         let mut variables = shim.load(node.data_directory()).to_vec();
         variables.push(("RIG_SYNC_US".to_owned(), sync.as_micros().to_string()));
+        variables.push(("RIG_ONLY".to_owned(), only.to_owned()));
         variables.push(("RIG_HANG".to_owned(), hang.display().to_string()));
         node.set_variables(variables);
         Self { hang }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
+use std::time::Instant;
 
 use remex_consensus::{Core, Leadership, Marks, Message, Role};
 use remex_model::{Error, ErrorCode, NodeId};
@@ -206,6 +207,8 @@ impl OutputHandler {
             set_positions(snapshot, core);
             snapshot.pending = replica.pending() as u64;
             snapshot.write_pause = replica.write_pause();
+            snapshot.blocked_since =
+                replica.is_blocked().then(|| snapshot.blocked_since.unwrap_or_else(Instant::now));
             if let Some(progress) = progress {
                 snapshot.progress = progress;
                 (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();

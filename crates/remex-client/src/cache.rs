@@ -240,7 +240,12 @@ mod tests {
             let content = Content { version: VERSION, prefix, revision: None, values };
             return save(Path::new(&file), &content).unwrap();
         }
-        let Ok(shim) = Shim::build() else { return };
+        let shim = match Shim::build() {
+            Ok(shim) => shim,
+            Err(missing) => {
+                return writeln!(io::stderr(), "SKIPPED: this machine lacks {missing}").unwrap();
+            }
+        };
         let folder = tempfile::tempdir().unwrap();
         let trace = folder.path().join("trace");
         let output = Command::new(env::current_exe().unwrap())

@@ -5,6 +5,7 @@ use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Instant;
 
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
@@ -51,7 +52,12 @@ impl ClientStream {
         }
         self.hides_end = true;
         let Some(stop_time) = self.activity.stop_time() else { return Poll::Pending };
+        if stop_time <= Instant::now() {
+            return Poll::Ready(Ok(()));
+        }
         let timer = self.stop_timer.get_or_insert_with(|| Box::pin(sleep_until(stop_time.into())));
+        // A later request on the connection has a later stop time.
+        timer.as_mut().reset(stop_time.into());
         timer.as_mut().poll(context).map(Ok)
     }
 

@@ -122,8 +122,8 @@ impl OpenConnections {
         self.idle.reverse();
     }
 
-    /// Closes the connection that has reserved the most memory and waits for its client. Keeps connections whose client
-    /// sends and reads at the moment, and connections without reserved memory.
+    /// Closes the connection that has reserved the most memory and waits for its client. Keeps connections that are not
+    /// [slow](Activity::is_slow), and connections without reserved memory.
     pub(crate) fn close_slowest_client(&mut self) {
         let blocked =
             self.connections.iter().filter(|(_, connection)| connection.activity.is_slow());

@@ -31,8 +31,14 @@ const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of requests that wait for memory of the server. The server rejects further requests at once.
 const WAITING_MAX: u64 = 4096;
 
-/// Maximum memory for the heads of all HTTP/2 requests in progress, in bytes. An HTTP/1.1 connection has only one head.
-const HEADS_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// Maximum memory for the short heads of all HTTP/2 requests in progress, in bytes. Waiting requests cannot use it up,
+/// because the number of streams is limited. An HTTP/1.1 connection has only one head.
+const SHORT_HEADS_BYTES_MAX: usize = 224 * 1024 * 1024;
+
+/// Like [`SHORT_HEADS_BYTES_MAX`], for heads that need more memory than [`SHORT_HEAD_BYTES_MAX`].
+const LONG_HEADS_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+const SHORT_HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// Memory of an HTTP/2 request without its target and its headers, in bytes.
 const REQUEST_BYTES: usize = 8 * 1024;
@@ -88,8 +94,10 @@ impl Budget {
 #[derive(Debug)]
 pub(crate) struct RequestMemory {
     budget: Budget,
-    /// One permit for each free byte of [`HEADS_BYTES_MAX`].
-    heads: Arc<Semaphore>,
+    /// One permit for each free byte of [`SHORT_HEADS_BYTES_MAX`].
+    short_heads: Arc<Semaphore>,
+    /// One permit for each free byte of [`LONG_HEADS_BYTES_MAX`].
+    long_heads: Arc<Semaphore>,
     /// Number of requests that wait for memory.
     waiting: AtomicU64,
     /// Notified when a request has waited for [`EXHAUSTED_MAX`].
@@ -100,7 +108,8 @@ impl RequestMemory {
     pub(crate) fn new(max: usize) -> Self {
         Self {
             budget: Budget::new(max),
-            heads: Arc::new(Semaphore::new(HEADS_BYTES_MAX)),
+            short_heads: Arc::new(Semaphore::new(SHORT_HEADS_BYTES_MAX)),
+            long_heads: Arc::new(Semaphore::new(LONG_HEADS_BYTES_MAX)),
             waiting: AtomicU64::new(0),
             exhausted: Notify::new(),
         }
@@ -137,10 +146,13 @@ impl RequestMemory {
         let headers = request.headers().iter();
         let header_bytes: usize =
             headers.map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len()).sum();
-        let bytes = u32::try_from(REQUEST_BYTES + target_bytes + header_bytes).unwrap_or(u32::MAX);
-        Arc::clone(&self.heads).try_acquire_many_owned(bytes).map_err(|_no_permits| {
+        let bytes = REQUEST_BYTES + target_bytes + header_bytes;
+        let heads =
+            if bytes <= SHORT_HEAD_BYTES_MAX { &self.short_heads } else { &self.long_heads };
+        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
+        Arc::clone(heads).try_acquire_many_owned(permits).map_err(|_no_permits| {
             let detail = format!(
-                "the headers of the HTTP/2 requests in progress use all {HEADS_BYTES_MAX} bytes of their memory"
+                "this request needs {bytes} bytes for its headers, but other HTTP/2 requests use that memory"
             );
             Error::new(ErrorCode::Overloaded, detail)
                 .hint("send fewer requests at the same time, or use HTTP/1.1")
@@ -176,7 +188,8 @@ impl RequestMemory {
     ) -> Result<Reservation, Error> {
         let reserved = async {
             let own = connection.memory.take(bytes).await;
-            // Only these requests count. Otherwise, a few connections could take all places.
+            // A request counts only after it has the memory of its connection. Otherwise, a few connections could reach
+            // the limit for waiting requests.
             if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
                 return Err(exhausted());
             }

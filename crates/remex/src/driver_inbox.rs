@@ -47,7 +47,7 @@ struct Queue {
     /// The next [`Step`] of the node after the driver thread has ended. `None` while the driver thread runs.
     ending: Option<Step>,
     asleep: bool,
-    /// Whether a request in `inputs` will wake the driver soon.
+    /// Whether a [`WakeOnDrop`] will wake the driver soon.
     wake_is_due: bool,
     /// Whether the driver has ended. Later inputs are dropped, which closes the response channels of their
     /// requests.

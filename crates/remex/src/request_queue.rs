@@ -47,7 +47,7 @@ const WAITING_BYTES_MAX: usize = ACTIVE_BYTES_MIN;
 const CAPACITY_TIME_MAX: Duration = Duration::from_millis(500);
 
 /// Time between the retries of two rejected short requests. A rejected request needs processor time too. So the node
-/// gives each client its own retry time, and the retries together need only a small share of the processor.
+/// spreads the retries over time, and the retries together need only a small share of the processor.
 const SHORT_RETRY_INTERVAL: Duration = Duration::from_micros(500);
 
 /// Like [`SHORT_RETRY_INTERVAL`], for long writes. The node must receive their data even if it rejects them.

@@ -292,28 +292,18 @@ async fn stalled_requests_on_http_2_connection_use_eighth_of_memory() {
 async fn http_2_requests_with_many_headers_cannot_use_all_memory() {
     let server = Server::start().await;
     server.fake.hold(true);
-    let mut responses = JoinSet::new();
-    // The headers of these requests need about 330 MB.
-    for _ in 0..4 {
-        let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
-        let (mut sender, connection) =
-            http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.unwrap();
-        tokio::spawn(connection);
-        let mut request = http::Request::get("http://localhost/v1/kv/a?wait=10m");
-        for _ in 0..3_000 {
-            request = request.header("x", "");
-        }
-        let request = request.body(String::new()).unwrap();
-        for _ in 0..210 {
-            responses.spawn(sender.send_request(request.clone()));
-        }
-    }
-    let mut statuses = Vec::new();
-    while let Some(response) = responses.join_next().await {
-        statuses.push(response.unwrap().unwrap().status());
-        if statuses.ends_with(&[http::StatusCode::TOO_MANY_REQUESTS]) {
-            return;
-        }
-    }
-    panic!("no request was rejected: {statuses:?}");
+    let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
+    let (mut sender, connection) =
+        http2::handshake(TokioExecutor::new(), TokioIo::new(stream)).await.unwrap();
+    tokio::spawn(connection);
+    let get = |path: &str, headers: usize| {
+        let request = http::Request::get(format!("http://localhost{path}"));
+        let request = (0..headers).fold(request, |request, _| request.header("x", ""));
+        request.body(String::new()).unwrap()
+    };
+    // The headers of these requests need about 80 MB.
+    let send = |_| sender.send_request(get("/v1/kv/a?wait=10m", 3_000));
+    let mut responses: JoinSet<_> = (0..200).map(send).collect();
+    assert_eq!(responses.join_next().await.unwrap().unwrap().unwrap().status(), 429);
+    assert_eq!(sender.send_request(get("/v1/status", 10)).await.unwrap().status(), 200);
 }

@@ -67,7 +67,8 @@ impl SnapshotFetcher {
     ) {
         let mut requested = self.requested.subscribe();
         let mut failure_log = FailureLog::default();
-        // The last member that had no snapshot, for example because its disk has no space for the file.
+        // The last member that failed to send a snapshot. The leader counts only if it has no snapshot, for example
+        // because of its disk space. After other errors, the download from the leader can continue.
         let mut without_snapshot = None;
         loop {
             let now = *requested.borrow_and_update();
@@ -75,9 +76,9 @@ impl SnapshotFetcher {
                 let from =
                     without_snapshot.and_then(|id| next_source(&cluster, id)).unwrap_or(leader);
                 let peer = cluster.peers().get(&from).cloned()?;
-                Some((from, index, peer.info().member.peer_address))
+                Some((from, from == leader, index, peer.info().member.peer_address))
             });
-            let Some((from, index, address)) = source else {
+            let Some((from, is_leader, index, address)) = source else {
                 (failure_log, without_snapshot) = (FailureLog::default(), None);
                 if requested.changed().await.is_err() {
                     return;
@@ -98,7 +99,7 @@ impl SnapshotFetcher {
                     inbox.push(Input::SnapshotFetched { index });
                 }
                 Err(error) => {
-                    if error.kind() == NO_SNAPSHOT {
+                    if !is_leader || error.kind() == NO_SNAPSHOT {
                         without_snapshot = Some(from);
                     }
                     let reason = format!("{name}: {error}");

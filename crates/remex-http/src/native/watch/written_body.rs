@@ -2,8 +2,8 @@
 //! the task of the connection.
 //!
 //! After the HTTP library has taken a part, it may stop reading for as long as the client wants. So the function stays in
-//! [`BodyWriter::write`] until the library reads again. At any other point, the function could block other clients, for
-//! example with a permit of a semaphore.
+//! [`BodyWriter::write`] until the library reads again. The function must hold no permit of a semaphore during that call,
+//! or it would block other clients.
 
 use std::future::poll_fn;
 use std::pin::Pin;

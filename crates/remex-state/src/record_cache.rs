@@ -72,7 +72,9 @@ impl RecordCache {
     /// choose keys that make the hash table slow.
     pub(crate) fn new(bytes_max: usize, seed: u64) -> Self {
         let (count, lifecycle) = (bytes_max / (2 * ENTRY_BYTES), DefaultLifecycle::default());
-        let records = Cache::with(count, bytes_max as u64, Weight, FxBuildHasher, lifecycle);
+        let mut records = Cache::with(count, bytes_max as u64, Weight, FxBuildHasher, lifecycle);
+        // Otherwise, all nodes would enlarge their tables at the same log entry, and no node would respond meanwhile.
+        records.reserve(bytes_max / ENTRY_BYTES);
         Self { records: RwLock::new(records), seed }
     }
 

@@ -2,12 +2,19 @@
 //! would take processor time from the measured nodes.
 
 use std::collections::BTreeSet;
+use std::iter::repeat_with;
+use std::sync::LazyLock;
 
 use anyhow::{Context, bail, ensure};
 
 use crate::systems::VALUE_BYTES;
 
-const VALUE: [u8; VALUE_BYTES] = [b'v'; VALUE_BYTES];
+/// Returns random letters and digits. Equal values would favor a store that compresses its data.
+fn value() -> &'static [u8] {
+    static LETTERS: LazyLock<String> =
+        LazyLock::new(|| repeat_with(fastrand::alphanumeric).take(1 << 20).collect());
+    &LETTERS.as_bytes()[fastrand::usize(..LETTERS.len() - VALUE_BYTES)..][..VALUE_BYTES]
+}
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Operation {
@@ -39,7 +46,7 @@ pub(crate) struct Http(pub(crate) Operation);
 impl Protocol for Http {
     fn request(&mut self, key: &str, output: &mut Vec<u8>) -> u32 {
         let (method, body): (_, &[u8]) = match self.0 {
-            Operation::Put => ("PUT", &VALUE),
+            Operation::Put => ("PUT", value()),
             Operation::Get => ("GET", &[]),
         };
         let head = format!(
@@ -137,7 +144,7 @@ impl Protocol for Grpc {
         append_with_length(&mut message, key.as_bytes());
         if self.operation == Operation::Put {
             message.push(0x12);
-            append_with_length(&mut message, &VALUE);
+            append_with_length(&mut message, value());
         }
         let data = [&[0], &length_of(&message)[..], &message].concat();
         append_frame(output, DATA, END_STREAM, stream, &data);

@@ -1,13 +1,16 @@
 //! The metrics of a node, for the trait `Admin`. `docs/reference/metrics.md` describes each of them.
 
+use std::collections::BTreeMap;
 use std::fs;
+use std::path::PathBuf;
+use std::sync::Mutex;
 use std::time::SystemTime;
 
 use remex_consensus::Role;
 use remex_engine::Engine;
 use remex_model::{Metric, MetricKind, MetricValue, NodeId, Series};
 
-use crate::locks::read;
+use crate::locks::{lock, read};
 use crate::meters::{Meters, REPAIRS};
 use crate::node_context::NodeContext;
 use crate::peer_protocol::handshake::VERSION;
@@ -248,16 +251,25 @@ fn cpu_seconds() -> Option<f64> {
     Some(number(user + system) / number(rustix::param::clock_ticks_per_second()))
 }
 
-/// Returns the number of voluntary context switches of all running threads.
+/// Returns the number of voluntary context switches of all threads. A thread that has ended counts with its last
+/// known number, so that the result never decreases.
 fn thread_switches() -> Option<u64> {
-    let mut total = 0;
+    /// The last result, and the last number of each running thread.
+    static KNOWN: Mutex<(u64, BTreeMap<PathBuf, u64>)> = Mutex::new((0, BTreeMap::new()));
+    let (total, known) = &mut *lock(&KNOWN);
+    let mut running = BTreeMap::new();
     for thread in fs::read_dir("/proc/self/task").ok()? {
+        let path = thread.ok()?.path().join("status");
         // A thread can end at any time.
-        let Ok(status) = fs::read_to_string(thread.ok()?.path().join("status")) else { continue };
+        let Ok(status) = fs::read_to_string(&path) else { continue };
         let count = status.lines().find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
-        total += count?.trim().parse::<u64>().ok()?;
+        running.insert(path, count?.trim().parse::<u64>().ok()?);
     }
-    Some(total)
+    for (path, count) in &running {
+        *total += count.saturating_sub(known.get(path).copied().unwrap_or(0));
+    }
+    *known = running;
+    Some(*total)
 }
 
 fn labelled(
@@ -276,4 +288,19 @@ fn labelled(
 #[expect(clippy::cast_precision_loss, reason = "beyond 2^53 the last digits do not matter")]
 fn number(value: u64) -> f64 {
     value as f64
+}
+
+#[cfg(test)]
+mod tests {
+    #[cfg(target_os = "linux")]
+    #[test]
+    fn thread_switches_do_not_decrease_when_a_thread_ends() {
+        let switch_often = || {
+            (0..2_000)
+                .for_each(|_| std::thread::park_timeout(std::time::Duration::from_micros(10)));
+            super::thread_switches().unwrap()
+        };
+        let before_end = std::thread::spawn(switch_often).join().unwrap();
+        assert!(super::thread_switches().unwrap() >= before_end);
+    }
 }

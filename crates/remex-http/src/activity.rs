@@ -14,8 +14,8 @@ use crate::memory::Budget;
 /// A client is slow if the server has had unsent responses for it during this whole time.
 const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
 
-/// A request that stops with its client runs for at least this time. The server cannot distinguish a client that has
-/// disconnected from a client that has only closed its sending side.
+/// Snapshots and range deletes stop if their client disconnects, but run for at least this time. The server cannot
+/// distinguish a client that has disconnected from a client that has only closed its sending side.
 const RUN_TIME_MIN: Duration = Duration::from_secs(2);
 
 /// Activity of one connection and its requests.

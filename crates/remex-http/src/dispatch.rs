@@ -194,6 +194,7 @@ impl Dispatch {
         let is_early =
             (needs_capacity || (uses_queue(route) && !is_http2)) && now < connection.paused_until();
         let bytes = self.memory_bytes(route, &request);
+        // A keepalive must not wait for the memory of other clients, or its lease could expire.
         let is_short = (route == Route::Key || native::is_keepalive(request.uri().path()))
             && bytes <= SHORT_BYTES_MAX
             && !is_http2

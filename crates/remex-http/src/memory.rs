@@ -31,13 +31,14 @@ const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of requests that wait for memory of the server. The server rejects further requests at once.
 const WAITING_MAX: u64 = 4096;
 
-/// Maximum memory for the short heads of all HTTP/2 requests in progress, in bytes. Waiting requests cannot use it up,
-/// because the number of streams is limited. An HTTP/1.1 connection has only one head.
+/// Maximum memory for the short heads of all HTTP/2 requests in progress, in bytes. Requests with `wait` cannot use all
+/// of this memory, because their number is limited. HTTP/1.1 needs no such limit: a connection has one head at a time.
 const SHORT_HEADS_BYTES_MAX: usize = 224 * 1024 * 1024;
 
 /// Like [`SHORT_HEADS_BYTES_MAX`], for heads that need more memory than [`SHORT_HEAD_BYTES_MAX`].
 const LONG_HEADS_BYTES_MAX: usize = 32 * 1024 * 1024;
 
+/// Maximum memory of one short head, in bytes. It includes [`REQUEST_BYTES`].
 const SHORT_HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// Memory of an HTTP/2 request without its target and its headers, in bytes.

@@ -69,6 +69,7 @@ pub struct FlushedBuffer {
 pub(crate) type SpareBuffer = Arc<Mutex<Option<Buffer>>>;
 
 impl Drop for FlushedBuffer {
+    /// Frees the changes, and keeps the empty buffer for reuse.
     fn drop(&mut self) {
         if let Some(buffer) = Arc::get_mut(&mut self.buffer) {
             let empty = std::mem::take(buffer).recycle();

@@ -73,7 +73,7 @@ impl RecordCache {
     pub(crate) fn new(bytes_max: usize, seed: u64) -> Self {
         let (count, lifecycle) = (bytes_max / (2 * ENTRY_BYTES), DefaultLifecycle::default());
         let mut records = Cache::with(count, bytes_max as u64, Weight, FxBuildHasher, lifecycle);
-        // Otherwise, all nodes would enlarge their tables at the same log entry, and no node would respond meanwhile.
+        // Without the reservation, all nodes would enlarge this table at the same log entry, and no node would respond.
         records.reserve(bytes_max / ENTRY_BYTES);
         Self { records: RwLock::new(records), seed }
     }

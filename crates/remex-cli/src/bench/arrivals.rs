@@ -10,7 +10,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::Semaphore;
 
-/// Pause of the thread while the clients lag by more than this time. Exact times would then only cost processor time.
+/// If the clients lag by more than this time, the thread wakes up only once in this time. The clients are all busy then, so
+/// more wake-ups would only cost processor time.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
 /// The times at which a benchmark must send its requests, at a constant rate.

@@ -80,7 +80,7 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # A subdirectory, because the root of the volume can contain lost+found.
+            # Do not change this path once a volume has data.
             - name: REMEX_DATA_DIR
               value: /var/lib/remex/data
             - name: REMEX_LISTEN

@@ -146,7 +146,7 @@ mod tests {
         assert_eq!(manifest.replicas.to_string(), first["REMEX_EXPECT"]);
         assert!(first.values().all(|value| !value.contains("$(")), "{first:?}");
         let data_dir = first["REMEX_DATA_DIR"].strip_prefix(&manifest.volume_path).unwrap();
-        assert!(data_dir.len() > 1, "a volume may hold a lost+found, so it is a folder in it");
+        assert!(data_dir.len() > 1, "existing volumes have their data in a subdirectory");
         assert!(manifest.pre_stop_s + 10 < manifest.grace_s, "SIGKILL would come first");
     }
 }

@@ -41,6 +41,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex",
             "remex-http",
             "remex-dialects",
+            "remex-ops",
             "remex-client",
             "remex-cli",
             "remex-testkit",

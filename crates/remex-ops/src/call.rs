@@ -1,0 +1,253 @@
+//! [`Call`]: the service, the caller and the deadline of a request.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use remex_model::{
+    Caller, Command, Consistency, Context, Error, ErrorCode, Get, GetResponse, LeasePage, List,
+    ListResponse, Outcome, ReadLeases, Service, Settings, Watch, Watcher, Write, Written,
+};
+
+use crate::deadline::{Deadline, within};
+
+/// Maximum time for a range delete. Deleting a million keys takes less than a minute.
+const RANGE_DELETE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
+
+/// The access of one request to the store: the service, the caller and the deadline.
+///
+/// A call owns its parts, so it can move into a task or into the body of a stream. A step that follows a wait
+/// needs a new deadline, which [`Call::restarted`] gives it.
+///
+/// The methods that read and write return shortly after the deadline, even if the service does not.
+#[derive(Clone, Debug)]
+pub struct Call {
+    service: Arc<dyn Service>,
+    caller: Caller,
+    deadline: Deadline,
+    address: Option<SocketAddr>,
+    request_id: Bytes,
+    is_follow_up: bool,
+    write_refusal: Option<Arc<Error>>,
+}
+
+impl Call {
+    /// Returns a call in which each read and each write may take `timeout`.
+    pub fn new(service: Arc<dyn Service>, caller: Caller, timeout: Duration) -> Self {
+        Self {
+            service,
+            caller,
+            deadline: Deadline::per_call(timeout),
+            address: None,
+            request_id: Bytes::new(),
+            is_follow_up: false,
+            write_refusal: None,
+        }
+    }
+
+    /// Sets [`Context::address`] and [`Context::request_id`]. An id that is not UTF-8 counts as empty.
+    #[must_use]
+    pub fn with_client(self, address: Option<SocketAddr>, request_id: Bytes) -> Self {
+        Self { address, request_id, ..self }
+    }
+
+    /// Starts the timeout at the arrival of the request, so that all its steps share one deadline. No deadline is
+    /// later than `client_deadline`, so that a client with a short timeout still learns why its request failed.
+    #[must_use]
+    pub fn with_arrival(self, arrival: Instant, client_deadline: Option<Instant>) -> Self {
+        let deadline = Deadline { start: Some(arrival), client: client_deadline, ..self.deadline };
+        Self { deadline, ..self }
+    }
+
+    /// Returns the call with another caller.
+    #[must_use]
+    pub fn with_caller(self, caller: Caller) -> Self {
+        Self { caller, ..self }
+    }
+
+    /// Sets [`Context::is_follow_up`], so that a request with several steps counts once for a quota.
+    #[must_use]
+    pub fn with_follow_up(self, is_follow_up: bool) -> Self {
+        Self { is_follow_up, ..self }
+    }
+
+    /// Returns a call whose writes fail with `refusal`, for a request that must change nothing.
+    #[must_use]
+    pub fn read_only(self, refusal: Arc<Error>) -> Self {
+        Self { write_refusal: Some(refusal), ..self }
+    }
+
+    /// Returns the call for the steps after a wait: each has the full timeout, and the client's deadline no longer
+    /// applies.
+    #[must_use]
+    pub fn restarted(&self) -> Self {
+        Self { deadline: Deadline::per_call(self.deadline.timeout), ..self.clone() }
+    }
+
+    /// Returns the service, for methods that the call does not wrap.
+    pub fn service(&self) -> &dyn Service {
+        &*self.service
+    }
+
+    /// Returns the deadline of a read or write that begins now.
+    pub fn deadline(&self) -> Instant {
+        self.deadline.get()
+    }
+
+    /// Returns the end of a step that begins now and has its own time limit, such as a wait. It is not later than
+    /// the client's deadline.
+    pub fn deadline_in(&self, limit: Duration) -> Instant {
+        self.deadline.after(Instant::now(), limit)
+    }
+
+    /// Returns the context for a linearizable call of `Service` or `Admin` that begins now.
+    pub fn context(&self) -> Context<'_> {
+        self.context_until(self.deadline())
+    }
+
+    /// Returns the context with another deadline, such as [`Call::deadline_in`].
+    pub fn context_until(&self, deadline: Instant) -> Context<'_> {
+        Context {
+            caller: self.caller,
+            address: self.address,
+            request_id: str::from_utf8(&self.request_id).unwrap_or_default(),
+            is_follow_up: self.is_follow_up,
+            ..Context::until(deadline)
+        }
+    }
+
+    /// Checks that the request may change something. The writes of a call do this themselves.
+    ///
+    /// # Errors
+    /// Returns the refusal of [`Call::read_only`].
+    pub fn check_writable(&self) -> Result<(), Error> {
+        self.write_refusal.as_deref().map_or(Ok(()), |refusal| Err(refusal.clone()))
+    }
+
+    /// Reads one key.
+    ///
+    /// # Errors
+    /// See [`Service::get`].
+    pub async fn get(&self, get: Get, consistency: Consistency) -> Result<GetResponse, Error> {
+        let context = self.context().with(consistency);
+        within(context.deadline, self.service.get(&context, get), || self.late_read()).await
+    }
+
+    /// Reads a page of keys.
+    ///
+    /// # Errors
+    /// See [`Service::list`].
+    pub async fn list(&self, list: List, consistency: Consistency) -> Result<ListResponse, Error> {
+        let context = self.context().with(consistency);
+        within(context.deadline, self.service.list(&context, list), || self.late_read()).await
+    }
+
+    /// Reads leases.
+    ///
+    /// # Errors
+    /// See [`Service::leases`].
+    pub async fn leases(
+        &self,
+        read: ReadLeases,
+        consistency: Consistency,
+    ) -> Result<LeasePage, Error> {
+        let context = self.context().with(consistency);
+        within(context.deadline, self.service.leases(&context, read), || self.late_read()).await
+    }
+
+    /// Reads the settings of the cluster.
+    ///
+    /// # Errors
+    /// See [`Service::settings`].
+    pub async fn settings(&self) -> Result<Arc<Settings>, Error> {
+        let context = self.context();
+        within(context.deadline, self.service.settings(&context), || self.late_read()).await
+    }
+
+    /// Opens a watch. It reports every write that begins after this call, or begins at [`Watch::from`].
+    ///
+    /// # Errors
+    /// See [`Service::watch`].
+    pub async fn watch(&self, watch: Watch) -> Result<Box<dyn Watcher>, Error> {
+        let context = self.context();
+        within(context.deadline, self.service.watch(&context, watch), || self.late_read()).await
+    }
+
+    /// Executes a command. A range delete may take longer than the deadline, because the deadline applies to each of
+    /// its steps.
+    ///
+    /// # Errors
+    /// See [`Service::write`] and [`Call::check_writable`].
+    pub fn write(&self, command: Command) -> impl Future<Output = Result<Outcome, Error>> {
+        self.write_with(command, false)
+    }
+
+    /// Executes a command like [`Call::write`], and sets [`Context::wants_previous`].
+    ///
+    /// # Errors
+    /// See [`Call::write`].
+    pub async fn write_with(
+        &self,
+        command: Command,
+        wants_previous: bool,
+    ) -> Result<Outcome, Error> {
+        self.check_writable()?;
+        let is_range_delete = matches!(command.writes[..], [Write::DeleteRange { .. }]);
+        let is_read = matches!(&command.writes[..],
+            [Write::Transaction(transaction)] if transaction.is_read_only());
+        let context = Context { wants_previous, ..self.context() };
+        let write = self.service.write(&context, command);
+        if is_range_delete {
+            let start = Instant::now();
+            let end = self.deadline.after(start, RANGE_DELETE_MAX);
+            return within(end, write, || late_range_delete(end - start)).await;
+        }
+        within(
+            context.deadline,
+            write,
+            || if is_read { self.late_read() } else { self.late_write() },
+        )
+        .await
+    }
+
+    /// Executes writes without conditions.
+    ///
+    /// # Errors
+    /// See [`Call::write`]. A [`Failure`](remex_model::Failure) is an error too.
+    pub async fn write_all(&self, writes: Vec<Write>) -> Result<Written, Error> {
+        match self.write(Command { writes, ..Command::default() }).await? {
+            Outcome::Written(written) => Ok(written),
+            Outcome::Failed { failure, .. } => Err(failure.into()),
+            Outcome::Refused(_) | Outcome::KeyReused { .. } => {
+                let detail = "the node rejected a write because of a condition, but the write has no \
+                              conditions";
+                Err(Error::new(ErrorCode::Internal, detail).effect_unknown())
+            }
+        }
+    }
+
+    fn late(&self) -> Error {
+        let ms = self.deadline.timeout.as_millis();
+        let detail = format!("the node did not complete the request within {ms} ms");
+        Error::new(ErrorCode::Timeout, detail)
+    }
+
+    fn late_read(&self) -> Error {
+        self.late().retry_after(1_000)
+    }
+
+    fn late_write(&self) -> Error {
+        self.late().effect_unknown().hint(
+            "the write may still be applied: read the key, or retry with the same Idempotency-Key",
+        )
+    }
+}
+
+fn late_range_delete(limit: Duration) -> Error {
+    let ms = limit.as_millis();
+    let detail = format!("the delete did not end within {ms} ms; some keys may remain");
+    Error::new(ErrorCode::Timeout, detail)
+        .effect_unknown()
+        .hint("repeat the delete with the same Idempotency-Key to delete the other keys")
+}

@@ -1,0 +1,14 @@
+//! Operations that are composed of calls of [`Service`](remex_model::Service). All APIs share them, so an API only
+//! translates between its protocol and these operations.
+//!
+//! Every operation takes a [`Call`], which names the service, the caller and the deadline.
+//!
+//! Invariants:
+//! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
+//! - Only the service knows whether a failed write was applied. If it does not respond, the effect is unknown.
+
+mod call;
+mod deadline;
+
+pub use call::Call;
+pub use deadline::within;

@@ -4,27 +4,32 @@
 //!
 //! - A failure prints one line `error: …` and at most one line `hint: …`.
 //! - Standard output contains only data. Messages go to standard error.
-//! - Every command exits with a code of [`exit::Exit`] and never panics.
+//! - Every command exits with a code of [`terminal::exit::Exit`] and never panics.
+//!
+//! A module imports only modules of later rows:
+//!
+//! | modules | purpose |
+//! |---|---|
+//! | [`cli`] | parses the command line |
+//! | [`commands`] | one file or folder for each command |
+//! | [`server`], [`mod@bench`] | the process of a node, and the load generator |
+//! | [`session`] | the HTTP client of a command |
+//! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
+//! | [`terminal`] | output, messages and exit codes |
 
 mod bench;
 mod cli;
-mod client_tls;
 mod commands;
-mod credentials;
-mod exit;
-mod hints;
-mod log_queue;
-mod logs;
-mod mistake;
-mod notify;
-mod output;
+mod options;
+mod runtime;
+mod server;
 mod session;
-mod settings;
-mod shell;
 mod stop;
-mod suggest;
+mod terminal;
 
 use std::process::ExitCode;
+
+use crate::terminal::output;
 
 /// The allocator of the binary. The libraries leave this choice to the program that embeds them.
 #[global_allocator]

@@ -5,9 +5,9 @@ use std::time::Duration;
 use remex_client::{Call, Client, Endpoint, Error, Options, Response, Token};
 use tokio::time::Instant;
 
-use crate::cli::Globals;
-use crate::exit::{Exit, Failure};
-use crate::output;
+use crate::options::Globals;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output;
 
 /// Time limit of one request, if `--timeout` is not given.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);

@@ -14,7 +14,7 @@ use rustix::termios;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
 
-use crate::exit::{Exit, Failure};
+use crate::terminal::exit::{Exit, Failure};
 
 /// How standard input can stop the process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use super::{Finding, Tree};
 /// Packaging files. They may use only existing settings of `remex`.
 const PACKAGES: &[&str] = &["deploy/", "Dockerfile", "compose.yaml"];
 /// The source file that lists all settings of `remex serve`.
-const TABLE: &str = "crates/remex-cli/src/settings/table.rs";
+const TABLE: &str = "crates/remex-cli/src/server/settings/table.rs";
 /// Environment variables of the program that are not settings of the server.
 const OTHER_VARIABLES: &[&str] = &["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT"];
 /// Texts that the version of the program must follow in the packaging files.

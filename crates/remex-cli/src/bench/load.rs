@@ -11,15 +11,14 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::arrivals::Arrivals;
-use super::connection::{Connection, Head};
+use super::connection::Connection;
+use super::failed::{Failed, check_response};
 use super::plan::{Plan, RequestWriter};
 use super::recorder::Recorder;
 use super::report::Report;
 use super::servers::ServerUsage;
 use super::watchers::Watcher;
 
-/// Pause of a client before it connects again.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 /// Interval of updates of the progress bar.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
@@ -34,26 +33,6 @@ struct Run {
     recorder: Mutex<Recorder>,
     /// The first rejected request. The server would reject all other requests too, so it ends the benchmark.
     rejected: OnceLock<Failed>,
-}
-
-/// A failed request.
-#[derive(Clone, Debug)]
-pub(crate) struct Failed {
-    pub(crate) code: String,
-    pub(crate) detail: String,
-    /// What the user can do if the request is invalid. `None` for other errors.
-    pub(crate) hint: Option<String>,
-    /// Whether a complete response has arrived. If not, the connection cannot be used again.
-    has_response: bool,
-    /// Time that the client waits before its next request.
-    pause: Duration,
-}
-
-impl Failed {
-    fn without_response(code: &str, detail: String) -> Self {
-        let code = code.to_owned();
-        Self { code, detail, hint: None, has_response: false, pause: RECONNECT_PAUSE }
-    }
 }
 
 /// Runs a benchmark.
@@ -216,25 +195,6 @@ async fn exchange(
         *slot = Some(connection);
     }
     result
-}
-
-/// Returns whether the key exists, or the error in the response.
-fn check_response(head: Head, body: &[u8]) -> Result<bool, Failed> {
-    let status = head.status;
-    if (200..300).contains(&status) {
-        return Ok(true);
-    }
-    let problem: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
-    let field = |name: &str, default: &str| problem[name].as_str().unwrap_or(default).to_owned();
-    let code = field("code", &format!("http_{status}"));
-    if code == "key_not_found" {
-        return Ok(false);
-    }
-    // 408 and 429 mean that the server is overloaded, not that the request is invalid.
-    let is_rejected = (400..500).contains(&status) && !matches!(status, 408 | 429);
-    let hint = is_rejected.then(|| field("hint", "check the options: remex bench --help"));
-    let (detail, pause) = (field("detail", "no detail"), Duration::from_secs(head.retry_after_s));
-    Err(Failed { code, detail, hint, has_response: true, pause })
 }
 
 /// Shows the progress on standard error until the task is canceled.

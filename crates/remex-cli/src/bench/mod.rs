@@ -10,6 +10,7 @@
 
 mod arrivals;
 mod connection;
+mod failed;
 mod load;
 mod plan;
 mod recorder;

@@ -6,11 +6,11 @@ use clap::ValueEnum;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::load::Failed;
+use super::failed::Failed;
 use super::plan::{Operation, Plan};
 use super::recorder::Recorder;
 use super::servers::ServerUsage;
-use crate::output;
+use crate::terminal::output;
 
 /// The result of a benchmark. Its JSON form is the output of `remex bench -o json`.
 #[derive(Debug, Serialize)]

@@ -6,13 +6,13 @@ use std::time::Duration;
 use clap::Args;
 use remex_client::{Batch, Call, Consistency};
 
-use super::cause::Cause;
-use super::status;
+use super::cluster::status::{self, Cause};
 use crate::bench::{self, Plan};
-use crate::cli::Globals;
-use crate::exit::{Exit, Failure};
-use crate::output::{self, Format};
+use crate::options::Globals;
+use crate::runtime;
 use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
 
 /// Maximum total size of the values in a batch, when `--fill` writes all keys.
 const FILL_BYTES_MAX: usize = 512 * 1024;
@@ -62,7 +62,7 @@ impl Bench {
             session.client.close_sessions().await;
             filled?;
         }
-        super::raise_open_files_limit();
+        runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let report = bench::run(plan, show_progress).await;
         if let Some(rejected) = report.rejected {

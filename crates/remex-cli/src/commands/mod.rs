@@ -1,48 +1,67 @@
-//! The commands, each in its own file or directory.
+//! The commands, grouped by subject. Each command has its own file or folder, with its options and its help.
+//!
+//! A new command needs a variant of [`Command`] and a line in [`FRONT_PAGE`]. No command imports this module.
 
-mod announce;
-pub(crate) mod audit;
-mod audit_file;
-pub(crate) mod auth;
-pub(crate) mod bench;
-mod cause;
-pub(crate) mod cert;
-pub(crate) mod cluster;
-pub(crate) mod del;
-pub(crate) mod dev;
-pub(crate) mod elect;
-mod expiry;
-mod foreign_files;
-pub(crate) mod get;
-pub(crate) mod health;
-pub(crate) mod imitate;
-mod join;
-pub(crate) mod lease;
-pub(crate) mod lock;
-pub(crate) mod ls;
-mod peers;
-pub(crate) mod put;
-pub(crate) mod quota;
-mod secure;
-pub(crate) mod serve;
-pub(crate) mod settings;
-pub(crate) mod snapshot;
-pub(crate) mod status;
-pub(crate) mod touch;
-pub(crate) mod txn;
-pub(crate) mod version;
-pub(crate) mod watch;
+mod bench;
+mod cluster;
+mod data;
+mod run;
+mod security;
+mod version;
 
-use std::io;
-use std::path::Path;
+use clap::{Parser, Subcommand};
 
-use remex::offline::NewCluster;
-use tokio::runtime::{Builder, Runtime};
+use crate::options::Globals;
+use crate::runtime::{block_on, interruptible};
+use crate::terminal::exit::Failure;
+use crate::terminal::front_page::FRONT_PAGE;
 
-use crate::cli::{Cli, Command, Globals};
-use crate::exit::{Exit, Failure};
-use crate::output::{self, Format};
-use crate::shell;
+/// The command line.
+#[derive(Debug, Parser)]
+#[command(
+    name = "remex",
+    version,
+    help_template = FRONT_PAGE,
+    disable_help_subcommand = true,
+    subcommand_required = true,
+    arg_required_else_help = true,
+    infer_long_args = false
+)]
+pub(crate) struct Cli {
+    #[command(flatten)]
+    pub(crate) globals: Globals,
+    #[command(subcommand)]
+    command: Command,
+}
+
+/// The commands.
+#[derive(Debug, Subcommand)]
+enum Command {
+    Serve(run::serve::Serve),
+    Dev(run::dev::Dev),
+    As(run::imitate::As),
+    Get(data::get::Get),
+    Put(data::put::Put),
+    Del(data::del::Del),
+    Ls(data::ls::Ls),
+    Watch(data::watch::Watch),
+    Txn(data::txn::Txn),
+    Lock(data::lock::Lock),
+    Elect(data::elect::Elect),
+    Touch(data::touch::Touch),
+    Lease(data::lease::Lease),
+    Status(cluster::status::Status),
+    Health(cluster::health::Health),
+    Cluster(cluster::membership::Cluster),
+    Settings(cluster::settings::Settings),
+    Snapshot(cluster::snapshot::Snapshot),
+    Auth(security::auth::Auth),
+    Audit(security::audit::Audit),
+    Quota(security::quota::Quota),
+    Cert(security::cert::Cert),
+    Bench(bench::Bench),
+    Version(version::Version),
+}
 
 /// Runs the command of a command line.
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
@@ -76,80 +95,34 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     result.map_err(|failure| globals.tls.complete_hint(failure))
 }
 
-/// Runs a command until it returns or the user presses Ctrl-C.
-fn interruptible(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    block_on(async {
-        tokio::select! {
-            result = work => result,
-            _ = tokio::signal::ctrl_c() => Err(Failure::silent(Exit::Interrupted)),
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+    use crate::terminal::front_page;
+
+    #[test]
+    fn front_page_lists_exactly_the_existing_commands_and_options() {
+        let command = Cli::command();
+        command.clone().debug_assert();
+        let listed: Vec<&str> = front_page::commands().collect();
+        let existing: Vec<&str> = command.get_subcommands().map(clap::Command::get_name).collect();
+        assert_eq!(listed, existing);
+        for argument in command.get_arguments().filter_map(clap::Arg::get_long) {
+            assert!(FRONT_PAGE.contains(&format!("--{argument} ")), "--{argument} is not listed");
         }
-    })
-}
-
-/// Runs a command until it returns.
-fn block_on(work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
-    let runtime = runtime(Builder::new_current_thread().enable_all())?;
-    let result = runtime.block_on(work);
-    // A thread of the runtime may still wait for input on the terminal. `shutdown_background` does not wait for this
-    // thread.
-    runtime.shutdown_background();
-    result
-}
-
-fn runtime(builder: &mut Builder) -> Result<Runtime, Failure> {
-    builder.build().map_err(|error| {
-        Failure::new(Exit::Failure, format!("cannot start the threads of this program: {error}"))
-    })
-}
-
-/// Raises the limit for open files to the highest allowed value. The usual limit of 1,024 allows few connections.
-fn raise_open_files_limit() {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::debug!(%error, "cannot raise the limit for open files");
     }
-}
 
-/// Checks that a snapshot can be read. A missing file is a usage error, not a damaged snapshot. A snapshot is
-/// read several times, so it cannot be a pipe.
-fn check_snapshot_file(file: &Path) -> Result<(), Failure> {
-    let opened = match std::fs::metadata(file) {
-        Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
-        Ok(_) => std::fs::File::open(file).map(drop),
-        Err(error) => Err(error),
-    };
-    opened.map_err(|error| {
-        Failure::usage(format!("cannot read {}: {error}", file.display())).hint(
-            "use the file of a saved snapshot; for examples, run: remex snapshot verify --help",
-        )
-    })
-}
-
-/// Prints the result of `remex snapshot restore` or `remex cluster recover`: the new cluster in `data_dir`, and how
-/// to start its node.
-fn print_created(
-    created: &NewCluster,
-    data_dir: &Path,
-    format: Format,
-    globals: &Globals,
-) -> Result<(), Failure> {
-    let NewCluster { cluster, node, name, revision, index, .. } = created;
-    if format == Format::Json {
-        return output::json(&serde_json::json!({
-            "cluster_id": cluster.to_string(),
-            "node_id": node.to_string(),
-            "name": name,
-            "revision": revision.get(),
-            "index": index.get(),
-        }));
+    #[test]
+    fn help_of_every_command_ends_with_examples() {
+        fn check(command: &mut clap::Command) {
+            let help = command.render_help().to_string();
+            let examples = help.rfind("Examples:").unwrap_or_else(|| panic!("{help}"));
+            assert!(help[examples..].contains("  remex "), "{help}");
+            assert!(help[examples..].lines().skip(1).all(|line| line.starts_with("  ")), "{help}");
+            command.get_subcommands_mut().for_each(check);
+        }
+        Cli::command().get_subcommands_mut().for_each(check);
     }
-    output::line(&cluster.to_string())?;
-    let data_dir = shell::quoted(&data_dir.display().to_string());
-    globals.note(&format!(
-        "{name} is the only member of the new cluster {cluster}, at revision {revision}."
-    ));
-    globals.note(&format!("To start {name}: remex serve --name {name} --data-dir {data_dir}"));
-    globals.note("To add another node, with an empty data directory: remex serve --join ADDR");
-    Ok(())
 }

@@ -2,9 +2,9 @@
 
 use clap::Args;
 
-use crate::cli::Globals;
-use crate::exit::Failure;
-use crate::output::{self, Format};
+use crate::options::Globals;
+use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
 
 /// Print the version
 #[derive(Debug, Args)]

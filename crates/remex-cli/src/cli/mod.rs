@@ -1,0 +1,38 @@
+//! Parses the command line, and explains usage errors.
+
+mod mistake;
+
+use std::ffi::OsString;
+use std::process::ExitCode;
+
+use clap::Parser;
+use clap::error::ErrorKind;
+
+use crate::commands::Cli;
+use crate::terminal::exit::Exit;
+use crate::terminal::output;
+
+/// Parses the command line. If there is no command to run, prints the help, the version or the usage error, and
+/// returns the exit code as an error.
+pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
+    let mut args: Vec<OsString> = args.into_iter().collect();
+    // `remex help COMMAND` is the same as `remex COMMAND --help`.
+    if args.get(1).is_some_and(|first| first == "help") {
+        args.remove(1);
+        args.push("--help".into());
+    }
+    Cli::try_parse_from(&args).map_err(|error| match error.kind() {
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+            let written = output::write(error.render().to_string().as_bytes());
+            written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
+        }
+        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+            output::note(error.render().to_string().trim_end());
+            Exit::Usage.into()
+        }
+        _ => {
+            mistake::lines(&error, &args).iter().for_each(|line| output::note(line));
+            Exit::Usage.into()
+        }
+    })
+}

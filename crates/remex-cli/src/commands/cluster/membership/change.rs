@@ -1,0 +1,169 @@
+//! `remex cluster add|remove|promote|demote|transfer`: changes of the membership and the leader.
+
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{
+    AddMember, Call, ChangeMember, Leader, Member, Outcome, Response, Transfer as TransferOptions,
+};
+
+use crate::options::Globals;
+use crate::session::{self, REQUEST_TIMEOUT, Session};
+use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
+
+/// Time limit of a membership change, if `--timeout` is not given. A node responds within 30 seconds.
+const CHANGE_TIMEOUT: Duration = Duration::from_secs(35);
+
+/// Add a node to the cluster
+#[derive(Debug, Args)]
+#[command(after_help = "\
+The node must run with --wait, or be the only node of a cluster without any write. The node joins as
+a learner, which receives all writes but does not vote. Once the node has caught up, it becomes a
+voter. Adding a member again changes nothing.
+
+Output formats: value (default): name, id and role; json (the object of the API).
+
+Examples:
+  remex cluster add 10.0.0.4:7481
+  remex cluster add http://10.0.0.4:7480
+  remex cluster add 10.0.0.4:7481 --name n4
+  remex cluster add 10.0.0.9:7481 --learner")]
+pub(crate) struct Add {
+    /// Peer address of the node (HOST:PORT), or its URL for clients (http://HOST:PORT)
+    peer_addr: String,
+    /// Refuse the node if it has another name
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+    /// Keep the node a learner
+    #[arg(long)]
+    learner: bool,
+    /// Add the node even if too few voters would be reachable for a quorum
+    #[arg(long)]
+    force: bool,
+}
+
+impl Add {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let session = Session::open(globals)?;
+        let peer_address = match session::client_endpoint(&self.peer_addr)? {
+            Some(node) => {
+                session::peer_address(&session.secured(node), session.time_left(REQUEST_TIMEOUT))
+                    .await?
+            }
+            None => self.peer_addr,
+        };
+        let add =
+            AddMember { peer_address, name: self.name, learner: self.learner, force: self.force };
+        let member = send(&session, &add.call()).await?;
+        if let Some(member) = member.filter(|member| member.role == "learner" && !self.learner) {
+            globals.note(&format!(
+                "{} is a learner and becomes a voter once it has caught up: remex cluster members",
+                member.name
+            ));
+        }
+        Ok(())
+    }
+}
+
+// The arguments of `remove`, `promote` and `demote`. This is no doc comment, because clap would print a doc comment
+// instead of the help of these commands.
+#[derive(Debug, Args)]
+pub(crate) struct Change {
+    /// Name or id of the member
+    name: String,
+    /// Change the member even if too few voters would be reachable for a quorum
+    #[arg(long)]
+    force: bool,
+}
+
+impl Change {
+    pub(crate) async fn remove(self, globals: &Globals) -> Result<(), Failure> {
+        if let Some(Member { name, pending, .. }) = self.send(ChangeMember::remove, globals).await?
+        {
+            globals.note(&match pending {
+                true => format!("{name} was removed from the cluster before its node had started"),
+                false => format!("{name} is no longer a member of the cluster, so its node stops"),
+            });
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn promote(self, globals: &Globals) -> Result<(), Failure> {
+        let member = self.send(ChangeMember::promote, globals).await?;
+        if let Some(Member { name, .. }) = member.filter(|member| member.pending) {
+            globals.note(&format!("{name} becomes a voter once its node has joined and caught up"));
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn demote(self, globals: &Globals) -> Result<(), Failure> {
+        self.send(ChangeMember::demote, globals).await.map(drop)
+    }
+
+    async fn send(
+        self,
+        change: fn(String) -> ChangeMember,
+        globals: &Globals,
+    ) -> Result<Option<Member>, Failure> {
+        let change = change(self.name);
+        let change = if self.force { change.force() } else { change };
+        send(&Session::open(globals)?, &change.call()).await
+    }
+}
+
+/// Transfer leadership to another voter
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Without NAME, the voter with the most complete log becomes the leader. The command returns once the
+new leader is elected. Requests in progress finish, and new requests wait for the new leader.
+
+Output formats: value (default): name and term; json (the object of the API).
+
+Examples:
+  remex cluster transfer
+  remex cluster transfer n2")]
+pub(crate) struct Transfer {
+    /// Name or id of the voter
+    name: Option<String>,
+}
+
+impl Transfer {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let transfer = TransferOptions { to: self.name };
+        let response = request(&Session::open(globals)?, &transfer.call()).await?;
+        if format == Format::Json {
+            return output::document(&response.body);
+        }
+        let Leader { leader, name, term } = response.json()?;
+        let name = output::on_a_line(&name.unwrap_or(leader), 80);
+        output::line(&format!("{name} is now the leader, in term {term}"))
+    }
+}
+
+/// Sends a membership change and prints the changed member. Returns the member, unless the output is JSON.
+async fn send(session: &Session<'_>, call: &Call) -> Result<Option<Member>, Failure> {
+    let format = output::choose(session.globals.output, &[Format::Value, Format::Json])?;
+    let response = request(session, call).await?;
+    if format == Format::Json {
+        return output::document(&response.body).map(|()| None);
+    }
+    let member: Member = response.json()?;
+    let name = output::on_a_line(&member.name, 80);
+    output::line(&format!("{name} {} {}", member.id, member.role))?;
+    Ok(Some(member))
+}
+
+async fn request(session: &Session<'_>, call: &Call) -> Result<Response, Failure> {
+    session.send_within(call, CHANGE_TIMEOUT).await.map_err(|error| {
+        let is_unknown = error.status.is_none() && error.outcome == Outcome::Unknown;
+        let failure = Failure::from(error);
+        if !is_unknown {
+            return failure;
+        }
+        let members = session.globals.suggest("cluster members");
+        failure
+            .hint(format!("the membership change may have been applied; to check, run: {members}"))
+    })
+}

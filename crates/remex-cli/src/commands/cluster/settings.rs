@@ -1,0 +1,109 @@
+//! `remex settings`: shows and changes the settings of the cluster.
+
+use clap::Args;
+use remex_client::{Call, SettingAction};
+use remex_model::Setting;
+use serde_json::Value;
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Show or change settings that are equal on all nodes
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Without a value, prints the settings. A new value applies to all nodes at once, without a restart.
+The cluster stores the limits of its leader, usually when it is created. After that, nodes ignore
+options such as --max-value-bytes.
+
+  max-key-chars, max-value-bytes, max-request-bytes, max-batch-ops, max-txn-ops
+                      limits for requests
+  history-age         how long previous values stay readable, such as 24h
+  history-bytes       maximum size of all previous values, such as 1GiB
+  history-revisions   number of readable revisions
+  audit-keys          on: remex audit records changes of keys; also with --prefix
+  audit-values        on: these records contain the new values; also with --prefix
+  audit-age           how long audit records are kept; 90 days by default
+  audit-bytes         maximum size of each class of audit records; 64MiB by default
+
+With --prefix, a history setting applies to the keys with this prefix. It can only make their
+history shorter than the history of the store.
+
+Output formats: table (default on a terminal), json.
+
+Examples:
+  remex settings
+  remex settings max-value-bytes 1MiB
+  remex settings history-age 1h --prefix log/
+  remex settings history-age --prefix log/ --unset")]
+pub(crate) struct Settings {
+    /// Name of a setting
+    name: Option<String>,
+    /// New value
+    #[arg(conflicts_with = "unset")]
+    value: Option<String>,
+    /// Change the setting only for the keys with this prefix
+    #[arg(long, value_name = "PREFIX", requires = "name")]
+    prefix: Option<String>,
+    /// Restore the default, or remove the value for --prefix
+    #[arg(long, requires = "name")]
+    unset: bool,
+}
+
+impl Settings {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
+        let session = Session::open(globals)?;
+        let Some(name) = self.name else {
+            let response = session.send(&Call::settings()).await?;
+            return match format {
+                Format::Json => output::document(&response.body),
+                _ => output::write(table(&response.json()?).as_bytes()),
+            };
+        };
+        let action = match self.value {
+            Some(value) => SettingAction::Set(value),
+            None if self.unset => SettingAction::Unset,
+            None => SettingAction::Show,
+        };
+        let is_shown = action != SettingAction::Unset;
+        let call = Call::setting(&name, self.prefix.as_deref(), action);
+        let response = session.send(&call).await.map_err(|error| {
+            // The node checks the name, because a newer node can have more settings than this program.
+            let is_unknown = error.status == Some(404) && Setting::from_name(&name).is_err();
+            match is_unknown || error.status == Some(400) {
+                true => Failure { exit: Exit::Usage, ..error.into() },
+                false => error.into(),
+            }
+        })?;
+        match format {
+            _ if !is_shown => Ok(()),
+            Format::Json => output::document(&response.body),
+            _ => output::line(&text(&response.json::<Value>()?["value"])),
+        }
+    }
+}
+
+fn table(all: &Value) -> String {
+    let mut lines = String::new();
+    let mut add = |prefix: &str, values: &Value| {
+        for (name, value) in values.as_object().into_iter().flatten() {
+            let value = text(value);
+            let line = match prefix {
+                "" => format!("{name:<18} {value}\n"),
+                prefix => format!("{name:<18} {value:<10} for keys with the prefix {prefix}\n"),
+            };
+            lines.push_str(&line);
+        }
+    };
+    add("", &all["settings"]);
+    for (prefix, values) in all["prefixes"].as_object().into_iter().flatten() {
+        add(prefix, values);
+    }
+    lines
+}
+
+fn text(value: &Value) -> String {
+    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+}

@@ -1,0 +1,82 @@
+//! `remex snapshot restore`: creates a new cluster from a snapshot.
+
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use remex::OpenError;
+use remex::offline::{self, NewCluster};
+
+use super::verify;
+use crate::options::Globals;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
+
+/// Create a new cluster of one node from a snapshot
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Creates a data directory with the data of the snapshot, for a new cluster with a new id. Start a
+node with this directory, then add other nodes with empty directories. No server is needed.
+
+Exit code 8 if the snapshot is damaged, 9 if the directory is not empty.
+Output formats: value (default): the id of the new cluster; json.
+
+Examples:
+  remex snapshot restore backup.snapshot --data-dir /var/lib/remex
+  remex snapshot restore backup.snapshot --data-dir ./restored --name n1
+  remex serve --data-dir ./restored")]
+pub(crate) struct Restore {
+    /// The snapshot
+    file: PathBuf,
+    /// Data directory to create
+    #[arg(long, value_name = "DIR")]
+    data_dir: PathBuf,
+    /// Name of the node [default: the host name]
+    #[arg(long, value_name = "NAME")]
+    name: Option<String>,
+}
+
+impl Restore {
+    pub(crate) fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        if let Some(name) = &self.name {
+            remex_model::check_node_name(name)
+                .map_err(|why| Failure::usage(format!("--name: '{name}' is invalid: {why}")))?;
+        }
+        verify::check_file(&self.file)?;
+        let restored = offline::restore(&self.file, &self.data_dir, self.name);
+        let created = restored.map_err(|error| match error {
+            OpenError::Recovery(message) => Failure::new(Exit::CheckFailed, message),
+            other => other.into(),
+        })?;
+        print_created(&created, &self.data_dir, format, globals)
+    }
+}
+
+/// Prints the result of `remex snapshot restore` or `remex cluster recover`: the new cluster in `data_dir`, and how
+/// to start its node.
+pub(crate) fn print_created(
+    created: &NewCluster,
+    data_dir: &Path,
+    format: Format,
+    globals: &Globals,
+) -> Result<(), Failure> {
+    let NewCluster { cluster, node, name, revision, index, .. } = created;
+    if format == Format::Json {
+        return output::json(&serde_json::json!({
+            "cluster_id": cluster.to_string(),
+            "node_id": node.to_string(),
+            "name": name,
+            "revision": revision.get(),
+            "index": index.get(),
+        }));
+    }
+    output::line(&cluster.to_string())?;
+    let data_dir = shell::quoted(&data_dir.display().to_string());
+    globals.note(&format!(
+        "{name} is the only member of the new cluster {cluster}, at revision {revision}."
+    ));
+    globals.note(&format!("To start {name}: remex serve --name {name} --data-dir {data_dir}"));
+    globals.note("To add another node, with an empty data directory: remex serve --join ADDR");
+    Ok(())
+}

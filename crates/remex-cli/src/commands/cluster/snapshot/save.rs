@@ -1,0 +1,151 @@
+//! `remex snapshot save`: downloads a snapshot, and replaces the file only if the snapshot is complete.
+
+use std::fs::File;
+use std::io::{self, IsTerminal};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use remex_client::{SavedSnapshot, Snapshot};
+use tempfile::TempPath;
+use tokio::io::AsyncWrite;
+use tokio::time::timeout;
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Save the whole store to a file
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Clients can write during the download. The file is replaced only after the whole snapshot has
+arrived, matches its checksum and is synced to disk.
+
+The snapshot contains every acknowledged write, which requires a leader. After the loss of the
+quorum, --consistency stale saves the data of one node. The latest writes can be missing.
+
+Output formats: value (default): SHA-256 and file name, in the format of sha256sum; json. With -,
+standard output is the snapshot.
+
+Examples:
+  remex snapshot save backup.snapshot
+  remex snapshot save /var/backups/
+  remex snapshot save - | zstd > backup.snapshot.zst
+  remex snapshot save backup.snapshot -e http://10.0.0.2:7480")]
+pub(crate) struct Save {
+    /// File name, a directory (the node chooses the file name), or - for standard output
+    file: String,
+}
+
+impl Save {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let session = Session::open(globals)?;
+        let limit = globals.timeout.unwrap_or(Duration::MAX);
+        timeout(limit, self.save(&session, format)).await.unwrap_or_else(|_elapsed| {
+            let message = format!("the snapshot did not arrive within {limit:?}");
+            Err(Failure::new(Exit::Unavailable, message)
+                .hint("raise or omit --timeout; the default has no limit for the whole download"))
+        })
+    }
+
+    async fn save(&self, session: &Session<'_>, format: Format) -> Result<(), Failure> {
+        let globals = session.globals;
+        let limit = session.time_left(Snapshot::BEGIN_TIMEOUT);
+        let snapshot = session.client.snapshot_within(globals.consistency, limit).await;
+        let snapshot = snapshot.map_err(|error| {
+            let is_leaderless = error.code == "no_leader";
+            let failure = Failure::from(error);
+            match failure.hint.clone().filter(|_| is_leaderless) {
+                Some(hint) => failure.hint(format!(
+                    "{hint}; to save the data of this node, add --consistency stale"
+                )),
+                None => failure,
+            }
+        })?;
+        let revision = snapshot.revision;
+        let path = path(&self.file, &snapshot)?;
+        let saved = match self.file.as_str() {
+            "-" => receive(snapshot, &mut tokio::io::stdout(), globals).await?,
+            _ => save(snapshot, &path, globals).await?,
+        };
+        let sha256: String = saved.sha256.iter().map(|byte| format!("{byte:02x}")).collect();
+        let at = revision.map_or(String::new(), |revision| format!("revision {revision}, "));
+        globals.note(&format!("saved {at}{}, sha256 {sha256}", output::size(saved.bytes)));
+        let file = path.display().to_string();
+        match format {
+            _ if self.file == "-" => Ok(()),
+            Format::Json => output::json(&serde_json::json!({
+                "file": file, "bytes": saved.bytes, "revision": revision, "sha256": sha256,
+            })),
+            Format::Value | Format::Table | Format::Ndjson => {
+                output::line(&format!("{sha256}  {file}"))
+            }
+        }
+    }
+}
+
+/// Returns the path of the new file.
+fn path(file: &str, snapshot: &Snapshot) -> Result<PathBuf, Failure> {
+    let path = PathBuf::from(file);
+    if !path.is_dir() {
+        return Ok(path);
+    }
+    let name = snapshot.file_name.as_ref().ok_or_else(|| {
+        Failure::usage(format!("{file} is a directory"))
+            .hint("add a file name after the directory, because the node did not suggest a name")
+    })?;
+    Ok(path.join(name))
+}
+
+/// Writes the snapshot to a temporary file and renames it.
+async fn save(
+    snapshot: Snapshot,
+    path: &Path,
+    globals: &Globals,
+) -> Result<SavedSnapshot, Failure> {
+    let failed = |error: io::Error| {
+        Failure::new(Exit::Failure, format!("cannot write {}: {error}", path.display()))
+            .hint("name a file in a directory that is writable and has enough disk space")
+    };
+    let directory = match path.parent() {
+        Some(parent) if !parent.as_os_str().is_empty() => parent,
+        _ => Path::new("."),
+    };
+    // The temporary file is in the same directory as the snapshot, because a file cannot be renamed to another disk.
+    // The file is deleted after any error, also after Ctrl-C.
+    let temporary =
+        tempfile::Builder::new().prefix(".remex-").suffix(".part").tempfile_in(directory);
+    let (file, temporary) = temporary.map_err(failed)?.into_parts();
+    let mut file = tokio::fs::File::from_std(file);
+    let saved = receive(snapshot, &mut file, globals).await?;
+    finish(&file.into_std().await, temporary, path, directory).map_err(failed)?;
+    Ok(saved)
+}
+
+/// Syncs the file, renames it, and syncs the directory.
+fn finish(file: &File, temporary: TempPath, path: &Path, directory: &Path) -> io::Result<()> {
+    file.sync_all()?;
+    temporary.persist(path).map_err(|error| error.error)?;
+    File::open(directory)?.sync_all()
+}
+
+/// Writes the snapshot to `out`, with a progress bar on a terminal.
+async fn receive(
+    snapshot: Snapshot,
+    out: &mut (impl AsyncWrite + Unpin),
+    globals: &Globals,
+) -> Result<SavedSnapshot, Failure> {
+    let bar = if globals.quiet || !io::stderr().is_terminal() {
+        ProgressBar::hidden()
+    } else {
+        let template = "{bar:30} {bytes} of {total_bytes}, {bytes_per_sec}, {eta} left";
+        let style = ProgressStyle::with_template(template).expect("the template is valid");
+        ProgressBar::new(snapshot.bytes).with_style(style)
+    };
+    let saved = snapshot.write_to(out, |bytes| bar.set_position(bytes)).await;
+    bar.finish_and_clear();
+    Ok(saved?)
+}

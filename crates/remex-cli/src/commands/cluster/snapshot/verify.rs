@@ -1,0 +1,80 @@
+//! `remex snapshot verify`: checks a snapshot.
+
+use std::io;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use remex::offline;
+
+use crate::options::Globals;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Check the whole file for damage
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Reads the whole file and checks all checksums. No server is needed.
+
+Exit code 8 if the file is damaged, incomplete or not a snapshot.
+Output formats: table (default), json.
+
+Examples:
+  remex snapshot verify backup.snapshot
+  remex snapshot verify backup.snapshot -o json | jq .revision")]
+pub(crate) struct Verify {
+    /// The snapshot
+    file: PathBuf,
+}
+
+impl Verify {
+    pub(crate) fn run(self, globals: &Globals) -> Result<(), Failure> {
+        // Other commands print JSON if the output is a pipe. This command prints its table in that case, too.
+        let option = globals.output.or(Some(Format::Table));
+        let format = output::choose(option, &[Format::Table, Format::Json])?;
+        check_file(&self.file)?;
+        let summary = offline::verify(&self.file).map_err(|error| {
+            let message = format!("{} is not a valid snapshot: {error}", self.file.display());
+            Failure::new(Exit::CheckFailed, message)
+                .hint("save another snapshot: remex snapshot save FILE")
+        })?;
+        let header = &summary.header;
+        let members = header.membership.members();
+        let members: Vec<&str> = members.map(|(member, _)| member.name.as_str()).collect();
+        if format == Format::Json {
+            return output::json(&serde_json::json!({
+                "cluster_id": header.cluster.to_string(),
+                "revision": header.revision.get(),
+                "index": header.index.get(),
+                "term": header.term.get(),
+                "members": members,
+                "rows": summary.rows,
+                "bytes": summary.bytes,
+            }));
+        }
+        let table = output::fields([
+            ("valid", "yes, all checksums match".to_owned()),
+            ("cluster", header.cluster.to_string()),
+            ("revision", header.revision.to_string()),
+            ("last entry", format!("{} of term {}", header.index, header.term)),
+            ("members", members.join(", ")),
+            ("rows", summary.rows.to_string()),
+            ("size", output::size(summary.bytes)),
+        ]);
+        output::write(table.as_bytes())
+    }
+}
+
+/// Checks that a snapshot can be read. A missing file is a usage error, not a damaged snapshot. A snapshot is
+/// read several times, so it cannot be a pipe.
+pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
+    let opened = match std::fs::metadata(file) {
+        Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
+        Ok(_) => std::fs::File::open(file).map(drop),
+        Err(error) => Err(error),
+    };
+    opened.map_err(|error| {
+        Failure::usage(format!("cannot read {}: {error}", file.display())).hint(
+            "use the file of a saved snapshot; for examples, run: remex snapshot verify --help",
+        )
+    })
+}

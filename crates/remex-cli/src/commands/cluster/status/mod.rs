@@ -1,0 +1,396 @@
+//! `remex status`: shows the leader, the members, and how many more voters may fail.
+
+mod cause;
+mod expiry;
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{Call, Cluster, Endpoint, Error, Member, Response};
+
+pub(crate) use self::cause::Cause;
+use super::membership::{ago, table};
+use crate::options::Globals;
+use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
+
+/// After this time without a message, a member counts as down.
+const SILENCE_MAX_MS: u64 = 5_000;
+/// A member that lacks more log entries than this number counts as lagging.
+const LAG_MAX: u64 = 10_000;
+
+/// Time limit of the requests to other nodes. They only add details to the response of the first node.
+const FURTHER_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Show the leader, the members, and how many more may fail
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Sends a request to the endpoint and one to the leader, because only the leader knows the lag of the
+members. Lines that start with ! name a problem and a command that helps.
+
+Exit code 6 if no endpoint responds, 8 if the cluster has no leader or no quorum.
+Output formats: table (default on a terminal), json (default otherwise, the object of the API).
+
+Examples:
+  remex status
+  remex status -e http://127.0.0.1:7490
+  remex status -o json | jq .quorum")]
+pub(crate) struct Status {}
+
+impl Status {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
+        let session = Session::open(globals)?;
+        let (mut cluster, mut response) = request(&session, REQUEST_TIMEOUT).await?;
+        // A node that was removed or waits for an invitation knows no cluster. Then the other endpoints are queried.
+        let mut others = globals.endpoints()?;
+        others.retain(|endpoint| endpoint.to_string() != response.endpoint);
+        for endpoint in others.into_iter().filter(|_| cluster.id.is_none()) {
+            let other = session.elsewhere(endpoint)?;
+            if let Ok((known, from)) = request(&other, FURTHER_TIMEOUT).await
+                && known.id.is_some()
+            {
+                (cluster, response) = (known, from);
+                break;
+            }
+        }
+        let leader = cluster.members.iter().find(|member| member.leader);
+        let leader = leader.filter(|leader| leader.client_url != response.endpoint);
+        if let Some(Ok(leader)) = leader.map(|leader| leader.client_url.parse::<Endpoint>()) {
+            match request(&session.elsewhere(leader)?, FURTHER_TIMEOUT).await {
+                // A node that has just lost its data belongs to no cluster, so its response is ignored.
+                Ok((known, _)) if known.id != cluster.id => {}
+                Ok(answer) => (cluster, response) = answer,
+                Err(error) => globals.note(&format!(
+                    "the leader does not respond, so the lag of the members is unknown: {}",
+                    error.problem.detail
+                )),
+            }
+        }
+        let cause = Cause::find(&cluster, &response.endpoint, &session).await;
+        let expiring = expiry::warnings(&cluster, &session).await;
+        if format == Format::Json {
+            expiring.iter().for_each(|line| globals.note(line));
+            output::document(&response.body)?;
+        } else {
+            let mut text = describe(&cluster, &cause, &response.endpoint, globals);
+            text.extend(expiring.iter().map(|line| format!("! {line}\n")));
+            output::write(shell::runnable(&text).as_bytes())?;
+        }
+        check(&cluster, &cause, globals)
+    }
+}
+
+async fn request(session: &Session<'_>, timeout: Duration) -> Result<(Cluster, Response), Error> {
+    let response = session.send_within(&Call::read("/v1/cluster"), timeout).await?;
+    Ok((response.json()?, response))
+}
+
+/// Returns an error if the cluster cannot accept writes.
+pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Result<(), Failure> {
+    let failed = |why: String| Failure::new(Exit::CheckFailed, why);
+    if cluster.id.is_none() {
+        let hint = cause
+            .waits_for
+            .as_deref()
+            .unwrap_or("add the node to a cluster, or start the node with --join");
+        return Err(failed("the node belongs to no cluster yet".to_owned()).hint(hint));
+    }
+    let quorum = cluster.quorum;
+    let state = format!("{} of {} voters reachable", quorum.reachable, quorum.voters);
+    if quorum.reachable < quorum.needed {
+        return Err(failed(format!("quorum lost: {state}, {} needed", quorum.needed))
+            .hint(restore_quorum(cluster, cause)));
+    }
+    if cluster.leader.is_none() {
+        return Err(failed(format!("no leader: {state}, an election is in progress"))
+            .hint(format!("wait for a leader: {}", globals.suggest("health --wait"))));
+    }
+    Ok(())
+}
+
+/// Returns the steps that restore the quorum. Without a quorum, the membership cannot change.
+fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
+    let is_stopped = |member: &&Member| {
+        member.role == "voter"
+            && silence(member).is_some()
+            && !cause.without_data.contains(&output::on_a_line(&member.name, 80))
+    };
+    let stopped = cluster.members.iter().filter(is_stopped);
+    let names: Vec<String> = stopped.map(|member| output::on_a_line(&member.name, 80)).collect();
+    let missing = cluster.quorum.needed.saturating_sub(cluster.quorum.reachable);
+    let step = match names.len() {
+        count if count < missing && !cause.without_data.is_empty() => {
+            let names = cause.without_data.join(", ");
+            format!("{names}: running without data; start with the data directory of this cluster")
+        }
+        0 => format!("start {missing} more of the voters"),
+        count if count <= missing => format!("start {}", names.join(" and ")),
+        _ if missing == 1 => format!("start {}", names.join(" or ")),
+        _ => format!("start {missing} of these nodes: {}", names.join(", ")),
+    };
+    format!("{step}; if they are lost permanently: remex cluster recover --help")
+}
+
+fn describe(cluster: &Cluster, cause: &Cause, endpoint: &str, globals: &Globals) -> String {
+    let leader = cluster.members.iter().find(|member| member.leader);
+    let fields = [
+        ("cluster", cluster.id.clone().unwrap_or_else(|| "none".to_owned())),
+        ("leader", leader.map_or("none".to_owned(), |leader| leader.name.clone())),
+        ("version", cluster.cluster_version.to_string()),
+        ("term", cluster.term.to_string()),
+        ("quorum", margin(cluster)),
+        ("seen by", endpoint.to_owned()),
+    ];
+    let tls = cluster.certificate.as_ref().map(|it| ("tls", expiry::describe(it)));
+    let mut text = output::fields(fields.into_iter().chain(tls));
+    text.push('\n');
+    text.push_str(&table(&cluster.members));
+    let problems = problems(cluster, cause, globals);
+    if !problems.is_empty() {
+        text.push('\n');
+        problems.iter().for_each(|problem| text.push_str(&format!("! {problem}\n")));
+    }
+    text
+}
+
+/// Returns one line per problem, with a command that helps.
+fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> {
+    if cluster.id.is_none() {
+        let address =
+            cluster.members.first().map_or("HOST:PORT", |node| node.peer_address.as_str());
+        let step = cause.waits_for.clone().unwrap_or_else(|| {
+            let address = output::on_a_line(address, 80);
+            format!("add it with remex cluster add {address} -e URL_OF_A_MEMBER, or start it with --join")
+        });
+        return vec![format!("this node belongs to no cluster yet: {step}")];
+    }
+    let mut lines = Vec::new();
+    let has_quorum = cluster.quorum.reachable >= cluster.quorum.needed;
+    if !has_quorum {
+        lines.push(format!("no writes are possible: {}", restore_quorum(cluster, cause)));
+    } else if cluster.leader.is_none() {
+        let wait = globals.suggest("health --wait");
+        lines.push(format!("no leader: an election is in progress; to wait for a leader: {wait}"));
+    }
+    if cluster.changing {
+        lines.push("a membership change is in progress; further changes must wait".to_owned());
+    }
+    for member in &cluster.members {
+        let name = output::on_a_line(&member.name, 80);
+        if cause.without_data.contains(&name) {
+            lines.push(format!("{name} runs, but has no data of this cluster"));
+        } else if let Some(silence) = silence(member) {
+            let is_unique = cluster.members.iter().filter(|it| it.name == member.name).count() == 1;
+            let id = if is_unique { &name } else { &member.id };
+            let remove = globals.suggest(&format!("cluster remove {id}"));
+            let removal = format!(", or if it is lost permanently: {remove}");
+            // Without a quorum, no member can be removed.
+            let removal = if has_quorum { removal } else { String::new() };
+            lines.push(format!("{name} {silence}; start it{removal}"));
+        }
+        if member.disk.is_some_and(|disk| disk.full) {
+            lines.push(format!("the disk of {name} is full: free disk space, or delete keys"));
+        }
+        if let Some(lag) = member.lag.filter(|lag| *lag > LAG_MAX) {
+            lines.push(format!("{name} lacks {lag} log entries; check its disk and its log"));
+        }
+    }
+    let versions: BTreeSet<&str> =
+        cluster.members.iter().filter_map(|member| member.version.as_deref()).collect();
+    if versions.len() > 1 {
+        let versions: Vec<&str> = versions.into_iter().collect();
+        lines.push(format!("the members run different versions: {}", versions.join(", ")));
+    }
+    lines
+}
+
+/// Returns since when a member has not responded. Returns `None` if it responds, or is a learner that has not started
+/// yet.
+fn silence(member: &Member) -> Option<String> {
+    match member.last_contact_ms {
+        None if member.pending && member.role == "voter" => Some("has not started yet".to_owned()),
+        None if member.pending => None,
+        None => Some("has never responded".to_owned()),
+        Some(ms) if ms > SILENCE_MAX_MS => Some(format!("last responded {}", ago(ms))),
+        Some(_) => None,
+    }
+}
+
+/// Describes how many more voters may fail.
+fn margin(cluster: &Cluster) -> String {
+    if cluster.id.is_none() {
+        return "none".to_owned();
+    }
+    let quorum = cluster.quorum;
+    let state = format!("{} of {} voters reachable", quorum.reachable, quorum.voters);
+    match quorum.reachable.checked_sub(quorum.needed) {
+        None => format!("LOST: {state}, {} needed", quorum.needed),
+        Some(0) if quorum.voters == 1 => format!("{state}; a single node: can lose none"),
+        Some(0) => format!("{state}; can lose none"),
+        Some(margin) => format!("{state}; can lose {margin} more"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::FromArgMatches;
+    use remex_client::Disk;
+
+    use super::*;
+
+    fn cluster(voters: usize, reachable: usize) -> Cluster {
+        let needed = voters / 2 + 1;
+        serde_json::from_value(serde_json::json!({
+            "id": "c1", "term": 7, "leader": "a1",
+            "quorum": {"voters": voters, "reachable": reachable, "needed": needed, "margin": null},
+            "members": [
+                {"id": "a1", "name": "n1", "role": "voter", "leader": true,
+                 "client_url": "http://h:1", "peer_address": "h:2", "version": "0.1.0",
+                 "match_index": 90, "lag": 0, "last_contact_ms": 0},
+                {"id": "a2", "name": "n2", "role": "learner", "leader": false, "client_url": "",
+                 "peer_address": "h:4", "version": null, "match_index": 80, "lag": 10,
+                 "last_contact_ms": null},
+            ],
+        }))
+        .unwrap()
+    }
+
+    fn globals(options: &[&str]) -> Globals {
+        let command = Globals::augment_args(clap::Command::new("remex").no_binary_name(true));
+        Globals::from_arg_matches(&command.get_matches_from(options)).unwrap()
+    }
+
+    #[test]
+    fn suggested_commands_use_the_same_endpoint() {
+        let globals = globals(&["-e", "http://10.0.0.1:7480"]);
+        let leaderless = Cluster { leader: None, ..cluster(3, 3) };
+        let text = problems(&leaderless, &Cause::default(), &globals).join("\n");
+        for command in ["remex health --wait", "remex cluster remove n2"] {
+            assert!(text.contains(&format!("{command} -e http://10.0.0.1:7480")), "{text}");
+        }
+        let hint = check(&leaderless, &Cause::default(), &globals).unwrap_err().hint.unwrap();
+        assert!(hint.ends_with("remex health --wait -e http://10.0.0.1:7480"), "{hint}");
+    }
+
+    #[test]
+    fn margin_tells_how_many_voters_may_fail() {
+        assert_eq!(margin(&cluster(3, 3)), "3 of 3 voters reachable; can lose 1 more");
+        assert_eq!(margin(&cluster(3, 2)), "2 of 3 voters reachable; can lose none");
+        assert_eq!(margin(&cluster(3, 1)), "LOST: 1 of 3 voters reachable, 2 needed");
+        assert_eq!(margin(&cluster(5, 5)), "5 of 5 voters reachable; can lose 2 more");
+        assert!(margin(&cluster(1, 1)).ends_with("a single node: can lose none"));
+    }
+
+    #[test]
+    fn check_fails_without_quorum_or_leader() {
+        assert_eq!(check(&cluster(3, 2), &Cause::default(), &globals(&[])), Ok(()));
+        assert_eq!(
+            check(&cluster(3, 1), &Cause::default(), &globals(&[])).unwrap_err().exit,
+            Exit::CheckFailed
+        );
+        let leaderless = Cluster { leader: None, ..cluster(3, 3) };
+        assert_eq!(
+            check(&leaderless, &Cause::default(), &globals(&[])).unwrap_err().exit,
+            Exit::CheckFailed
+        );
+    }
+
+    #[test]
+    fn problems_name_members_and_commands() {
+        let mut cluster = cluster(3, 3);
+        cluster.members[1].pending = true;
+        assert_eq!(
+            problems(&cluster, &Cause::default(), &globals(&[])),
+            Vec::<String>::new(),
+            "a pending learner does not have to respond"
+        );
+        cluster.members[1].role = "voter".to_owned();
+        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        assert!(text.starts_with("n2 has not started yet; start it"), "{text}");
+        cluster.members[1].role = "learner".to_owned();
+        cluster.members[1].pending = false;
+        cluster.members[1].last_contact_ms = Some(20);
+        assert_eq!(problems(&cluster, &Cause::default(), &globals(&[])), Vec::<String>::new());
+
+        cluster.changing = true;
+        cluster.members[0].disk = Some(Disk { full: true, ..Disk::default() });
+        cluster.members[1].last_contact_ms = Some(180_000);
+        cluster.members[1].lag = Some(LAG_MAX + 1);
+        cluster.members[1].version = Some("0.2.0".to_owned());
+        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        for part in [
+            "change is in progress",
+            "the disk of n1 is full",
+            "n2 last responded 3 min ago",
+            "remex cluster remove n2",
+            "n2 lacks 10001 log entries",
+            "0.1.0, 0.2.0",
+        ] {
+            assert!(text.contains(part), "no {part:?} in {text}");
+        }
+        cluster.quorum.reachable = 1;
+        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        assert!(text.contains("remex cluster recover"), "{text}");
+        assert!(!text.contains("remex cluster remove"), "impossible without a quorum: {text}");
+    }
+
+    #[test]
+    fn node_without_cluster_is_neither_started_nor_removed() {
+        let mut cluster = cluster(0, 0);
+        cluster.id = None;
+        cluster.leader = None;
+        cluster.members.remove(0);
+        let text = describe(&cluster, &Cause::default(), "http://h:3", &globals(&[]));
+        assert!(text.contains("quorum   none\n"), "{text}");
+        assert!(text.contains("\n! this node belongs to no cluster yet: add it"), "{text}");
+        assert!(text.contains("remex cluster add h:4 -e URL"), "{text}");
+        assert!(!text.contains("has never responded"), "{text}");
+        let failure = check(&cluster, &Cause::default(), &globals(&[])).unwrap_err();
+        assert_eq!(
+            (failure.exit, failure.message.as_str()),
+            (Exit::CheckFailed, "the node belongs to no cluster yet")
+        );
+    }
+
+    #[test]
+    fn describe_shows_leader_members_and_problems() {
+        let text = describe(&cluster(3, 3), &Cause::default(), "http://h:1", &globals(&[]));
+        assert!(text.contains("leader   n1\n"), "{text}");
+        assert!(text.contains("n2      a2  learner  -"), "{text}");
+        assert!(
+            text.ends_with(
+                "! n2 has never responded; start it, or if it is lost permanently: \
+            remex cluster remove n2\n"
+            ),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn node_without_cluster_shows_what_it_waits_for() {
+        let mut cluster = cluster(0, 0);
+        cluster.id = None;
+        let waits_for = Some("start the nodes at h:5".to_owned());
+        let cause = Cause { waits_for, ..Cause::default() };
+        let want = ["this node belongs to no cluster yet: start the nodes at h:5"];
+        assert_eq!(problems(&cluster, &cause, &globals(&[])), want);
+        let failure = check(&cluster, &cause, &globals(&[])).unwrap_err();
+        assert_eq!(failure.hint.as_deref(), Some("start the nodes at h:5"));
+    }
+
+    #[test]
+    fn members_without_data_need_their_data_directory() {
+        let mut cluster = cluster(3, 1);
+        cluster.members[1].role = "voter".to_owned();
+        let cause = Cause { without_data: vec!["n2".to_owned()], ..Cause::default() };
+        cluster.quorum.needed = 2;
+        let text = problems(&cluster, &cause, &globals(&[])).join("\n");
+        for part in ["n2: running without data", "recover --help", "n2 runs, but has no data"] {
+            assert!(text.contains(part), "no {part:?} in {text}");
+        }
+    }
+}

@@ -1,0 +1,108 @@
+//! `remex del`: deletes a key, or all keys under a prefix.
+
+use std::io::IsTerminal;
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{Delete, DeletePrefix, Deleted, Response};
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
+
+/// Time limit for deleting a prefix, if `--timeout` is not given. A million keys take many seconds.
+const PREFIX_TIMEOUT: Duration = Duration::from_secs(600);
+/// Maximum number of retries when a prefix is deleted.
+const PREFIX_RETRIES_MAX: u32 = 2;
+
+/// Delete a key, or all keys under a prefix
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Deleting a key that does not exist succeeds and prints: deleted 0
+
+--prefix counts the keys, asks for confirmation, and deletes the keys that exist at that time. Keys
+that are written during the deletion are kept. Without a terminal, --yes is required. The time limit
+is 10 minutes, or --timeout.
+
+Exit code 4 if the condition is not met, 9 if the deletion of a prefix was not confirmed.
+Output formats: value (default), json (the object of the API).
+
+Examples:
+  remex del app/config
+  remex del app/config --if-rev 42
+  remex del --prefix app/
+  remex del --prefix tmp/ --yes
+  remex del --prefix '' --yes")]
+pub(crate) struct Del {
+    /// The key
+    #[arg(required_unless_present = "prefix")]
+    key: Option<String>,
+    /// Delete only if the last write of the key has this revision
+    #[arg(long, value_name = "R", value_parser = crate::options::revision, conflicts_with = "prefix")]
+    if_rev: Option<u64>,
+    /// Delete all keys that start with P; '' deletes all keys
+    #[arg(long, value_name = "P", conflicts_with = "key")]
+    prefix: Option<String>,
+}
+
+impl Del {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let session = Session::open(globals)?;
+        let key = self.key.unwrap_or_default();
+        let response = match &self.prefix {
+            Some(prefix) => delete_prefix(&session, prefix).await?,
+            None => {
+                let delete = Delete { if_revision: self.if_rev, idempotency_key: None };
+                session.send(&delete.call(&key)?).await?
+            }
+        };
+        if format == Format::Json {
+            return output::document(&response.body);
+        }
+        let Deleted { deleted, .. } = response.json()?;
+        output::line(&format!("deleted {deleted}"))?;
+        if deleted == 0 && key.ends_with('/') {
+            let command = globals.suggest(&format!("del --prefix {}", shell::quoted(&key)));
+            globals.note(&format!(
+                "there is no key with this name; to delete all keys under it: {command}"
+            ));
+        }
+        Ok(())
+    }
+}
+
+async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, Failure> {
+    let delete = DeletePrefix { all: prefix.is_empty(), ..DeletePrefix::default() };
+    if !session.globals.yes {
+        let dry_run = DeletePrefix { dry_run: true, ..delete.clone() };
+        let counted = session.send(&dry_run.call(prefix)).await?;
+        let counted: Deleted = counted.json()?;
+        confirm(counted.deleted, prefix).await?;
+    }
+    // The time that the user needs to confirm must not count for `--timeout`, so a new client is created here. Without a
+    // quorum, the default number of retries would take a minute, because every attempt waits for a leader.
+    let mut globals = session.globals.clone();
+    globals.retries = globals.retries.min(PREFIX_RETRIES_MAX);
+    let session = Session::open(&globals)?;
+    Ok(session.send_within(&delete.call(prefix), PREFIX_TIMEOUT).await?)
+}
+
+/// Asks for confirmation on the terminal. Returns an error without a terminal.
+async fn confirm(count: u64, prefix: &str) -> Result<(), Failure> {
+    let keys = if count == 1 { "1 key".to_owned() } else { format!("{count} keys") };
+    let what = match prefix {
+        "" => format!("all {keys} of the store"),
+        prefix => format!("{keys} under '{}'", output::on_a_line(prefix, 200)),
+    };
+    if !std::io::stdin().is_terminal() {
+        return Err(Failure::new(
+            Exit::Protected,
+            format!("this command would delete {what}, which needs a confirmation"),
+        )
+        .hint("add --yes to delete the keys without confirmation"));
+    }
+    output::confirm(&format!("Delete {what}? [y/N] "), &["y", "yes"], "nothing was deleted").await
+}

@@ -1,0 +1,97 @@
+//! `remex elect`: takes part in an election, or follows it.
+
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{Lock, LockKey, Loss};
+use remex_model::units;
+use serde_json::json;
+
+use super::lock::signals::Signals;
+use super::lock::{REMOVED, holder_name, release};
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Become the leader of a group of processes, or follow its leaders
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Waits until this process is the leader, prints its value, and leads until it gets SIGTERM or Ctrl-C.
+At most one process at a time leads the election NAME.
+
+With --observe, prints the value of the current leader, and then of each new leader.
+
+Exit code 1 if the leadership is lost because the cluster does not confirm it. The process then exits
+before another process can lead.
+Output formats: value (default), ndjson (key, lease, fencing revision and value).
+
+Examples:
+  remex elect scheduler --value http://10.0.0.1:8080
+  remex elect scheduler --observe
+  remex elect scheduler --observe -o ndjson")]
+pub(crate) struct Elect {
+    /// The name of the election
+    name: String,
+    /// Text that other processes see while this process leads [default: host name and process id]
+    #[arg(long, value_name = "V")]
+    value: Option<String>,
+    /// Time after which another process can lead if this process or its machine fails
+    #[arg(long, value_name = "TIME", default_value = "30s", value_parser = units::positive_duration)]
+    ttl: Duration,
+    /// Print each leader, without becoming the leader
+    #[arg(long, conflicts_with_all = ["value", "ttl"])]
+    observe: bool,
+}
+
+impl Elect {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Ndjson])?;
+        let session = Session::open(globals)?;
+        if self.observe {
+            return observe(&session, &self.name, format).await;
+        }
+        let mut signals = Signals::listen()?;
+        let value = self.value.unwrap_or_else(holder_name);
+        let lock = Lock { wait: Duration::MAX, ttl: self.ttl, value: value.clone() };
+        let guard = signals.take_lock(&session.client, &self.name, &lock).await?;
+        let (key, lease) = (guard.key().to_owned(), guard.lease().to_owned());
+        print(&LockKey { key, lease, revision: guard.revision(), value }, format)?;
+        tokio::select! {
+            _signal = signals.next() => {
+                release(guard, &session).await;
+                Ok(())
+            }
+            loss = guard.wait_for_loss(guard.ttl() / 3) => {
+                if loss == Loss::Removed {
+                    let message = format!("this process no longer leads, because {REMOVED}");
+                    return Err(Failure::new(Exit::Failure, message));
+                }
+                let message = "the cluster does not confirm that this process leads";
+                Err(Failure::new(Exit::Failure, message)
+                    .hint(format!("check the cluster: {}", globals.suggest("status"))))
+            }
+        }
+    }
+}
+
+/// Prints the current leader and all later ones.
+async fn observe(session: &Session<'_>, name: &str, format: Format) -> Result<(), Failure> {
+    // The first request fails if the cluster is not available. Later, the client waits for the cluster.
+    let mut leader = session.client.lock_state(name).await?.holder;
+    loop {
+        if let Some(leader) = &leader {
+            print(leader, format)?;
+        }
+        let after = leader.map_or(0, |leader| leader.revision);
+        leader = Some(session.client.next_holder(name, after).await?);
+    }
+}
+
+fn print(leader: &LockKey, format: Format) -> Result<(), Failure> {
+    if format == Format::Value {
+        return output::line(&output::on_a_line(&leader.value, usize::MAX));
+    }
+    let LockKey { key, lease, revision, value } = leader;
+    output::json(&json!({ "key": key, "lease": lease, "revision": revision, "value": value }))
+}

@@ -1,0 +1,136 @@
+//! `remex ls`: lists keys.
+
+use clap::Args;
+use remex_client::{Item, List, Page};
+use serde_json::json;
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
+
+/// Maximum number of keys that `remex ls` reads with one request.
+const PAGE_KEYS_MAX: usize = 1000;
+/// Maximum number of characters that a table shows of a value.
+const VALUE_CHARS_MAX: usize = 60;
+
+/// List keys
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Lists all keys at one revision. Later writes do not change the list.
+
+Output formats: table (default on a terminal), ndjson (default otherwise), json (one object of the
+API per 1000 keys), value (one key per line).
+
+Examples:
+  remex ls
+  remex ls app/ --limit 20
+  remex ls --prefix app/
+  remex ls app/ --keys | wc -l
+  remex ls app/ -o ndjson | jq -r .key")]
+pub(crate) struct Ls {
+    /// List only keys that start with this prefix
+    prefix: Option<String>,
+    /// The same as PREFIX
+    #[arg(long = "prefix", value_name = "P", conflicts_with = "prefix")]
+    prefix_option: Option<String>,
+    /// Print only the keys, one per line
+    #[arg(long)]
+    keys: bool,
+    /// Stop after N keys
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
+}
+
+impl Ls {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let offered: &[Format] = if self.keys {
+            &[Format::Value, Format::Ndjson, Format::Json]
+        } else {
+            &[Format::Table, Format::Ndjson, Format::Json, Format::Value]
+        };
+        let format = output::choose(globals.output, offered)?;
+        let session = Session::open(globals)?;
+        let prefix = self.prefix.or(self.prefix_option).unwrap_or_default();
+        let mut rows = Vec::new();
+        let mut cursor = None;
+        let mut left = self.limit.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
+        while left > 0 {
+            let list = List {
+                limit: Some(left.min(PAGE_KEYS_MAX)),
+                cursor,
+                keys_only: self.keys || format == Format::Value,
+                without_count: format != Format::Json,
+                revision: None,
+                consistency: globals.consistency,
+            };
+            let response = session.send(&list.call(&prefix)).await?;
+            let page: Page = response.json()?;
+            match format {
+                Format::Json => output::document(&response.body)?,
+                Format::Value => output::write(keys(&page.items).as_bytes())?,
+                Format::Ndjson => output::write(lines(&page.items).as_bytes())?,
+                Format::Table => rows.extend(page.items.iter().map(row)),
+            }
+            left = left.saturating_sub(page.items.len());
+            cursor = page.next;
+            if cursor.is_none() {
+                break;
+            }
+        }
+        if format == Format::Table {
+            let count = rows.len();
+            let table = output::table(&["KEY", "REVISION", "VERSION", "VALUE"], rows);
+            output::write(table.as_bytes())?;
+            if cursor.is_some() {
+                globals.note(&format!("stopped after {count} keys (--limit); there are more"));
+            }
+        }
+        Ok(())
+    }
+}
+
+fn row(item: &Item) -> Vec<String> {
+    let value = item.value.as_ref().map_or("", |value| value.get());
+    vec![
+        item.key.to_string(),
+        item.revision.to_string(),
+        item.version.to_string(),
+        output::on_a_line(value, VALUE_CHARS_MAX),
+    ]
+}
+
+fn keys(items: &[Item]) -> String {
+    items.iter().map(|item| format!("{}\n", item.key)).collect()
+}
+
+/// Returns one JSON object per line. Values are copied, not parsed, so that numbers keep their digits.
+pub(super) fn lines(items: &[Item]) -> String {
+    let line = |item: &Item| {
+        let key = json!(item.key.to_string());
+        let value = item.value.as_ref().map_or(String::new(), |value| {
+            // Valid JSON has line breaks only between tokens, never inside a string.
+            format!("\"value\":{},", value.get().replace(['\n', '\r'], " "))
+        });
+        let (revision, version) = (item.revision, item.version);
+        format!("{{\"key\":{key},{value}\"revision\":{revision},\"version\":{version}}}\n")
+    };
+    items.iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lines_keep_digits_and_remove_line_breaks() {
+        let text = "{\"revision\":5,\"items\":[{\"key\":\"a\\n\\\"\",\"value\":{\n\"n\": 1.50},\
+                    \"revision\":4,\"version\":2},{\"key\":\"b\",\"revision\":5,\"version\":1}]}";
+        let page: Page = serde_json::from_str(text).unwrap();
+        assert_eq!(
+            lines(&page.items),
+            "{\"key\":\"a\\n\\\"\",\"value\":{ \"n\": 1.50},\"revision\":4,\"version\":2}\n\
+             {\"key\":\"b\",\"revision\":5,\"version\":1}\n"
+        );
+    }
+}

@@ -1,0 +1,132 @@
+//! `remex put`: writes a key.
+
+use std::io::Read;
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{KeyLease, Put as PutOptions, PutResult};
+use remex_model::units;
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Maximum number of bytes to read from a file or standard input. One more than the longest value, to detect
+/// a value that is too long.
+const READ_BYTES_MAX: u64 = remex_model::Limits::VALUE_BYTES_CEILING as u64 + 1;
+
+/// Write a key
+#[derive(Debug, Args)]
+#[command(after_help = "\
+A value that is valid JSON is stored as JSON, byte for byte. Any other value is stored as text or
+bytes. Two values are refused, because they are usually mistakes:
+- a value that starts like JSON but is invalid JSON; --raw stores it as text
+- an empty file or empty standard input; --allow-empty stores the empty value
+
+Prints the new revision on standard error. Exit code 4 if a condition is not met, 9 if the input is
+empty.
+
+With --ttl, the key gets a lease of its own and is deleted when the time has passed. To keep the key
+for longer: remex touch. A later put without --ttl or --lease removes the time limit.
+
+Output formats: value (default, prints nothing on standard output), json (the object of the API).
+
+Examples:
+  remex put app/config '{\"replicas\": 3}'
+  remex put app/logo @logo.png
+  date | remex put app/deployed -
+  remex put app/config '{\"replicas\": 5}' --if-rev 42
+  remex put lock/job mine --if-absent
+  remex put sessions/7 active --ttl 30s
+  remex put app/version 1.10 --raw")]
+pub(crate) struct Put {
+    /// The key
+    key: String,
+    /// The value, or @FILE to read a file, or - to read standard input
+    #[arg(allow_hyphen_values = true)]
+    value: String,
+    /// Write only if the last write of the key has this revision
+    #[arg(long, value_name = "R", value_parser = crate::options::revision, conflicts_with = "if_absent")]
+    if_rev: Option<u64>,
+    /// Write only if the key does not exist
+    #[arg(long)]
+    if_absent: bool,
+    /// Delete the key after this time, at least 2s
+    #[arg(long, value_name = "TIME", value_parser = units::positive_duration, conflicts_with = "lease")]
+    ttl: Option<Duration>,
+    /// Delete the key when this lease ends; see: remex lease --help
+    #[arg(long, value_name = "ID")]
+    lease: Option<String>,
+    /// Store the value as text or bytes, even if it is JSON
+    #[arg(long)]
+    raw: bool,
+    /// Accept an empty file or empty standard input
+    #[arg(long)]
+    allow_empty: bool,
+}
+
+impl Put {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let put = PutOptions {
+            if_revision: self.if_rev,
+            if_absent: self.if_absent,
+            lease: self.ttl.map(KeyLease::Ttl).or(self.lease.map(KeyLease::Id)),
+            content_type: self.raw.then(|| "application/octet-stream".to_owned()),
+            idempotency_key: None,
+        };
+        let value = read_value(self.value, self.allow_empty).await?;
+        let session = Session::open(globals)?;
+        let sent = session.send(&put.call(&self.key, value)?).await;
+        let response = sent.map_err(|error| match error.code == "invalid_json" {
+            // The hint in the server's response mentions an HTTP header, so a command line option replaces it.
+            true => {
+                Failure::from(error).hint("correct the value, or add --raw to store it as text")
+            }
+            false => error.into(),
+        })?;
+        if format == Format::Json {
+            return output::document(&response.body);
+        }
+        let result: PutResult = response.json()?;
+        globals.note(&format!("revision {}", result.revision));
+        Ok(())
+    }
+}
+
+/// Returns the value that `remex put` writes: `text`, the file in `@FILE`, or standard input for `-`. A separate thread
+/// reads standard input, so that Ctrl-C works.
+async fn read_value(text: String, allow_empty: bool) -> Result<Vec<u8>, Failure> {
+    let (value, source) = if text == "-" {
+        let read = || read(std::io::stdin().lock(), "standard input");
+        let value = tokio::task::spawn_blocking(read).await;
+        (value.expect("`read` does not panic")?, "standard input")
+    } else if let Some(path) = text.strip_prefix('@') {
+        let file = std::fs::File::open(path).map_err(|error| {
+            Failure::usage(format!("cannot read {path}: {error}"))
+                .hint("to store a value that starts with @, write it to a file or standard input")
+        })?;
+        (read(file, path)?, path)
+    } else {
+        return Ok(text.into_bytes());
+    };
+    if value.is_empty() && !allow_empty {
+        let message = format!("{source} is empty; nothing was written");
+        return Err(Failure::new(Exit::Protected, message)
+            .hint("check why the input is empty, or add --allow-empty to store an empty value"));
+    }
+    Ok(value)
+}
+
+fn read(source: impl Read, name: &str) -> Result<Vec<u8>, Failure> {
+    let mut value = Vec::new();
+    let read = source.take(READ_BYTES_MAX).read_to_end(&mut value);
+    read.map_err(|error| Failure::new(Exit::Failure, format!("cannot read {name}: {error}")))?;
+    if value.len() as u64 == READ_BYTES_MAX {
+        let message = format!("{name} is longer than {} bytes", READ_BYTES_MAX - 1);
+        return Err(Failure::new(Exit::Failure, message)
+            .hint("no server accepts longer values; split the value into several keys"));
+    }
+    Ok(value)
+}

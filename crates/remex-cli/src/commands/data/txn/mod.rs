@@ -1,0 +1,164 @@
+//! `remex txn`: executes a transaction.
+
+mod lines;
+
+use std::io::Read;
+
+use clap::Args;
+use remex_client::{Item, OperationResult, Transaction, TransactionResult};
+use remex_model::Limits;
+
+use super::ls;
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Maximum number of bytes to read. One more than the longest request, to detect a transaction that is too long.
+const READ_BYTES_MAX: u64 = Limits::REQUEST_BYTES_CEILING as u64 + 1;
+
+/// Write and read several keys at once, depending on conditions
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Reads the transaction from FILE or from standard input. This transaction takes a lock if it is free,
+and otherwise prints its owner:
+
+    if
+      lock absent
+    then
+      put lock me
+    else
+      get lock
+
+`then` is applied if all conditions after `if` hold, otherwise `else`. Each section can be omitted.
+All writes are applied together or not at all, and each key can be written only once.
+
+Conditions, one per line:
+  KEY exists                      also: KEY absent
+  KEY = VALUE                     also: != < >
+  KEY /replicas > 3               a part of a JSON value (JSON Pointer)
+  KEY revision = 42               also: create_revision, version, lease
+  --prefix P absent               no key starts with P; other conditions must hold for each key
+Operations, one per line:
+  put KEY VALUE                   VALUE is the rest of the line: JSON or text, as in remex put
+  del KEY                         also: del --prefix P
+  get KEY
+  ls PREFIX
+Lines that start with # are comments. For keys with spaces and for nested transactions, write the
+transaction in the JSON format of the HTTP API.
+
+Exit code 4 if a condition does not hold. Prints the revision on standard error.
+Exit code 1 if `then` was applied, but the response with the values that were read is lost.
+Output formats: value (default; the values that were read, one per line), ndjson (the keys that were
+read, one JSON object per line), json (the object of the API).
+
+Examples:
+  remex txn take-lock.txt
+  printf 'if lock = me\\nthen del lock\\n' | remex txn
+  remex txn -o json < transaction.json")]
+pub(crate) struct Txn {
+    /// The file with the transaction; - is standard input
+    #[arg(default_value = "-")]
+    file: String,
+}
+
+impl Txn {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format =
+            output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
+        let transaction = parse(&read(self.file).await?)?;
+        let session = Session::open(globals)?;
+        let response = session.send(&transaction.call()).await?;
+        let result = TransactionResult::from_response(&response)?;
+        let (revision, mut items) = (result.revision, Vec::new());
+        let is_complete = take_items(result.results, &mut items);
+        match format {
+            Format::Json => output::document(&response.body)?,
+            Format::Ndjson => output::write(ls::lines(&items).as_bytes())?,
+            Format::Value | Format::Table => output::write(values(&items).as_bytes())?,
+        }
+        if !is_complete && result.repeated {
+            let (exit, section) = match result.succeeded {
+                true => (Exit::Failure, "then"),
+                false => (Exit::ConditionFailed, "else"),
+            };
+            let message = format!(
+                "`{section}` was applied at revision {revision}, but its reads are lost, \
+                 because the request was retried"
+            );
+            return Err(Failure::new(exit, message).hint(
+                "do not repeat the transaction; for previous values, use remex get with --rev",
+            ));
+        }
+        if !is_complete {
+            globals
+                .note("the output is incomplete, because the transaction has read too many keys");
+        }
+        if result.succeeded {
+            globals.note(&format!("revision {revision}"));
+            return Ok(());
+        }
+        globals.note(&format!("a condition does not hold; revision {revision}"));
+        Err(Failure::silent(Exit::ConditionFailed))
+    }
+}
+
+/// Reads the file, or standard input for `-`. A separate thread reads, so that Ctrl-C works.
+async fn read(file: String) -> Result<String, Failure> {
+    let reading = tokio::task::spawn_blocking(move || {
+        let (name, mut text) = (if file == "-" { "standard input" } else { &*file }, String::new());
+        let read = if file == "-" {
+            std::io::stdin().lock().take(READ_BYTES_MAX).read_to_string(&mut text)
+        } else {
+            std::fs::File::open(&file)
+                .and_then(|file| file.take(READ_BYTES_MAX).read_to_string(&mut text))
+        };
+        match read {
+            Err(error) => Err(Failure::usage(format!("cannot read {name}: {error}"))),
+            Ok(length) if length as u64 == READ_BYTES_MAX => {
+                let max = READ_BYTES_MAX - 1;
+                Err(Failure::usage(format!("{name} is longer than {max} bytes"))
+                    .hint("split the transaction"))
+            }
+            Ok(_) => Ok(text),
+        }
+    });
+    reading.await.expect("reading does not panic")
+}
+
+/// Parses a transaction in the format of the API, or in lines.
+fn parse(text: &str) -> Result<Transaction, Failure> {
+    let hint = "repeat the command with --help to see an example";
+    if text.trim_start().starts_with('{') {
+        return serde_json::from_str(text).map_err(|error| {
+            Failure::usage(format!("the transaction is invalid: {error}")).hint(hint)
+        });
+    }
+    lines::parse(text).map_err(|error| Failure::usage(error).hint(hint))
+}
+
+/// Moves all keys that were read to `items`. Returns whether no keys are missing.
+fn take_items(results: Vec<OperationResult>, items: &mut Vec<Item>) -> bool {
+    let mut is_complete = true;
+    for result in results {
+        match result {
+            OperationResult::Get { items: read, more } => {
+                items.extend(read);
+                is_complete &= !more;
+            }
+            OperationResult::Txn { results, .. } => is_complete &= take_items(results, items),
+            OperationResult::Put { .. } | OperationResult::Delete { .. } => {}
+        }
+    }
+    is_complete
+}
+
+/// Returns one line per value. The API returns text as a JSON string, which is printed without its quotes.
+fn values(items: &[Item]) -> String {
+    let values = items.iter().filter_map(|item| item.value.as_ref());
+    let line = |value: &serde_json::value::RawValue| {
+        let text = serde_json::from_str(value.get());
+        text.unwrap_or_else(|_| value.get().to_owned()) + "\n"
+    };
+    values.map(|value| line(value)).collect()
+}

@@ -1,0 +1,194 @@
+//! `remex watch`: prints the changes of keys, or runs a command for each change.
+
+use std::io::ErrorKind;
+use std::process::Stdio;
+use std::time::Duration;
+
+use clap::Args;
+use remex_client::{Change, ChangeKind, Watch as WatchOptions, WatchEvent, WatchStream};
+use tokio::io::AsyncWriteExt;
+use tokio::time::{Instant, timeout_at};
+
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Print the changes of keys, or run a command for each change
+#[derive(Debug, Args)]
+#[command(after_help = "\
+Prints each change once and in order until you press Ctrl-C, or until --timeout. If the connection is
+lost, the watch continues on any node of --endpoint.
+
+With --exec, a shell runs CMD for each change, one at a time. Its standard input is the new value.
+Its variables are REMEX_WATCH_TYPE (put, delete or expire), REMEX_WATCH_KEY and REMEX_WATCH_REVISION.
+If CMD fails, the watch ends with exit code 1.
+
+Exit code 3 if the changes since --from are no longer stored, 6 if no node can be reached.
+Output formats: table (default on a terminal), ndjson or json (one event of the API per line).
+
+Examples:
+  remex watch app/config
+  remex watch --prefix app/ --initial
+  remex watch --prefix app/ --from 42 -o json | jq -r .key
+  remex watch app/config --types put --exec 'cat > app.json && systemctl reload app'")]
+pub(crate) struct Watch {
+    /// The keys
+    #[arg(required_unless_present_any = ["prefix", "start"])]
+    key: Vec<String>,
+    /// Watch all keys that start with this prefix; can be repeated
+    #[arg(long, value_name = "P")]
+    prefix: Vec<String>,
+    /// Watch the range of keys that begins with this key
+    #[arg(long, value_name = "KEY", requires = "end")]
+    start: Option<String>,
+    /// End of the range; this key is excluded
+    #[arg(long, value_name = "KEY", requires = "start")]
+    end: Option<String>,
+    /// Report only these kinds of changes: put, delete, expire
+    #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = change_kind)]
+    types: Vec<ChangeKind>,
+    /// Also print the previous value of each key
+    #[arg(long, conflicts_with = "exec")]
+    prev: bool,
+    /// Start with the changes of this revision instead of the next change
+    #[arg(long, value_name = "R", value_parser = crate::options::revision)]
+    from: Option<u64>,
+    /// Start with the existing keys
+    #[arg(long, conflicts_with = "from")]
+    initial: bool,
+    /// Run this shell command for each change
+    #[arg(long, value_name = "CMD")]
+    exec: Option<String>,
+}
+
+impl Watch {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format =
+            output::choose(globals.output, &[Format::Table, Format::Ndjson, Format::Json])?;
+        if let (Some(start), Some(end)) = (&self.start, &self.end)
+            && start >= end
+        {
+            return Err(Failure::usage(format!(
+                "--end '{end}' must be greater than --start '{start}'"
+            )));
+        }
+        let session = Session::open(globals)?;
+        let watch = WatchOptions {
+            keys: self.key,
+            prefixes: self.prefix,
+            range: self.start.zip(self.end).map(|(start, end)| start..end),
+            kinds: self.types,
+            from: self.from,
+            initial: self.initial,
+            previous: self.prev,
+        };
+        session.print_verbose(&watch.call());
+        let end = globals.timeout.map(|timeout| Instant::now() + timeout);
+        let mut stream = session.client.watch(watch).await.map_err(failure)?;
+        while let Some(event) = next(&mut stream, end, globals).await? {
+            match &self.exec {
+                Some(command) => execute(command, &event).await?,
+                None => print(&event, format)?,
+            }
+        }
+        Ok(())
+    }
+}
+
+fn change_kind(text: &str) -> Result<ChangeKind, &'static str> {
+    let mut kinds = [ChangeKind::Put, ChangeKind::Delete, ChangeKind::Expire].into_iter();
+    kinds.find(|kind| kind.to_string() == text).ok_or("it must be put, delete or expire")
+}
+
+/// Waits for the next event. Returns `None` at `end`. While no node can continue the watch, prints the reason and retries.
+async fn next(
+    stream: &mut WatchStream,
+    end: Option<Instant>,
+    globals: &Globals,
+) -> Result<Option<WatchEvent>, Failure> {
+    /// Longer than any process runs.
+    const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
+    let end = end.unwrap_or_else(|| Instant::now() + FOREVER);
+    let mut last_error = None;
+    loop {
+        match timeout_at(end, stream.next()).await {
+            Ok(Ok(event)) => return Ok(Some(event)),
+            Ok(Err(error)) if error.is_transient() => {
+                globals
+                    .note(&format!("the watch is interrupted, retrying: {}", error.problem.detail));
+                last_error = Some(error);
+            }
+            Ok(Err(error)) => return Err(failure(error)),
+            Err(_elapsed) => {
+                let error = last_error.filter(|_| stream.endpoint().is_none());
+                return error.map_or(Ok(None), |error| Err(failure(error)));
+            }
+        }
+    }
+}
+
+fn failure(error: remex_client::Error) -> Failure {
+    let is_compacted = error.code == "compacted";
+    let failure = Failure::from(error);
+    if is_compacted {
+        return failure.hint("to start with the existing keys, use --initial instead of --from");
+    }
+    failure
+}
+
+fn print(event: &WatchEvent, format: Format) -> Result<(), Failure> {
+    let line = |change: &Change| match format {
+        Format::Table => row(change),
+        Format::Json | Format::Ndjson | Format::Value => format!("{}\n", change.json),
+    };
+    output::write(event.changes.iter().map(line).collect::<String>().as_bytes())
+}
+
+fn row(change: &Change) -> String {
+    let Change { revision, kind, key, value, previous, .. } = change;
+    let value = value.as_ref().map_or("", |value| value.get());
+    let previous = previous.as_ref().and_then(|item| item.value.as_ref());
+    let previous = previous.map(|value| format!("  (was {value})")).unwrap_or_default();
+    let row = format!("{revision:<8}  {kind:<6}  {key}  {value}{previous}");
+    format!("{}\n", output::on_a_line(row.trim_end(), usize::MAX))
+}
+
+/// Runs a shell command for each change of an event.
+async fn execute(command: &str, event: &WatchEvent) -> Result<(), Failure> {
+    for change in &event.changes {
+        let (key, revision) = (change.key.to_string(), change.revision);
+        let failed = |reason: String| {
+            let message =
+                format!("the command for the change of {key} at revision {revision} {reason}");
+            // Existing keys are not in the order of their revisions, so `--from` would skip some of them.
+            let option = if event.is_initial {
+                "--initial".to_owned()
+            } else {
+                format!("--from {revision}")
+            };
+            Failure::new(Exit::Failure, message)
+                .hint(format!("to repeat this change, run the watch again with {option}"))
+        };
+        let cannot_run = |error| failed(format!("cannot run: {error}"));
+        let mut child = tokio::process::Command::new("/bin/sh")
+            .args(["-c", command])
+            .env("REMEX_WATCH_TYPE", change.kind.to_string())
+            .env("REMEX_WATCH_KEY", &key)
+            .env("REMEX_WATCH_REVISION", revision.to_string())
+            .stdin(Stdio::piped())
+            .spawn()
+            .map_err(cannot_run)?;
+        let mut input = child.stdin.take().expect("standard input is a pipe");
+        match input.write_all(&change.value_bytes()).await {
+            // A command does not have to read its input.
+            Err(error) if error.kind() != ErrorKind::BrokenPipe => return Err(cannot_run(error)),
+            Ok(()) | Err(_) => drop(input),
+        }
+        let status = child.wait().await.map_err(cannot_run)?;
+        if !status.success() {
+            return Err(failed(format!("failed ({status})")));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,195 @@
+//! Runs the nodes as child processes.
+//!
+//! A node stops when its standard input ends. `remex dev` closes the input to stop a node. If `remex dev` is
+//! killed, the system closes the input.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use clap::ColorChoice;
+use remex_client::{Call, Client, ClientTls, Endpoint};
+use tokio::io::{AsyncBufReadExt, AsyncRead, BufReader};
+use tokio::process::{Child, Command};
+use tokio::runtime::Builder;
+use tokio::sync::watch;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+use super::launch::{self, Cluster};
+use super::layout::Member;
+use crate::runtime;
+use crate::stop::{Input, Stop};
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::{output, shell};
+
+/// Time limit for the shutdown of a node.
+const STOP_MAX: Duration = Duration::from_secs(10);
+/// Time limit of a check whether a node is ready.
+const READY_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval of the checks whether a node is ready.
+const READY_INTERVAL: Duration = Duration::from_millis(50);
+/// ANSI codes that distinguish the nodes: cyan, yellow, green, magenta, blue.
+const COLORS: [u8; 5] = [36, 33, 32, 35, 34];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Order {
+    Run,
+    Stop,
+    Kill,
+}
+
+/// Runs the nodes until Ctrl-C, or until all nodes have exited. `data_note` tells the user what happens to the data.
+pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Result<(), Failure> {
+    let members = &cluster.layout.members;
+    let tls =
+        cluster.directory.cacert().map(|file| ClientTls::load(Some(&file), None)).transpose()?;
+    let runtime = runtime::build(Builder::new_current_thread().enable_all())?;
+    runtime.block_on(async {
+        let mut stop = Stop::listen(Input::Ignored)?.with_terminal();
+        let (order, orders) = watch::channel(Order::Run);
+        let mut nodes = JoinSet::new();
+        for (number, member) in members.iter().enumerate() {
+            let child = start(member, &launch::arguments(member, cluster))?;
+            let code = COLORS[number % COLORS.len()];
+            let prefix = output::colored(&format!("{} |", member.name), code, color);
+            nodes.spawn(supervise(prefix, child, orders.clone()));
+        }
+        let banner = banner(cluster, data_note);
+        let result = tokio::select! {
+            () = stop.requested() => Ok(()),
+            () = all_exited(&mut nodes) => {
+                Err(Failure::new(Exit::Failure, "all nodes have exited")
+                    .remedy("the log lines above show why the nodes exited"))
+            }
+            () = print_when_ready(cluster, tls, banner) => Ok(()),
+        };
+        order.send_replace(Order::Stop);
+        tokio::select! {
+            () = all_exited(&mut nodes) => {}
+            () = stop.requested() => {
+                order.send_replace(Order::Kill);
+                all_exited(&mut nodes).await;
+            }
+        }
+        result
+    })
+}
+
+/// Waits until all nodes have exited.
+async fn all_exited(nodes: &mut JoinSet<()>) {
+    while nodes.join_next().await.is_some() {}
+}
+
+fn start(member: &Member, arguments: &[String]) -> Result<Child, Failure> {
+    let failed =
+        |error| Failure::new(Exit::Failure, format!("cannot start {}: {error}", member.name));
+    let mut command = Command::new(std::env::current_exe().map_err(failed)?);
+    command.args(arguments).args(["--quiet", "--exit-with-parent"]);
+    launch::variables_per_node().for_each(|variable| {
+        command.env_remove(variable);
+    });
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        // Each node has its own process group. Otherwise Ctrl-C would send SIGINT to the nodes, too.
+        .process_group(0)
+        .kill_on_drop(true)
+        .spawn()
+        .map_err(failed)
+}
+
+fn banner(cluster: &Cluster, data_note: &str) -> String {
+    let members = &cluster.layout.members;
+    let mut text = String::from("\nThe cluster serves:\n");
+    for member in members {
+        let (url, peers) = (cluster.directory.url(member.client_port), member.peer_address());
+        text.push_str(&format!("  {}  {url}  (peers {peers})\n", member.name));
+        for (dialect, port) in &member.dialects {
+            text.push_str(&format!("      {dialect} on {}\n", cluster.directory.url(*port)));
+        }
+    }
+    let first = cluster.directory.url(members[0].client_port);
+    let other = cluster.directory.url(members[1 % members.len()].client_port);
+    let cacert = shell::cacert_option(cluster.directory.cacert().as_deref());
+    let program = shell::program();
+    text.push_str(&format!(
+        "Data: {} ({data_note})\nTry:\n  curl{cacert} -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
+         curl{cacert} -i {other}/v1/kv/hello\n  {program} status{}{cacert}\n",
+        cluster.directory.path,
+        shell::endpoint_option(&first),
+    ));
+    for (dialect, port) in &members[0].dialects {
+        text.push_str(&format!(
+            "  {}{cacert}\n",
+            (dialect.protocol().example)(&cluster.directory.url(*port))
+        ));
+    }
+    text.push_str("Ctrl-C stops the cluster.\n\n");
+    text
+}
+
+/// Prints the log of a node, and stops the node on request. Returns when the node has exited.
+async fn supervise(prefix: String, mut child: Child, mut orders: watch::Receiver<Order>) {
+    let input = child.stdin.take();
+    let log = child.stderr.take().map(|log| tokio::spawn(print_log(log, prefix.clone())));
+    let exited = tokio::select! {
+        exited = child.wait() => Some(exited),
+        _ = orders.wait_for(|order| *order != Order::Run) => None,
+    };
+    match exited {
+        Some(Ok(status)) => output::note(&format!(
+            "{prefix} this node exited unexpectedly ({status}); the other nodes continue"
+        )),
+        Some(Err(error)) => {
+            output::note(&format!("{prefix} cannot find out whether this node still runs: {error}"))
+        }
+        None => {
+            drop(input);
+            let has_exited = tokio::select! {
+                exited = timeout(STOP_MAX, child.wait()) => exited.is_ok(),
+                _ = orders.wait_for(|order| *order == Order::Kill) => false,
+            };
+            if !has_exited {
+                output::note(&format!("{prefix} this node did not stop in time and is killed"));
+                if let Err(error) = child.kill().await {
+                    output::note(&format!("{prefix} cannot kill this node: {error}"));
+                }
+            }
+        }
+    }
+    if let Some(log) = log {
+        // The last lines of the log may arrive after the exit.
+        log.await.ok();
+    }
+}
+
+async fn print_log(log: impl AsyncRead + Unpin, prefix: String) {
+    let mut lines = BufReader::new(log).lines();
+    loop {
+        match lines.next_line().await {
+            Ok(Some(line)) => output::note(&format!("{prefix} {line}")),
+            Ok(None) => return,
+            Err(error) => {
+                output::note(&format!(
+                    "{prefix} cannot read the log of this node any more: {error}"
+                ));
+                return;
+            }
+        }
+    }
+}
+
+/// Prints the banner once every node accepts requests. Never returns.
+async fn print_when_ready(cluster: &Cluster, tls: Option<ClientTls>, banner: String) {
+    for member in &cluster.layout.members {
+        let node: Endpoint =
+            cluster.directory.url(member.client_port).parse().expect("the URL of a port is valid");
+        let client = Client::for_node(node.with_optional_tls(tls.clone()), READY_TIMEOUT);
+        while client.send(&Call::read("/readyz")).await.is_err() {
+            sleep(READY_INTERVAL).await;
+        }
+    }
+    output::write(banner.as_bytes()).ok();
+    std::future::pending().await
+}

@@ -1,0 +1,5 @@
+//! Commands that run nodes. They all use [`crate::server`], in this process or in child processes.
+
+pub(super) mod dev;
+pub(super) mod imitate;
+pub(super) mod serve;

@@ -1,0 +1,251 @@
+//! `remex auth`: users, roles and tokens. Each subcommand sends one request.
+
+mod arguments;
+
+use std::io::Write;
+use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
+
+use clap::Args;
+use remex_client::{Call, Method, Response, Token};
+use remex_model::auth::{RECOVERY_FILE, TokenHash};
+use serde_json::{Value, json};
+
+use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction};
+use crate::options::Globals;
+use crate::options::credentials::{new_password, password};
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+
+/// Manage users, roles and tokens
+#[derive(Debug, Args)]
+#[command(
+    disable_help_subcommand = true,
+    after_help = "\
+A user has roles, and a role has permissions for keys. The role root allows everything.
+Tokens also work before `remex auth enable`, so running clients can get their tokens first.
+
+Output formats: value (default), json.
+
+Examples:
+  remex auth enable > root.token && export REMEX_TOKEN_FILE=root.token
+  remex auth role add app
+  remex auth role grant app read,write --prefix app/
+  remex auth user add shop --role app --no-password
+  remex auth token create shop > shop.token
+  remex auth check shop write app/config"
+)]
+pub(crate) struct Auth {
+    #[command(subcommand)]
+    action: Action,
+}
+
+impl Auth {
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Table, Format::Json])?;
+        let call = self.action.call().await?;
+        let response = match &self.action {
+            Action::Recover { data_dir } => recover(data_dir, &call, globals).await?,
+            _ => Session::open(globals)?.send(&call).await.map_err(|error| match error.status {
+                Some(400) => Failure { exit: Exit::Usage, ..error.into() },
+                Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
+                _ => error.into(),
+            })?,
+        };
+        let body: Value = response.json()?;
+        match format {
+            Format::Json => output::document(&response.body)?,
+            _ => self.action.print(&body, globals)?,
+        }
+        if body["allowed"] == false { Err(Failure::silent(Exit::Denied)) } else { Ok(()) }
+    }
+}
+
+impl Action {
+    async fn call(&self) -> Result<Call, Failure> {
+        Ok(match self {
+            Self::Enable => write(Method::POST, "enable"),
+            Self::Disable => write(Method::POST, "disable"),
+            Self::Recover { .. } => write(Method::POST, "recover"),
+            Self::Status => Call::read("/v1/auth/status"),
+            Self::Whoami => Call::read("/v1/auth/whoami"),
+            Self::Login { user, password_file, ttl } => {
+                let password = password(password_file.as_deref(), "Password:").await?;
+                let body = json!({ "user": user.as_str(), "password": password, "ttl": ttl });
+                write(Method::POST, "login").secret_body(body.to_string())
+            }
+            Self::Check { user, verb, keys } => {
+                let mut body = access(verb, keys);
+                body["user"] = user.as_str().into();
+                post("check", &body)
+            }
+            Self::User(action) => action.call().await?,
+            Self::Role(RoleAction::Add { role }) => {
+                post("roles", &json!({ "name": role.as_str() }))
+            }
+            Self::Role(RoleAction::Ls) => Call::read("/v1/auth/roles"),
+            Self::Role(RoleAction::Remove { role }) => {
+                write(Method::DELETE, &format!("roles/{role}"))
+            }
+            Self::Role(RoleAction::Grant { role, verbs, keys }) => {
+                post(&format!("roles/{role}/grant"), &access(verbs, keys))
+            }
+            Self::Role(RoleAction::Revoke { role, verbs, keys }) => {
+                post(&format!("roles/{role}/revoke"), &access(verbs, keys))
+            }
+            Self::Token(TokenAction::Create { user, ttl }) => {
+                post("tokens", &json!({ "user": user.as_str(), "ttl": ttl }))
+            }
+            Self::Token(TokenAction::Ls) => Call::read("/v1/auth/tokens"),
+            Self::Token(TokenAction::Revoke { id }) => {
+                let id = u64::from_str_radix(id, 16).map_err(|_invalid| {
+                    Failure::usage("the id of a token has 16 hexadecimal digits")
+                        .hint("list the ids: remex auth token ls")
+                })?;
+                write(Method::DELETE, &format!("tokens/{id:016x}"))
+            }
+        })
+    }
+
+    fn print(&self, body: &Value, globals: &Globals) -> Result<(), Failure> {
+        if let Some(token) = body["token"].as_str() {
+            output::line(token)?;
+            let [id, user, expires] = ["id", "user", "expires"].map(|field| text(&body[field]));
+            globals.note(&format!(
+                "The token {id} of {user} expires at {expires}. It is shown only once."
+            ));
+        }
+        let lines = match self {
+            Self::Enable => {
+                globals.note(&format!(
+                    "Users are enabled. Users with the role root: {}.",
+                    text(&body["root_users"])
+                ));
+                globals
+                    .note("Commands now need --token-file FILE, REMEX_TOKEN_FILE or REMEX_TOKEN.");
+                return Ok(());
+            }
+            Self::Status | Self::Disable => {
+                if body["enabled"] == true { "enabled\n" } else { "disabled\n" }.to_owned()
+            }
+            Self::Whoami => output::fields([
+                ("user", text(&body["user"])),
+                ("roles", text(&body["roles"])),
+                ("permissions", text(&body["permissions"])),
+                ("token", text(&body["token"]["id"])),
+                ("expires", text(&body["token"]["expires"])),
+            ]),
+            Self::Check { .. } => {
+                if body["enabled"] == false {
+                    globals.note("This decision applies only after: remex auth enable");
+                }
+                let decision = if body["allowed"] == true { "allowed" } else { "denied" };
+                format!("{decision}: {}\n", text(&body["reason"]))
+            }
+            Self::User(UserAction::Ls) => table(&body["users"], ["name", "roles", "has_password"]),
+            Self::Role(RoleAction::Ls) => {
+                let mut roles = body["roles"].clone();
+                for role in
+                    roles.as_array_mut().into_iter().flatten().filter(|it| it["name"] == "root")
+                {
+                    role["permissions"] = "everything".into();
+                }
+                table(&roles, ["name", "permissions"])
+            }
+            Self::Token(TokenAction::Ls) => {
+                table(&body["tokens"], ["id", "user", "created", "expires", "login"])
+            }
+            Self::Login { .. }
+            | Self::Recover { .. }
+            | Self::User(_)
+            | Self::Role(_)
+            | Self::Token(_) => return Ok(()),
+        };
+        output::write(lines.as_bytes())
+    }
+}
+
+impl UserAction {
+    async fn call(&self) -> Result<Call, Failure> {
+        Ok(match self {
+            Self::Add { user, roles, password_file, no_password } => {
+                let roles: Vec<_> = roles.iter().map(|role| role.as_str()).collect();
+                let mut body = json!({ "name": user.as_str(), "roles": roles });
+                if *no_password {
+                    return Ok(post("users", &body));
+                }
+                body["password"] = new_password(password_file.as_deref()).await?.into();
+                write(Method::POST, "users").secret_body(body.to_string())
+            }
+            Self::Ls => Call::read("/v1/auth/users"),
+            Self::Remove { user } => write(Method::DELETE, &format!("users/{user}")),
+            Self::Passwd { user, password_file, current } => {
+                let mut body = json!({});
+                if *current {
+                    body["current_password"] = password(None, "Current password:").await?.into();
+                }
+                body["password"] = new_password(password_file.as_deref()).await?.into();
+                write(Method::PUT, &format!("users/{user}/password")).secret_body(body.to_string())
+            }
+            Self::Grant { user, role } => write(Method::PUT, &format!("users/{user}/roles/{role}")),
+            Self::Revoke { user, role } => {
+                write(Method::DELETE, &format!("users/{user}/roles/{role}"))
+            }
+        })
+    }
+}
+
+/// Writes the hash of a random token to the data directory, and sends the request with this token.
+async fn recover(data_dir: &Path, call: &Call, globals: &Globals) -> Result<Response, Failure> {
+    let secret = remex::new_token().map_err(|error| Failure::new(Exit::Failure, error.detail))?.0;
+    let session = Session::with_token(globals, &Token::new(&secret)?)?;
+    let path = data_dir.join(RECOVERY_FILE);
+    let written = tempfile::NamedTempFile::new_in(data_dir).and_then(|mut file| {
+        file.write_all(&TokenHash::of(secret.as_bytes()).0)?;
+        // The node may run under another account. The hash is not a secret.
+        file.as_file().set_permissions(PermissionsExt::from_mode(0o644))?;
+        Ok(file.persist(&path)?)
+    });
+    written.map_err(|error| {
+        Failure::new(Exit::Failure, format!("cannot write {}: {}", path.display(), error.kind()))
+            .hint("run the command as the owner of the node's data directory, and name it with --data-dir")
+    })?;
+    let response = session.send(call).await;
+    // A node that has accepted the file has removed it.
+    std::fs::remove_file(&path).ok();
+    Ok(response?)
+}
+
+fn write(method: Method, path: &str) -> Call {
+    Call::write(method, format!("/v1/auth/{path}"))
+}
+
+fn post(path: &str, body: &Value) -> Call {
+    write(Method::POST, path).body(body.to_string())
+}
+
+fn access(verb: &str, keys: &Keys) -> Value {
+    let mut body = json!(keys);
+    body["verb"] = verb.into();
+    body
+}
+
+fn table<const N: usize>(items: &Value, fields: [&str; N]) -> String {
+    let rows =
+        items.as_array().into_iter().flatten().map(|item| fields.map(|it| text(&item[it])).into());
+    output::table(&fields.map(str::to_uppercase).each_ref().map(String::as_str), rows.collect())
+}
+
+/// Returns a field of a response for people.
+fn text(value: &Value) -> String {
+    match value {
+        Value::String(text) => output::on_a_line(text, usize::MAX),
+        Value::Array(items) if !items.is_empty() => {
+            items.iter().map(text).collect::<Vec<_>>().join(", ")
+        }
+        Value::Object(_) => text(&value["description"]),
+        Value::Null | Value::Array(_) => "-".to_owned(),
+        Value::Bool(_) | Value::Number(_) => value.to_string(),
+    }
+}

@@ -1,0 +1,195 @@
+//! Messages of a node on standard output: what the node waits for, and its banner once it serves.
+
+use std::io::{self, IsTerminal};
+use std::net::{Ipv4Addr, SocketAddr};
+use std::time::Duration;
+
+use remex::{Config, Node};
+use remex_dialects::Dialect;
+use remex_http::Listener;
+use remex_http::mount::Protocol;
+use remex_model::Admin;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use crate::terminal::{output, shell};
+
+/// After this time, a node that does not serve yet prints what it waits for.
+const START_MAX: Duration = Duration::from_secs(1);
+/// Interval of checks whether the node serves requests, until [`START_MAX`].
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+/// Interval of checks whether the node serves requests, after [`START_MAX`]. It is longer, because a node can wait
+/// for days.
+const CHECK_INTERVAL_MAX: Duration = Duration::from_millis(250);
+
+/// What a node waits for, and what the user can do.
+type Wait = (&'static str, String);
+
+/// Prints the banner once the node serves. Until then, prints what the node waits for.
+pub(super) fn announce(
+    tasks: &mut JoinSet<()>,
+    node: &Node,
+    config: &Config,
+    is_member: bool,
+    addresses: &Addresses,
+) {
+    let (admin, peers) = (node.admin(), node.peer_address());
+    let text = banner(config, peers, addresses);
+    let address = config.peer_advertise.clone().unwrap_or_else(|| peers.to_string());
+    // The only voter of a cluster does not wait for other nodes.
+    let is_alone = admin.cluster().quorum.voters == 1;
+    let wait = if is_alone { None } else { wait_at_start(config, is_member, &address) };
+    // Writing the banner fails only if the parent process has closed standard output.
+    let Some(wait) = wait else {
+        output::write(text.as_bytes()).ok();
+        return;
+    };
+    tasks.spawn(async move {
+        until_served(&*admin, wait).await;
+        output::write(text.as_bytes()).ok();
+    });
+}
+
+/// Returns once the node belongs to a cluster with a leader. Until then, prints what the node waits for.
+async fn until_served(admin: &dyn Admin, (what, mut step): Wait) {
+    let (start, mut printed) = (Instant::now(), String::new());
+    loop {
+        let checks = admin.readiness();
+        let mut needed = checks.iter().filter(|check| ["cluster", "leader"].contains(&check.name));
+        // Before a node belongs to a cluster, the health check `leader` does not exist.
+        if needed.clone().count() == 2 && needed.all(|check| check.ok) {
+            return;
+        }
+        // The health check `join` describes what the node waits for now. That can change after the start.
+        if let Some(check) = checks.iter().find(|check| check.name == "join") {
+            step.clone_from(&check.detail);
+        }
+        if step != printed && start.elapsed() >= START_MAX {
+            let version = env!("CARGO_PKG_VERSION");
+            output::write(format!("Remex {version} waits {what}\n  {step}\n").as_bytes()).ok();
+            printed.clone_from(&step);
+        }
+        sleep(if printed.is_empty() { CHECK_INTERVAL } else { CHECK_INTERVAL_MAX }).await;
+    }
+}
+
+/// Returns what a node with these settings waits for when it starts, or `None` if it does not wait. `address` is its
+/// own peer address.
+fn wait_at_start(config: &Config, is_member: bool, address: &str) -> Option<Wait> {
+    let others: Vec<&str> =
+        config.join.iter().map(String::as_str).filter(|other| *other != address).collect();
+    let others = others.join(", ");
+    Some(if is_member {
+        ("for the other members of its cluster", "Start a majority of the members.".to_owned())
+    } else if config.wait {
+        let program = shell::program();
+        let step = format!(
+            "Run this command, with the URL of a member of the cluster:\n  \
+             {program} cluster add {address} -e http://HOST:PORT"
+        );
+        ("for an invitation", step)
+    } else if config.expect.is_some() || config.first_start {
+        let step = format!("Start the other nodes with the same list of nodes: {others}");
+        ("for the other nodes of its cluster", step)
+    } else if others.is_empty() {
+        return None;
+    } else {
+        let step = format!("A member of the cluster must run at one of these addresses: {others}");
+        ("to join a cluster", step)
+    })
+}
+
+/// The addresses of the open ports. They differ from the settings if a setting has port 0.
+pub(super) struct Addresses {
+    pub(super) client: SocketAddr,
+    /// APIs of other stores that `--dialect` adds, with their addresses.
+    dialects: Vec<(&'static Protocol, SocketAddr)>,
+}
+
+impl Addresses {
+    /// Reads the addresses of the listeners. The first listener is the client port.
+    pub(super) fn of(listeners: &[Listener], client_port_dialects: &[Dialect]) -> io::Result<Self> {
+        let client = listeners[0].socket.local_addr()?;
+        let mut dialects = Vec::new();
+        for Listener { socket, protocol } in listeners {
+            if let Some(protocol) = protocol {
+                dialects.push((*protocol, socket.local_addr()?));
+            }
+        }
+        dialects.extend(client_port_dialects.iter().map(|dialect| (dialect.protocol(), client)));
+        Ok(Self { client, dialects })
+    }
+}
+
+/// Returns the URL for clients if `--advertise` is not given.
+pub(super) fn client_url(address: SocketAddr) -> String {
+    if address.ip().is_unspecified() {
+        let port = address.port();
+        tracing::warn!(
+            "this node does not know a URL for clients on other machines; add --advertise \
+             http://HOST:{port}"
+        );
+    }
+    format!("http://{}", reachable(address))
+}
+
+/// Returns the text that a node prints once it serves.
+fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses) -> String {
+    let Config { client_url: url, data_dir, .. } = config;
+    let data_dir = data_dir.canonicalize().unwrap_or_else(|_| data_dir.clone());
+    let tls = config.security.tls.as_ref().filter(|_| url.starts_with("https://"));
+    let cacert = shell::cacert_option(tls.map(|tls| &*tls.files().cacert));
+    let scheme = if tls.is_some() { "https" } else { "http" };
+    let (program, option) = (shell::program(), shell::endpoint_option(url) + &cacert);
+    let (mut listening, mut examples) = (String::new(), String::new());
+    for (protocol, address) in &addresses.dialects {
+        let url = format!("{scheme}://{}", reachable(*address));
+        listening.push_str(&format!("  {}  {url}\n", protocol.name));
+        examples.push_str(&format!("  {}{cacert}\n", (protocol.example)(&url)));
+    }
+    let stop = if io::stdout().is_terminal() { "Ctrl-C stops the node.\n" } else { "" };
+    format!(
+        "Remex {} serves {url}\n  data   {}\n  peers  {peers}\n{listening}\
+         Try:\n  curl{cacert} -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
+         {examples}{stop}",
+        env!("CARGO_PKG_VERSION"),
+        data_dir.display(),
+    )
+}
+
+/// Replaces `0.0.0.0` and `[::]`, which clients cannot connect to, by the loopback address.
+fn reachable(mut address: SocketAddr) -> SocketAddr {
+    if address.ip().is_unspecified() {
+        address.set_ip(Ipv4Addr::LOCALHOST.into());
+    }
+    address
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn wait_at_start_names_the_next_step() {
+        let config = |change: fn(&mut Config)| {
+            let mut config = Config::new("unused");
+            config.join = vec!["a:1".to_owned(), "b:1".to_owned()];
+            change(&mut config);
+            config
+        };
+        let joining = config(|_| {});
+        let creating = config(|config| config.expect = Some(2));
+        let waiting = config(|config| (config.wait, config.join) = (true, Vec::new()));
+        for (config, is_member, parts) in [
+            (&joining, false, ["to join a cluster", "addresses: b:1\n"]),
+            (&creating, false, ["the other nodes", "list of nodes: b:1\n"]),
+            (&creating, true, ["the other members", "a majority"]),
+            (&waiting, false, ["an invitation", "cluster add a:1 -e"]),
+        ] {
+            let (what, step) = wait_at_start(config, is_member, "a:1").unwrap();
+            let text = format!("{what}\n{step}\n");
+            assert!(parts.iter().all(|part| text.contains(part)), "{text}");
+        }
+        assert_eq!(wait_at_start(&Config::new("unused"), false, "a:1"), None);
+    }
+}

@@ -1,0 +1,48 @@
+//! Functions for the HTTP server that concern other nodes: pass their connections to the node, and look up their peer
+//! addresses.
+
+use std::time::Instant;
+
+use remex::PeerPort;
+use remex_client::{ClientTls, Endpoint, EndpointError};
+use remex_http::NonHttpProtocol;
+use remex_model::{Error, ErrorCode, ResultFuture};
+use tokio::net::TcpStream;
+
+use crate::session::peer_address;
+use crate::terminal::exit::Exit;
+
+/// Passes connections of other nodes on the client port to this node.
+#[derive(Debug)]
+pub(super) struct PeerConnections(pub(super) PeerPort);
+
+impl NonHttpProtocol for PeerConnections {
+    fn matches(&self, first: &[u8]) -> Option<bool> {
+        PeerPort::is_peer(first)
+    }
+
+    fn accept(&self, stream: TcpStream) {
+        self.0.accept(stream);
+    }
+}
+
+/// Requests the peer address of another node from its client port: see [`remex_http::PeerLookup`].
+pub(super) fn look_up_peer(
+    url: String,
+    tls: Option<ClientTls>,
+    deadline: Instant,
+) -> ResultFuture<'static, String> {
+    Box::pin(async move {
+        let endpoint: Endpoint = url.parse().map_err(|error: EndpointError| {
+            Error::new(ErrorCode::BadRequest, format!("{url} is not the URL of a node: {error}"))
+        })?;
+        let left = deadline.saturating_duration_since(Instant::now());
+        peer_address(&endpoint.with_optional_tls(tls), left).await.map_err(|failure| {
+            let (code, what) = match failure.exit {
+                Exit::Unavailable => (ErrorCode::NotReady, "does not respond"),
+                _ => (ErrorCode::Conflict, "is not the URL of a node"),
+            };
+            Error::new(code, format!("{url} {what}: {}", failure.message))
+        })
+    })
+}

@@ -1,0 +1,282 @@
+//! Starts a node and its HTTP server, and stops both.
+
+use std::net::SocketAddr;
+use std::path::{Path, PathBuf};
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+use std::{future, io};
+
+use remex::{Config, Fatal, Node, OpenError, offline};
+use remex_dialects::{IMITATED_STORES, OptionNames};
+use remex_http::{Listener, NonHttpProtocol, Options, ServerConfig, ServerTls};
+use tokio::net::TcpListener;
+use tokio::runtime::Builder;
+use tokio::sync::oneshot;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::timeout;
+
+use super::announce::{Addresses, announce, client_url};
+use super::logs::{LogFormat, Logs};
+use super::notify::Notifier;
+use super::peers::{PeerConnections, look_up_peer};
+use super::settings::{Flags, Layers, Server};
+use super::{audit_file, foreign_files, join, secure};
+use crate::options::Globals;
+use crate::runtime;
+use crate::stop::{Input, Stop};
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output;
+
+/// Time limit for requests in progress after a request to stop: the default limit of a request.
+const DRAIN_MAX_MS: u64 = 5_000;
+/// Time limit of the whole shutdown.
+const STOP_MAX: Duration = Duration::from_millis(9_500);
+/// Maximum number of threads for requests, if `--worker-threads` is not given.
+const WORKER_THREADS_MAX: usize = 4;
+
+/// Options for running a node with the command line of `remex serve`, or with that of another store
+/// (`remex as`).
+#[derive(Default)]
+pub(crate) struct RunOptions {
+    /// The settings file.
+    pub(crate) config: Option<PathBuf>,
+    pub(crate) input: Input,
+    /// Names of options in messages. If the user has used the command line of another store, its
+    /// options replace those of `remex serve`.
+    pub(crate) option_names: OptionNames,
+    /// Lines that the node prints before it starts.
+    pub(crate) notes: Vec<String>,
+    /// Text to print when the node has started, instead of the banner of `remex serve`.
+    pub(crate) greeting: Option<String>,
+    /// A task that runs while the node serves requests. If the task fails, the node stops.
+    pub(crate) background: Option<Background>,
+}
+
+type Background = Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>;
+
+/// Runs a node until a request to stop.
+pub(crate) fn run(flags: Flags, options: RunOptions, globals: &Globals) -> Result<(), Failure> {
+    let (layers, server) = read(flags, options.config.as_deref())
+        .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))
+        .map_err(|failure| failure.translated(options.option_names))?;
+    let color = output::is_colored(globals.color);
+    let (logs, log_queue) =
+        Logs::start(&server.log_level, server.log_format, color).map_err(|error| {
+            Failure::new(Exit::Failure, format!("cannot start the thread for the log: {error}"))
+        })?;
+    let result = run_server(&layers, &server, logs, options, globals.quiet);
+    // If standard error is blocked, printing the failure would block the exit.
+    match log_queue.flush() {
+        true => result,
+        false => result.map_err(|failure| Failure::silent(failure.exit)),
+    }
+}
+
+fn run_server(
+    layers: &Layers,
+    server: &Server,
+    logs: Logs,
+    options: RunOptions,
+    quiet: bool,
+) -> Result<(), Failure> {
+    let (format, option_names) = (server.log_format, options.option_names);
+    for line in &options.notes {
+        match format {
+            LogFormat::Text => output::note(line),
+            LogFormat::Json => tracing::info!("{line}"),
+        }
+    }
+    for warning in layers.unknown_variables() {
+        tracing::warn!("{warning}");
+    }
+    foreign_files::check(&server.node.data_dir, &layers.files())
+        .map_err(|failure| logged(failure, format))?;
+    runtime::raise_open_files_limit();
+    let workers = server.worker_threads.unwrap_or_else(|| {
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        // One CPU core is left for the thread that runs Raft.
+        cores.saturating_sub(1).clamp(1, WORKER_THREADS_MAX)
+    });
+    let mut builder = Builder::new_multi_thread();
+    // Before a worker sleeps, it lets other threads run, so that it wakes up once for several requests.
+    builder.worker_threads(workers).on_thread_park(std::thread::yield_now).enable_all();
+    let runtime = runtime::build(&mut builder)?;
+    let result = runtime.block_on(serve(server, Arc::new(logs), options, quiet));
+    runtime.shutdown_background();
+    result.map_err(|failure| logged(failure.translated(option_names), format))
+}
+
+/// Reads all settings.
+pub(crate) fn read(flags: Flags, config: Option<&Path>) -> Result<(Layers, Server), Failure> {
+    let layers = Layers::read(flags, config)?;
+    let server = Server::from_layers(&layers)?;
+    Ok((layers, server))
+}
+
+/// With JSON logs, logs the failure instead of printing it, so that every line is a JSON object.
+fn logged(failure: Failure, format: LogFormat) -> Failure {
+    if format == LogFormat::Text {
+        return failure;
+    }
+    if !failure.message.is_empty() {
+        tracing::error!(exit_code = failure.exit.code(), "{}", failure.message);
+    }
+    Failure::silent(failure.exit)
+}
+
+async fn serve(
+    server: &Server,
+    logs: Arc<Logs>,
+    options: RunOptions,
+    quiet: bool,
+) -> Result<(), Failure> {
+    let mut stop = Stop::listen(options.input)?;
+    // The ports are opened before the node, because a port in use is the most frequent mistake.
+    let listeners = listen(server).await?;
+    let addresses = Addresses::of(&listeners, &server.client_port_dialects).map_err(|error| {
+        Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
+    })?;
+    let is_member = offline::is_member(&server.node.data_dir);
+    let (node, config) = tokio::select! {
+        opened = Box::pin(open(server, addresses.client)) => opened?,
+        () = stop.requested() => return Ok(()),
+    };
+    stop.certificates.clone_from(&config.security.tls);
+
+    let _audit_file = audit_file::start(server.audit_file.as_deref(), node.admin())?;
+    let (begin_drain, drain) = oneshot::channel::<()>();
+    let drain = async move {
+        drain.await.ok();
+    };
+    let http = remex_http::serve(listeners, http_config(&node, &config, logs, server), drain);
+    let mut http = tokio::spawn(http);
+    let mut announcing = JoinSet::new();
+    match options.greeting {
+        _ if quiet => {}
+        // Printing fails only if the parent process has closed standard output.
+        Some(greeting) => drop(output::write(greeting.as_bytes())),
+        None => announce(&mut announcing, &node, &config, is_member, &addresses),
+    }
+    let notifier = Notifier::ready(node.admin());
+    let background = options.background.unwrap_or_else(|| Box::pin(future::pending()));
+    let ended = tokio::select! {
+        () = stop.requested() => Ok(()),
+        fatal = node.failed() => return Err(failed(fatal)),
+        ended = &mut http => return Err(not_served(ended.map_err(io::Error::other).flatten())),
+        Err(failure) = background => Err(failure),
+    };
+    tracing::info!("stopping the node");
+    announcing.abort_all();
+    notifier.stopping();
+    node.drain();
+    drop(begin_drain);
+    tokio::select! {
+        stopped = timeout(STOP_MAX, finish(node, http)) => match stopped {
+            Ok(stopped) => {
+                tracing::info!("stopped the node");
+                stopped.map_err(failed).and(ended)
+            }
+            Err(_) => Err(Failure::new(Exit::Failure, "the node did not stop in time")
+                .remedy("no acknowledged write is lost; the next start recovers the data")),
+        },
+        () = stop.requested() => Err(Failure::silent(Exit::Interrupted)),
+    }
+}
+
+/// Starts the node, and returns it with its settings. `client` is the address of the open port for clients.
+async fn open(server: &Server, client: SocketAddr) -> Result<(Node, Config), Failure> {
+    let mut config = Config { security: secure::prepare(server).await?, ..server.node.clone() };
+    config.client_url = server.advertise.clone().unwrap_or_else(|| client_url(client));
+    // During the transition, clients without the CA must be able to follow a redirect.
+    if config.security.tls.is_some() && !config.security.transition {
+        config.client_url = config.client_url.replacen("http://", "https://", 1);
+    }
+    if config.single_port {
+        config.peer_listen = client;
+    }
+    secure::warn_if_open(server, &config);
+    let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
+    join::resolve(&mut resolved, &server.join_urls, tls).await;
+    Ok((Node::open(resolved).await.map_err(not_opened)?, config))
+}
+
+/// Returns the failure of an HTTP server that stopped by itself.
+fn not_served(ended: io::Result<()>) -> Failure {
+    let why = ended.map_or_else(|error| error.to_string(), |()| "the server stopped".to_owned());
+    Failure::new(Exit::Failure, format!("cannot serve clients: {why}"))
+}
+
+/// Waits for the requests in progress, and shuts the node down.
+async fn finish(node: Node, http: JoinHandle<io::Result<()>>) -> Result<(), Fatal> {
+    if let Err(error) = http.await.map_err(io::Error::other).flatten() {
+        tracing::warn!(%error, "the HTTP server stopped with an error");
+    }
+    node.shutdown().await
+}
+
+/// Selects the exit code for a node that did not start.
+pub(crate) fn not_opened(error: OpenError) -> Failure {
+    let exit = match error {
+        OpenError::Removed(_) | OpenError::Conflict(_) => Exit::Protected,
+        OpenError::Config(_) => Exit::Usage,
+        _ => Exit::Failure,
+    };
+    Failure::new(exit, error)
+}
+
+/// Selects the exit code for a node that stopped because of an error.
+pub(crate) fn failed(fatal: Fatal) -> Failure {
+    let exit = match fatal {
+        Fatal::Removed(_) | Fatal::Conflict(_) => Exit::Protected,
+        Fatal::Failed(_) => Exit::Failure,
+    };
+    Failure::new(exit, fatal)
+}
+
+fn http_config(node: &Node, config: &Config, logs: Arc<Logs>, server: &Server) -> ServerConfig {
+    let peers = || Arc::new(PeerConnections(node.peer_port())) as Arc<dyn NonHttpProtocol>;
+    ServerConfig {
+        logs: Some(logs),
+        tls: config
+            .security
+            .tls
+            .clone()
+            .map(|certificates| ServerTls { certificates, clients: server.security.clients }),
+        peer_lookup: Some(look_up_peer),
+        protocols: IMITATED_STORES.iter().map(|store| store.protocol).collect(),
+        non_http: server.node.single_port.then(peers),
+        options: Options {
+            request_timeout_ms: server.request_timeout_ms,
+            drain_timeout_ms: DRAIN_MAX_MS,
+            allow_get_writes: server.allow_get_writes.iter().map(|it| it.protocol()).collect(),
+            allow_hosts: server.allow_hosts.clone(),
+            on_request: server.client_port_dialects.iter().map(|it| it.protocol()).collect(),
+            ..Options::default()
+        },
+        ..ServerConfig::new(node.service(), node.admin())
+    }
+}
+
+/// Opens the client port, and then the ports for the APIs of other stores (dialects).
+async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
+    let mut listeners = vec![bind(server.listen, "clients", "--listen").await?.into()];
+    for &(dialect, address) in &server.dialects {
+        let (clients, option) =
+            (format!("clients of {dialect}"), format!("--dialect {dialect}=ADDR"));
+        let socket = bind(address, &clients, &option).await?;
+        listeners.push(Listener { socket, protocol: Some(dialect.protocol()) });
+    }
+    Ok(listeners)
+}
+
+async fn bind(address: SocketAddr, clients: &str, option: &str) -> Result<TcpListener, Failure> {
+    TcpListener::bind(address).await.map_err(|error| {
+        let why = match error.kind() {
+            io::ErrorKind::AddrInUse => "the port is in use".to_owned(),
+            _ => error.to_string(),
+        };
+        Failure::new(Exit::Failure, format!("cannot listen for {clients} on {address}: {why}"))
+            .remedy(format!("stop the program that uses the port, or change {option}"))
+    })
+}

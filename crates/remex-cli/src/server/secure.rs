@@ -1,0 +1,179 @@
+//! Gives a starting node its certificates and its peer secret, and warns if the node has neither.
+
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+
+use remex::{Config, ErrorCode, Security, host_name, offline};
+use remex_client::Endpoint;
+use remex_http::TlsClients;
+use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, Subject, VALIDITY};
+
+use super::join;
+use super::settings::{Certificates, JOIN_TOKEN_VARIABLE, Server, TokenSource};
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::shell;
+
+/// Pause between two requests for a certificate.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+
+const NEW_TOKEN: &str = "create a new token on a member: remex cluster join-token";
+
+/// Reads the certificates and the peer secret. Gets a missing certificate with the join token or the key of the CA.
+pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
+    let settings = &server.security;
+    let from_token = server.node.data_dir.join("tls");
+    let files = match &settings.certificates {
+        Some(Certificates::Files(files)) => Some(files.clone()),
+        Some(Certificates::Directory(directory)) => Some(complete(directory, server).await?),
+        // A node that has joined with a token keeps TLS when it starts without the token.
+        None if settings.join_token.is_some() || Authority::exists(&from_token) => {
+            Some(complete(&from_token, server).await?)
+        }
+        None => None,
+    };
+    let tls = files.map(NodeTls::load).transpose().map_err(|error| {
+        Failure::usage(error).remedy("to create or renew certificates, see: remex cert --help")
+    })?;
+    let peer_secret = settings.peer_secret_file.as_deref().map(PeerSecret::read).transpose();
+    let peer_secret = peer_secret.map_err(|error| {
+        Failure::usage(error)
+            .remedy("create a secret: head -c 32 /dev/urandom | base64 > peer-secret")
+    })?;
+    let needs_tls = |option| {
+        Err(Failure::usage(format!("{option} has no effect without TLS")).remedy("add --tls DIR"))
+    };
+    match (&tls, &peer_secret) {
+        (None, _) if settings.clients == TlsClients::WithCertificate => {
+            needs_tls("--require-client-cert")
+        }
+        (None, None) if settings.transition => needs_tls("--security-transition"),
+        _ => Ok(Security { tls, peer_secret, transition: settings.transition }),
+    }
+}
+
+/// Returns the files of this node in a directory. Creates its certificate if the certificate is missing, or lacks an
+/// address of the node.
+async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
+    let name = offline::node_name(&server.node.data_dir).unwrap_or_else(|| server.node.node_name());
+    let (files, wanted) = (Files::of_node(directory, &name), Subject::node(&name, hosts(server)));
+    let mut hosts = wanted.hosts.clone();
+    let exists = files.cert.exists();
+    if exists {
+        let known = Certificate::read(&files.cert).map_err(Failure::usage)?.swap_remove(0).subject;
+        if known.name != name || hosts.iter().all(|host| known.hosts.contains(host)) {
+            return Ok(files);
+        }
+        hosts.extend(known.hosts);
+    } else if let Some(source) = &server.security.join_token {
+        return enroll(source, server, &with_host_name(&name, hosts), &files).await.map(|()| files);
+    }
+    let subject = with_host_name(&name, hosts);
+    let (file, hosts) = (files.cert.display(), subject.hosts.join(","));
+    let quoted = shell::quoted(&directory.display().to_string());
+    let command = format!("remex cert issue {quoted} --node {name}={hosts}");
+    match Authority::open(directory).and_then(|ca| ca.issue(directory, &subject, VALIDITY)) {
+        Ok(_) => tracing::info!(%file, %hosts, "issued a certificate for this node"),
+        Err(_) if exists => tracing::warn!(
+            %file,
+            "certificate lacks an address of this node, so clients may refuse it; on the machine with ca.key, run: {command}"
+        ),
+        Err(error) => {
+            let remedy = match Authority::exists(directory) {
+                true => format!("check --name, or run on the machine with ca.key: {command}"),
+                false => format!("run: remex cert init {quoted}"),
+            };
+            let message = format!("{file} does not exist and cannot be created ({error})");
+            return Err(Failure::usage(message).remedy(remedy));
+        }
+    }
+    Ok(files)
+}
+
+/// Returns a node on this machine.
+pub(crate) fn with_host_name(name: &str, hosts: Vec<String>) -> Subject {
+    let own = Some(host_name()).filter(|host| Subject::is_host(host));
+    Subject::node(name, hosts.into_iter().chain(own))
+}
+
+/// Returns the hosts under which clients reach this node.
+fn hosts(server: &Server) -> impl Iterator<Item = String> {
+    let advertised = server.advertise.as_ref().and_then(|url| url.parse::<Endpoint>().ok());
+    let host = match advertised {
+        Some(url) => Some(url.host().to_owned()),
+        None => Some(server.listen.ip()).filter(|ip| !ip.is_unspecified()).map(|ip| ip.to_string()),
+    };
+    host.into_iter().chain(server.allow_hosts.clone()).filter(|host| Subject::is_host(host))
+}
+
+/// Requests the certificate of this node from the nodes in `--join`, until the token expires.
+async fn enroll(
+    source: &TokenSource,
+    server: &Server,
+    subject: &Subject,
+    files: &Files,
+) -> Result<(), Failure> {
+    let token = match source {
+        TokenSource::File(file) => JoinToken::read(file).map_err(|error| error.to_string()),
+        TokenSource::Variable => {
+            let text = std::env::var(JOIN_TOKEN_VARIABLE).unwrap_or_default();
+            text.parse().map_err(|error| format!("{JOIN_TOKEN_VARIABLE}: {error}"))
+        }
+    };
+    let token = token.map_err(|message| Failure::usage(message).remedy(NEW_TOKEN))?;
+    let mut config = server.node.clone();
+    join::resolve(&mut config, &server.join_urls, Some(token.client())).await;
+    if config.join.is_empty() {
+        return Err(Failure::usage("a join token needs the address of a member")
+            .remedy("add --join HOST:PORT"));
+    }
+    let mut logged = vec![String::new(); config.join.len()];
+    while !token.has_expired() {
+        for (address, logged) in config.join.iter().zip(&mut logged) {
+            let Err(error) = remex::enroll(address, &token, subject, files).await else {
+                tracing::info!(file = %files.cert.display(), "received the certificate of this node");
+                return Ok(());
+            };
+            let message = format!("cannot get a certificate from {address}: {}", error.detail);
+            match error.code {
+                ErrorCode::NotReady if *logged == message => {}
+                ErrorCode::NotReady => {
+                    tracing::info!(%address, reason = %error.detail, "cannot get a certificate yet, still retrying");
+                    *logged = message;
+                }
+                ErrorCode::Internal => return Err(Failure::new(Exit::Failure, message)),
+                _ => {
+                    return Err(Failure::new(Exit::Denied, message)
+                        .remedy(error.hint.as_deref().unwrap_or(NEW_TOKEN)));
+                }
+            }
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+    Err(Failure::new(Exit::Denied, "the join token has expired").remedy(NEW_TOKEN))
+}
+
+/// Warns once if other machines can reach a port of this node without TLS.
+pub(super) fn warn_if_open(server: &Server, config: &Config) {
+    let Security { tls, peer_secret, transition } = &config.security;
+    if *transition {
+        tracing::warn!(
+            "this node still accepts unprotected connections; once all nodes and clients have changed, \
+             restart it without --security-transition"
+        );
+    }
+    let dialects = server.dialects.iter().map(|(_, address)| *address);
+    let mut addresses = [server.listen]
+        .into_iter()
+        .chain(dialects)
+        .chain(peer_secret.is_none().then_some(config.peer_listen));
+    let is_open =
+        |address: &SocketAddr| tls.is_none() && !address.ip().to_canonical().is_loopback();
+    if let Some(address) = addresses.find(is_open) {
+        tracing::warn!(
+            %address,
+            "other machines can reach this node without TLS, so they may read and change its data; run \
+             `remex cert init`, and start the node with --tls remex-tls"
+        );
+    }
+}

@@ -1,0 +1,285 @@
+//! Finds the text of each setting: in the options, the environment variables, the settings file, the cluster file, or
+//! the table of defaults.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+use std::{env, fs};
+
+use super::readers::switch;
+use super::table::Setting;
+use super::{Flags, TABLE, cluster_file, file};
+use crate::terminal::exit::Failure;
+
+/// The variable that contains a join token. A token is never an argument, because other users can read arguments.
+pub(crate) const JOIN_TOKEN_VARIABLE: &str = "REMEX_JOIN_TOKEN";
+
+/// Environment variables that are not settings of a server.
+const OTHER_VARIABLES: [&str; 5] =
+    ["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_LOCK_KEY", "REMEX_LOCK_REVISION", "REMEX_OUTPUT"];
+
+/// All settings that the user has given: as options, as environment variables, or in files.
+#[derive(Debug, Default)]
+pub(crate) struct Layers {
+    flags: Flags,
+    variables: BTreeMap<String, String>,
+    file: BTreeMap<String, String>,
+    /// Path of the settings file. Empty if the node has no settings file.
+    path: String,
+    cluster: BTreeMap<&'static str, String>,
+    /// Path of the cluster file. Empty if the node has no cluster file.
+    cluster_path: String,
+}
+
+impl Layers {
+    /// Reads the environment variables, the settings file at `path`, and the cluster file.
+    pub(crate) fn read(flags: Flags, path: Option<&Path>) -> Result<Self, Failure> {
+        let variables = env::vars_os().filter_map(|(name, value)| {
+            Some((name.into_string().ok()?, value.into_string().ok()?))
+        });
+        let mut layers = Self::new(flags, variables);
+        if let Some(path) = path {
+            layers.path = path.display().to_string();
+            let text = fs::read_to_string(path).map_err(|error| {
+                Failure::usage(format!("cannot read the settings file {}: {error}", layers.path))
+                    .remedy("name a readable file with --config, or omit --config")
+            })?;
+            layers.file = file::parse(&text)
+                .map_err(|error| Failure::usage(format!("{}: {error}", layers.path)))?;
+        }
+        layers.read_cluster_file()?;
+        Ok(layers)
+    }
+
+    fn new(flags: Flags, variables: impl Iterator<Item = (String, String)>) -> Self {
+        let variables = variables.filter(|(name, _)| name.starts_with("REMEX_")).collect();
+        Self { flags, variables, ..Self::default() }
+    }
+
+    /// Reads the settings of this node from the cluster file, if one is given.
+    fn read_cluster_file(&mut self) -> Result<(), Failure> {
+        let Some((path, origin)) = self.text("cluster-file") else { return Ok(()) };
+        let path = path.to_owned();
+        let Some((name, _)) = self.text("name") else {
+            return Err(Failure::usage(format!(
+                "{origin}: {path} lists several nodes, and --name does not select one of them"
+            ))
+            .remedy("add --name with the node_id of this node"));
+        };
+        let text = fs::read_to_string(&path).map_err(|error| {
+            Failure::usage(format!("{origin}: cannot read {path}: {error}"))
+                .remedy("use a file that you can read")
+        })?;
+        let mut cluster = cluster_file::read(&text, name)
+            .map_err(|error| Failure::usage(format!("{origin}: {path}: {error}")))?;
+        // `expect` is the number of nodes in the `join` list. If the user gives another list, the number from the
+        // cluster file does not apply.
+        if ["join", "wait"].iter().any(|name| self.is_given(name)) {
+            cluster.retain(|name, _| !["join", "expect"].contains(name));
+        }
+        // With `--first-start`, a majority of the nodes can create the cluster. The setting `expect` of the cluster
+        // file would require all nodes.
+        if self.optional("first-start", switch)?.unwrap_or(false) {
+            cluster.remove("expect");
+        }
+        if self.is_given("peer-listen") {
+            cluster.remove("single-port");
+        }
+        (self.cluster, self.cluster_path) = (cluster, path);
+        Ok(())
+    }
+
+    /// Returns the paths of the settings file and the cluster file.
+    pub(crate) fn files(&self) -> Vec<&str> {
+        let files = [self.path.as_str(), self.cluster_path.as_str()];
+        files.into_iter().filter(|file| !file.is_empty()).collect()
+    }
+
+    /// Returns a warning for every variable that starts with `REMEX_` and is not a setting. Its name is
+    /// probably misspelled.
+    pub(crate) fn unknown_variables(&self) -> Vec<String> {
+        let is_known = |name: &str| {
+            OTHER_VARIABLES.contains(&name)
+                || name == JOIN_TOKEN_VARIABLE
+                || TABLE.iter().any(|setting| setting.variable() == name)
+        };
+        let unknown = self.variables.keys().filter(|name| !is_known(name));
+        unknown
+            .map(|name| match file::similar(name.trim_start_matches("REMEX_")) {
+                Some(similar) => {
+                    let similar = setting(similar).variable();
+                    format!("the variable {name} is not a setting; did you mean {similar}?")
+                }
+                None => format!("the variable {name} is not a setting and has no effect"),
+            })
+            .collect()
+    }
+
+    /// Returns the value of a setting as the user has written it, and its source for error messages. An empty
+    /// environment variable counts as not set, which is usual in scripts and containers.
+    fn given(&self, name: &'static str) -> Option<(&str, String)> {
+        if let Some((_, text)) = self.flags.0.iter().find(|(flag, _)| *flag == name) {
+            return Some((text, format!("--{name}")));
+        }
+        let variable = setting(name).variable();
+        if let Some(text) = self.variables.get(&variable).filter(|text| !text.is_empty()) {
+            return Some((text, variable));
+        }
+        if let Some(text) = self.file.get(name) {
+            return Some((text, format!("{name} in {}", self.path)));
+        }
+        let text = self.cluster.get(name)?;
+        Some((text, format!("{name} in {}", self.cluster_path)))
+    }
+
+    /// Returns whether the user has given this setting, as an option, as an environment variable, or in a file.
+    pub(crate) fn is_given(&self, name: &'static str) -> bool {
+        self.given(name).is_some()
+    }
+
+    pub(super) fn is_from_variable(&self, name: &'static str) -> bool {
+        self.given(name).is_some_and(|(_, origin)| origin == setting(name).variable())
+    }
+
+    pub(super) fn has_variable(&self, variable: &str) -> bool {
+        self.variables.get(variable).is_some_and(|text| !text.is_empty())
+    }
+
+    /// Returns the value of a setting or its default as text, and the source of the value for error messages.
+    fn text(&self, name: &'static str) -> Option<(&str, String)> {
+        let default = || Some((setting(name).default?, format!("--{name} (default value)")));
+        self.given(name).or_else(default)
+    }
+
+    /// Parses a setting. Returns `None` if the user has not given it and there is no default.
+    pub(crate) fn optional<T>(
+        &self,
+        name: &'static str,
+        parse: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, Failure> {
+        let Some((text, origin)) = self.text(name) else { return Ok(None) };
+        let value = parse(text);
+        value
+            .map(Some)
+            .map_err(|why| Failure::usage(format!("{origin}: '{text}' is invalid: {why}")))
+    }
+
+    /// Parses a setting that has a default.
+    pub(crate) fn value<T>(
+        &self,
+        name: &'static str,
+        parse: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Result<T, Failure> {
+        Ok(self.optional(name, parse)?.expect("the setting has a default in the table"))
+    }
+}
+
+fn setting(name: &str) -> &'static Setting {
+    TABLE.iter().find(|setting| setting.name == name).expect("the setting is in the table")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::terminal::exit::Exit;
+    use remex_model::units;
+
+    fn layers(flags: &[(&'static str, &str)], variables: &[(&str, &str)], file: &str) -> Layers {
+        let flags = flags.iter().map(|&(name, text)| (name, text.to_owned())).collect();
+        let variables = variables.iter().map(|&(name, text)| (name.to_owned(), text.to_owned()));
+        let mut layers = Layers::new(Flags(flags), variables);
+        layers.file = file::parse(file).unwrap();
+        layers.path = "remex.toml".to_owned();
+        layers
+    }
+
+    #[test]
+    fn text_prefers_options_to_variables_to_file_to_default() {
+        let (flags, variables) = ([("listen", "a:1")], [("REMEX_LISTEN", "b:1")]);
+        let file = "listen = 'c:1'";
+        let text = |layers: &Layers| layers.text("listen").unwrap().0.to_owned();
+        assert_eq!(text(&layers(&flags, &variables, file)), "a:1");
+        assert_eq!(text(&layers(&[], &variables, file)), "b:1");
+        assert_eq!(text(&layers(&[], &[("REMEX_LISTEN", "")], file)), "c:1");
+        assert_eq!(text(&layers(&[], &[], "")), "127.0.0.1:7480");
+        assert_eq!(layers(&[], &[], "").text("join"), None);
+    }
+
+    #[test]
+    fn cluster_file_supplies_only_missing_settings() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("cluster.json");
+        let line = |n: u16| {
+            format!(
+                r#"{{"node_id":"n{n}","rpc_url":"localhost:{}","api_url":"localhost:{}"}}"#,
+                6665 + n,
+                7776 + n
+            )
+        };
+        let lines: Vec<String> = (1..=3).map(line).collect();
+        std::fs::write(&path, format!("[{}]", lines.join(","))).unwrap();
+        let path = path.to_str().unwrap();
+        let read = |more: &[(&'static str, &str)]| {
+            let flags = [&[("cluster-file", path)], more].concat();
+            let mut layers = layers(&flags, &[], "");
+            layers.read_cluster_file().map(|()| layers)
+        };
+        let text = |layers: &Layers, name| layers.text(name).map(|(text, _)| text.to_owned());
+
+        let n2 = read(&[("name", "n2"), ("listen", "0.0.0.0:1")]).unwrap();
+        assert_eq!(text(&n2, "listen").unwrap(), "0.0.0.0:1", "the flag wins");
+        assert_eq!(text(&n2, "peer-listen").unwrap(), "localhost:6667");
+        assert_eq!(text(&n2, "expect").unwrap(), "3");
+        let first = read(&[("name", "n2"), ("first-start", "true")]).unwrap();
+        assert_eq!(text(&first, "expect"), None, "first-start replaces expect");
+        let (_, origin) = n2.text("peer-listen").unwrap();
+        assert_eq!(origin, format!("peer-listen in {path}"));
+
+        let waiting = read(&[("name", "n2"), ("wait", "true")]).unwrap();
+        assert_eq!((text(&waiting, "join"), text(&waiting, "expect")), (None, None));
+        let other = read(&[("name", "n2"), ("join", "a:1")]).unwrap();
+        assert_eq!(text(&other, "expect"), None, "expect belongs to the list of the file");
+
+        let failure = read(&[]).unwrap_err();
+        assert_eq!(failure.exit, Exit::Usage);
+        assert!(failure.message.contains("add --name"), "{}", failure.message);
+        let failure = read(&[("name", "n4")]).unwrap_err();
+        assert!(failure.message.contains("no node n4") && failure.message.contains(path));
+        let gone = layers(&[("cluster-file", "nowhere"), ("name", "n1")], &[], "")
+            .read_cluster_file()
+            .unwrap_err();
+        assert!(gone.message.contains("cannot read nowhere"), "{}", gone.message);
+    }
+
+    #[test]
+    fn unknown_variables_suggests_similar_setting() {
+        let variables = [
+            ("REMEX_LISTN", "a:1"),
+            ("REMEX_DATADIR", "x"),
+            ("REMEX_ENDPOINTS", "x"),
+            ("REMEX_LISTEN", "a:1"),
+            ("REMEX_QQQQQQQQ", ""),
+        ];
+        assert_eq!(
+            layers(&[], &variables, "").unknown_variables(),
+            [
+                "the variable REMEX_DATADIR is not a setting; did you mean REMEX_DATA_DIR?",
+                "the variable REMEX_LISTN is not a setting; did you mean REMEX_LISTEN?",
+                "the variable REMEX_QQQQQQQQ is not a setting and has no effect",
+            ]
+        );
+    }
+
+    #[test]
+    fn value_error_names_place_and_text() {
+        let read = |layers: &Layers| layers.value("request-timeout", units::duration).unwrap_err();
+        let failure = read(&layers(&[("request-timeout", "5")], &[], ""));
+        assert_eq!(failure.exit, Exit::Usage);
+        assert!(
+            failure.message.starts_with("--request-timeout: '5' is invalid: a time needs a unit")
+        );
+        let failure = read(&layers(&[], &[("REMEX_REQUEST_TIMEOUT", "x")], ""));
+        assert!(failure.message.starts_with("REMEX_REQUEST_TIMEOUT: 'x' "));
+        let failure = read(&layers(&[], &[], "request-timeout = 5"));
+        assert!(failure.message.starts_with("request-timeout in remex.toml: '5' "));
+    }
+}

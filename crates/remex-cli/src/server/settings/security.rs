@@ -1,0 +1,92 @@
+//! The settings for TLS, the peer secret and the join token.
+
+use std::path::PathBuf;
+
+use remex_http::TlsClients;
+use remex_tls::Files;
+
+use super::layers::{JOIN_TOKEN_VARIABLE, Layers};
+use super::readers::{path, switch};
+use crate::terminal::exit::Failure;
+
+/// Where the certificates of a node are.
+#[derive(Debug)]
+pub(crate) enum Certificates {
+    Directory(PathBuf),
+    Files(Files),
+}
+
+/// Where the join token is.
+#[derive(Debug)]
+pub(crate) enum TokenSource {
+    File(PathBuf),
+    Variable,
+}
+
+/// The security settings of a server. They name secrets, but contain none.
+#[derive(Debug)]
+pub(crate) struct SecuritySettings {
+    pub(crate) certificates: Option<Certificates>,
+    pub(crate) peer_secret_file: Option<PathBuf>,
+    pub(crate) join_token: Option<TokenSource>,
+    pub(crate) transition: bool,
+    pub(crate) clients: TlsClients,
+}
+
+impl SecuritySettings {
+    pub(super) fn from_layers(layers: &Layers) -> Result<Self, Failure> {
+        let is_on = |name| Ok::<_, Failure>(layers.optional(name, switch)?.unwrap_or(false));
+        let transition = is_on("security-transition")?;
+        let clients = match (transition, is_on("require-client-cert")?) {
+            (false, false) => TlsClients::Encrypted,
+            (false, true) => TlsClients::WithCertificate,
+            (true, false) => TlsClients::AlsoPlain,
+            (true, true) => {
+                return Err(Failure::usage("--security-transition accepts clients without TLS")
+                    .remedy("add --require-client-cert when you remove --security-transition"));
+            }
+        };
+        let join_token = match layers.optional("token-file", path)? {
+            Some(file) if !layers.is_from_variable("token-file") => Some(TokenSource::File(file)),
+            _ if layers.has_variable(JOIN_TOKEN_VARIABLE) => Some(TokenSource::Variable),
+            // Client commands read the token of a user from `REMEX_TOKEN_FILE`.
+            file => {
+                file.filter(|file| remex_tls::JoinToken::read(file).is_ok()).map(TokenSource::File)
+            }
+        };
+        Ok(Self {
+            certificates: certificates(layers, join_token.is_some())?,
+            peer_secret_file: layers.optional("peer-secret-file", path)?,
+            join_token,
+            transition,
+            clients,
+        })
+    }
+}
+
+fn certificates(layers: &Layers, has_join_token: bool) -> Result<Option<Certificates>, Failure> {
+    let names = ["cert", "key", "cacert"];
+    let directory = layers.optional("tls", path)?;
+    if directory.is_some() || has_join_token {
+        // The variables may be set for client commands.
+        return match names
+            .iter()
+            .find(|name| layers.is_given(name) && !layers.is_from_variable(name))
+        {
+            Some(name) => Err(Failure::usage(format!(
+                "--{name} cannot be combined with --tls or a join token"
+            ))
+            .remedy(format!("leave --{name} out"))),
+            None => Ok(directory.map(Certificates::Directory)),
+        };
+    }
+    let [cert, key, cacert] = names.map(|name| layers.optional(name, path));
+    match (cert?, key?, cacert?) {
+        (Some(cert), Some(key), Some(cacert)) => {
+            Ok(Some(Certificates::Files(Files { cert, key, cacert, ca_key: None })))
+        }
+        (None, None, cacert) if cacert.is_none() || layers.is_from_variable("cacert") => Ok(None),
+        _ => Err(Failure::usage("a node needs all of --cert, --key and --cacert")
+            .remedy("add the missing options, or use --tls DIR")),
+    }
+}

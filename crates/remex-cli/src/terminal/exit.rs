@@ -1,0 +1,175 @@
+//! Exit codes, and the failure of a command with its message and hint.
+
+use std::fmt;
+use std::process::ExitCode;
+
+use remex::OpenError;
+use remex_client::{Code, Error, Outcome};
+use remex_dialects::OptionNames;
+use rustix::process::Signal;
+
+use super::hints;
+use super::text::on_a_line;
+
+/// The exit codes. Scripts depend on them, so their meaning never changes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Exit {
+    /// A failure for which no other exit code fits.
+    Failure,
+    /// An argument or a setting is invalid.
+    Usage,
+    /// The key, revision, lease or member does not exist.
+    NotFound,
+    /// A condition of a write was not met, for example `--if-rev`, or another client holds the lock.
+    ConditionFailed,
+    /// The client is not authenticated or not authorized.
+    Denied,
+    /// The cluster is unavailable, and nothing was written.
+    Unavailable,
+    /// The write may have been applied.
+    Unknown,
+    /// A check found a problem.
+    CheckFailed,
+    /// The command was refused to protect data.
+    Protected,
+    /// The user pressed Ctrl-C.
+    Interrupted,
+    /// The exit code of a command that this program has run.
+    OfCommand(u8),
+}
+
+impl Exit {
+    /// Returns the exit code of a process that a signal has ended.
+    pub(crate) fn of_signal(signal: Signal) -> Self {
+        Self::OfCommand(u8::try_from(128 + signal.as_raw()).unwrap_or(u8::MAX))
+    }
+
+    pub(crate) fn code(self) -> u8 {
+        match self {
+            Self::Failure => 1,
+            Self::Usage => 2,
+            Self::NotFound => 3,
+            Self::ConditionFailed => 4,
+            Self::Denied => 5,
+            Self::Unavailable => 6,
+            Self::Unknown => 7,
+            Self::CheckFailed => 8,
+            Self::Protected => 9,
+            Self::Interrupted => 130,
+            Self::OfCommand(code) => code,
+        }
+    }
+}
+
+impl From<Exit> for ExitCode {
+    fn from(exit: Exit) -> Self {
+        Self::from(exit.code())
+    }
+}
+
+/// The failure of a command.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Failure {
+    pub(crate) exit: Exit,
+    /// The message, in one line. If the message is empty, nothing is printed.
+    pub(crate) message: String,
+    /// What the user can do, as one line.
+    pub(crate) hint: Option<String>,
+}
+
+impl Failure {
+    pub(crate) fn new(exit: Exit, message: impl fmt::Display) -> Self {
+        Self { exit, message: one_line(&message), hint: None }
+    }
+
+    /// Returns a failure that prints nothing.
+    pub(crate) fn silent(exit: Exit) -> Self {
+        Self { exit, message: String::new(), hint: None }
+    }
+
+    pub(crate) fn usage(message: impl fmt::Display) -> Self {
+        Self::new(Exit::Usage, message)
+    }
+
+    /// Appends what the user can do to the message. Failures of servers use this instead of
+    /// [`Failure::hint`], because the log of a service manager may show only the last line.
+    pub(crate) fn remedy(mut self, remedy: impl fmt::Display) -> Self {
+        self.message = format!("{}; {}", self.message, one_line(&remedy));
+        self
+    }
+
+    /// Adds what the user can do, as a second line.
+    pub(crate) fn hint(mut self, hint: impl fmt::Display) -> Self {
+        self.hint = Some(one_line(&hint));
+        self
+    }
+
+    /// Replaces the options of `remex serve` in the texts by those of an imitated program.
+    pub(crate) fn translated(mut self, option_names: OptionNames) -> Self {
+        self.message = option_names.translate(&self.message);
+        self.hint = self.hint.map(|hint| option_names.translate(&hint));
+        self
+    }
+}
+
+/// Removes line breaks, so that a text from a server, a file or an argument cannot add lines.
+fn one_line(text: &impl fmt::Display) -> String {
+    on_a_line(&text.to_string().replace(['\n', '\r'], " "), usize::MAX)
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        let failure = Self::new(exit_of(&error), &error.problem.detail);
+        if error.code == Code::CERTIFICATE_REFUSED {
+            return failure.hint("use --cacert with the file ca.crt of the cluster, and --cert and --key for a client certificate");
+        }
+        let is_unknown = error.outcome == Outcome::Unknown;
+        match &error.problem.hint {
+            Some(hint) if !hints::is_for_http(hint) => failure.hint(hint),
+            _ if is_unknown => {
+                failure.hint("the write may have been applied: read the key before you repeat it")
+            }
+            Some(_) if error.status.is_some() => {
+                failure.hint(hints::for_terminal(error.code.as_str(), &error.problem.endpoint))
+            }
+            Some(hint) => failure.hint(hint),
+            None => failure,
+        }
+    }
+}
+
+impl From<OpenError> for Failure {
+    /// Converts errors of commands that open the data directory of a stopped node, such as `remex cluster recover`.
+    fn from(error: OpenError) -> Self {
+        let exit = match error {
+            OpenError::Locked { .. }
+            | OpenError::Identity(_)
+            | OpenError::Removed(_)
+            | OpenError::Conflict(_) => Exit::Protected,
+            _ => Exit::Failure,
+        };
+        Self::new(exit, error)
+    }
+}
+
+fn exit_of(error: &Error) -> Exit {
+    match (error.status, error.code.as_str()) {
+        (Some(412), _) | (_, "lock_held") => Exit::ConditionFailed,
+        (Some(401 | 403), _) | (None, "certificate_refused") => Exit::Denied,
+        // A node returns status 421 if the request was sent to its port for peers.
+        (Some(421), _) => Exit::Unavailable,
+        (
+            _,
+            "key_not_found" | "lease_not_found" | "member_not_found" | "compacted"
+            | "future_revision",
+        ) => Exit::NotFound,
+        (_, "would_lose_quorum") => Exit::Protected,
+        _ if error.outcome == Outcome::Unknown => Exit::Unknown,
+        (None, _) if error.code == Code::BAD_REQUEST => Exit::Usage,
+        (Some(429 | 503 | 504), _) => Exit::Unavailable,
+        _ if [Code::UNREACHABLE, Code::CONNECTION_LOST, Code::TIMEOUT].contains(&error.code) => {
+            Exit::Unavailable
+        }
+        _ => Exit::Failure,
+    }
+}

@@ -1,0 +1,10 @@
+//! What a user or a script sees: output, messages, hints and exit codes. This module imports no other module of the
+//! program.
+
+pub(crate) mod exit;
+pub(crate) mod front_page;
+mod hints;
+pub(crate) mod output;
+pub(crate) mod shell;
+pub(crate) mod suggest;
+mod text;

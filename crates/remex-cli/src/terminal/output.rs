@@ -1,0 +1,238 @@
+//! Output formats, and writing to standard output and standard error.
+
+use std::io::{self, IsTerminal, Write};
+
+use clap::{ColorChoice, ValueEnum};
+use serde::Serialize;
+
+use super::exit::{Exit, Failure};
+use super::shell;
+pub(crate) use super::text::on_a_line;
+
+/// An output format. Each command offers some of them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Format {
+    /// Columns for people.
+    Table,
+    /// The JSON object of the API, unchanged.
+    Json,
+    /// One JSON object per line.
+    Ndjson,
+    /// The bare value, or one line per result.
+    Value,
+}
+
+impl Format {
+    fn name(self) -> String {
+        let value = self.to_possible_value().expect("no format is hidden");
+        value.get_name().to_owned()
+    }
+}
+
+/// Returns the output format of a command that supports the formats `offered`. `--output` has priority over
+/// `REMEX_OUTPUT`. The default is the first offered format. If that is a table and standard output is not a terminal,
+/// the default is the second format.
+pub(crate) fn choose(option: Option<Format>, offered: &[Format]) -> Result<Format, Failure> {
+    if let Some(format) = option {
+        if offered.contains(&format) {
+            return Ok(format);
+        }
+        let names: Vec<String> = offered.iter().map(|format| format.name()).collect();
+        let message = format!("this command has no output format '{}'", format.name());
+        return Err(Failure::usage(message).hint(format!("use one of: {}", names.join(", "))));
+    }
+    // `REMEX_OUTPUT` applies to all commands. A command that does not support this format ignores the variable.
+    let variable = std::env::var("REMEX_OUTPUT").ok();
+    let variable = variable.and_then(|text| Format::from_str(&text, true).ok());
+    if let Some(format) = variable.filter(|format| offered.contains(format)) {
+        return Ok(format);
+    }
+    let is_piped_table = offered[0] == Format::Table && !is_terminal();
+    Ok(offered[usize::from(is_piped_table)])
+}
+
+/// Returns whether standard output is a terminal.
+pub(crate) fn is_terminal() -> bool {
+    io::stdout().is_terminal()
+}
+
+/// Writes to standard output, and flushes.
+pub(crate) fn write(bytes: &[u8]) -> Result<(), Failure> {
+    let mut out = io::stdout().lock();
+    out.write_all(bytes).and_then(|()| out.flush()).map_err(|error| match error.kind() {
+        // A closed pipe is not an error: in `remex ls | head`, the reader exits first.
+        io::ErrorKind::BrokenPipe => Failure::silent(Exit::Failure),
+        _ => Failure::new(Exit::Failure, format!("cannot write to standard output: {error}")),
+    })
+}
+
+/// Writes a line to standard output.
+pub(crate) fn line(text: &str) -> Result<(), Failure> {
+    write(format!("{text}\n").as_bytes())
+}
+
+/// Writes a value as a line of JSON to standard output.
+pub(crate) fn json(value: &impl Serialize) -> Result<(), Failure> {
+    line(&serde_json::to_string(value).expect("texts, numbers and booleans become JSON"))
+}
+
+/// Writes a JSON document to standard output, and ends the last line.
+pub(crate) fn document(body: &[u8]) -> Result<(), Failure> {
+    write(body)?;
+    if body.ends_with(b"\n") { Ok(()) } else { write(b"\n") }
+}
+
+/// Writes a line to standard error. [`shell::runnable`] adapts the `remex` commands in it.
+pub(crate) fn note(text: &str) {
+    note_verbatim(&shell::runnable(text));
+}
+
+/// Writes a line to standard error without changes. An error is ignored, because it cannot be
+/// reported anywhere.
+pub(crate) fn note_verbatim(text: &str) {
+    writeln!(io::stderr().lock(), "{text}").ok();
+}
+
+/// Writes one line with names or paths to standard error. The names can come from a file or another node, so control
+/// characters are escaped.
+pub(crate) fn note_line(text: &str) {
+    note(&on_a_line(text, usize::MAX));
+}
+
+/// The ANSI code of red text.
+pub(crate) const RED: u8 = 31;
+
+/// Returns the text with an ANSI color code, if standard error is colored.
+pub(crate) fn colored(text: &str, code: u8, choice: ColorChoice) -> String {
+    if is_colored(choice) { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+}
+
+/// Returns whether messages on standard error are colored.
+pub(crate) fn is_colored(choice: ColorChoice) -> bool {
+    match choice {
+        ColorChoice::Always => true,
+        ColorChoice::Never => false,
+        // https://no-color.org: the variable disables colors if it is not empty.
+        ColorChoice::Auto => {
+            std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
+                && io::stderr().is_terminal()
+        }
+    }
+}
+
+/// Asks a question on standard error. Returns an error with the message `consequence` unless the reply
+/// is one of `words`, in upper or lower case.
+///
+/// A thread reads the reply, so that Ctrl-C ends the command during the question.
+pub(crate) async fn confirm(
+    question: &str,
+    words: &[&str],
+    consequence: &str,
+) -> Result<(), Failure> {
+    let failed = |error| Failure::new(Exit::Failure, format!("cannot ask: {error}"));
+    io::stderr().write_all(question.as_bytes()).map_err(failed)?;
+    let reading = tokio::task::spawn_blocking(|| {
+        let mut reply = String::new();
+        io::stdin().read_line(&mut reply).map(|_| reply)
+    });
+    let reply = reading.await.map_err(io::Error::other).flatten().map_err(failed)?;
+    if !io::stdin().is_terminal() {
+        // On a terminal, the Enter key of the user ends the line of the question. Other input does not.
+        writeln!(io::stderr()).map_err(failed)?;
+    }
+    if words.iter().any(|word| word.eq_ignore_ascii_case(reply.trim())) {
+        return Ok(());
+    }
+    Err(Failure::new(Exit::Protected, format!("not confirmed; {consequence}"))
+        .hint("add --yes to continue without a confirmation"))
+}
+
+/// Formats a number of bytes for people.
+pub(crate) fn size(bytes: u64) -> String {
+    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
+    if bytes < 1024 {
+        return format!("{bytes} B");
+    }
+    #[expect(clippy::cast_precision_loss, reason = "one decimal place is shown")]
+    let mut size = bytes as f64 / 1024.0;
+    let mut unit = 0;
+    while size >= 1023.95 && unit + 1 < UNITS.len() {
+        size /= 1024.0;
+        unit += 1;
+    }
+    format!("{size:.1} {}", UNITS[unit])
+}
+
+/// Maximum width of a column. A longer cell extends beyond its column.
+const COLUMN_CHARS_MAX: usize = 200;
+
+/// Formats rows in columns, with a heading. Control characters in cells are escaped.
+pub(crate) fn table(heading: &[&str], mut rows: Vec<Vec<String>>) -> String {
+    rows.insert(0, heading.iter().map(|cell| (*cell).to_owned()).collect());
+    columns(&rows)
+}
+
+/// Formats pairs of a name and a value, one pair per line.
+pub(crate) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) -> String {
+    columns(
+        &fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>(),
+    )
+}
+
+fn columns(rows: &[Vec<String>]) -> String {
+    let mut lines = vec![String::new(); rows.len()];
+    for column in 0..rows.iter().map(Vec::len).max().unwrap_or(0) {
+        let cell =
+            |row: &Vec<String>| on_a_line(row.get(column).map_or("", |cell| cell), usize::MAX);
+        let cells: Vec<String> = rows.iter().map(cell).collect();
+        let lengths = cells.iter().map(|cell| cell.chars().count());
+        let width = lengths.filter(|length| *length <= COLUMN_CHARS_MAX).max().unwrap_or(0);
+        for (line, cell) in lines.iter_mut().zip(cells) {
+            line.push_str(&format!("{cell:width$}  "));
+        }
+    }
+    lines.iter().map(|line| format!("{}\n", line.trim_end())).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn choose_rejects_format_that_is_not_offered() {
+        let offered = [Format::Value, Format::Json];
+        assert_eq!(choose(None, &offered), Ok(Format::Value));
+        assert_eq!(choose(Some(Format::Json), &offered), Ok(Format::Json));
+        let failure = choose(Some(Format::Table), &offered).unwrap_err();
+        assert_eq!(failure.exit, Exit::Usage);
+        assert_eq!(failure.hint.as_deref(), Some("use one of: value, json"));
+    }
+
+    #[test]
+    fn table_aligns_columns_without_trailing_spaces() {
+        let row = ["ü/long", ""].map(str::to_owned).to_vec();
+        assert_eq!(table(&["KEY", "V"], vec![row]), "KEY     V\nü/long\n");
+    }
+
+    #[test]
+    fn table_escapes_line_breaks_and_accepts_long_cells() {
+        let row = |cells: [&str; 2]| cells.map(str::to_owned).to_vec();
+        let long = "x".repeat(70_000);
+        let text = table(&["K", "V"], vec![row([&long, "1"]), row(["a\nb  2", "3"])]);
+        assert_eq!(text, format!("K        V\n{long}  1\na\\nb  2  3\n"));
+    }
+
+    #[test]
+    fn size_has_one_decimal_and_a_unit() {
+        for (bytes, text) in [
+            (0, "0 B"),
+            (1023, "1023 B"),
+            (1024, "1.0 KiB"),
+            (1024 * 1024 - 1, "1.0 MiB"),
+            (5 << 29, "2.5 GiB"),
+            (u64::MAX, "16384.0 PiB"),
+        ] {
+            assert_eq!(size(bytes), text);
+        }
+    }
+}

@@ -10,70 +10,50 @@
 //! [`Limits`] are checked when a request arrives, never when a committed command is applied. Otherwise
 //! nodes with different settings would apply different results.
 
-mod admin;
-mod admin_write;
-pub mod audit;
 pub mod auth;
-mod batch;
 mod codec;
 mod command;
-mod condition;
-mod context;
 mod error;
 mod ids;
-mod key;
-mod lease;
-mod limits;
+mod kv;
 mod membership;
-mod metric;
-mod name;
-mod operation;
-mod origin;
-mod outcome;
-pub mod quota;
-mod service;
+mod ports;
 mod settings;
-mod transaction;
-mod transaction_check;
-pub mod units;
-mod value;
-mod version;
-mod watch;
-mod write;
 
-pub use admin::{
-    Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
-    MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus, SnapshotSource,
-};
-pub use admin_write::AdminWrite;
-pub use batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use codec::{DecodeError, Decoder, Encoder};
-pub use command::{Command, DeleteStep, RequestKey, SessionRequest};
-pub use condition::{Condition, Predicate};
-pub use context::{Caller, Consistency, Context};
+pub use command::admin_write::AdminWrite;
+pub use command::batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
+pub use command::condition::{Condition, Predicate};
+pub use command::origin::Origin;
+pub use command::outcome::{Failure, Outcome, Refusal, WriteResult, Written};
+pub use command::transaction::{
+    Comparison, Field, Operation, OperationResult, Relation, Transaction, TransactionResult,
+};
+pub use command::write::Write;
+pub use command::{Command, DeleteStep, RequestKey, SessionRequest, audit};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
-pub use key::{Key, KeyRange};
-pub use lease::{
+pub use kv::key::{Key, KeyRange};
+pub use kv::lease::{
     LEASES_MAX, Lease, LeasePage, ReadLeases, SESSION_ID_MIN, SESSIONS_MAX, is_lock_key, lock_key,
     lock_prefix, new_lease_id, new_session_id,
 };
-pub use limits::Limits;
+pub use kv::read::{Get, GetResponse, Item, List, ListResponse, Order, ReadOptions};
+pub use kv::value::{Record, Value};
+pub use kv::watch::{Change, RevisionChanges, Watch, Watcher};
+pub use membership::name::check_node_name;
+pub use membership::version::{ClusterVersion, SupportedVersions};
 pub use membership::{
     Member, MemberChange, Membership, MembershipChange, MembershipError, QuorumView, VotingRole,
     majority,
 };
-pub use metric::{Metric, MetricKind, MetricValue, Series};
-pub use name::check_node_name;
-pub use operation::{Get, GetResponse, Item, List, ListResponse, Order, ReadOptions};
-pub use origin::Origin;
-pub use outcome::{Failure, Outcome, Refusal, WriteResult, Written};
-pub use service::{ResultFuture, Service};
-pub use settings::{Setting, Settings, Unit};
-pub use transaction::{
-    Comparison, Field, Operation, OperationResult, Relation, Transaction, TransactionResult,
+pub use ports::admin::{
+    Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
+    MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus, SnapshotSource,
 };
-pub use value::{Record, Value};
-pub use version::{ClusterVersion, SupportedVersions};
-pub use watch::{Change, RevisionChanges, Watch, Watcher};
-pub use write::Write;
+pub use ports::context::{Caller, Consistency, Context};
+pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
+pub use ports::service::{ResultFuture, Service};
+pub use settings::cluster::{Setting, Settings, Unit};
+pub use settings::limits::Limits;
+pub use settings::{quota, units};

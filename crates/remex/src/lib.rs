@@ -61,65 +61,25 @@
 //! called. A write passes through these stages: request handler, queue of the driver, Raft, log and peers,
 //! state machine, response.
 
-mod background;
-mod cluster;
-mod cluster_settings;
 mod config;
-mod data_dirs;
-mod directory;
-mod driver;
-mod driver_inbox;
+mod disk;
 mod error;
-mod files;
-mod folder_lock;
-mod forward_timeout;
-mod generation;
-mod identity;
-mod listener;
-mod locks;
-mod membership_changes;
-mod membership_service;
-mod meters;
-mod metrics;
-mod no_leader;
+mod membership;
 mod node;
-mod node_admin;
-mod node_audit;
-mod node_context;
-mod node_limits;
-mod node_quotas;
-mod node_rules;
-mod node_service;
-mod node_users;
 pub mod offline;
-mod peer_connections;
-mod peer_marks;
-mod peer_protocol;
-mod random;
-mod range_delete;
-mod recovery;
-mod repair;
-mod replica_handle;
-mod request_handler;
-mod request_queue;
-#[cfg(test)]
-mod samples;
-mod security;
-mod snapshots;
-mod status;
-mod storage;
+mod peers;
+mod replica;
+mod requests;
+mod shared;
 mod store;
-mod supervisor;
-mod timeouts;
-mod watch;
-mod watcher;
+mod unpoisoned;
 
-pub use config::{Config, host_name};
+pub use config::security::Security;
+pub use config::settings::{Config, host_name};
 pub use error::OpenError;
-pub use node::Node;
-pub use node_users::new_token;
-pub use peer_protocol::enroll::enroll;
-pub use peer_protocol::port::PeerPort;
+pub use node::handle::Node;
+pub use peers::protocol::enroll::enroll;
+pub use peers::protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;
 pub use remex_model::{
@@ -130,7 +90,7 @@ pub use remex_model::{
 pub use remex_replica::Fatal;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;
-pub use security::Security;
+pub use requests::users::new_token;
 pub use store::{
     Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Entry, KeptLease,
     Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store, Transaction,

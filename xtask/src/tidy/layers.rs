@@ -1,8 +1,7 @@
-//! Checks that modules of the crate `remex` import only modules of lower layers.
+//! Checks that each folder of the crate `remex` imports only the folders below it.
 //!
-//! `ARCHITECTURE.md` lists the layers from top to bottom, in a code block that is marked with the
-//! word `layers`. A line has the name of a layer, a colon and its modules. A module may import only
-//! modules that come after it, in the same line or below. Tests are exempt.
+//! `ARCHITECTURE.md` lists the entries of the source directory from top to bottom, in a code block
+//! that is marked with the word `layers`. Each line starts with a folder or a file. Tests are exempt.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +19,7 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     for name in layers.keys() {
         if !tree.exists(&format!("{SOURCES}{name}")) && !tree.exists(&format!("{SOURCES}{name}.rs"))
         {
-            findings.push(format!("{DOCUMENT}: lists the module {name}, which does not exist"));
+            findings.push(format!("{DOCUMENT}: lists the layer {name}, which does not exist"));
         }
     }
     for (path, text) in tree.files_ending(".rs") {
@@ -30,14 +29,14 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
             continue;
         }
         let Some(own) = layers.get(name) else {
-            findings.push(format!("{DOCUMENT}: the list of layers lacks the module {name}"));
+            findings.push(format!("{DOCUMENT}: the list of layers lacks {name}"));
             continue;
         };
         for (line, used) in imports(text) {
             let used = exported.get(used).map_or(used, String::as_str);
             if layers.get(used).is_some_and(|layer| layer < own) {
                 findings.push(format!(
-                    "{path}:{line}: {name} imports {used}, which comes before it in the layers of {DOCUMENT}"
+                    "{path}:{line}: {name} imports {used}, which is above it in {DOCUMENT}"
                 ));
             }
         }
@@ -45,11 +44,9 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-/// Returns the position of each module in the list of layers.
+/// Returns the position of each layer in the list, by the name of its module.
 fn listed_layers(document: &str) -> Option<BTreeMap<&str, usize>> {
-    let layers = code_block(document, "layers")?.filter_map(|line| line.split_once(':'));
-    let modules = layers.flat_map(|(_, modules)| modules.split(','));
-    Some(modules.map(str::trim).zip(0..).collect())
+    Some(code_block(document, "layers")?.map(first_name).zip(0..).collect())
 }
 
 /// Returns the names that `lib.rs` exports, and the module of each.
@@ -114,16 +111,17 @@ fn first_name(path: &str) -> &str {
 mod tests {
     use super::*;
 
-    const LIST: &str = "# A\n```text layers\ntop: store\nmiddle: node, door\nlow: config\n```\n";
+    const LIST: &str =
+        "# A\n```text layers\nstore/ top\nnode/ middle\ndisk/ low\nconfig.rs bottom\n```\n";
     const LIB: &str = "pub use config::Config;\npub use node::{Node, other::Thing};\n";
 
     fn findings(config: &str) -> Vec<Finding> {
         check(&Tree::of(&[
             (DOCUMENT, LIST),
             ("crates/remex/src/lib.rs", LIB),
-            ("crates/remex/src/store/mod.rs", "use crate::{Config, Node, door::{A, B}};"),
-            ("crates/remex/src/node.rs", "use crate::door::Door;\nuse super::config;"),
-            ("crates/remex/src/door.rs", "use crate::config::Config;"),
+            ("crates/remex/src/store/mod.rs", "use crate::{Config, Node, disk::{A, B}};"),
+            ("crates/remex/src/node/start.rs", "use crate::disk::Files;\nuse crate::node::Stop;"),
+            ("crates/remex/src/disk/mod.rs", "use crate::config::Config;"),
             ("crates/remex/src/config.rs", config),
         ]))
     }
@@ -133,8 +131,8 @@ mod tests {
         assert_eq!(findings("/// See [`crate::node`].\nstruct Config;"), Vec::<Finding>::new());
         let upward = |name: &str, line: usize| {
             format!(
-                "crates/remex/src/config.rs:{line}: config imports {name}, which comes before it in \
-                 the layers of ARCHITECTURE.md"
+                "crates/remex/src/config.rs:{line}: config imports {name}, which is above it in \
+                 ARCHITECTURE.md"
             )
         };
         assert_eq!(findings("use std::fmt;\nuse crate::store::Store;"), [upward("store", 2)]);
@@ -142,35 +140,16 @@ mod tests {
             findings("use crate::{a::{b, c}, store::{X, Y}, Thing};"),
             [upward("store", 1), upward("node", 1)]
         );
-        assert_eq!(findings("fn f() { crate::door::open() }"), [upward("door", 1)]);
+        assert_eq!(findings("fn f() { crate::disk::open() }"), [upward("disk", 1)]);
         let test = "#[cfg(test)]\nmod tests {\n    use crate::Node;\n}";
         assert_eq!(findings(test), Vec::<Finding>::new());
     }
 
     #[test]
-    fn imports_within_layer_follow_list() {
-        let document = LIST.replace("node, door", "door, node");
-        let files = [
-            (DOCUMENT, &*document),
-            ("crates/remex/src/store.rs", ""),
-            ("crates/remex/src/node.rs", "use crate::door::Door;"),
-            ("crates/remex/src/door.rs", "use crate::node::Node;"),
-            ("crates/remex/src/config.rs", ""),
-        ];
-        assert_eq!(
-            check(&Tree::of(&files)),
-            [
-                "crates/remex/src/node.rs:1: node imports door, which comes before it in the layers of \
-              ARCHITECTURE.md"
-            ]
-        );
-    }
-
-    #[test]
-    fn modules_must_match_list() {
+    fn folders_must_match_list() {
         let tree = Tree::of(&[(DOCUMENT, LIST), ("crates/remex/src/new.rs", "")]);
         let found = check(&tree);
-        assert_eq!(found.len(), 5, "four modules are missing, one is not listed: {found:?}");
+        assert_eq!(found.len(), 5, "four layers are missing, one is not listed: {found:?}");
         assert_eq!(check(&Tree::of(&[(DOCUMENT, "# A")])).len(), 1);
     }
 }

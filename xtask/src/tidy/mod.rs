@@ -1,7 +1,7 @@
 //! Checks of the repository that the compiler and clippy do not make.
 //!
 //! - `crates`: dependencies between crates match the list in `ARCHITECTURE.md`
-//! - `layers`: modules of the crate `remex` import only modules of lower layers
+//! - `layers`: each folder of the crate `remex` imports only the folders below it
 //! - `libraries`: only allowed crates use a library; every crate uses the lints of the workspace
 //! - `sizes`: a file has at most 500 lines, without tests
 //! - `documents`: links and paths in documents exist

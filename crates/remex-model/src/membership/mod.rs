@@ -13,7 +13,9 @@
 
 mod encoding;
 mod member;
+pub(crate) mod name;
 mod quorum;
+pub(crate) mod version;
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -7,10 +7,10 @@ use tokio::task::JoinSet;
 
 use super::Survivor;
 use crate::Security;
-use crate::peer_protocol::authenticate::REFUSAL;
-use crate::peer_protocol::client::send_request;
-use crate::peer_protocol::handshake::Handshake;
-use crate::peer_protocol::request::PeerRequest;
+use crate::peers::protocol::authenticate::REFUSAL;
+use crate::peers::protocol::client::send_request;
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::request::PeerRequest;
 
 /// A node that responded at the peer address of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use super::{RECOVERING, RECOVERY_SNAPSHOT};
-use crate::files::{LOST_AND_FOUND, if_exists, open_file};
+use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
 
 /// Start of an identity file of any version.
 const MAGIC: [u8; 7] = *b"remexid";
@@ -71,7 +71,7 @@ fn has_no_files(entry: &fs::DirEntry) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::directory::Directory;
+    use crate::disk::data_directory::Directory;
 
     #[test]
     fn foreign_files_excludes_files_of_remex() {

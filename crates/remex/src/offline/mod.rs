@@ -24,10 +24,13 @@ pub use self::contact::{RespondingMember, contact_members};
 pub use self::foreign::foreign_files;
 pub use self::recover::recover;
 pub use self::survivor::{Survivor, inspect};
-use crate::directory::{Directory, read_identity};
-use crate::files::{create_durably, holds_files, if_exists, remove_files, remove_folder};
-use crate::identity::{Identity, Phase};
-use crate::{Config, OpenError, random, recovery, storage};
+use crate::disk::data_directory::{Directory, read_identity};
+use crate::disk::file_ops::{create_durably, holds_files, if_exists, remove_files, remove_folder};
+use crate::disk::identity::{Identity, Phase};
+use crate::disk::random;
+use crate::disk::replica_storage;
+use crate::replica::recovery;
+use crate::{Config, OpenError};
 
 /// Snapshot that an unfinished recovery keeps in the data directory.
 const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
@@ -60,7 +63,7 @@ pub fn node_name(data_dir: &Path) -> Option<String> {
 /// # Errors
 /// Returns an error if the file cannot be read, is damaged or is incomplete. The error contains the position.
 pub fn verify(path: &Path) -> Result<Summary, SnapshotError> {
-    storage::open_snapshot(path)?.verify()
+    replica_storage::open_snapshot(path)?.verify()
 }
 
 /// A cluster of one node that was created from a snapshot or from the data of a stopped node.
@@ -103,7 +106,7 @@ pub fn restore(
             data_dir.display()
         )));
     }
-    let name = name.unwrap_or_else(crate::config::default_name);
+    let name = name.unwrap_or_else(crate::config::settings::default_name);
     fill_empty_dir(data_dir, |directory| create_cluster(directory, snapshot, name)).map_err(|error| match error {
         error if error.is_full() => OpenError::Full(format!(
             "the disk of {} is full: the snapshot was not restored, and its files were removed; \
@@ -170,10 +173,10 @@ fn create_cluster(
     let identity = Identity { has_log: true, ..Identity::new(name.clone(), phase)? };
     // The addresses are unknown until the node starts. The node then stores them in the membership.
     let member = identity.member(String::new(), String::new());
-    let reader = storage::open_snapshot(snapshot)?;
+    let reader = replica_storage::open_snapshot(snapshot)?;
     let membership = Membership::initial([member]);
     let bytes = snapshot.metadata().map_err(SnapshotError::from)?.len();
-    storage::replace_engine(directory, (reader, bytes), Some(membership))?;
+    replica_storage::replace_engine(directory, (reader, bytes), Some(membership))?;
     let path = directory.engine();
     let engine = LsmEngine::open(&path, LsmOptions::default()).map_err(SnapshotError::from)?;
     let state =

@@ -10,10 +10,10 @@ use super::{
     CreateError, NewCluster, RECOVERING, RECOVERY_SNAPSHOT, create_cluster, is_recovering, verify,
 };
 use crate::OpenError;
-use crate::directory::{Directory, read_identity};
-use crate::files::remove_file;
-use crate::snapshots::export_to;
-use crate::storage::SnapshotDir;
+use crate::disk::data_directory::{Directory, read_identity};
+use crate::disk::file_ops::remove_file;
+use crate::disk::replica_storage::SnapshotDir;
+use crate::replica::snapshots::export_to;
 
 /// Creates a cluster of one node, with a new cluster id, from the data directory of a stopped node. Applies
 /// all entries of the node's log. The old engine and log move to the folder `set-aside`.

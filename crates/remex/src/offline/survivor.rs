@@ -11,11 +11,12 @@ use remex_state::{Fatal, Options, State};
 
 use super::is_recovering;
 use super::workspace::Workspace;
-use crate::directory::Directory;
-use crate::identity::{Identity, Phase};
-use crate::recovery::log_options;
-use crate::storage::pending_in;
-use crate::{Config, OpenError, random};
+use crate::disk::data_directory::Directory;
+use crate::disk::identity::{Identity, Phase};
+use crate::disk::random;
+use crate::disk::replica_storage::pending_in;
+use crate::replica::recovery::log_options;
+use crate::{Config, OpenError};
 
 const READ_BYTES: usize = 8 * 1024 * 1024;
 

@@ -13,9 +13,9 @@ use remex_model::{
 };
 
 use super::*;
-use crate::samples::member;
-use crate::snapshots::export_to;
-use crate::storage::SnapshotDir;
+use crate::disk::replica_storage::SnapshotDir;
+use crate::replica::snapshots::export_to;
+use crate::shared::samples::member;
 
 const CLUSTER: ClusterId = ClusterId(0xc1);
 

@@ -10,8 +10,10 @@ use remex_engine::{EngineError, LsmEngine, LsmOptions};
 use remex_model::ClusterId;
 use remex_state::snapshot::SnapshotError;
 
-use crate::files::remove_folder;
-use crate::{OpenError, random, storage};
+use crate::OpenError;
+use crate::disk::file_ops::remove_folder;
+use crate::disk::random;
+use crate::disk::replica_storage;
 
 /// A temporary directory. Dropping it deletes the directory, so all engines in it must be closed first.
 #[derive(Debug)]
@@ -61,14 +63,14 @@ impl Workspace {
         path: &Path,
         cluster: ClusterId,
     ) -> Result<Arc<LsmEngine>, SnapshotError> {
-        let reader = storage::open_snapshot(path)?;
+        let reader = replica_storage::open_snapshot(path)?;
         let its = reader.header().cluster;
         if its != cluster {
             let text =
                 format!("{} is a snapshot of cluster {its}, not of {cluster}", path.display());
             return Err(io::Error::other(text).into());
         }
-        storage::import_engine(&self.path.join("snapshot"), reader, None).map(Arc::new)
+        replica_storage::import_engine(&self.path.join("snapshot"), reader, None).map(Arc::new)
     }
 }
 

@@ -1,6 +1,6 @@
 //! The stream of changes to the store.
 //!
-//! A [`ChangeStream`] is a watch ([`crate::watcher`]) with the types of the embedding API. It returns every
+//! A [`ChangeStream`] is a watch ([`crate::requests::watcher`]) with the types of the embedding API. It returns every
 //! change exactly once, also if the node changes its leader or replaces its files. A slow reader uses little
 //! memory. If the next changes are no longer stored, the stream ends with an error.
 
@@ -13,8 +13,8 @@ use remex_model::{
 };
 
 use super::{Entry, Store};
-use crate::node_context::NodeContext;
-use crate::watcher::Watcher;
+use crate::requests::context::NodeContext;
+use crate::requests::watcher::Watcher;
 
 /// A change to one key.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -13,9 +13,9 @@ use remex_model::{
 use tokio::sync::{Semaphore, watch};
 
 use super::Builder;
-use crate::locks::lock;
-use crate::node_context::NodeContext;
-use crate::replica_handle::stopped;
+use crate::replica::handle::stopped;
+use crate::requests::context::NodeContext;
+use crate::unpoisoned::lock;
 use crate::{Fatal, Node};
 
 /// Longest duration of the calls of a [`Store`].

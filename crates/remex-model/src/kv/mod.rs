@@ -1,0 +1,7 @@
+//! The data of the store: keys, values and leases, and the reads and watches that return them.
+
+pub(crate) mod key;
+pub(crate) mod lease;
+pub(crate) mod read;
+pub(crate) mod value;
+pub(crate) mod watch;

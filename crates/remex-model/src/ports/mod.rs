@@ -1,0 +1,6 @@
+//! The traits through which every API reaches a node, and the context of a call.
+
+pub(crate) mod admin;
+pub(crate) mod context;
+pub(crate) mod metric;
+pub(crate) mod service;

@@ -1,0 +1,14 @@
+//! The files of a node. `docs/reference/data-format.md` describes their formats.
+//!
+//! The [`data_directory`] holds the [`identity`] of the node and its [`peer_marks`]. The [`placement`] decides
+//! which directories hold the log, the engine and the snapshots, and [`replica_storage`] opens them for the
+//! replica.
+
+pub(crate) mod data_directory;
+pub(crate) mod file_ops;
+mod folder_lock;
+pub(crate) mod identity;
+pub(crate) mod peer_marks;
+pub(crate) mod placement;
+pub(crate) mod random;
+pub(crate) mod replica_storage;

@@ -1,0 +1,129 @@
+//! The directory of a node's snapshots.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use remex_replica::Capacity;
+
+use super::capacity;
+use crate::OpenError;
+use crate::disk::file_ops::remove_file;
+use crate::unpoisoned::lock;
+
+/// Name of a complete, verified snapshot. The next recovery replaces the engine by it.
+const INSTALL: &str = "install";
+
+/// Start of the name of an incomplete download. The digest of the complete file follows.
+const PART: &str = "incoming-";
+
+/// Start of the names of snapshots for other members. The next start of the process deletes them.
+const OUTGOING: &str = "outgoing-";
+
+#[derive(Clone, Debug)]
+pub(crate) struct SnapshotDir {
+    folder: PathBuf,
+    /// Number of the next snapshot file for other members. The numbers continue when the replica restarts,
+    /// because other members may still fetch older files.
+    exported: Arc<AtomicU64>,
+    /// Size of a snapshot for which the disk had no space, and the time when another member offered it.
+    refused: Arc<Mutex<Option<(u64, Instant)>>>,
+}
+
+/// For this time, a node without enough disk space does not request a snapshot again. Each request makes
+/// another member write a snapshot to its own disk. Later, the snapshot may be smaller.
+const REFUSED_TIME: Duration = Duration::from_secs(600);
+
+impl SnapshotDir {
+    /// Opens the directory. Deletes snapshots for other members that an earlier process has left.
+    pub(crate) fn open(folder: PathBuf) -> Result<Self, OpenError> {
+        let at = |source| OpenError::DataDir { path: folder.clone(), source };
+        fs::create_dir_all(&folder).map_err(at)?;
+        for entry in fs::read_dir(&folder).map_err(at)? {
+            let entry = entry.map_err(at)?;
+            if entry.file_name().to_string_lossy().starts_with(OUTGOING) {
+                fs::remove_file(entry.path()).map_err(at)?;
+            }
+        }
+        Ok(Self { folder, exported: Arc::default(), refused: Arc::default() })
+    }
+
+    /// Returns the size and the free space of the disk.
+    pub(crate) fn capacity(&self) -> io::Result<Capacity> {
+        capacity(&self.folder)
+    }
+
+    /// Returns an unused path for a snapshot for other members.
+    pub(crate) fn new_export_path(&self) -> PathBuf {
+        self.folder.join(format!("{OUTGOING}{}", self.exported.fetch_add(1, Ordering::Relaxed)))
+    }
+
+    /// Returns the size of a snapshot for which the disk had no space recently.
+    pub(crate) fn refused_bytes(&self) -> Option<u64> {
+        let refused = *lock(&self.refused);
+        refused.filter(|(_, at)| at.elapsed() < REFUSED_TIME).map(|(bytes, _)| bytes)
+    }
+
+    /// Stores the size of a snapshot for which the disk has no space, or `None` if the last one fits.
+    pub(crate) fn set_refused(&self, bytes: Option<u64>) {
+        *lock(&self.refused) = bytes.map(|bytes| (bytes, Instant::now()));
+    }
+
+    /// Returns the path of an incomplete download with this digest.
+    pub(crate) fn part(&self, sha256: &[u8; 32]) -> PathBuf {
+        let digits: String = sha256.iter().map(|byte| format!("{byte:02x}")).collect();
+        self.folder.join(format!("{PART}{digits}"))
+    }
+
+    /// Returns all incomplete downloads, with the digests of the complete files.
+    pub(crate) fn parts(&self) -> io::Result<Vec<(PathBuf, [u8; 32])>> {
+        let mut parts = Vec::new();
+        for entry in fs::read_dir(&self.folder)? {
+            let entry = entry?;
+            let name = entry.file_name();
+            let digits = name.to_str().and_then(|name| name.strip_prefix(PART));
+            if let Some(sha256) = digits.and_then(parse_digest) {
+                parts.push((entry.path(), sha256));
+            }
+        }
+        Ok(parts)
+    }
+
+    /// Returns the snapshot that the next recovery installs.
+    pub(crate) fn pending(&self) -> Option<PathBuf> {
+        pending_in(&self.folder)
+    }
+
+    /// Deletes the snapshot that waits for installation. It was installed, or is no longer needed.
+    pub(crate) fn discard_pending(&self) -> io::Result<()> {
+        remove_file(&self.folder.join(INSTALL))?;
+        self.sync()
+    }
+
+    /// Marks a complete file for installation by the next recovery.
+    pub(crate) fn mark_for_install(&self, complete: &Path) -> io::Result<()> {
+        File::open(complete)?.sync_all()?;
+        fs::rename(complete, self.folder.join(INSTALL))?;
+        self.sync()
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        File::open(&self.folder)?.sync_all()
+    }
+}
+
+/// Returns the snapshot in this directory that the next recovery installs. Returns `None` if no snapshot waits.
+pub(crate) fn pending_in(folder: &Path) -> Option<PathBuf> {
+    Some(folder.join(INSTALL)).filter(|path| path.exists())
+}
+
+fn parse_digest(digits: &str) -> Option<[u8; 32]> {
+    let mut sha256 = [0; 32];
+    for (position, byte) in sha256.iter_mut().enumerate() {
+        *byte = u8::from_str_radix(digits.get(2 * position..2 * position + 2)?, 16).ok()?;
+    }
+    (digits.len() == 64).then_some(sha256)
+}

@@ -1,0 +1,116 @@
+//! Changes of the membership that the leader makes without a request. It stores new names and addresses,
+//! replaces members that lost their disks, and adds nodes that have started after their members were added.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_model::{Member, MemberChange, MemberRole, Membership};
+
+use super::pending::LoggedReasons;
+use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
+use crate::config::timeouts::GONE;
+use crate::membership::service::{MembershipService, RunningReplica};
+
+/// Interval at which the leader checks all members.
+const PAUSE: Duration = Duration::from_secs(1);
+
+impl MembershipService {
+    /// Checks all members once per second while this node is the leader. Never returns.
+    pub(crate) async fn maintain(self: Arc<Self>) {
+        let (mut reason, mut logged_reasons) = (String::new(), LoggedReasons::new());
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            let Some(replica) = self.running_replica() else { continue };
+            let membership = replica.cluster.membership();
+            let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
+            if !leads || membership.is_joint() {
+                continue;
+            }
+            let done = match find_outdated_member(&replica, &membership) {
+                Some(member) => update_member(&replica, member).await,
+                None => self.replace_member_without_disk(&replica, &membership).await,
+            };
+            if let Err(LeaderError::Error(error)) = done {
+                let text = error.to_string();
+                if text != reason {
+                    tracing::warn!(reason = %text, "cannot update or replace a member, still retrying");
+                    reason = text;
+                }
+            }
+            if self.add_started_members(&replica, &mut logged_reasons).await.is_err() {
+                tracing::debug!(
+                    "stopped checking whether added nodes have started, because another node is \
+                     the leader now"
+                );
+            }
+        }
+    }
+
+    /// Replaces a disconnected member by a new node that has the same name and address. The member has lost
+    /// its disk. If it was started without a `--join` list, it cannot ask for this itself.
+    async fn replace_member_without_disk(
+        &self,
+        replica: &RunningReplica,
+        membership: &Membership,
+    ) -> Result<(), LeaderError> {
+        let cluster = &replica.cluster;
+        let peers = cluster.peers();
+        for (member, part) in membership.members() {
+            let silent = |since: Option<Duration>| since.is_none_or(|since| since > GONE);
+            let gone = peers
+                .get(&member.id)
+                .is_some_and(|peer| !peer.is_connected() && silent(cluster.since_contact(peer)));
+            if !gone || !cluster.has_observed_peers() {
+                continue;
+            }
+            let address = &member.peer_address;
+            let Ok(found) = self.describe_node(address).await else { continue };
+            let is_it = found.member.name == member.name && found.member.id != member.id;
+            if is_it && found.is_without_data(cluster.id) {
+                tracing::warn!(
+                    member = %member.name, %address,
+                    "member has lost its data; the node rejoins the cluster under a new node id"
+                );
+                let role = match part.is_voter() || member.promote {
+                    true => MemberRole::Voter,
+                    false => MemberRole::Learner,
+                };
+                let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
+                self.invite(&proposer, found, Some(&member.name), role).await?;
+                return Ok(());
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Stores the new name or addresses of a member.
+async fn update_member(replica: &RunningReplica, member: Member) -> Result<(), LeaderError> {
+    member.check_texts()?;
+    let name = member.name.clone();
+    let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
+    proposer.propose(vec![MemberChange::Update(member)]).await?;
+    tracing::info!(member = %name, "stored the new name or addresses of a member");
+    Ok(())
+}
+
+/// Returns a member that reports another name or address than the membership has.
+fn find_outdated_member(replica: &RunningReplica, membership: &Membership) -> Option<Member> {
+    let cluster = &replica.cluster;
+    membership.members().find_map(|(member, _)| {
+        let reported = if member.id == cluster.local_member.id {
+            cluster.local_member.clone()
+        } else {
+            let peer = cluster.peers().get(&member.id).cloned()?;
+            if !peer.is_connected() {
+                return None;
+            }
+            peer.info().member
+        };
+        let reported = Member { promote: member.promote, ..reported };
+        // If a voter was added before its node started, the membership does not contain the random number of
+        // its data directory. Then this number cannot be compared.
+        let is_it = reported.incarnation == member.incarnation || member.is_pending();
+        (is_it && reported != *member).then_some(reported)
+    })
+}

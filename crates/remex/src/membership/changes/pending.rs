@@ -1,0 +1,253 @@
+//! Pending members, which an administrator adds before their nodes start.
+//!
+//! A pending member is part of the membership, but does not vote or get log entries ([`Member::is_pending`]).
+//! Its node replaces it in one of two ways: the node asks to join under the name of the pending member, or
+//! the leader finds the node at the address of the pending member. The leader checks these addresses once per
+//! second.
+
+use std::collections::BTreeMap;
+use std::io;
+use std::sync::Arc;
+use std::time::Instant;
+
+use remex_model::{
+    Error, ErrorCode, Member, MemberChange, MemberRole, Membership, NodeId, VotingRole,
+};
+use tokio::task::JoinSet;
+
+use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
+use super::{ChangedMember, role};
+use crate::membership::service::{
+    MembershipService, NodeDescription, RunningReplica, internal_error, pending_member,
+};
+
+/// For each member that was added before its node started: the last logged reason why the node could not
+/// join. The same reason is logged only once.
+pub(super) type LoggedReasons = BTreeMap<NodeId, String>;
+
+/// Adds a member whose node has not started yet.
+pub(super) async fn add_pending_member(
+    proposer: &Proposer<'_>,
+    address: &str,
+    name: &str,
+    wanted: MemberRole,
+) -> Result<ChangedMember, LeaderError> {
+    let promote = wanted == MemberRole::Voter;
+    let wanted = pending_member(name, address, promote).map_err(internal_error)?;
+    let (member, part, change) =
+        plan_pending_member(&proposer.replica.cluster.membership(), wanted)?;
+    if let Some(change) = change {
+        proposer.propose(vec![change]).await?;
+        tracing::info!(member = %member.name, %address, "added a member whose node has not started yet");
+    }
+    Ok((member, role(part)))
+}
+
+/// Returns the change that adds a member whose node has not started yet. If the member was already added, the
+/// new address and role replace the old ones.
+fn plan_pending_member(
+    membership: &Membership,
+    wanted: Member,
+) -> Result<(Member, VotingRole, Option<MemberChange>), Error> {
+    wanted.check_texts()?;
+    let exists =
+        |detail: String, hint: &str| Err(Error::new(ErrorCode::MemberExists, detail).hint(hint));
+    let address = &wanted.peer_address;
+    let mut others = membership.members().map(|(member, _)| member);
+    if let Some(other) = others.find(|it| it.peer_address == *address && it.name != wanted.name) {
+        let detail = format!("{address} is the address of the member {}", other.name);
+        return exists(detail, "check the address, or remove that member first");
+    }
+    let Some((known, part)) = membership.named(&wanted.name) else {
+        let change = MemberChange::Add(wanted.clone());
+        return Ok((wanted, VotingRole::Learner, Some(change)));
+    };
+    if !known.is_pending() {
+        if known.peer_address == *address {
+            return Ok((known.clone(), part, None));
+        }
+        let detail = format!(
+            "the cluster already has a member {} at {}, and no node responds at {address}",
+            known.name, known.peer_address
+        );
+        return exists(detail, "start the node, choose another name, or remove that member first");
+    }
+    let wanted = Member { id: known.id, ..wanted };
+    if *known == wanted {
+        return Ok((wanted, part, None));
+    }
+    let change = MemberChange::Update(wanted.clone());
+    Ok((wanted, VotingRole::Learner, Some(change)))
+}
+
+/// Checks that a peer address has the form `host:port`.
+pub(super) fn check_address(address: &str) -> Result<(), Error> {
+    let parts = address.rsplit_once(':').filter(|(host, _)| !host.is_empty());
+    let port = parts.and_then(|(_, port)| port.parse::<u16>().ok());
+    if port.is_some_and(|port| port != 0) {
+        return Ok(());
+    }
+    let detail = format!("{address:?} is not the address of a node");
+    Err(Error::new(ErrorCode::BadRequest, detail)
+        .hint("use the address of the node for other nodes, in the form HOST:PORT"))
+}
+
+impl MembershipService {
+    /// Contacts the addresses of members that were added before their nodes started. Adds the nodes that run
+    /// now.
+    pub(super) async fn add_started_members(
+        self: &Arc<Self>,
+        replica: &RunningReplica,
+        logged_reasons: &mut LoggedReasons,
+    ) -> Result<(), LeaderError> {
+        let membership = replica.cluster.membership();
+        logged_reasons.retain(|id, _| membership.get(*id).is_some());
+        let mut contacts = JoinSet::new();
+        // The leader does not contact voters whose nodes have never started. Such a node joins under its
+        // reserved id with the consent of other members.
+        let pending =
+            |(member, part): &(&Member, VotingRole)| member.is_pending() && !part.is_voter();
+        for (member, _) in membership.members().filter(pending) {
+            let (membership_service, member) = (Arc::clone(self), member.clone());
+            contacts.spawn(async move {
+                let found = membership_service.describe_node(&member.peer_address).await;
+                (member, found)
+            });
+        }
+        while let Some(contacted) = contacts.join_next().await {
+            // The tasks that contact the nodes fail only while the tokio runtime stops.
+            let Ok((member, found)) = contacted else { continue };
+            let reason = match found {
+                Ok(found) => match self.add_started_member(replica, &member, found).await {
+                    Ok(member) => {
+                        tracing::info!(member = %member.name, "node of a member that was added earlier has started now");
+                        continue;
+                    }
+                    Err(LeaderError::Error(error)) => error.to_string(),
+                    Err(moved @ LeaderError::LeaderChanged { .. }) => return Err(moved),
+                },
+                Err(error) if is_unreachable(&error.source) => continue,
+                Err(error) => error.to_string(),
+            };
+            if logged_reasons.get(&member.id) != Some(&reason) {
+                let (name, address) = (&member.name, &member.peer_address);
+                tracing::warn!(
+                    member = %name, %address, reason = %reason,
+                    "node of a member that was added earlier has started, but cannot join yet; \
+                     still retrying"
+                );
+                logged_reasons.insert(member.id, reason);
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a node that has started at the address of `pending`, a member that was added before. If this
+    /// member has its address as its name, the node can have any name.
+    async fn add_started_member(
+        &self,
+        replica: &RunningReplica,
+        pending: &Member,
+        found: NodeDescription,
+    ) -> Result<Member, LeaderError> {
+        let role = if pending.promote { MemberRole::Voter } else { MemberRole::Learner };
+        let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
+        let name = Some(&*pending.name).filter(|name| *name != pending.peer_address);
+        let (member, _) = self.invite(&proposer, found, name, role).await?;
+        if member.name != pending.name {
+            proposer.propose(vec![MemberChange::Remove(pending.id)]).await?;
+        }
+        Ok(member)
+    }
+}
+
+/// Returns whether no node responded. Other errors mean that something else responded at the address.
+pub(super) fn is_unreachable(error: &io::Error) -> bool {
+    !matches!(
+        error.kind(),
+        io::ErrorKind::Other | io::ErrorKind::InvalidData | io::ErrorKind::UnexpectedEof
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use remex_model::Incarnation;
+
+    use super::*;
+    use crate::shared::samples;
+
+    fn member(id: u64, name: &str) -> Member {
+        Member { name: name.to_owned(), ..samples::member(id) }
+    }
+
+    fn pending(id: u64, name: &str) -> Member {
+        Member { incarnation: Incarnation(0), ..member(id, name) }
+    }
+
+    fn three_members() -> Membership {
+        Membership::initial([member(1, "n1"), member(2, "n2"), member(3, "n3")])
+    }
+
+    #[test]
+    fn pending_member_added_again_is_updated() {
+        let mut membership = three_members();
+        let first = pending(40, "n4");
+        let add = MemberChange::Add(first.clone());
+        let by = (first.clone(), VotingRole::Learner, Some(add.clone()));
+        assert_eq!(plan_pending_member(&membership, first.clone()).unwrap(), by);
+        membership.apply(&[add]).unwrap();
+        let again = Member { id: NodeId(41), ..first.clone() };
+        let already = (first.clone(), VotingRole::Learner, None);
+        assert_eq!(plan_pending_member(&membership, again.clone()).unwrap(), already);
+
+        for moved in [
+            Member { peer_address: "h:4".to_owned(), ..again.clone() },
+            Member { promote: false, ..again },
+        ] {
+            let expected = Member { id: NodeId(40), ..moved.clone() };
+            let update = MemberChange::Update(expected.clone());
+            let by = (expected.clone(), VotingRole::Learner, Some(update.clone()));
+            assert_eq!(plan_pending_member(&membership, moved).unwrap(), by);
+            let after = membership.after(&[update]).unwrap();
+            assert_eq!(after.get(NodeId(40)), Some((&expected, VotingRole::Learner)));
+        }
+    }
+
+    #[test]
+    fn existing_member_cannot_become_pending() {
+        let away = Member { id: NodeId(40), ..pending(3, "n3") };
+        let already = (member(3, "n3"), VotingRole::Voter, None);
+        assert_eq!(
+            plan_pending_member(&three_members(), away).unwrap(),
+            already,
+            "the member has only stopped"
+        );
+        let refusal_error = |wanted| plan_pending_member(&three_members(), wanted).unwrap_err();
+        let error = refusal_error(pending(40, "n3"));
+        assert_eq!(error.code, ErrorCode::MemberExists);
+        assert!(error.detail.contains("127.0.0.1:3,") && error.detail.contains("127.0.0.1:40"));
+        let error = refusal_error(pending(3, "n4"));
+        assert_eq!(error.code, ErrorCode::MemberExists);
+        assert!(error.detail.contains("n3"), "{error}");
+        assert_eq!(refusal_error(pending(40, "n\n4")).code, ErrorCode::BadRequest);
+        assert_eq!(refusal_error(pending(40, "")).code, ErrorCode::BadRequest);
+    }
+
+    #[test]
+    fn pending_member_with_invalid_address_is_rejected() {
+        for good in ["127.0.0.1:1", "n4.example:65535", "[::1]:80", "localhost:2223"] {
+            assert!(check_address(good).is_ok(), "{good}");
+        }
+        for bad in ["", "n4", ":1", "n4:", "n4:0", "n4:65536", "http://n4:1/x", "n4:-1"] {
+            assert_eq!(check_address(bad).unwrap_err().code, ErrorCode::BadRequest, "{bad}");
+        }
+    }
+
+    #[test]
+    fn only_missing_response_counts_as_unreachable() {
+        assert!(is_unreachable(&io::ErrorKind::ConnectionRefused.into()));
+        assert!(is_unreachable(&io::ErrorKind::TimedOut.into()));
+        assert!(!is_unreachable(&io::Error::other("this is something else")));
+        assert!(!is_unreachable(&io::ErrorKind::InvalidData.into()));
+    }
+}

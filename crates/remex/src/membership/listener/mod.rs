@@ -1,0 +1,461 @@
+//! Accepts the connections of other nodes. Passes the Raft messages of peers to the driver thread, responds
+//! to requests, and sends snapshots.
+
+mod strangers;
+
+use std::collections::{BTreeMap, VecDeque};
+use std::io;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use remex_consensus::Message;
+use remex_model::{Error, ErrorCode};
+use remex_replica::{VITALS_TAG, Vitals};
+use remex_tls::{Stream, Verified};
+use tokio::io::AsyncReadExt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
+use tokio::sync::{Notify, Semaphore, mpsc};
+use tokio::task::{AbortHandle, JoinSet};
+
+use self::strangers::Opened;
+use crate::config::timeouts::START_MAX;
+use crate::membership::service::{MembershipService, RunningReplica};
+use crate::peers::cluster::{Cluster, Direction, Peer};
+use crate::peers::protocol::frame;
+use crate::peers::protocol::handshake::{
+    Format, Handshake, HandshakeReply, Purpose, Refusal, RefusalCode,
+};
+use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::replica::snapshots::SnapshotServer;
+use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::unpoisoned::lock;
+
+/// Maximum number of connections without a complete handshake. A further connection closes the oldest one from the
+/// address that has the most, so that strangers cannot keep members out.
+const HANDSHAKES_MAX: usize = 64;
+
+/// Maximum number of requests from other nodes that are handled at a time. Some of them wait for a leader.
+const REQUESTS_MAX: usize = 64;
+
+/// Time after which the same reason for a refused connection is logged again.
+const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Maximum number of different reasons that are logged within [`REFUSAL_LOG_INTERVAL`].
+const LOGGED_REFUSALS_MAX: usize = 64;
+
+/// Maximum number of requests with join tokens that are handled at a time.
+const ENROLLMENTS_MAX: usize = 4;
+
+const READ_BYTES: usize = 256 * 1024;
+
+/// The state that all incoming connections share.
+#[derive(Debug)]
+struct ListenerContext {
+    membership_service: Arc<MembershipService>,
+    request_slots: Semaphore,
+    enrollment_slots: Semaphore,
+    /// Recent reasons for refused connections, each with the time of the first refusal and whether a warning
+    /// was logged.
+    logged_refusals: Mutex<BTreeMap<String, (Instant, bool)>>,
+}
+
+impl ListenerContext {
+    /// Logs a refused connection at level INFO. If another node is refused for the same reason for longer
+    /// than a node needs to start, logs one WARN. Everything else has level DEBUG: other repetitions, because
+    /// the node retries every second, and all refusals while this node starts.
+    fn log_refusal(&self, address: SocketAddr, reason: String) {
+        let mut logged_refusals = lock(&self.logged_refusals);
+        logged_refusals.retain(|_, (since, _)| since.elapsed() < REFUSAL_LOG_INTERVAL);
+        let is_full = logged_refusals.len() >= LOGGED_REFUSALS_MAX;
+        match logged_refusals.get_mut(&reason) {
+            Some((since, warned)) if !*warned && since.elapsed() >= START_MAX => {
+                *warned = true;
+                tracing::warn!(%address, %reason, "refused a connection from another node, which keeps retrying");
+            }
+            None if !is_full && self.membership_service.running_replica().is_some() => {
+                tracing::info!(%address, %reason, "refused a connection from another node");
+                logged_refusals.insert(reason, (Instant::now(), false));
+            }
+            Some(_) | None => {
+                tracing::debug!(%address, %reason, "refused a connection from another node")
+            }
+        }
+    }
+}
+
+/// Accepts the connections of other nodes. An HTTP server can pass them too, through [`crate::PeerPort`].
+/// Never returns.
+pub(crate) async fn run(
+    listener: Option<TcpListener>,
+    mut passed_connections: mpsc::Receiver<TcpStream>,
+    membership_service: Arc<MembershipService>,
+) {
+    let (request_slots, logged_refusals) = (Semaphore::new(REQUESTS_MAX), Mutex::default());
+    let context = Arc::new(ListenerContext {
+        membership_service,
+        request_slots,
+        enrollment_slots: Semaphore::new(ENROLLMENTS_MAX),
+        logged_refusals,
+    });
+    // Connections without a complete handshake, oldest first.
+    let mut handshakes: VecDeque<(Weak<Handshaking>, IpAddr, AbortHandle)> = VecDeque::new();
+    // Dropping this `JoinSet` stops the tasks of all connections, which closes the connections.
+    let mut connections = JoinSet::new();
+    loop {
+        while connections.try_join_next().is_some() {}
+        let accepted = tokio::select! {
+            accepted = accept(listener.as_ref()) => accepted,
+            Some(stream) = passed_connections.recv() => match stream.peer_addr() {
+                Ok(address) => Ok((stream, address)),
+                // The other node has already closed the connection.
+                Err(_) => continue,
+            },
+        };
+        match accepted {
+            Ok((stream, address)) => {
+                let handshaking = Arc::new(Handshaking);
+                let incomplete = Arc::downgrade(&handshaking);
+                let context = Arc::clone(&context);
+                let task =
+                    connections.spawn(handle_connection(stream, address, context, handshaking));
+                handshakes.retain(|(handshaking, ..)| handshaking.strong_count() > 0);
+                handshakes.push_back((incomplete, address.ip(), task));
+                if handshakes.len() > HANDSHAKES_MAX
+                    && let Some(position) = first_of_most_frequent(handshakes.iter().map(|it| it.1))
+                    && let Some((.., oldest)) = handshakes.remove(position)
+                {
+                    oldest.abort();
+                    // The connection keeps its file descriptor until its task has ended.
+                    while !oldest.is_finished() {
+                        connections.join_next().await;
+                    }
+                }
+            }
+            Err(error) => {
+                // Accepting a connection usually fails because this process has too many open files. A later
+                // attempt succeeds after other connections have ended.
+                tracing::warn!(reason = %error, "cannot accept connections from other nodes, still retrying");
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
+        }
+    }
+}
+
+/// Returns the first position of the most frequent address.
+fn first_of_most_frequent(addresses: impl Iterator<Item = IpAddr> + Clone) -> Option<usize> {
+    let count_others = |address| addresses.clone().filter(|other| *other != address).count();
+    addresses
+        .clone()
+        .enumerate()
+        .min_by_key(|&(_, address)| count_others(address))
+        .map(|(at, _)| at)
+}
+
+/// Each new connection has a reference to a value of this type until its handshake is complete.
+struct Handshaking;
+
+/// Accepts the next connection. If the node has no listener of its own, waits forever.
+async fn accept(listener: Option<&TcpListener>) -> io::Result<(TcpStream, SocketAddr)> {
+    match listener {
+        Some(listener) => listener.accept().await,
+        None => std::future::pending().await,
+    }
+}
+
+/// A connection after the handshake, by the purpose that the other node has chosen.
+enum Accepted {
+    /// A peer sends Raft messages.
+    Peer { stream: Stream, connection: PeerConnection },
+    /// A member wants to fetch a snapshot.
+    Fetch { stream: Stream, buffer: BytesMut, snapshot_server: Arc<SnapshotServer> },
+    /// A node sends one request, for example to join the cluster.
+    Request { stream: Stream, from: Box<Handshake>, request: PeerRequest },
+}
+
+/// Handles a connection from its handshake to its end.
+async fn handle_connection(
+    socket: TcpStream,
+    address: SocketAddr,
+    context: Arc<ListenerContext>,
+    handshaking: Arc<Handshaking>,
+) {
+    let accepting = async {
+        let Some((opened, certificate)) = strangers::open(socket, &context).await? else {
+            return Ok(None);
+        };
+        let accepted = accept_handshake(opened, certificate.as_ref(), &context).await?;
+        io::Result::Ok(Some((accepted, certificate)))
+    };
+    let accepted =
+        tokio::time::timeout(context.membership_service.timeouts.handshake, accepting).await;
+    drop(handshaking);
+    match accepted {
+        Ok(Ok(Some((accepted, certificate)))) => tokio::select! {
+            () = serve(accepted, address, &context) => {}
+            () = Verified::distrusted(certificate) => {
+                tracing::info!(%address, "closed the connection of a node whose certificate is no longer trusted");
+            }
+        },
+        Ok(Ok(None)) => {}
+        // The other node closes the connection early if it finds an unexpected node at this address.
+        Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+            tracing::debug!(%address, "another node closed its connection before it sent a request");
+        }
+        Ok(Err(error)) => context.log_refusal(address, error.to_string()),
+        Err(_elapsed) => {
+            context.log_refusal(address, "the other node sent no handshake in time".to_owned());
+        }
+    }
+}
+
+/// Serves a connection after its handshake.
+async fn serve(accepted: Accepted, address: SocketAddr, context: &ListenerContext) {
+    match accepted {
+        Accepted::Peer { stream, connection } => {
+            let peer = connection.cluster.name(connection.peer.id);
+            let silence_max = context.membership_service.timeouts.silence;
+            let ended = receive_on_driver_thread(stream, connection, silence_max).await;
+            tracing::debug!(%peer, reason = %ended, "connection from a peer has ended");
+        }
+        Accepted::Fetch { mut stream, mut buffer, snapshot_server } => {
+            if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer).await {
+                tracing::info!(%address, reason = %error, "sending a snapshot to a member was interrupted; the member retries");
+            }
+        }
+        Accepted::Request { stream, from, request } => {
+            if let Err(error) = send_response(stream, context, &from, request).await {
+                tracing::debug!(%address, reason = %error, "cannot send a response to another node");
+            }
+        }
+    }
+}
+
+/// The connection of an admitted peer.
+struct PeerConnection {
+    buffer: BytesMut,
+    cluster: Arc<Cluster>,
+    peer: Arc<Peer>,
+    close_signal: Arc<Notify>,
+    inbox: Arc<DriverInbox>,
+    runtime: Handle,
+}
+
+impl Drop for PeerConnection {
+    fn drop(&mut self) {
+        self.peer.disconnect(Direction::Inbound, &self.close_signal);
+        self.cluster.vitals_due.notify_one();
+    }
+}
+
+/// Receives the handshake of another node, and responds to it.
+async fn accept_handshake(
+    opened: Opened,
+    certificate: Option<&Verified>,
+    context: &ListenerContext,
+) -> io::Result<Accepted> {
+    let Opened { mut stream, mut buffer, payload } = opened;
+    let membership_service = &context.membership_service;
+    let (remote, format) = match Handshake::decode(payload) {
+        Ok(decoded) => decoded,
+        Err(error) => {
+            let reason = format!("this is the peer port of a Remex node; {error}");
+            let refusal = Refusal::new(RefusalCode::Other, reason);
+            return refuse(&mut stream, Format::Fixed, refusal).await;
+        }
+    };
+    let checked = strangers::check_identity(membership_service, &remote, certificate);
+    if let Err(refusal) =
+        checked.and_then(|()| membership_service.handshake().check_version(&remote))
+    {
+        return refuse(&mut stream, format, refusal).await;
+    }
+    if remote.purpose == Purpose::Ask {
+        let handshake = membership_service.handshake();
+        frame::write(&mut stream, |out| HandshakeReply::Accepted(handshake).encode(format, out))
+            .await?;
+        let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
+        let request = PeerRequest::decode(payload).map_err(io::Error::other)?;
+        strangers::check_request(&request, &remote, certificate)?;
+        return Ok(Accepted::Request { stream, from: Box::new(remote), request });
+    }
+    let (replica, peer) = match admit(membership_service, &remote).await {
+        Ok(admitted) => admitted,
+        Err(refusal) => return refuse(&mut stream, format, refusal).await,
+    };
+    let local = replica.cluster.handshake();
+    if remote.purpose == Purpose::Fetch {
+        let Some(snapshot_server) = replica.snapshot_server.clone() else {
+            let refusal = Refusal::new(RefusalCode::Other, format!("{local} has no snapshots"));
+            return refuse(&mut stream, format, refusal).await;
+        };
+        frame::write(&mut stream, |out| HandshakeReply::Accepted(local).encode(format, out))
+            .await?;
+        return Ok(Accepted::Fetch { stream, buffer, snapshot_server });
+    }
+    let connection = PeerConnection::new(buffer, &replica, peer, &remote);
+    frame::write(&mut stream, |out| HandshakeReply::Accepted(local).encode(format, out)).await?;
+    Ok(Accepted::Peer { stream, connection })
+}
+
+/// Checks whether the other node may send Raft messages to this node or fetch snapshots from it.
+async fn admit(
+    membership_service: &MembershipService,
+    remote: &Handshake,
+) -> Result<(Arc<RunningReplica>, Arc<Peer>), Refusal> {
+    let Some(replica) = membership_service.running_replica() else {
+        let local = membership_service.handshake();
+        return Err(match local.cluster {
+            Some(_) => Refusal::new(RefusalCode::Other, format!("{local} is not running yet")),
+            None => Refusal::new(RefusalCode::Waiting, format!("{local} is not part of a cluster")),
+        });
+    };
+    let noted = membership_service.record_claim_of_peer(&replica, remote).await;
+    noted.map_err(|error| Refusal::new(RefusalCode::Other, error.detail))?;
+    let peer = replica.cluster.admit(remote)?;
+    if remote.purpose == Purpose::Fetch && peer.is_provisional() {
+        let local = replica.cluster.handshake();
+        let reason = format!("{remote} is not a member of the cluster of {local}");
+        return Err(Refusal::new(RefusalCode::NotAMember, reason));
+    }
+    Ok((replica, peer))
+}
+
+impl PeerConnection {
+    fn new(
+        buffer: BytesMut,
+        replica: &RunningReplica,
+        peer: Arc<Peer>,
+        remote: &Handshake,
+    ) -> Self {
+        let (cluster, inbox) = (Arc::clone(&replica.cluster), Arc::clone(&replica.inbox));
+        peer.update_info(remote);
+        let close_signal = peer.connect(Direction::Inbound, remote.session);
+        cluster.record_contact(&peer);
+        cluster.vitals_due.notify_one();
+        let runtime = replica.runtime.clone();
+        Self { buffer, cluster, peer, close_signal, inbox, runtime }
+    }
+}
+
+async fn refuse<T>(stream: &mut Stream, format: Format, refusal: Refusal) -> io::Result<T> {
+    let reason = refusal.reason.clone();
+    frame::write(stream, |out| HandshakeReply::Refused(refusal).encode(format, out)).await?;
+    Err(io::Error::other(reason))
+}
+
+/// Handles a request and sends the response.
+async fn send_response(
+    mut stream: Stream,
+    context: &ListenerContext,
+    from: &Handshake,
+    request: PeerRequest,
+) -> io::Result<()> {
+    let reply = match context.request_slots.try_acquire() {
+        Ok(_permit) => context.membership_service.handle_request(from, request).await,
+        Err(_) => {
+            let error = Error::new(
+                ErrorCode::NotReady,
+                "this node already handles too many requests of other nodes",
+            );
+            PeerResponse::Error(error.retry_after(1000))
+        }
+    };
+    let taking = frame::write(&mut stream, |out| reply.encode(out));
+    frame::within(context.membership_service.timeouts.handshake, taking).await
+}
+
+/// Receives the messages of a peer on the driver thread, which saves a thread switch for each message. Returns
+/// the reason for the end of the connection.
+async fn receive_on_driver_thread(
+    stream: Stream,
+    connection: PeerConnection,
+    silence_max: Duration,
+) -> String {
+    let runtime = connection.runtime.clone();
+    // Dropping this `JoinSet` stops the task, which closes the connection.
+    let mut task = JoinSet::new();
+    let receiving = async move {
+        match stream.move_to_current_runtime() {
+            Ok(stream) => receive_messages(stream, connection, silence_max).await,
+            Err(error) => error.to_string(),
+        }
+    };
+    task.spawn_on(receiving, &runtime);
+    match task.join_next().await {
+        Some(Ok(reason)) => reason,
+        Some(Err(_)) | None => "the replica of this node has ended".to_owned(),
+    }
+}
+
+/// Passes the messages of a peer to the driver until the connection ends. Returns the reason for its end.
+async fn receive_messages(
+    mut stream: Stream,
+    mut connection: PeerConnection,
+    silence_max: Duration,
+) -> String {
+    let close_signal = Arc::clone(&connection.close_signal);
+    let close_signal = close_signal.notified();
+    tokio::pin!(close_signal);
+    loop {
+        let inputs = match take_frames(&mut connection) {
+            Ok(inputs) => inputs,
+            Err(reason) => return reason,
+        };
+        if !inputs.is_empty() {
+            tokio::select! {
+                () = &mut close_signal => return CLOSED.to_owned(),
+                () = connection.inbox.push_from_peer(inputs) => {}
+            }
+        }
+        if connection.buffer.capacity() - connection.buffer.len() < READ_BYTES / 4 {
+            connection.buffer.reserve(READ_BYTES);
+        }
+        let read = stream.read_buf(&mut connection.buffer);
+        let read = tokio::select! {
+            () = &mut close_signal => return CLOSED.to_owned(),
+            read = tokio::time::timeout(silence_max, read) => read,
+        };
+        match read {
+            Err(_elapsed) => return "the peer sent no data for too long".to_owned(),
+            Ok(Ok(0)) => return "the peer closed the connection".to_owned(),
+            Ok(Ok(_)) => {}
+            Ok(Err(error)) => return error.to_string(),
+        }
+    }
+}
+
+const CLOSED: &str = "this node closed the connection";
+
+/// Decodes all complete frames in the buffer. Stores status messages, and returns Raft messages as inputs for
+/// the driver.
+fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
+    let (cluster, peer) = (&connection.cluster, &connection.peer);
+    let mut inputs = Vec::new();
+    let mut heard = false;
+    while let Some(payload) =
+        frame::take(&mut connection.buffer, frame::PAYLOAD_BYTES_MAX).map_err(|e| e.to_string())?
+    {
+        heard = true;
+        if payload.first() == Some(&VITALS_TAG) {
+            let vitals = Vitals::decode(payload)
+                .map_err(|error| format!("cannot decode a status message of the peer: {error}"))?;
+            let (disk_is_full, checkpoint) = (vitals.disk.full, vitals.checkpoint);
+            cluster.receive_vitals(peer, vitals);
+            inputs.push(Input::PeerStatus { from: peer.id, disk_is_full, checkpoint });
+            continue;
+        }
+        let message = Message::decode(payload)
+            .map_err(|error| format!("cannot decode a message: {error}"))?;
+        inputs.push(Input::Message { from: peer.id, message });
+    }
+    if heard {
+        cluster.record_contact(peer);
+    }
+    Ok(inputs)
+}
+
+#[cfg(test)]
+mod tests;

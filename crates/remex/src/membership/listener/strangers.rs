@@ -1,0 +1,143 @@
+//! The part of a connection before the other node has proved its identity.
+
+use std::io;
+
+use bytes::{Bytes, BytesMut};
+use remex_model::{Error, ErrorCode};
+use remex_tls::{Stream, Verified};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
+
+use super::ListenerContext;
+use crate::membership::service::MembershipService;
+use crate::peers::protocol::authenticate::{self, Authenticated, REFUSAL, check_name, is_sender};
+use crate::peers::protocol::enroll::CaRequest;
+use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
+use crate::peers::protocol::handshake::{Handshake, Refusal};
+use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+
+/// Maximum number of bytes that are read from an HTTP client before the connection is closed.
+const HTTP_BYTES_MAX: u64 = 2 * 1024 * 1024;
+
+/// An authenticated connection, and the frame with its handshake.
+pub(super) struct Opened {
+    pub(super) stream: Stream,
+    pub(super) buffer: BytesMut,
+    pub(super) payload: Bytes,
+}
+
+/// Authenticates a connection. Returns `None` after a request with a join token, which ends the connection.
+pub(super) async fn open(
+    socket: TcpStream,
+    context: &ListenerContext,
+) -> io::Result<Option<(Opened, Option<Verified>)>> {
+    try_open(socket, context).await.map_err(|error| {
+        let security = &context.membership_service.security;
+        if security.accepts_strangers() || error.kind() == io::ErrorKind::UnexpectedEof {
+            return error;
+        }
+        // The log reports each different reason, so a stranger must not choose the reason.
+        tracing::debug!(reason = %error, "cannot authenticate another node");
+        io::Error::other(REFUSAL)
+    })
+}
+
+async fn try_open(
+    mut socket: TcpStream,
+    context: &ListenerContext,
+) -> io::Result<Option<(Opened, Option<Verified>)>> {
+    socket.set_nodelay(true)?;
+    let (service, mut buffer) = (&context.membership_service, BytesMut::new());
+    let payload = match frame::read(&mut socket, &mut buffer, HANDSHAKE_BYTES_MAX).await {
+        Err(error) if frame::is_http_request(&buffer) => {
+            let url =
+                service.security.accepts_strangers().then(|| service.local_member().client_url);
+            refuse_http(&mut socket, url.as_deref().unwrap_or("the port for clients")).await?;
+            return Err(error);
+        }
+        payload => payload?,
+    };
+    match authenticate::accept(socket, &payload, &service.security).await? {
+        Authenticated::NotRequired(stream) => Ok(Some((Opened { stream, buffer, payload }, None))),
+        Authenticated::Node(mut stream, certificate) => {
+            // Bytes from before the authentication may come from an attacker.
+            buffer.clear();
+            let payload = frame::read(&mut stream, &mut buffer, HANDSHAKE_BYTES_MAX).await?;
+            Ok(Some((Opened { stream, buffer, payload }, certificate)))
+        }
+        Authenticated::NewNode(stream) => enroll(stream, context).await.map(|()| None),
+    }
+}
+
+/// Responds to a node that requests its certificate with a join token.
+async fn enroll(mut stream: Stream, context: &ListenerContext) -> io::Result<()> {
+    let payload = frame::read(&mut stream, &mut BytesMut::new(), HANDSHAKE_BYTES_MAX).await?;
+    let Ok(PeerRequest::Ca(request @ CaRequest::Sign { .. })) = PeerRequest::decode(payload) else {
+        return Err(io::Error::other(REFUSAL));
+    };
+    let result = match context.enrollment_slots.try_acquire() {
+        Ok(_permit) => context.membership_service.request_ca(request).await,
+        Err(_) => Err(Error::new(ErrorCode::NotReady, "too many nodes request certificates")),
+    };
+    let outcome = if result.is_ok() { Ok(()) } else { Err(io::Error::other(REFUSAL)) };
+    frame::write(&mut stream, |out| result.unwrap_or_else(PeerResponse::Error).encode(out)).await?;
+    outcome
+}
+
+/// Checks that a certificate belongs to the node in the handshake, and to the member with the id of that node.
+pub(super) fn check_identity(
+    service: &MembershipService,
+    remote: &Handshake,
+    certificate: Option<&Verified>,
+) -> Result<(), Refusal> {
+    check_name(certificate, &remote.node.name)?;
+    let Some(replica) = service.running_replica() else { return Ok(()) };
+    let (cluster, id) = (&replica.cluster, remote.node.id);
+    match (cluster.membership().get(id), cluster.peers().get(&id)) {
+        (Some((member, _)), _) if !member.is_pending() => check_name(certificate, &member.name),
+        (_, Some(peer)) => check_name(certificate, &peer.info().member.name),
+        (_, None) => Ok(()),
+    }
+}
+
+/// Checks that a node may send this request.
+pub(super) fn check_request(
+    request: &PeerRequest,
+    from: &Handshake,
+    certificate: Option<&Verified>,
+) -> io::Result<()> {
+    match request {
+        PeerRequest::Join { member, .. } if certificate.is_some() && !is_sender(member, from) => {
+            Err(io::Error::other(format!("{from} asked to join as another node")))
+        }
+        PeerRequest::Ca(_) if certificate.is_none() => Err(io::Error::other(REFUSAL)),
+        _ => Ok(()),
+    }
+}
+
+/// Tells an HTTP client that it uses the wrong port and that nothing was applied.
+async fn refuse_http(stream: &mut TcpStream, client_url: &str) -> io::Result<()> {
+    let body = serde_json::json!({
+        "type": "about:blank",
+        "title": "Wrong port",
+        "status": 421,
+        "code": "wrong_port",
+        "detail": "this is the port for other nodes (--peer-listen), not the port for clients \
+         (--listen)",
+        "hint": format!("send the request to {client_url}"),
+        "outcome": "not_applied",
+        "retryable": false,
+    })
+    .to_string();
+    let head = format!(
+        "HTTP/1.1 421 Misdirected Request\r\nContent-Type: application/problem+json\r\n\
+         Content-Length: {}\r\nConnection: close\r\n\r\n",
+        body.len()
+    );
+    stream.write_all(format!("{head}{body}").as_bytes()).await?;
+    stream.shutdown().await?;
+    // If the socket had unread bytes, closing it would reset the connection, and the client might not get the
+    // response.
+    tokio::io::copy(&mut stream.take(HTTP_BYTES_MAX), &mut tokio::io::sink()).await?;
+    Ok(())
+}

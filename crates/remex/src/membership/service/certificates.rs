@@ -1,0 +1,131 @@
+//! Creates join tokens, and the certificates of nodes that have a token. A member without the key of the CA passes
+//! these requests to the other members.
+
+use remex_model::{Error, ErrorCode, check_node_name};
+use remex_tls::{Authority, JoinToken, Subject, VALIDITY};
+
+use super::MembershipService;
+use crate::Security;
+use crate::peers::cluster::Cluster;
+use crate::peers::protocol::client::send_request;
+use crate::peers::protocol::enroll::CaRequest;
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+
+impl MembershipService {
+    /// Carries out a request on this node, or on another member that has the key of the CA.
+    pub(crate) async fn request_ca(&self, request: CaRequest) -> Result<PeerResponse, Error> {
+        if self.security.tls.is_none() {
+            return Err(Error::new(ErrorCode::Conflict, "join tokens need a cluster with TLS")
+                .hint("to turn on TLS, see: remex cert --help"));
+        }
+        if self.security.transition && matches!(request, CaRequest::CreateToken { .. }) {
+            let detail = "this node creates no join tokens while it accepts clients without TLS";
+            return Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("restart the node without --security-transition"));
+        }
+        let replica = self.running_replica().ok_or_else(unavailable)?;
+        let cluster = &replica.cluster;
+        if let Some(authority) = self.authority() {
+            return self.carry_out(&authority, cluster, request);
+        }
+        // A token must never travel without encryption.
+        let only_tls = Security { transition: false, ..self.security.clone() };
+        let (request, limit) = (PeerRequest::Ca(request), self.timeouts.request);
+        for peer in cluster.peers().values() {
+            if peer.is_provisional() || !cluster.is_alive(peer) {
+                continue;
+            }
+            let (member, handshake) = (peer.info().member, self.handshake());
+            let address = &member.peer_address;
+            match send_request(&only_tls, &handshake, address, Some(&member), &request, limit).await
+            {
+                Ok((_, PeerResponse::Error(error))) if error.code == ErrorCode::NotReady => {}
+                Ok((_, PeerResponse::Error(error))) => return Err(error),
+                Ok((_, response)) => return Ok(response),
+                Err(reason) => {
+                    tracing::debug!(member = %member.name, %reason, "member did not respond to a request for the CA")
+                }
+            }
+        }
+        Err(unavailable())
+    }
+
+    /// Handles a request that another member has passed on. The listener has verified the certificate of the sender.
+    pub(crate) fn handle_ca_request(
+        &self,
+        from: &Handshake,
+        request: CaRequest,
+    ) -> Result<PeerResponse, Error> {
+        let replica = self.running_replica().ok_or_else(unavailable)?;
+        let membership = replica.cluster.membership();
+        if membership.get(from.node.id).is_none_or(|(member, _)| member.name != from.node.name) {
+            return Err(unavailable());
+        }
+        let (authority, cluster) = (self.authority().ok_or_else(unavailable)?, &replica.cluster);
+        self.carry_out(&authority, cluster, request)
+    }
+
+    fn carry_out(
+        &self,
+        authority: &Authority,
+        cluster: &Cluster,
+        request: CaRequest,
+    ) -> Result<PeerResponse, Error> {
+        // Without users, every client can create a join token. So enabling users makes these tokens invalid.
+        let has_users = u8::from(self.rules.get().is_enabled);
+        let scope = &[&cluster.id.get().to_le_bytes()[..], &[has_users]].concat();
+        let (token, name, hosts, public_key) = match request {
+            // Otherwise a stolen certificate of the old CA could get a token of the new CA.
+            CaRequest::CreateToken { .. } if authority.has_others() => {
+                let detail = "the cluster creates no join tokens while it trusts several CAs";
+                return Err(Error::new(ErrorCode::Conflict, detail)
+                    .hint("complete the replacement of the CA: remex cert rotate drop-ca"));
+            }
+            CaRequest::CreateToken { ttl_s } => {
+                tracing::info!(ttl_s, "created a join token");
+                return Ok(PeerResponse::JoinToken(JoinToken::create(authority, scope, ttl_s)));
+            }
+            CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
+        };
+        let invalid = |detail: String| Error::new(ErrorCode::BadRequest, detail);
+        if !token.is_valid(authority, scope) {
+            let detail =
+                "the join token is invalid, has expired, or is older than `remex auth enable`";
+            return Err(invalid(detail.to_owned()));
+        }
+        check_node_name(&name).map_err(invalid)?;
+        let membership = cluster.membership();
+        // Without a leader, this node may not know all members.
+        if cluster.leader().is_none() || membership.is_empty() {
+            return Err(unavailable());
+        }
+        if membership.named(&name).is_some() {
+            let detail = format!("the cluster already has a member with the name {name}");
+            return Err(Error::new(ErrorCode::MemberExists, detail).hint(format!(
+                "choose another --name, or remove the member first: remex cluster remove {name}"
+            )));
+        }
+        let subject = Subject::node(&name, hosts);
+        let certificate = authority.sign(&subject, &public_key, VALIDITY);
+        let certificate = certificate.map_err(|error| invalid(error.to_string()))?;
+        tracing::info!(node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token");
+        if let Some(tls) = &self.security.tls
+            && let Err(error) = tls.files().record_joined(&name, &certificate)
+        {
+            tracing::warn!(%error, "cannot record the new node beside the CA; `remex cert rotate` will omit this node");
+        }
+        Ok(PeerResponse::Certificate(certificate))
+    }
+
+    fn authority(&self) -> Option<Authority> {
+        self.security.tls.as_ref()?.authority()
+    }
+}
+
+/// Strangers can receive this error, so it contains no names.
+fn unavailable() -> Error {
+    Error::new(ErrorCode::NotReady, "no running member has both a leader and the key of the CA")
+        .hint("copy ca.key into the --tls directory of one member")
+        .retry_after(1000)
+}

@@ -1,0 +1,161 @@
+//! Detects nodes with data of different clusters that have the same `--join` list.
+//!
+//! Nodes with the same `--join` list are meant to form one cluster. If each of them has served alone before,
+//! clients get different responses from them. So a node that is the only member of its cluster looks for
+//! other clusters at the addresses in `--join`. It does so before it serves its first request, and then every
+//! two seconds.
+//!
+//! - If nothing was ever written to the cluster of this node, this node joins the other cluster.
+//! - If both clusters have data, and the `--join` list of the other node contains this node, this node stops
+//!   with an error. The operator then decides which data to keep. The other node also stops if it is the only
+//!   member of its cluster.
+//!
+//! A cluster with several members never stops because it has found another cluster.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use remex_model::{ClusterId, Error, ErrorCode, Member};
+use remex_replica::{Fatal, Step};
+
+use super::{Invitation, MembershipService, NodeDescription, Pristine, RunningReplica};
+use crate::disk::identity::Phase;
+use crate::peers::protocol::client::send_request;
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::unpoisoned::lock;
+
+/// Interval of the search for other clusters.
+const PAUSE: Duration = Duration::from_secs(2);
+
+impl MembershipService {
+    /// Looks every two seconds for nodes in the `--join` list that have data of another cluster.
+    pub(crate) async fn watch_conflicts(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(PAUSE).await;
+            if let Some(conflict) = self.find_conflict().await {
+                self.stop_with_conflict(conflict);
+            }
+        }
+    }
+
+    /// Stops the node with an error.
+    fn stop_with_conflict(&self, conflict: String) {
+        if let Some(replica) = self.running_replica() {
+            replica.inbox.end(Step::Fail(Fatal::Conflict(conflict)));
+        }
+    }
+
+    /// Returns the error message if another node in the `--join` list has data of another cluster.
+    pub(crate) async fn find_conflict(&self) -> Option<String> {
+        let replica = self.running_replica().filter(|replica| is_only_member(replica))?;
+        let own_cluster = replica.cluster.id;
+        for address in self.join.iter().filter(|address| **address != self.peer_address) {
+            let Ok(found) = self.describe_node(address).await else { continue };
+            let Phase::Member { cluster: node_cluster, .. } = found.phase else { continue };
+            // A node that is still starting looks for other clusters itself before it serves requests.
+            if node_cluster == own_cluster || !found.is_running {
+                continue;
+            }
+            if Pristine::find(&replica.cluster.status).await == Pristine::Yes {
+                self.leave_cluster_for(&replica, &found, node_cluster);
+                return None;
+            }
+            if !found.pristine && self.is_listed_by(&found.member, own_cluster).await {
+                return Some(self.describe_conflict(own_cluster, &found.member, node_cluster));
+            }
+        }
+        None
+    }
+
+    /// Leaves the cluster of this node, to which nothing was ever written, and joins the cluster of the other
+    /// node. If both clusters are empty, only the node with the higher id does so.
+    fn leave_cluster_for(
+        &self,
+        replica: &Arc<RunningReplica>,
+        found: &NodeDescription,
+        node_cluster: ClusterId,
+    ) {
+        let mut invited = lock(&self.invited);
+        if invited.is_some()
+            || (found.pristine && found.member.id > replica.cluster.local_member.id)
+        {
+            return;
+        }
+        tracing::info!(
+            cluster = %node_cluster, node = %found.member.name,
+            "this node is alone in its cluster and has no data; joining the cluster of another \
+             node in the --join list"
+        );
+        *invited = Some(Invitation::new(None, Arc::clone(&replica.cluster.status)));
+        replica.inbox.end(Step::Join);
+    }
+
+    /// Asks another node whether its `--join` list contains this node.
+    async fn is_listed_by(&self, other: &Member, own_cluster: ClusterId) -> bool {
+        let request = PeerRequest::CompareJoinLists { cluster: own_cluster };
+        let (address, limit) = (&other.peer_address, self.timeouts.invitation);
+        let progress =
+            send_request(&self.security, &self.handshake(), address, Some(other), &request, limit)
+                .await;
+        matches!(progress, Ok((_, PeerResponse::Accepted)))
+    }
+
+    /// Handles the question of a node in another cluster: does the `--join` list of this node contain that
+    /// node? If it does, and this node is the only member of its cluster, this node stops with an error.
+    pub(crate) async fn handle_join_list_comparison(
+        &self,
+        from: &Handshake,
+        node_cluster: ClusterId,
+    ) -> Result<PeerResponse, Error> {
+        let no = |text: &str| Err(Error::new(ErrorCode::Conflict, text));
+        let Some(replica) = self.running_replica() else {
+            return no("the replica of this node is not running");
+        };
+        let mut is_listed = false;
+        for address in &self.join {
+            // The address in the handshake of the other node may be wrong. So this node connects to the
+            // addresses in its own `--join` list to find the other node.
+            is_listed = is_listed
+                || self
+                    .describe_node(address)
+                    .await
+                    .is_ok_and(|found| found.member.id == from.node.id);
+        }
+        if !is_listed || node_cluster == replica.cluster.id {
+            return no("the --join list of this node does not contain the other node");
+        }
+        if Pristine::find(&replica.cluster.status).await == Pristine::Yes {
+            return no("this node has no data and joins the cluster of the other node");
+        }
+        if is_only_member(&replica) {
+            self.stop_with_conflict(self.describe_conflict(
+                replica.cluster.id,
+                &from.node,
+                node_cluster,
+            ));
+        }
+        Ok(PeerResponse::Accepted)
+    }
+
+    fn describe_conflict(
+        &self,
+        own_cluster: ClusterId,
+        other: &Member,
+        node_cluster: ClusterId,
+    ) -> String {
+        format!(
+            "two nodes with the same --join list have data of different clusters: this node ({}) \
+             of cluster {own_cluster}, and {} at {} of cluster {node_cluster}; keep the data of \
+             one node, and start the other one with an empty --data-dir (to keep a copy of its \
+             data, first start it alone and run: remex snapshot save FILE)",
+            self.local_member().name,
+            other.name,
+            other.peer_address
+        )
+    }
+}
+
+fn is_only_member(replica: &RunningReplica) -> bool {
+    replica.cluster.membership().len() == 1
+}

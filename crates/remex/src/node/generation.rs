@@ -1,0 +1,314 @@
+//! A generation is one run of a node's replica, from its recovery to its stop, with its threads and
+//! connections.
+//!
+//! The node stops its replica to install a snapshot, to join another cluster or to repair its disk. It then
+//! starts the replica again in the same process, with the same steps as at the start of the process.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::thread::{self, JoinHandle};
+use std::time::{Duration, Instant};
+
+use remex_consensus::Leadership;
+use remex_replica::{Replica, Settings, Step};
+use tokio::runtime::{Builder, Handle};
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+
+use crate::disk::peer_marks::{PeerMarks, PeerMarksFile};
+use crate::disk::random;
+use crate::membership::service::{JoinedCluster, RunningReplica};
+use crate::peers::cluster::Cluster;
+use crate::peers::connections;
+use crate::replica::background::BackgroundThreads;
+use crate::replica::driver::{Driver, LogRunner, OutputHandler};
+use crate::replica::forward_timeout::ForwardTimeout;
+use crate::replica::handle::ReplicaHandle;
+use crate::replica::recovery::{
+    self, RecoveredReplica, RecoveryFailure, RecoveryParameters, StorageSizes,
+};
+use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
+use crate::requests::context::NodeContext;
+use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::unpoisoned::read;
+use crate::{Config, Fatal, OpenError};
+
+/// Interval at which the node checks whether the file `members` is outdated.
+const SAVE_INTERVAL: Duration = Duration::from_secs(1);
+
+#[derive(Debug)]
+pub(crate) struct Generation {
+    node_context: Arc<NodeContext>,
+    inbox: Arc<DriverInbox>,
+    snapshot_server: Arc<SnapshotServer>,
+    driver: Option<JoinHandle<Step>>,
+    background: BackgroundThreads,
+    /// Connections to the peers, and other tasks that end together with the replica.
+    _tasks: JoinSet<()>,
+}
+
+/// Receives the next [`Step`] of the node when the replica stops.
+pub(crate) type Ended = oneshot::Receiver<Step>;
+
+/// Returns the next step of a node whose driver thread has panicked.
+pub(crate) fn driver_panicked() -> Step {
+    Step::Fail(Fatal::Failed("the driver thread panicked because of a defect in Remex".to_owned()))
+}
+
+impl Generation {
+    /// Recovers the replica from the disk and starts it. Blocks the thread. Must be called within a tokio
+    /// runtime.
+    pub(crate) fn open(
+        node_context: &Arc<NodeContext>,
+        joined_cluster: &JoinedCluster,
+    ) -> Result<(Self, Ended), RecoveryFailure> {
+        let session = random::id()?;
+        let NodeContext { config, directory, membership_service, status, measurements, .. } =
+            &**node_context;
+        let local = membership_service.local_member();
+        let parameters = RecoveryParameters {
+            config,
+            directory,
+            cluster: joined_cluster.cluster,
+            node: local.id,
+            initial_members: &joined_cluster.members,
+            has_log: membership_service.has_log(),
+            session,
+        };
+        if !parameters.has_log {
+            let path = directory.path().to_owned();
+            PeerMarks::forget(directory).map_err(|source| OpenError::DataDir { path, source })?;
+        }
+        let parts = recovery::open(&parameters, &node_context.snapshot_dir)?;
+        membership_service.record_log()?;
+        if parts.installed {
+            measurements.snapshots_installed.add();
+        }
+        let PeerMarks { mut marks, .. } = PeerMarks::read(directory);
+        marks.delete_after(parts.position);
+        status.update(|snapshot| {
+            snapshot.leadership.term = parts.position.term;
+            snapshot.last = parts.position.index;
+        });
+        let cluster = Cluster::new(
+            joined_cluster.cluster,
+            local,
+            session,
+            Arc::clone(status),
+            marks,
+            node_context.config.security.clone(),
+        );
+        let membership = {
+            let state = read(&parts.state);
+            status.set_revision(state.revision());
+            state.membership()
+        };
+        cluster.update(&membership);
+        cluster.add_claims(&membership_service.claims());
+        Ok(Self::start(node_context, parts, Arc::new(cluster))?)
+    }
+
+    /// Starts the threads and tasks of a replica after its recovery.
+    fn start(
+        node_context: &Arc<NodeContext>,
+        parts: RecoveredReplica,
+        cluster: Arc<Cluster>,
+    ) -> Result<(Self, Ended), OpenError> {
+        let NodeContext { config, membership_service, requests, status, hub, measurements, .. } =
+            &**node_context;
+        let inbox = Arc::new(DriverInbox::default());
+        let snapshot_server = Arc::new(SnapshotServer::new(
+            node_context.snapshot_dir.clone(),
+            cluster.id,
+            Arc::clone(&parts.state),
+            Arc::clone(&parts.engine),
+            Arc::clone(&inbox),
+            Arc::clone(measurements),
+        ));
+        let (background, jobs) = BackgroundThreads::start(
+            cluster.local_member.id,
+            parts.storage,
+            &parts.engine,
+            Arc::clone(&snapshot_server),
+            Arc::clone(status),
+            &inbox,
+        )
+        .map_err(thread_error)?;
+        let (fetcher, started) = (Arc::new(SnapshotFetcher::default()), Instant::now());
+        let settings = replica_settings(config, &parts.sizes, &cluster);
+        let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));
+        requests.adopt_state(&read(&state));
+        let driver = Driver {
+            replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
+            started,
+            inbox: Arc::clone(&inbox),
+            outputs: OutputHandler {
+                cluster: Arc::clone(&cluster),
+                status: Arc::clone(status),
+                hub: Arc::clone(hub),
+                limits: Arc::clone(&requests.limits),
+                rules: Arc::clone(&requests.rules),
+                inbox: Arc::clone(&inbox),
+                log: LogRunner::new(parts.log, Arc::clone(&inbox), Arc::clone(measurements)),
+                jobs,
+                snapshot_server: Arc::clone(&snapshot_server),
+                fetcher: Arc::clone(&fetcher),
+                snapshot_dir: node_context.snapshot_dir.clone(),
+                measurements: Arc::clone(measurements),
+                leadership: Leadership::default(),
+                last_leader: None,
+                drops_history: false,
+                frames: BTreeMap::new(),
+            },
+        };
+        // After a snapshot, the state has skipped revisions. Open watches must read them from the stored
+        // history.
+        hub.restart(status.revision());
+        let (driver, runtime, ended) = spawn_driver(driver).map_err(thread_error)?;
+        membership_service.set_running(RunningReplica {
+            cluster: Arc::clone(&cluster),
+            inbox: Arc::clone(&inbox),
+            runtime,
+            snapshot_server: Some(Arc::clone(&snapshot_server)),
+        });
+        let _tasks = tasks(node_context, &cluster, &inbox, Arc::clone(&fetcher));
+        requests.start(ReplicaHandle {
+            inbox: Arc::clone(&inbox),
+            state: parts.state,
+            engine: parts.engine,
+            cluster,
+            snapshot_server: Arc::clone(&snapshot_server),
+            fetcher,
+            has_state: !status.membership().is_empty(),
+            forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
+            started,
+            read_threads: ReplicaHandle::new_read_threads(),
+        });
+        let (driver, node_context) = (Some(driver), Arc::clone(node_context));
+        Ok((Self { node_context, inbox, snapshot_server, driver, background, _tasks }, ended))
+    }
+
+    /// Stops the replica without writing its state to the storage engine. Returns false if a compaction is
+    /// still running.
+    pub(crate) fn stop(mut self) -> bool {
+        self.stop_driver(true);
+        self.background.stop(true)
+    }
+
+    /// Stops the replica, and waits until no thread uses its files.
+    pub(crate) fn stop_and_wait(mut self) {
+        self.stop_driver(true);
+        self.background.stop(false);
+    }
+
+    /// Writes the state to the storage engine, and stops the replica. The first value is false if a
+    /// compaction is still running.
+    pub(crate) fn close(mut self) -> (bool, Result<(), Fatal>) {
+        let closed = match self.stop_driver(false) {
+            Step::Fail(fatal) => Err(fatal),
+            Step::Repair(damage) => Err(Fatal::Failed(damage.to_string())),
+            _ => Ok(()),
+        };
+        (self.background.stop(true), closed)
+    }
+
+    /// Stops the driver thread. Before that, writes the state to the storage engine, unless `at_once` is set.
+    fn stop_driver(&mut self, at_once: bool) -> Step {
+        let NodeContext { membership_service, requests, status, .. } = &*self.node_context;
+        requests.stop();
+        membership_service.clear_running();
+        match at_once {
+            true => self.inbox.end(Step::Stop),
+            false => self.inbox.push_urgent(Input::Stop),
+        }
+        let ending = self.driver.take().map(JoinHandle::join);
+        self.inbox.close();
+        status.clear();
+        self.snapshot_server.close();
+        ending.unwrap_or(Ok(Step::Stop)).unwrap_or_else(|_| driver_panicked())
+    }
+}
+
+impl Drop for Generation {
+    fn drop(&mut self) {
+        if self.driver.is_some() {
+            self.stop_driver(true);
+            self.background.stop(true);
+        }
+    }
+}
+
+/// Starts the tasks that end together with the replica.
+fn tasks(
+    node_context: &Arc<NodeContext>,
+    cluster: &Arc<Cluster>,
+    inbox: &Arc<DriverInbox>,
+    fetcher: Arc<SnapshotFetcher>,
+) -> JoinSet<()> {
+    let mut tasks = JoinSet::new();
+    let timeouts = node_context.membership_service.timeouts;
+    tasks.spawn(connections::run(Arc::clone(cluster), Arc::clone(inbox), timeouts));
+    let snapshot_dir = node_context.snapshot_dir.clone();
+    let directory = Arc::clone(&node_context.directory);
+    tasks.spawn(fetcher.run(Arc::clone(cluster), directory, snapshot_dir, Arc::clone(inbox)));
+    tasks.spawn(save_peer_marks(Arc::clone(node_context), Arc::clone(cluster)));
+    tasks
+}
+
+fn thread_error(error: std::io::Error) -> OpenError {
+    OpenError::Config(format!("cannot start a thread: {error}"))
+}
+
+fn replica_settings(config: &Config, sizes: &StorageSizes, cluster: &Cluster) -> Settings {
+    Settings {
+        node: cluster.local_member.id,
+        session: cluster.session,
+        tick: Duration::from_millis(recovery::tick_ms(config)),
+        buffer_bytes_max: sizes.buffer_bytes.saturating_mul(3),
+        segment_bytes: sizes.segment_bytes,
+        log_keep_bytes: sizes.log_keep_bytes,
+    }
+}
+
+/// Starts the driver thread, and returns the handle of its runtime. If the driver panics, the receiver gets an
+/// error. Otherwise the node would seem to run.
+fn spawn_driver(driver: Driver) -> std::io::Result<(JoinHandle<Step>, Handle, Ended)> {
+    // Before the driver sleeps, it lets other threads run. They often add more inputs for the next call of
+    // `Replica::turn`. That saves most thread switches under load, and costs less than 1 µs
+    // otherwise.
+    let runtime =
+        Builder::new_current_thread().on_thread_park(thread::yield_now).enable_all().build()?;
+    let handle = runtime.handle().clone();
+    let (sender, ended) = oneshot::channel();
+    let thread = thread::Builder::new().name("remex-driver".to_owned()).spawn(move || {
+        let driver = runtime.spawn(driver.run());
+        let ending = runtime.block_on(driver).unwrap_or_else(|_| driver_panicked());
+        drop(sender.send(ending.clone()));
+        ending
+    })?;
+    Ok((thread, handle, ended))
+}
+
+/// Keeps the file `members` up to date. It contains the membership and the last known log positions.
+async fn save_peer_marks(node_context: Arc<NodeContext>, cluster: Arc<Cluster>) {
+    let mut saved = PeerMarksFile::read(&node_context.directory);
+    loop {
+        let known =
+            PeerMarks { membership: node_context.status.membership(), marks: cluster.marks() };
+        if saved.is_due(&known) {
+            let directory = Arc::clone(&node_context.directory);
+            let saving = tokio::task::spawn_blocking(move || {
+                saved.save(known, &directory);
+                saved
+            });
+            match saving.await {
+                Ok(after) => saved = after,
+                Err(error) => {
+                    tracing::error!(reason = %error, "cannot save the list of members; after a loss of data, this node may not find the other members");
+                    return;
+                }
+            }
+        }
+        tokio::time::sleep(SAVE_INTERVAL).await;
+    }
+}

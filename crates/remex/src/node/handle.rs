@@ -1,0 +1,375 @@
+//! The [`Node`]: starting and stopping one node of a cluster.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_model::{Admin, Service};
+use remex_replica::Step;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+use crate::config::security::watch_certificates;
+use crate::disk::data_directory::Directory;
+use crate::disk::file_ops::holds_anything;
+use crate::disk::identity::{Identity, Phase};
+use crate::disk::placement;
+use crate::disk::replica_storage::SnapshotDir;
+use crate::membership::listener;
+use crate::membership::service::{MembershipService, REJOIN};
+use crate::node::generation::Generation;
+use crate::node::supervisor::{self, GenerationSlot};
+use crate::peers::protocol::port::PeerPort;
+use crate::requests::audit::record_in_background;
+use crate::requests::cluster_settings::store_first_values;
+use crate::requests::context::NodeContext;
+use crate::requests::handler::RequestHandler;
+use crate::shared::driver_inbox::Input;
+use crate::shared::measurements::Measurements;
+use crate::shared::status::PublishedStatus;
+use crate::shared::watch_hub::{Hub, run_hub};
+use crate::{Config, Fatal, OpenError};
+
+/// Longest time that a stopping leader waits until another node is the leader.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Longest time that a stopping node waits for its pending requests.
+const FINISH_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Longest time that a stopping node waits for a replica that is starting or stopping.
+const GENERATION_CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// A running node. Dropping it stops the node immediately, like a crash. [`Node::shutdown`] stops it
+/// gracefully. Neither loses an acknowledged write.
+///
+/// The node restarts its replica when it installs a snapshot, joins a cluster or repairs its disk. Requests
+/// wait for the restart until their deadline.
+#[derive(Debug)]
+pub struct Node {
+    pub(crate) node_context: Arc<NodeContext>,
+    slot: Arc<GenerationSlot>,
+    peer_port: PeerPort,
+    peer_address: SocketAddr,
+    /// Tasks that end with the node, for example the supervisor and the listener.
+    tasks: JoinSet<()>,
+    /// Whether [`Node::shutdown`] has finished.
+    closed: bool,
+}
+
+impl Node {
+    /// Opens the data directory and starts the node. Returns once the node listens for peers. It may not have
+    /// joined a cluster or found a leader by then.
+    ///
+    /// Must be called within a tokio runtime.
+    ///
+    /// # Errors
+    /// Returns an error if the settings contradict each other, if the data directory cannot be used or
+    /// recovered, or if the peer port is in use. The message is one line that ends with a solution.
+    pub async fn open(config: Config) -> Result<Self, OpenError> {
+        config.check()?;
+        let directory =
+            Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
+        let (socket, peer_address) = listen(&config).await?;
+        let identity = identity(&config, &directory)?;
+        let is_single = identity.phase == Phase::Fresh && config.join.is_empty() && !config.wait;
+        let advertised = config.peer_advertise.clone().unwrap_or_else(|| peer_address.to_string());
+        let ours = Arc::clone(&directory);
+        let membership_service =
+            Arc::new(MembershipService::new(ours, identity, advertised, &config));
+        let measurements = Arc::new(Measurements::default());
+        let requests = RequestHandler::new(
+            &config,
+            Arc::clone(&membership_service),
+            Arc::clone(&measurements),
+        );
+        let node_context = Arc::new(NodeContext {
+            snapshot_dir: SnapshotDir::open(directory.snapshots())?,
+            directory,
+            requests: Arc::new(requests),
+            membership_service,
+            status: Arc::new(PublishedStatus::default()),
+            hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::disk::random::id()?))),
+            measurements,
+            started: Instant::now(),
+            config,
+        });
+        let slot = Arc::new(GenerationSlot::default());
+        if is_single {
+            check_ca_has_no_cluster(&node_context.config)?;
+            let created = node_context.membership_service.create_single_node_cluster()?;
+            tracing::info!(cluster = %created.cluster, "created a cluster of one node");
+        }
+        let started = match node_context.membership_service.joined_cluster() {
+            Some(joined) => supervisor::open_first(&node_context, &slot, &joined)?,
+            None => Err(Step::Join),
+        };
+        let mut tasks = JoinSet::new();
+        tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
+        tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
+        tasks.spawn(send_own_requests(Arc::clone(&node_context)));
+        tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
+        if let Some(tls) = &node_context.config.security.tls {
+            tasks.spawn(watch_certificates(Arc::clone(tls)));
+        }
+        let (peer_port, transferred) = PeerPort::new();
+        tasks.spawn(listener::run(
+            socket,
+            transferred,
+            Arc::clone(&node_context.membership_service),
+        ));
+        tasks.spawn(Arc::clone(&node_context.membership_service).watch_conflicts());
+        let node = Self { node_context, slot, peer_port, peer_address, tasks, closed: false };
+        // The node searches for another cluster with the same `--join` list before it serves the first
+        // request. So two such clusters never serve clients at the same time.
+        match node.node_context.membership_service.find_conflict().await {
+            Some(conflict) => Err(OpenError::Conflict(conflict)),
+            None => Ok(node),
+        }
+    }
+
+    /// Returns the port for data requests.
+    pub fn service(&self) -> Arc<dyn Service> {
+        Arc::clone(&self.node_context) as Arc<dyn Service>
+    }
+
+    /// Returns the interface for the status and the administration of the node and its cluster.
+    pub fn admin(&self) -> Arc<dyn Admin> {
+        Arc::clone(&self.node_context) as Arc<dyn Admin>
+    }
+
+    /// Returns the port that accepts peer connections from another listener. With `Config::single_port`, all
+    /// peer connections use it.
+    pub fn peer_port(&self) -> PeerPort {
+        self.peer_port.clone()
+    }
+
+    /// Returns the address at which the node listens for peers. With `Config::single_port`, returns the
+    /// configured address.
+    pub fn peer_address(&self) -> SocketAddr {
+        self.peer_address
+    }
+
+    /// Waits until the node fails, and returns the reason. Reasons are a failing disk, damaged data that no
+    /// other member can replace, and removal from the cluster. The process should then exit. No acknowledged
+    /// write is lost.
+    pub async fn failed(&self) -> Fatal {
+        self.node_context.status.failed().await
+    }
+
+    /// Rejects new requests, and ends requests that wait for a revision or for a cluster. [`Node::shutdown`]
+    /// does this first. A caller can do it earlier, to close its client connections before the shutdown.
+    pub fn drain(&self) {
+        self.node_context.requests.drain();
+    }
+
+    /// Stops the node gracefully: rejects new requests, transfers leadership, completes pending requests and
+    /// flushes the engine. Takes a few seconds at most.
+    ///
+    /// # Errors
+    /// Returns an error if the node failed before or during the shutdown.
+    pub async fn shutdown(mut self) -> Result<(), Fatal> {
+        let node_context = Arc::clone(&self.node_context);
+        node_context.requests.drain();
+        let status = &node_context.status;
+        if let Some(replica) = node_context.requests.replica() {
+            if status.membership().voters().nth(1).is_some() {
+                replica.inbox.push(Input::TransferLeadership { to: None });
+                let transferred =
+                    tokio::time::timeout(TRANSFER_TIMEOUT, status.leadership_lost()).await;
+                if transferred.is_err() {
+                    // If all nodes of a cluster stop at the same time, no node can take over leadership.
+                    tracing::info!(
+                        "no other node became the leader in time; stopping without a transfer of \
+                         leadership"
+                    );
+                }
+            }
+            let finished = tokio::time::timeout(FINISH_TIMEOUT, status.nothing_pending()).await;
+            if finished.is_err() && node_context.requests.has_waiting_callers() {
+                tracing::warn!(
+                    "stopping before all requests are complete; their clients get an error"
+                );
+            }
+        }
+        let closed = match self.slot.close() {
+            Some(generation) => {
+                // The guard keeps the data directory locked until the replica has stopped, even if the
+                // runtime shuts down first.
+                let change_guard = self.slot.begin_change().await;
+                let closing = tokio::task::spawn_blocking(move || {
+                    let closed = generation.close();
+                    drop(change_guard);
+                    closed
+                });
+                Some(closing.await.map_err(|error| Fatal::Failed(error.to_string()))?)
+            }
+            None => None,
+        };
+        self.tasks.shutdown().await;
+        self.closed = true;
+        let (stopped, flushed) = closed.unwrap_or((true, Ok(())));
+        let is_settled = self.slot.is_settled(GENERATION_CHANGE_TIMEOUT).await;
+        unlock(&node_context, stopped && is_settled);
+        if let Some(fatal) = status.failure() {
+            return Err(fatal);
+        }
+        flushed
+    }
+}
+
+impl Drop for Node {
+    fn drop(&mut self) {
+        if self.closed {
+            return;
+        }
+        self.node_context.requests.drain();
+        // The lock of the data directory is released only if no thread writes to the directory any more.
+        let stopped = self.slot.close().is_none_or(Generation::stop) && self.slot.is_settled_now();
+        unlock(&self.node_context, stopped);
+    }
+}
+
+/// Maximum number of connections on the peer port that the node has not accepted yet. The default is only 128.
+const BACKLOG: i32 = 4096;
+
+/// Listens for peers, unless they connect through another listener.
+async fn listen(config: &Config) -> Result<(Option<TcpListener>, SocketAddr), OpenError> {
+    let address = config.peer_listen;
+    if config.single_port {
+        return Ok((None, address));
+    }
+    let failed = |source| OpenError::Listen { address, source };
+    let socket = TcpListener::bind(address).await.map_err(failed)?;
+    rustix::net::listen(&socket, BACKLOG).map_err(|error| failed(error.into()))?;
+    let address = socket.local_addr().map_err(failed)?;
+    Ok((Some(socket), address))
+}
+
+/// Releases the lock of the data directory, unless a thread still writes to it.
+fn unlock(node_context: &NodeContext, stopped: bool) {
+    if stopped {
+        node_context.directory.unlock();
+    } else {
+        tracing::info!(
+            "background disk work is still running; the data directory stays locked until that \
+             work ends"
+        );
+    }
+}
+
+/// Sends the requests that have no client, until the node begins to stop.
+async fn send_own_requests(node_context: Arc<NodeContext>) {
+    let settings = store_first_values(Arc::clone(&node_context));
+    let audit = record_in_background(Arc::clone(&node_context));
+    tokio::select! {
+        ((), ()) = async { tokio::join!(settings, audit) } => {}
+        () = node_context.requests.drained() => {}
+    }
+}
+
+/// The first node of a cluster often has no `--join`. After the loss of its data, it would create a cluster without
+/// users, where every client could get a certificate that the other members trust.
+fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
+    let marker = config.security.tls.as_ref().map(|tls| tls.files().joined_marker());
+    let Some(marker) = marker.filter(|marker| marker.exists()) else { return Ok(()) };
+    Err(OpenError::Config(format!(
+        "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
+         address of a member, or delete {} to create a new cluster",
+        marker.display()
+    )))
+}
+
+/// Checks that other nodes will accept the certificate of this node.
+fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
+    let Some(tls) = &config.security.tls else { return Ok(()) };
+    let (file, owner) = (tls.files().cert.display(), tls.subject().name);
+    let invalid =
+        |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));
+    remex_model::check_node_name(&owner).map_err(invalid)?;
+    match owner == name {
+        true => Ok(()),
+        false => Err(invalid(format!(
+            "this node is {name}; add --name {name}, and use a certificate with that name"
+        ))),
+    }
+}
+
+/// Reads the identity of the node. In a new directory, creates one.
+fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenError> {
+    if let Some(identity) = directory.read_identity()? {
+        if let Some(name) = config.name.as_ref().filter(|name| **name != identity.name) {
+            return Err(OpenError::Identity(format!(
+                "the data directory {} belongs to node {} ({}), not to {name}; start it with \
+                 --name {}, or choose another --data-dir",
+                config.data_dir.display(),
+                identity.name,
+                identity.id,
+                identity.name
+            )));
+        }
+        check_certificate(config, &identity.name)?;
+        if let Phase::Removed { cluster } = identity.phase {
+            // A removed node gets a new identity and waits until a member adds it.
+            if config.wait {
+                let identity = Identity::new(identity.name, Phase::Fresh)?;
+                directory.write_identity(&identity)?;
+                return Ok(identity);
+            }
+            return Err(OpenError::Removed(format!(
+                "this node ({}, {}) was removed from cluster {cluster}; {REJOIN}",
+                identity.name, identity.id
+            )));
+        }
+        return Ok(identity);
+    }
+    if [directory.log(), directory.engine()].iter().any(|folder| holds_anything(folder)) {
+        return Err(OpenError::Identity(format!(
+            "the data directory {} contains data, but no file `identity`; restore this file from \
+             a backup, or use another --data-dir",
+            config.data_dir.display()
+        )));
+    }
+    let name = config.node_name();
+    check_certificate(config, &name)?;
+    let identity = Identity::new(name, Phase::Fresh)?;
+    directory.write_identity(&identity)?;
+    Ok(identity)
+}
+
+#[cfg(test)]
+mod tests {
+
+    use super::*;
+    use crate::unpoisoned::read;
+
+    /// The runtime shuts down while the node is being closed, and does not wait for it.
+    #[test]
+    fn directory_stays_locked_until_interrupted_close_ends() {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let config = Config::new(folder.path());
+        let open = || Directory::open(folder.path());
+        let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+        let node = runtime.block_on(Node::open(config)).expect("the node opens");
+        let node_context = Arc::clone(&node.node_context);
+        let replica = node_context.requests.replica().expect("it runs");
+        let reading = read(&replica.state);
+        drop(runtime.spawn(node.shutdown()));
+        // The reader holds a lock on the state, so the node cannot write the state to disk and cannot finish
+        // its shutdown.
+        while node_context.requests.replica().is_some() {
+            std::thread::yield_now();
+        }
+        runtime.shutdown_background();
+        drop(node_context);
+        assert!(
+            matches!(open(), Err(OpenError::Locked { .. })),
+            "the node still writes to the directory"
+        );
+        drop(reading);
+        drop(replica);
+        while let Err(error) = open() {
+            assert!(matches!(error, OpenError::Locked { .. }), "{error}");
+            std::thread::yield_now();
+        }
+    }
+}

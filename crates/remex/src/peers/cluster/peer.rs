@@ -1,0 +1,197 @@
+//! One peer: its address, its last status message, and the connections to it.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Instant;
+
+use remex_model::{Member, NodeId, SupportedVersions};
+use remex_replica::Vitals;
+use tokio::sync::Notify;
+
+use super::sender::PeerSender;
+use crate::config::timeouts::ALIVE;
+use crate::peers::protocol::handshake::Handshake;
+use crate::unpoisoned::lock;
+
+/// A member, or a node that may be a member (see [`Peer::is_provisional`]).
+#[derive(Debug)]
+pub(crate) struct Peer {
+    pub(crate) id: NodeId,
+    info: Mutex<PeerInfo>,
+    provisional: AtomicBool,
+    /// Whether the peer was removed. Then no connection to it may stay open.
+    is_retired: AtomicBool,
+    /// Time at which the last message from the peer arrived.
+    pub(super) contact: Mutex<Option<Instant>>,
+    /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
+    connections: [Mutex<Option<Connection>>; 2],
+    received: Mutex<Option<ReceivedVitals>>,
+    /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
+    round_trip_us: AtomicU64,
+    pub(crate) sender: PeerSender,
+}
+
+/// Description of a peer. It comes from the membership, and from the peer itself once it has connected.
+#[derive(Clone, Debug)]
+pub(crate) struct PeerInfo {
+    pub(crate) member: Member,
+    pub(crate) version: Option<String>,
+    pub(crate) supports: Option<SupportedVersions>,
+}
+
+#[derive(Clone, Debug)]
+struct Connection {
+    session: u64,
+    close_signal: Arc<Notify>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct ReceivedVitals {
+    /// The session of the process that has sent the message.
+    session: Option<u64>,
+    pub(crate) vitals: Arc<Vitals>,
+    pub(crate) at: Instant,
+}
+
+/// Tells which node opened a connection.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Direction {
+    Inbound,
+    Outbound,
+}
+
+impl Peer {
+    pub(crate) fn new(member: Member, provisional: bool) -> Self {
+        Self {
+            id: member.id,
+            info: Mutex::new(PeerInfo { member, version: None, supports: None }),
+            provisional: AtomicBool::new(provisional),
+            is_retired: AtomicBool::new(false),
+            contact: Mutex::new(None),
+            connections: Default::default(),
+            received: Mutex::new(None),
+            round_trip_us: AtomicU64::new(0),
+            sender: PeerSender::default(),
+        }
+    }
+
+    fn connection(&self, side: Direction) -> MutexGuard<'_, Option<Connection>> {
+        lock(&self.connections[side as usize])
+    }
+
+    /// Stores a new connection and closes the previous one of the same direction. The caller must close the
+    /// new connection when the returned [`Notify`] is signalled.
+    pub(crate) fn connect(&self, side: Direction, session: u64) -> Arc<Notify> {
+        let close_signal = Arc::new(Notify::new());
+        let connection = Connection { session, close_signal: Arc::clone(&close_signal) };
+        if let Some(older) = self.connection(side).replace(connection) {
+            older.close_signal.notify_one();
+        }
+        // `retire` sets this flag before it closes the connections. So a connection that opens at the same
+        // moment is always closed, either here or by `retire`.
+        if self.is_retired.load(Ordering::SeqCst) {
+            close_signal.notify_one();
+        }
+        close_signal
+    }
+
+    /// Removes a closed connection. Does nothing if a newer connection has replaced it.
+    pub(crate) fn disconnect(&self, side: Direction, close_signal: &Arc<Notify>) {
+        self.connection(side)
+            .take_if(|connection| Arc::ptr_eq(&connection.close_signal, close_signal));
+    }
+
+    /// Closes all connections permanently, because the node is no longer a peer.
+    pub(crate) fn retire(&self) {
+        self.is_retired.store(true, Ordering::SeqCst);
+        self.close_sessions(|_| true);
+    }
+
+    /// Closes the connections to the processes of this peer for which `of` returns true.
+    pub(crate) fn close_sessions(&self, of: impl Fn(u64) -> bool) {
+        for side in [Direction::Inbound, Direction::Outbound] {
+            let connection = self.connection(side).clone();
+            if let Some(connection) = connection.filter(|connection| of(connection.session)) {
+                connection.close_signal.notify_one();
+            }
+        }
+    }
+
+    /// Returns the session of the process that is connected to this node: a random number that identifies one
+    /// start of the replica.
+    pub(crate) fn session(&self) -> Option<u64> {
+        self.connection(Direction::Inbound).as_ref().map(|connection| connection.session)
+    }
+
+    /// Returns whether the peer has a connection to this node.
+    pub(crate) fn is_connected(&self) -> bool {
+        self.connection(Direction::Inbound).is_some()
+    }
+
+    /// Returns whether the peer is missing in the applied membership.
+    pub(crate) fn is_provisional(&self) -> bool {
+        self.provisional.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_provisional(&self, provisional: bool) {
+        self.provisional.store(provisional, Ordering::Relaxed);
+    }
+
+    pub(crate) fn info(&self) -> PeerInfo {
+        lock(&self.info).clone()
+    }
+
+    pub(crate) fn set_member(&self, member: &Member) {
+        lock(&self.info).member = member.clone();
+    }
+
+    pub(crate) fn set_peer_address(&self, peer_address: String) {
+        let mut info = lock(&self.info);
+        info.member.peer_address = peer_address;
+    }
+
+    /// Stores the name, addresses and version that the peer reports.
+    pub(crate) fn update_info(&self, handshake: &Handshake) {
+        let mut info = lock(&self.info);
+        info.member = handshake.node.clone();
+        info.version = Some(handshake.version.clone());
+        info.supports = Some(handshake.supports);
+    }
+
+    pub(crate) fn received_vitals(&self) -> Option<ReceivedVitals> {
+        lock(&self.received).clone()
+    }
+
+    pub(crate) fn set_vitals(&self, vitals: Vitals) {
+        let (session, vitals) = (self.session(), Arc::new(vitals));
+        *lock(&self.received) = Some(ReceivedVitals { session, vitals, at: Instant::now() });
+    }
+
+    /// Returns the last status message of the peer, if it is recent.
+    pub(super) fn recent_vitals(&self) -> Option<Arc<Vitals>> {
+        let received = self.received_vitals().filter(|received| received.at.elapsed() < ALIVE);
+        received.map(|received| received.vitals)
+    }
+
+    /// Returns whether the process `session` of this peer has recently reported that node `id` has no
+    /// connection to it.
+    pub(super) fn lacks_connection_from(&self, id: NodeId, session: u64) -> bool {
+        let received = self.received_vitals().filter(|received| received.session == Some(session));
+        received.is_some_and(|ReceivedVitals { vitals, at, .. }| {
+            at.elapsed() < ALIVE && vitals.sessions.iter().all(|(other, _)| *other != id)
+        })
+    }
+
+    /// Returns the last status message of the peer.
+    pub(crate) fn vitals(&self) -> Option<Arc<Vitals>> {
+        self.received_vitals().map(|received| received.vitals)
+    }
+
+    /// Returns the last round trip time in microseconds.
+    pub(crate) fn round_trip_us(&self) -> Option<u64> {
+        self.round_trip_us.load(Ordering::Relaxed).checked_sub(1)
+    }
+    pub(crate) fn set_round_trip_us(&self, round_trip_us: u64) {
+        self.round_trip_us.store(round_trip_us.saturating_add(1), Ordering::Relaxed);
+    }
+}

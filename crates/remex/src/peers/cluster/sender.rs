@@ -1,0 +1,123 @@
+//! Sends messages to one peer.
+//!
+//! The driver thread writes directly to the socket if possible ([`PeerSender::send`]). That saves a thread
+//! switch for each message. If the socket buffer is full, the remaining bytes wait in a bounded queue, which
+//! the task of the connection sends ([`crate::peers::connections`]).
+
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
+
+use bytes::{Buf, BytesMut};
+use remex_tls::Encryptor;
+use tokio::net::TcpStream;
+use tokio::sync::Notify;
+
+use crate::unpoisoned::lock;
+
+/// Maximum size of the queue for one peer. Further messages are dropped, as by a broken connection. The
+/// consensus protocol sends important messages again.
+const QUEUE_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+#[derive(Debug, Default)]
+struct SendState {
+    stream: Option<Arc<TcpStream>>,
+    encryptor: Option<Encryptor>,
+    /// Bytes for the socket. With TLS, they are already encrypted.
+    queue: BytesMut,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct PeerSender {
+    state: Mutex<SendState>,
+    queued: Notify,
+    failures: AtomicU64,
+    /// Whether the last attempt to connect reached a node without data of the cluster.
+    lost_data: AtomicBool,
+}
+
+impl PeerSender {
+    /// Sends complete frames. Drops them if the peer is not connected or the queue is full.
+    pub(crate) fn send(&self, frames: &[u8]) {
+        let mut state = lock(&self.state);
+        let Some(stream) = state.stream.clone() else { return };
+        // Frames are dropped only here. The peer needs every TLS record, and the rest of a partly sent frame.
+        if !state.queue.is_empty() && state.queue.len() + frames.len() > QUEUE_BYTES_MAX {
+            return self.record_failure();
+        }
+        let Ok(records) = state.encryptor.as_mut().map(|it| it.encrypt(frames)).transpose() else {
+            // The peer closes the silent connection.
+            return self.record_failure();
+        };
+        let mut frames = records.as_deref().unwrap_or(frames);
+        if state.queue.is_empty() {
+            while !frames.is_empty() {
+                match stream.try_write(frames) {
+                    Ok(written) => frames = &frames[written..],
+                    // The socket is full or broken. The task of the connection handles both cases.
+                    Err(_) => break,
+                }
+            }
+        }
+        if !frames.is_empty() {
+            state.queue.extend_from_slice(frames);
+            drop(state);
+            self.queued.notify_one();
+        }
+    }
+
+    /// Counts a broken connection to the peer, or a message that was dropped because the queue was full.
+    pub(crate) fn record_failure(&self) {
+        self.failures.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Returns how many connections to the peer have broken and how many messages were dropped, since the
+    /// replica started.
+    pub(crate) fn failures(&self) -> u64 {
+        self.failures.load(Ordering::Relaxed)
+    }
+
+    /// Returns whether the node at the peer's address has no data of the cluster.
+    pub(crate) fn has_lost_data(&self) -> bool {
+        self.lost_data.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn set_lost_data(&self, lost_data: bool) {
+        self.lost_data.store(lost_data, Ordering::Relaxed);
+    }
+
+    /// Waits until the queue contains data for [`PeerSender::flush`].
+    pub(crate) async fn queued(&self) {
+        self.queued.notified().await;
+    }
+
+    /// Uses this connection for all further messages to the peer.
+    pub(crate) fn connect(&self, stream: Arc<TcpStream>, encryptor: Option<Encryptor>) {
+        *lock(&self.state) = SendState { stream: Some(stream), encryptor, ..SendState::default() };
+    }
+
+    /// Drops all messages to the peer until it is connected again.
+    pub(crate) fn disconnect(&self) {
+        *lock(&self.state) = SendState::default();
+    }
+
+    /// Sends the queue to the peer until it is empty.
+    pub(crate) async fn flush(&self, stream: &TcpStream) -> io::Result<()> {
+        loop {
+            {
+                let mut state = lock(&self.state);
+                loop {
+                    if state.queue.is_empty() {
+                        return Ok(());
+                    }
+                    match stream.try_write(&state.queue) {
+                        Ok(written) => state.queue.advance(written),
+                        Err(error) if error.kind() == io::ErrorKind::WouldBlock => break,
+                        Err(error) => return Err(error),
+                    }
+                }
+            }
+            stream.writable().await?;
+        }
+    }
+}

@@ -1,0 +1,28 @@
+//! The protocol between nodes.
+//!
+//! - With TLS or a peer secret, both nodes first prove their identity ([`authenticate`]).
+//! - Each connection begins with a handshake in both directions ([`handshake`]).
+//! - Members send each other their [`Vitals`](remex_replica::Vitals) once per second: disk usage, state hash,
+//!   and log positions.
+//! - A short connection carries one [`request`] and its response ([`client`]). Nodes use requests to create
+//!   and join clusters ([`crate::membership::service`]), to find members with new addresses, and to forward
+//!   changes of the membership to the leader.
+//! - Snapshots use separate connections.
+//! - If peers and clients share a port, another listener passes the peer connections to the node ([`port`]).
+//!
+//! Each node opens a connection to every other member and sends its messages there
+//! ([`crate::peers::connections`]). So two members have one TCP connection for each direction.
+//! [`crate::membership::listener`] accepts connections.
+//!
+//! Messages can be lost when a connection breaks. The consensus protocol sends important messages again. All
+//! messages have a maximum size, and all exchanges have a timeout.
+
+pub(crate) mod authenticate;
+pub(crate) mod client;
+pub(crate) mod connect;
+pub(crate) mod enroll;
+mod error;
+pub(crate) mod frame;
+pub(crate) mod handshake;
+pub(crate) mod port;
+pub(crate) mod request;

@@ -1,0 +1,455 @@
+//! The requests that nodes send to each other, and the responses. Encoding after the handshakes, all
+//! numbers little-endian:
+//!
+//! ```text
+//! request   u8 0 describe | 1 promise, u64 cluster, members | 2 release, u64 cluster
+//!           | 3 created, u64 cluster, members | 4 join, member, u64 cluster or 0
+//!           | 5 invite, u64 cluster | 6 change membership, u64 ms left, u8 force, action
+//!           | 7 transfer leadership, u64 ms left, u8 has a target, bytes target
+//!           | 8 leave for repair | 9 claim, u64 cluster, u64 node | 10 compare join lists, u64 cluster
+//!           | 11 locate, u64 cluster, u64 node
+//!           | 12 raise version, u64 ms left, u32 cluster version
+//!           | 20 CA, u8 0 create token, u32 seconds
+//!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
+//! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
+//!           | 1 remove | 2 promote | 3 demote, each: bytes member
+//! response  u8 0 description, member, phase, u8 pristine | 1 accepted | 2 joined, u64 cluster
+//!           | 3 membership changed, member, u8 learner
+//!           | 4 leadership transferred, u64 leader, u64 term
+//!           | 5 address, bytes address
+//!           | 6 error, u8 code, bytes detail, u8 has a hint, bytes hint, u8 unknown effect,
+//!             u8 retry, u64 pause ms
+//!           | 20 join token, bytes | 21 certificate, bytes
+//! ```
+
+use bytes::Bytes;
+use remex_model::{
+    ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Error, Member, MemberAction,
+    MemberRole, NodeId, Term,
+};
+use remex_tls::JoinToken;
+
+use super::enroll::{CaRequest, decode_token};
+use super::error::{decode_error, decode_optional, encode_error, encode_optional};
+use crate::disk::identity::{Phase, decode_all, encode_all};
+
+/// A request of one node to another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PeerRequest {
+    /// Asks for the identity of the node, and for its relation to a cluster.
+    Describe,
+    /// Asks the node to promise that it joins a cluster which the sender wants to create.
+    Promise { cluster: ClusterId, members: Vec<Member> },
+    /// Cancels the creation of a cluster that the node has promised to join.
+    Release { cluster: ClusterId },
+    /// Reports that the sender has created the cluster, because all members have promised to join it.
+    Created { cluster: ClusterId, members: Vec<Member> },
+    /// Asks the node to add the sender to its cluster. If `cluster` is set, the sender joins only that
+    /// cluster.
+    Join { member: Member, cluster: Option<ClusterId> },
+    /// Tells the node that it was added to this cluster, so that it starts as a member.
+    Invite { cluster: ClusterId },
+    /// Asks the leader to carry out a request within this time.
+    Lead { request: LeaderRequest, ttl_ms: u64 },
+    /// Asks the leader whether the other members have a quorum without the sender. The sender has lost data
+    /// and wants to rejoin under a new node id.
+    LeaveForRepair,
+    /// Asks a member to let the sender join under `id`, which the cluster has reserved for the sender's
+    /// address.
+    Claim { cluster: ClusterId, id: NodeId },
+    /// Asks whether the `--join` list of the node contains the sender. The sender is the only member of this
+    /// cluster, has data, and has the node in its own list.
+    CompareJoinLists { cluster: ClusterId },
+    /// Asks for the current address of the member `id`, which the sender cannot reach.
+    Locate { cluster: ClusterId, id: NodeId },
+    /// Asks a member that has the key of the CA for a join token or a certificate.
+    Ca(CaRequest),
+}
+
+/// A request that only the leader can carry out.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum LeaderRequest {
+    /// Changes the membership.
+    ChangeMembership { action: MemberAction, force: bool },
+    /// Transfers leadership to a voter, by name or id, or to the one whose log is the longest.
+    TransferLeadership { to: Option<String> },
+    /// Raises the cluster version to at least this version.
+    RaiseVersion(ClusterVersion),
+}
+
+/// The response to a [`PeerRequest`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum PeerResponse {
+    /// The identity of the node, and its relation to a cluster. `pristine` is true if the node is the only
+    /// member of a cluster that was never written to.
+    Description { member: Member, phase: Phase, pristine: bool },
+    /// The node agrees.
+    Accepted,
+    /// The sender of the request belongs to this cluster now.
+    Joined { cluster: ClusterId },
+    /// The membership has changed. `member` is the member after the change, or before its removal.
+    MembershipChanged { member: Member, role: MemberRole },
+    /// Leadership was transferred.
+    LeadershipTransferred { leader: NodeId, term: Term },
+    /// The address of the leader, or of the member in [`PeerRequest::Locate`].
+    Address { address: String },
+    /// A new join token.
+    JoinToken(JoinToken),
+    /// The certificate of a new node, in the format DER.
+    Certificate(Vec<u8>),
+    /// The request failed or was refused.
+    Error(Error),
+}
+
+fn encode_role(role: MemberRole, encoder: &mut Encoder<'_>) {
+    encoder.bool(role == MemberRole::Learner);
+}
+
+fn decode_role(decoder: &mut Decoder) -> Result<MemberRole, DecodeError> {
+    Ok(if decoder.bool("learner")? { MemberRole::Learner } else { MemberRole::Voter })
+}
+
+fn encode_action(action: &MemberAction, encoder: &mut Encoder<'_>) {
+    let mut named = |kind: u8, name: &str| {
+        encoder.u8(kind);
+        encoder.bytes(name.as_bytes());
+    };
+    match action {
+        MemberAction::Add { peer_address, name, role, allow_pending } => {
+            named(0, peer_address);
+            encode_optional(name.as_deref(), encoder);
+            encode_role(*role, encoder);
+            encoder.bool(*allow_pending);
+        }
+        MemberAction::Remove(name) => named(1, name),
+        MemberAction::Promote(name) => named(2, name),
+        MemberAction::Demote(name) => named(3, name),
+    }
+}
+
+fn decode_action(decoder: &mut Decoder) -> Result<MemberAction, DecodeError> {
+    let kind = decoder.u8("action")?;
+    let text = decoder.text("member or address")?;
+    Ok(match kind {
+        0 => MemberAction::Add {
+            peer_address: text,
+            name: decode_optional(decoder, "name")?,
+            role: decode_role(decoder)?,
+            allow_pending: decoder.bool("allow pending")?,
+        },
+        1 => MemberAction::Remove(text),
+        2 => MemberAction::Promote(text),
+        3 => MemberAction::Demote(text),
+        other => return Err(DecodeError::unknown("action", other)),
+    })
+}
+
+impl PeerRequest {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let mut encoder = Encoder::new(out);
+        let mut begin = |kind: u8, number: u64| {
+            encoder.u8(kind);
+            encoder.u64(number);
+        };
+        match self {
+            Self::Describe => encoder.u8(0),
+            Self::Promise { cluster, members } => {
+                begin(1, cluster.get());
+                encode_all(members, &mut encoder);
+            }
+            Self::Release { cluster } => begin(2, cluster.get()),
+            Self::Created { cluster, members } => {
+                begin(3, cluster.get());
+                encode_all(members, &mut encoder);
+            }
+            Self::Join { member, cluster } => {
+                encoder.u8(4);
+                member.encode(&mut encoder);
+                encoder.u64(cluster.map_or(0, ClusterId::get));
+            }
+            Self::Invite { cluster } => begin(5, cluster.get()),
+            Self::Lead { request, ttl_ms } => match request {
+                LeaderRequest::ChangeMembership { action, force } => {
+                    begin(6, *ttl_ms);
+                    encoder.bool(*force);
+                    encode_action(action, &mut encoder);
+                }
+                LeaderRequest::TransferLeadership { to } => {
+                    begin(7, *ttl_ms);
+                    encode_optional(to.as_deref(), &mut encoder);
+                }
+                LeaderRequest::RaiseVersion(version) => {
+                    begin(12, *ttl_ms);
+                    encoder.u32(version.0);
+                }
+            },
+            Self::Ca(request) => {
+                encoder.u8(20);
+                request.encode(&mut encoder);
+            }
+            Self::LeaveForRepair => encoder.u8(8),
+            Self::Claim { cluster, id } => {
+                begin(9, cluster.get());
+                encoder.u64(id.get());
+            }
+            Self::CompareJoinLists { cluster } => begin(10, cluster.get()),
+            Self::Locate { cluster, id } => {
+                begin(11, cluster.get());
+                encoder.u64(id.get());
+            }
+        }
+    }
+
+    pub(crate) fn decode(payload: Bytes) -> Result<Self, DecodeError> {
+        let mut decoder = Decoder::new(payload);
+        let cluster = |decoder: &mut Decoder| decoder.u64("cluster").map(ClusterId);
+        let request = match decoder.u8("question")? {
+            0 => Self::Describe,
+            1 => Self::Promise {
+                cluster: cluster(&mut decoder)?,
+                members: decode_all(&mut decoder)?,
+            },
+            2 => Self::Release { cluster: cluster(&mut decoder)? },
+            3 => Self::Created {
+                cluster: cluster(&mut decoder)?,
+                members: decode_all(&mut decoder)?,
+            },
+            4 => Self::Join {
+                member: Member::decode(&mut decoder)?,
+                cluster: Some(cluster(&mut decoder)?).filter(|cluster| cluster.get() != 0),
+            },
+            5 => Self::Invite { cluster: cluster(&mut decoder)? },
+            kind @ (6 | 7 | 12) => {
+                let ttl_ms = decoder.u64("time left")?;
+                let request = match kind {
+                    6 => LeaderRequest::ChangeMembership {
+                        force: decoder.bool("force")?,
+                        action: decode_action(&mut decoder)?,
+                    },
+                    7 => LeaderRequest::TransferLeadership {
+                        to: decode_optional(&mut decoder, "to")?,
+                    },
+                    _ => {
+                        LeaderRequest::RaiseVersion(ClusterVersion(decoder.u32("cluster version")?))
+                    }
+                };
+                Self::Lead { request, ttl_ms }
+            }
+            8 => Self::LeaveForRepair,
+            9 => Self::Claim {
+                cluster: cluster(&mut decoder)?,
+                id: NodeId(decoder.u64("claimed id")?),
+            },
+            10 => Self::CompareJoinLists { cluster: cluster(&mut decoder)? },
+            11 => Self::Locate {
+                cluster: cluster(&mut decoder)?,
+                id: NodeId(decoder.u64("member to locate")?),
+            },
+            20 => Self::Ca(CaRequest::decode(&mut decoder)?),
+            other => return Err(DecodeError::unknown("question", other)),
+        };
+        decoder.finish()?;
+        Ok(request)
+    }
+}
+
+impl PeerResponse {
+    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
+        let mut encoder = Encoder::new(out);
+        match self {
+            Self::Description { member, phase, pristine } => {
+                encoder.u8(0);
+                member.encode(&mut encoder);
+                phase.encode(&mut encoder);
+                encoder.bool(*pristine);
+            }
+            Self::Accepted => encoder.u8(1),
+            Self::Joined { cluster } => {
+                encoder.u8(2);
+                encoder.u64(cluster.get());
+            }
+            Self::MembershipChanged { member, role } => {
+                encoder.u8(3);
+                member.encode(&mut encoder);
+                encode_role(*role, &mut encoder);
+            }
+            Self::LeadershipTransferred { leader, term } => {
+                encoder.u8(4);
+                encoder.u64(leader.get());
+                encoder.u64(term.get());
+            }
+            Self::Address { address } => {
+                encoder.u8(5);
+                encoder.bytes(address.as_bytes());
+            }
+            Self::JoinToken(token) => {
+                encoder.u8(20);
+                encoder.bytes(token.reveal().as_bytes());
+            }
+            Self::Certificate(certificate) => {
+                encoder.u8(21);
+                encoder.bytes(certificate);
+            }
+            Self::Error(error) => {
+                encoder.u8(6);
+                encode_error(error, &mut encoder);
+            }
+        }
+    }
+
+    pub(crate) fn decode(payload: Bytes) -> Result<Self, DecodeError> {
+        let mut decoder = Decoder::new(payload);
+        let reply = match decoder.u8("reply")? {
+            0 => Self::Description {
+                member: Member::decode(&mut decoder)?,
+                phase: Phase::decode(&mut decoder)?,
+                pristine: decoder.bool("pristine")?,
+            },
+            1 => Self::Accepted,
+            2 => Self::Joined { cluster: ClusterId(decoder.u64("cluster")?) },
+            3 => Self::MembershipChanged {
+                member: Member::decode(&mut decoder)?,
+                role: decode_role(&mut decoder)?,
+            },
+            4 => {
+                let leader = NodeId(decoder.u64("leader")?);
+                Self::LeadershipTransferred { leader, term: Term(decoder.u64("term")?) }
+            }
+            5 => Self::Address { address: decoder.text("address")? },
+            6 => Self::Error(decode_error(&mut decoder)?),
+            20 => Self::JoinToken(decode_token(&mut decoder)?),
+            21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
+            other => return Err(DecodeError::unknown("reply", other)),
+        };
+        decoder.finish()?;
+        Ok(reply)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use remex_model::{ErrorCode, Incarnation};
+
+    use super::super::error::CODES;
+    use super::*;
+
+    fn member() -> Member {
+        Member {
+            id: NodeId(1),
+            incarnation: Incarnation(2),
+            name: "n1".to_owned(),
+            peer_address: "127.0.0.1:1".to_owned(),
+            client_url: "http://127.0.0.1:2".to_owned(),
+            promote: true,
+        }
+    }
+
+    fn steps() -> Vec<MemberAction> {
+        let add = |name, role| MemberAction::Add {
+            peer_address: "a:1".to_owned(),
+            name,
+            role,
+            allow_pending: role == MemberRole::Learner,
+        };
+        vec![
+            add(Some("n4".to_owned()), MemberRole::Learner),
+            add(None, MemberRole::Voter),
+            MemberAction::Remove("n1".to_owned()),
+            MemberAction::Promote("n2".to_owned()),
+            MemberAction::Demote("n3".to_owned()),
+        ]
+    }
+
+    #[test]
+    fn requests_round_trip_and_truncated_requests_are_rejected() {
+        let (cluster, members) = (ClusterId(7), vec![member(), member()]);
+        let mut requests = vec![
+            PeerRequest::Describe,
+            PeerRequest::Promise { cluster, members: members.clone() },
+            PeerRequest::Release { cluster },
+            PeerRequest::Created { cluster, members },
+            PeerRequest::Join { member: member(), cluster: Some(cluster) },
+            PeerRequest::Join { member: member(), cluster: None },
+            PeerRequest::Invite { cluster },
+            PeerRequest::LeaveForRepair,
+            PeerRequest::Claim { cluster, id: NodeId(3) },
+            PeerRequest::CompareJoinLists { cluster },
+            PeerRequest::Locate { cluster, id: NodeId(3) },
+        ];
+        let mut led = vec![
+            LeaderRequest::TransferLeadership { to: Some("n2".to_owned()) },
+            LeaderRequest::TransferLeadership { to: None },
+            LeaderRequest::RaiseVersion(ClusterVersion(2)),
+        ];
+        let change = |action| LeaderRequest::ChangeMembership { action, force: true };
+        led.extend(steps().into_iter().map(change));
+        requests.extend(led.into_iter().map(|request| PeerRequest::Lead { request, ttl_ms: 9 }));
+        for request in requests {
+            let mut out = Vec::new();
+            request.encode(&mut out);
+            let bytes = Bytes::from(out);
+            assert_eq!(PeerRequest::decode(bytes.clone()).unwrap(), request);
+            for end in 0..bytes.len() {
+                assert!(PeerRequest::decode(bytes.slice(..end)).is_err(), "{request:?} at {end}");
+            }
+        }
+    }
+
+    #[test]
+    fn responses_round_trip_and_truncated_responses_are_rejected() {
+        let mut replies = vec![
+            PeerResponse::Description { member: member(), phase: Phase::Fresh, pristine: true },
+            PeerResponse::Accepted,
+            PeerResponse::Joined { cluster: ClusterId(7) },
+            PeerResponse::MembershipChanged { member: member(), role: MemberRole::Learner },
+            PeerResponse::LeadershipTransferred { leader: NodeId(4), term: Term(5) },
+            PeerResponse::Address { address: "b:2".to_owned() },
+        ];
+        for (code, _) in CODES {
+            replies.push(PeerResponse::Error(Error::new(code, "no")));
+            replies.push(PeerResponse::Error(
+                Error::new(code, "no").hint("do this").effect_unknown().retry_after(100),
+            ));
+        }
+        for reply in replies {
+            let mut out = Vec::new();
+            reply.encode(&mut out);
+            let bytes = Bytes::from(out);
+            assert_eq!(PeerResponse::decode(bytes.clone()).unwrap(), reply);
+            for end in 0..bytes.len() {
+                assert!(
+                    PeerResponse::decode(bytes.slice(..end)).is_err(),
+                    "{reply:?} cut at {end}"
+                );
+            }
+        }
+    }
+
+    fn sent(error: Error, patch: impl FnOnce(&mut Vec<u8>)) -> Error {
+        let mut out = Vec::new();
+        PeerResponse::Error(error).encode(&mut out);
+        patch(&mut out);
+        match PeerResponse::decode(out.into()).unwrap() {
+            PeerResponse::Error(error) => error,
+            other => panic!("not an error: {other:?}"),
+        }
+    }
+
+    #[test]
+    fn unknown_code_of_newer_node_keeps_detail_and_kind() {
+        let newer = |out: &mut Vec<u8>| out[1] = 200;
+        let refused = sent(Error::new(ErrorCode::Conflict, "why").hint("do this"), newer);
+        assert_eq!(refused, Error::new(ErrorCode::Refused, "why").hint("do this"));
+        let later = Error::new(ErrorCode::NoLeader, "why").effect_unknown().retry_after(5);
+        let expected = Error { code: ErrorCode::NotReady, ..later.clone() };
+        assert_eq!(sent(later, newer), expected);
+    }
+
+    #[test]
+    fn code_without_number_is_sent_as_one_of_similar_kind() {
+        let code = |code| sent(Error::new(code, "why"), |_| ()).code;
+        assert_eq!(code(ErrorCode::InvalidKey), ErrorCode::BadRequest);
+        assert_eq!(code(ErrorCode::NoSpace), ErrorCode::NotReady);
+        assert_eq!(code(ErrorCode::Overloaded), ErrorCode::NotReady);
+    }
+}

@@ -1,0 +1,75 @@
+//! The driver thread, which runs the replica.
+//!
+//! The thread has its own runtime, which also receives the messages of the peers. So a message reaches the
+//! replica without a switch to another thread.
+//!
+//! In each iteration, the driver takes all inputs that have arrived, and then writes to disk. The inputs that
+//! arrive during the write are handled together: they share one log entry, one message for each peer and one
+//! sync.
+
+mod log_runner;
+mod outputs;
+
+pub(crate) use self::log_runner::LogRunner;
+pub(crate) use self::outputs::OutputHandler;
+
+use std::sync::Arc;
+use std::time::{Instant, SystemTime, UNIX_EPOCH};
+
+use remex_replica::{Ending, Now, Replica, Step};
+
+use crate::disk::replica_storage::NodeStorage;
+use crate::shared::driver_inbox::{DriverInbox, Input, ResponseSender};
+
+pub(crate) struct Driver {
+    pub(crate) replica: Replica<NodeStorage, ResponseSender>,
+    /// Start of the monotonic clock that the driver passes to the replica.
+    pub(crate) started: Instant,
+    pub(crate) inbox: Arc<DriverInbox>,
+    pub(crate) outputs: OutputHandler,
+}
+
+impl Driver {
+    /// Runs until the replica must stop, and returns what the node does next. The response channels of
+    /// unfinished requests close.
+    pub(crate) async fn run(mut self) -> Step {
+        match self.run_turns().await.unwrap_or_else(Step::from) {
+            Step::Stop => self.outputs.log.close().map_or_else(Step::from, |()| Step::Stop),
+            next => next,
+        }
+    }
+
+    async fn run_turns(&mut self) -> Result<Step, Ending> {
+        let (mut inputs, mut log_done) = (Vec::new(), None);
+        loop {
+            let due = self.started + self.replica.wake_at();
+            let is_blocked = self.replica.is_blocked();
+            let deadline = if log_done.is_some() { Instant::now() } else { due };
+            // Lets the tasks of the peer connections add the messages that have arrived while the replica was
+            // running.
+            tokio::task::yield_now().await;
+            let ending = self.inbox.drain(&mut inputs, deadline, is_blocked).await;
+            if let Some(ending) = &ending
+                && !matches!(ending, Step::Stop)
+            {
+                return Ok(ending.clone());
+            }
+            inputs.extend(log_done.take().map(Input::LogDone));
+            let now = Instant::now();
+            let time = Now { monotonic: now - self.started, wall_ms: wall_clock_ms() };
+            self.replica.turn(time, &mut inputs, &mut self.outputs)?;
+            // The log write comes last because it can block. All messages to other members are already sent.
+            log_done = self.outputs.log.run()?;
+            self.outputs.publish_progress(&self.replica, now >= due);
+            if let Some(stopped) = ending {
+                return Ok(stopped);
+            }
+        }
+    }
+}
+
+/// Returns the wall clock in milliseconds since 1970.
+fn wall_clock_ms() -> u64 {
+    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
+}

@@ -1,0 +1,277 @@
+//! Gives client requests access to the running replica.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_engine::LsmEngine;
+use remex_model::auth::{Need, Verb};
+use remex_model::{
+    Context, Effect, Error, ErrorCode, LeasePage, List, ListResponse, Outcome, ReadLeases,
+    Revision, Transaction,
+};
+use remex_replica::watch::HistoryPage;
+use remex_replica::{Ending, SharedState};
+use remex_state::ReadError;
+use tokio::sync::{Semaphore, oneshot};
+
+use crate::peers::cluster::Cluster;
+use crate::replica::forward_timeout::ForwardTimeout;
+use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
+use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::shared::rules::authorize_now;
+use crate::shared::watch_hub::Cursor;
+use crate::unpoisoned::read;
+
+/// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
+/// it.
+const GRACE: Duration = Duration::from_secs(1);
+
+/// Maximum number of threads that read ranges. Each thread needs a few megabytes of memory.
+const READ_THREADS_MAX: usize = 8;
+
+/// The parts of a running replica that requests use.
+#[derive(Debug)]
+pub(crate) struct ReplicaHandle {
+    pub(crate) inbox: Arc<DriverInbox>,
+    pub(crate) state: SharedState<LsmEngine>,
+    pub(crate) engine: Arc<LsmEngine>,
+    pub(crate) cluster: Arc<Cluster>,
+    pub(crate) snapshot_server: Arc<SnapshotServer>,
+    pub(crate) fetcher: Arc<SnapshotFetcher>,
+    /// Whether the replica has the data of its cluster. A node that has just joined runs a replica without
+    /// data until it has fetched a snapshot.
+    pub(crate) has_state: bool,
+    pub(crate) forward_timeout: ForwardTimeout,
+    /// Start of the monotonic clock of the replica.
+    pub(crate) started: Instant,
+    /// One permit for each thread that may read a range.
+    pub(crate) read_threads: Arc<Semaphore>,
+}
+
+/// Why no changes could be read.
+#[derive(Debug)]
+pub(crate) enum ChangesError {
+    /// The changes are no longer stored. The stored history starts after this revision.
+    Compacted { oldest: Revision },
+    /// The replica has stopped or is stopping.
+    GenerationEnded,
+}
+
+/// Why a request failed.
+#[derive(Debug)]
+pub(crate) enum RequestFailure {
+    Error(Error),
+    /// The replica stopped before the request was complete.
+    GenerationEnded,
+}
+
+impl RequestFailure {
+    pub(crate) fn error(self, effect: Effect) -> Error {
+        match self {
+            Self::Error(error) => error,
+            Self::GenerationEnded => stopped(effect),
+        }
+    }
+}
+
+impl ReplicaHandle {
+    /// Returns the permits for the threads of a new replica.
+    pub(crate) fn new_read_threads() -> Arc<Semaphore> {
+        Arc::new(Semaphore::new(READ_THREADS_MAX))
+    }
+
+    /// Returns the result of a read if the replica is still running. After it has stopped, the files of the
+    /// engine may be replaced during the read.
+    pub(crate) fn check_running<T>(&self, read: Result<T, ReadError>) -> Result<T, Error> {
+        if self.snapshot_server.is_closed() {
+            return Err(stopped(Effect::None));
+        }
+        read.map_err(|error| self.cannot_read(&error))
+    }
+
+    /// Reads the next changes of a watch from the stored history.
+    pub(crate) fn changes(&self, cursor: &Cursor) -> Result<HistoryPage, ChangesError> {
+        let read = cursor.read(&read(&self.state));
+        if self.snapshot_server.is_closed() {
+            return Err(ChangesError::GenerationEnded);
+        }
+        read.map_err(|error| match error {
+            ReadError::Compacted { oldest } => ChangesError::Compacted { oldest },
+            error @ (ReadError::Future { .. } | ReadError::Stopped | ReadError::Fatal(_)) => {
+                drop(self.cannot_read(&error));
+                ChangesError::GenerationEnded
+            }
+        })
+    }
+
+    /// Reads leases with their remaining time.
+    pub(crate) fn leases(
+        &self,
+        context: &Context<'_>,
+        leases: &ReadLeases,
+    ) -> Result<LeasePage, Error> {
+        let state = read(&self.state);
+        let identity = authorize_now(state.rules(), &context.caller, Need::User)?;
+        let owner = (!identity.is_unrestricted).then_some(identity.user_id);
+        let page = state.read_leases(leases, owner, self.started.elapsed());
+        let page = self.check_running(page.map_err(ReadError::Fatal))?;
+        for lease in &page.leases {
+            let owner = state.lease_owner(lease.id).unwrap_or_default();
+            let need = Need::Lease { lease: lease.id, owner, verb: Verb::Read, keys: &lease.keys };
+            authorize_now(state.rules(), &context.caller, need)?;
+        }
+        Ok(page)
+    }
+
+    /// Checks a finished read against rules that are at least as new as the data that was read.
+    pub(crate) fn authorize_read(
+        &self,
+        context: &Context<'_>,
+        need: Need<'_>,
+    ) -> Result<(), Error> {
+        authorize_now(read(&self.state).rules(), &context.caller, need).map(drop)
+    }
+
+    /// Lists a page of keys.
+    pub(crate) async fn list(
+        self: &Arc<Self>,
+        context: &Context<'_>,
+        list: List,
+    ) -> Result<ListResponse, Error> {
+        let deadline = context.deadline;
+        self.read_in_thread(move |replica| {
+            let state = || read(&replica.state);
+            let go_on = || Instant::now() < deadline && !replica.snapshot_server.is_closed();
+            remex_state::list(state, &list, go_on)
+        })
+        .await
+    }
+
+    /// Executes a transaction without writes.
+    pub(crate) async fn read_transaction(
+        self: &Arc<Self>,
+        transaction: Transaction,
+    ) -> Result<Outcome, Error> {
+        let execute = move |replica: &Self| {
+            read(&replica.state).read_transaction(transaction).map_err(ReadError::from)
+        };
+        self.read_in_thread(execute).await
+    }
+
+    /// Reads the state in a separate thread, because a range with many deleted keys takes long.
+    async fn read_in_thread<T: Send + 'static>(
+        self: &Arc<Self>,
+        execute: impl FnOnce(&Self) -> Result<T, ReadError> + Send + 'static,
+    ) -> Result<T, Error> {
+        let replica = Arc::clone(self);
+        let permit = Arc::clone(&self.read_threads).acquire_owned().await;
+        let reading = tokio::task::spawn_blocking(move || {
+            // The thread keeps the permit even if the client disconnects.
+            let _permit = permit;
+            replica.check_running(execute(&replica))
+        });
+        match reading.await {
+            Ok(result) => result,
+            Err(error) => match error.try_into_panic() {
+                Ok(panic) => std::panic::resume_unwind(panic),
+                // The read was cancelled because the tokio runtime is shutting down.
+                Err(_cancelled) => Err(stopped(Effect::None)),
+            },
+        }
+    }
+
+    /// Waits for the response of the driver.
+    pub(crate) async fn wait<T>(
+        &self,
+        context: &Context<'_>,
+        replied: oneshot::Receiver<Result<T, Error>>,
+        effect: Effect,
+    ) -> Result<T, RequestFailure> {
+        let answering = tokio::time::timeout_at((context.deadline + GRACE).into(), replied);
+        let (cluster, forward_timeout) = (&self.cluster, self.forward_timeout);
+        let answered = tokio::select! {
+            biased;
+            answered = answering => answered,
+            leader = forward_timeout.expired(&cluster.status, cluster.local_member.id) => {
+                let error = forward_timeout.timeout_error(&cluster.name(leader), effect);
+                return Err(RequestFailure::Error(error));
+            }
+        };
+        match answered {
+            Ok(Ok(answer)) => answer.map_err(RequestFailure::Error),
+            Ok(Err(_closed)) => Err(RequestFailure::GenerationEnded),
+            Err(_elapsed) => {
+                let detail = "the main thread of this node is blocked; the disk may not respond";
+                let mut error = Error::new(ErrorCode::Timeout, detail).retry_after(1000);
+                error.effect = effect;
+                Err(RequestFailure::Error(error))
+            }
+        }
+    }
+
+    /// Reserves disk space for a put of this size. Returns false if this node must refuse the put. A follower
+    /// reserves nothing, because the disk of the leader decides.
+    pub(crate) fn reserve_disk_space(&self, bytes: usize) -> bool {
+        let status = &self.cluster.status;
+        if status.refuses_puts() {
+            return false;
+        }
+        if status.leader().is_some_and(|leader| leader != self.cluster.local_member.id) {
+            return true;
+        }
+        let is_taken = status.reserve_disk_space(bytes);
+        if !is_taken {
+            self.inbox.push(Input::PutRefused);
+        }
+        is_taken
+    }
+
+    /// Returns the error for a failed read. If the state is damaged, also stops the replica, so that the node
+    /// repairs its data.
+    fn cannot_read(&self, error: &ReadError) -> Error {
+        match error {
+            ReadError::Compacted { oldest } => Error::new(ErrorCode::Compacted, error.to_string())
+                .hint(format!("read at revision {oldest} or later, or without a revision"))
+                .at_revision(*oldest),
+            ReadError::Future { current } => {
+                Error::new(ErrorCode::FutureRevision, error.to_string())
+                    .hint("to wait for this revision, use min_revision")
+                    .at_revision(*current)
+            }
+            ReadError::Stopped => {
+                let detail = "the range has too many keys to read them all in time";
+                Error::new(ErrorCode::Timeout, detail)
+                    .hint("list a smaller range, or do not count its keys")
+                    .retry_after(1000)
+            }
+            ReadError::Fatal(fatal) => {
+                self.inbox.end(Ending::of_state("cannot read the stored data", fatal));
+                let detail = format!("this node cannot read its state: {fatal}");
+                Error::new(ErrorCode::NotReady, detail)
+                    .hint("send the request to another node of the cluster")
+                    .retry_after(1000)
+            }
+        }
+    }
+}
+
+/// Returns the time until the deadline of a request.
+pub(crate) fn remaining_time(context: &Context<'_>) -> Result<Duration, Error> {
+    let left = context.deadline.saturating_duration_since(Instant::now());
+    if left.is_zero() {
+        let detail = "the deadline passed before the request started";
+        return Err(Error::new(ErrorCode::Timeout, detail).retry_after(100));
+    }
+    Ok(left)
+}
+
+/// Returns the error for a request that was not finished when the node stopped. `effect` tells whether a
+/// write may have been applied.
+pub(crate) fn stopped(effect: Effect) -> Error {
+    let mut error =
+        Error::new(ErrorCode::Draining, "this node stopped before the request was complete")
+            .hint("send the request to another node of the cluster")
+            .retry_after(1000);
+    error.effect = effect;
+    error
+}

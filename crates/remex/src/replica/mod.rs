@@ -1,0 +1,11 @@
+//! Runs the replica of `remex-replica`, which does no I/O itself.
+//!
+//! [`recovery`] opens the replica, and the [`driver`] thread runs it. Slow jobs go to the [`background`] threads
+//! and to [`snapshots`]. Client requests reach the running replica through its [`handle`].
+
+pub(crate) mod background;
+pub(crate) mod driver;
+pub(crate) mod forward_timeout;
+pub(crate) mod handle;
+pub(crate) mod recovery;
+pub(crate) mod snapshots;

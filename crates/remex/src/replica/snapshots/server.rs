@@ -1,0 +1,375 @@
+//! Creates snapshots and sends them to other members.
+
+use std::fs::File;
+use std::io::{self, BufWriter, Write};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use bytes::BytesMut;
+use remex_engine::{Engine as _, LsmEngine};
+use remex_model::{ClusterId, Index};
+use remex_replica::{
+    CHUNK_BYTES, Ending, HashingWriter, Hold, LogHolds, NeededLog, Sha256, SharedState,
+    SnapshotInfo, SnapshotOffer, SnapshotRequest, keeps_unused_snapshot, snapshot_bytes_max,
+};
+use remex_state::snapshot;
+use remex_tls::Stream;
+use tokio::io::AsyncReadExt;
+
+use crate::config::timeouts::{SNAPSHOT_PEER_MAX, VITALS_INTERVAL, millis};
+use crate::disk::file_ops::remove_file;
+use crate::disk::replica_storage::SnapshotDir;
+use crate::peers::protocol::frame;
+use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::shared::measurements::Measurements;
+use crate::unpoisoned::{lock, read};
+
+/// Longest time to wait until the engine contains the requested log entry. Writing the state to the engine
+/// takes that long only if the disk is full.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+
+const FLUSH_PAUSE: Duration = Duration::from_millis(50);
+
+/// A snapshot file. Dropping the last reference deletes the file.
+#[derive(Debug)]
+pub(crate) struct SnapshotFile {
+    path: PathBuf,
+    pub(crate) summary: snapshot::Summary,
+    pub(crate) bytes: u64,
+    pub(crate) sha256: Sha256,
+}
+
+impl Drop for SnapshotFile {
+    fn drop(&mut self) {
+        if let Err(error) = remove_file(&self.path) {
+            tracing::warn!(reason = %error, "cannot delete a snapshot file; the next start deletes it");
+        }
+    }
+}
+
+impl SnapshotFile {
+    pub(crate) fn open(&self) -> io::Result<File> {
+        File::open(&self.path)
+    }
+
+    pub(crate) fn index(&self) -> Index {
+        self.summary.header.index
+    }
+
+    fn info(&self) -> SnapshotInfo {
+        let Self { bytes, sha256, .. } = *self;
+        let term = self.summary.header.term;
+        SnapshotInfo { index: self.index(), term, bytes, sha256 }
+    }
+}
+
+/// A new snapshot file with a maximum size. Every write returns an error after the creation of the snapshot was
+/// cancelled.
+struct LimitedFile<'a> {
+    file: File,
+    bytes_left: u64,
+    is_cancelled: &'a AtomicBool,
+}
+
+impl Write for LimitedFile<'_> {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        if self.is_cancelled.load(Ordering::Acquire) {
+            return Err(io::Error::other(STOPPING));
+        }
+        if data.len() as u64 > self.bytes_left {
+            return Err(io::ErrorKind::StorageFull.into());
+        }
+        let written = self.file.write(data)?;
+        self.bytes_left -= written as u64;
+        Ok(written)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.file.flush()
+    }
+}
+
+/// Error message of a snapshot that was cancelled.
+const STOPPING: &str = "this node is stopping, so the snapshot was cancelled";
+
+/// Writes a snapshot of the engine to a new file of at most `bytes_max` bytes. Returns its size and digest.
+/// Setting `is_cancelled` stops the function early.
+pub(crate) fn export_to(
+    path: &Path,
+    engine: &LsmEngine,
+    cluster: ClusterId,
+    bytes_max: u64,
+    is_cancelled: &AtomicBool,
+) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
+    let file = File::create(path)?;
+    let hashing = HashingWriter::new(LimitedFile { file, bytes_left: bytes_max, is_cancelled });
+    let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
+    let summary = snapshot::export(engine, cluster, &mut out)?;
+    let hashing = out.into_inner().map_err(io::IntoInnerError::into_error)?;
+    let (bytes, sha256) = hashing.finish();
+    Ok((summary, bytes, sha256))
+}
+
+/// Why a snapshot could not be created.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum SnapshotUnavailable {
+    #[error("the disk has no space for a snapshot, which needs as much space as the data")]
+    NoSpace,
+    #[error("this node has not applied the requested log entry yet")]
+    Behind,
+    #[error("{0}")]
+    Failed(String),
+}
+
+/// Creates snapshots and sends them to other members, while one replica of the node runs.
+#[derive(Debug)]
+pub(crate) struct SnapshotServer {
+    snapshot_dir: SnapshotDir,
+    cluster: ClusterId,
+    state: SharedState<LsmEngine>,
+    engine: Arc<LsmEngine>,
+    inbox: Arc<DriverInbox>,
+    measurements: Arc<Measurements>,
+    /// The newest snapshot, and when it was last used. The lock is held while a snapshot is created, so that
+    /// several members share it.
+    newest: tokio::sync::Mutex<Option<(Arc<SnapshotFile>, Instant)>>,
+    holds: Mutex<LogHolds>,
+    /// The time when this server was created. The times in `holds` are relative to it.
+    started: Instant,
+    /// Whether the replica has stopped. Then its engine can be replaced at any time.
+    closed: AtomicBool,
+    /// Held while a snapshot is created from the engine. Contains the minimum size of the next snapshot, if
+    /// the last one did not fit on the disk.
+    creating: Mutex<u64>,
+}
+
+/// Keeps log entries for a member that fetches a snapshot. Dropping it releases them.
+struct HoldGuard<'a> {
+    snapshot_server: &'a SnapshotServer,
+    hold: Hold,
+}
+
+impl Drop for HoldGuard<'_> {
+    fn drop(&mut self) {
+        let now = self.snapshot_server.started.elapsed();
+        lock(&self.snapshot_server.holds).end(self.hold, now);
+    }
+}
+
+impl SnapshotServer {
+    pub(crate) fn new(
+        snapshot_dir: SnapshotDir,
+        cluster: ClusterId,
+        state: SharedState<LsmEngine>,
+        engine: Arc<LsmEngine>,
+        inbox: Arc<DriverInbox>,
+        measurements: Arc<Measurements>,
+    ) -> Self {
+        Self {
+            snapshot_dir,
+            cluster,
+            state,
+            engine,
+            inbox,
+            measurements,
+            newest: tokio::sync::Mutex::default(),
+            holds: Mutex::default(),
+            started: Instant::now(),
+            closed: AtomicBool::new(false),
+            creating: Mutex::default(),
+        }
+    }
+
+    /// Stops the creation of snapshots, because the replica stops. Existing files can still be sent.
+    pub(crate) fn close(&self) {
+        self.closed.store(true, Ordering::Release);
+        drop(lock(&self.creating));
+    }
+
+    /// Returns whether the replica has stopped, so that its engine may be replaced. A read of the engine is
+    /// valid only if this function returns false after the read.
+    pub(crate) fn is_closed(&self) -> bool {
+        self.closed.load(Ordering::Acquire)
+    }
+
+    /// Returns the log entries that must be kept for members that fetch a snapshot.
+    pub(crate) fn needed_log(&self) -> Option<NeededLog> {
+        lock(&self.holds).needed(self.started.elapsed())
+    }
+
+    /// Deletes a snapshot that no member has fetched for a while. If the disk is full, deletes an unused
+    /// snapshot at once.
+    pub(crate) fn remove_unused(&self, is_disk_full: bool) {
+        let Ok(mut newest) = self.newest.try_lock() else { return };
+        let Some((built, used)) = newest.as_mut() else { return };
+        if Arc::strong_count(built) > 1 {
+            *used = Instant::now();
+        } else if !keeps_unused_snapshot(used.elapsed(), is_disk_full) {
+            *newest = None;
+        }
+    }
+
+    /// Returns a snapshot that contains at least the entry `at_least`. Uses the existing snapshot if it
+    /// `fits`, and creates a new one otherwise.
+    pub(crate) async fn get_or_create(
+        self: &Arc<Self>,
+        at_least: Index,
+        fits: impl Fn(&SnapshotFile) -> bool,
+    ) -> Result<Arc<SnapshotFile>, SnapshotUnavailable> {
+        let mut newest = self.newest.lock().await;
+        if let Some((built, used)) = newest.as_mut()
+            && built.index() >= at_least
+            && fits(built)
+        {
+            *used = Instant::now();
+            return Ok(Arc::clone(built));
+        }
+        *newest = None;
+        let server = Arc::clone(self);
+        let building = tokio::task::spawn_blocking(move || server.build(at_least));
+        let failed = |error: tokio::task::JoinError| SnapshotUnavailable::Failed(error.to_string());
+        let built = building.await.map_err(failed)??;
+        let built = Arc::new(built);
+        *newest = Some((Arc::clone(&built), Instant::now()));
+        Ok(built)
+    }
+
+    fn build(&self, at_least: Index) -> Result<SnapshotFile, SnapshotUnavailable> {
+        let mut bytes_min = lock(&self.creating);
+        if self.is_closed() {
+            return Err(SnapshotUnavailable::Failed(STOPPING.to_owned()));
+        }
+        self.wait_for_flush(at_least)?;
+        let bytes_max = self.check_space(*bytes_min)?;
+        let path = self.snapshot_dir.new_export_path();
+        let begun = Instant::now();
+        let exported = export_to(&path, &self.engine, self.cluster, bytes_max, &self.closed);
+        *bytes_min = match &exported {
+            Err(error) if error.is_full() => bytes_max + 1,
+            _ => 0,
+        };
+        let (summary, bytes, sha256) = exported.map_err(|error| {
+            // If the incomplete file cannot be removed, the next start of the process deletes it.
+            remove_file(&path).ok();
+            self.creation_error(&error)
+        })?;
+        let built = SnapshotFile { path, summary, bytes, sha256 };
+        let took_ms = millis(begun.elapsed());
+        tracing::info!(index = %built.index(), bytes, took_ms, "created a snapshot");
+        Ok(built)
+    }
+
+    /// Returns the maximum size of a new snapshot. The engine compresses its data, so a snapshot can be
+    /// larger than the engine.
+    fn check_space(&self, bytes_min: u64) -> Result<u64, SnapshotUnavailable> {
+        let disk = self.snapshot_dir.capacity().map_err(|error| {
+            SnapshotUnavailable::Failed(format!("cannot read the free disk space: {error}"))
+        })?;
+        let expected_bytes = bytes_min.max(self.engine.disk_bytes());
+        snapshot_bytes_max(disk, expected_bytes).ok_or(SnapshotUnavailable::NoSpace)
+    }
+
+    /// Waits until the engine contains this entry.
+    fn wait_for_flush(&self, index: Index) -> Result<(), SnapshotUnavailable> {
+        let deadline = Instant::now() + FLUSH_TIMEOUT;
+        self.inbox.push(Input::Flush);
+        loop {
+            {
+                let state = read(&self.state);
+                if state.durable() >= index {
+                    return Ok(());
+                }
+                if state.applied() < index {
+                    return Err(SnapshotUnavailable::Behind);
+                }
+            }
+            if self.is_closed() {
+                return Err(SnapshotUnavailable::Failed(STOPPING.to_owned()));
+            }
+            if Instant::now() >= deadline {
+                return Err(SnapshotUnavailable::NoSpace);
+            }
+            thread::sleep(FLUSH_PAUSE);
+        }
+    }
+
+    /// Converts an error of the snapshot creation. If the state is damaged, also stops the replica, so that
+    /// the node repairs its data.
+    fn creation_error(&self, error: &snapshot::SnapshotError) -> SnapshotUnavailable {
+        match error {
+            error if error.is_full() => SnapshotUnavailable::NoSpace,
+            snapshot::SnapshotError::State(fatal) => {
+                let ending = Ending::of_state("cannot read the stored data", fatal);
+                let reason = format!("this node cannot read its state: {ending:?}");
+                self.inbox.end(ending);
+                SnapshotUnavailable::Failed(reason)
+            }
+            other => SnapshotUnavailable::Failed(other.to_string()),
+        }
+    }
+
+    /// Sends a snapshot to a member.
+    pub(crate) async fn serve(
+        self: &Arc<Self>,
+        stream: &mut Stream,
+        buffer: &mut BytesMut,
+    ) -> io::Result<()> {
+        let asked = frame::read(stream, buffer, frame::HANDSHAKE_BYTES_MAX);
+        let payload = frame::within(SNAPSHOT_PEER_MAX, asked).await?;
+        let request = SnapshotRequest::decode(payload).map_err(io::Error::other)?;
+        // The log must keep all entries after the snapshot, also those that are applied while it is created.
+        let hold = lock(&self.holds).start(request.at_least, self.started.elapsed());
+        let holding = HoldGuard { snapshot_server: self, hold };
+        let obtaining = self.get_or_create(request.at_least, |built| built.info().serves(&request));
+        tokio::pin!(obtaining);
+        let built = loop {
+            tokio::select! {
+                built = &mut obtaining => break built,
+                () = tokio::time::sleep(VITALS_INTERVAL) => {
+                    frame::within(SNAPSHOT_PEER_MAX, frame::write(stream, |_| ())).await?;
+                }
+            }
+        };
+        let (offer, found) = match built {
+            Ok(built) => {
+                let (offer, offset) = built.info().offer(&request);
+                (offer, Some((built, offset)))
+            }
+            Err(unavailable) => (SnapshotOffer::None(unavailable.to_string()), None),
+        };
+        frame::within(SNAPSHOT_PEER_MAX, frame::write(stream, |out| offer.encode(out))).await?;
+        let Some((built, offset)) = found else { return Ok(()) };
+        send_file(stream, &built, offset).await?;
+        self.measurements.snapshots_sent.add();
+        // The sockets can still contain megabytes, so the transfer lasts until the member closes the connection. An
+        // error or a timeout ends the transfer too.
+        frame::within(SNAPSHOT_PEER_MAX, stream.read(&mut [0])).await.ok();
+        drop(holding);
+        Ok(())
+    }
+}
+
+async fn send_file(stream: &mut Stream, built: &SnapshotFile, mut offset: u64) -> io::Result<()> {
+    let file = Arc::new(built.open()?);
+    while offset < built.bytes {
+        let file = Arc::clone(&file);
+        let reading = tokio::task::spawn_blocking(move || {
+            let mut chunk = vec![0; CHUNK_BYTES];
+            let read = file.read_at(&mut chunk, offset)?;
+            chunk.truncate(read);
+            io::Result::Ok(chunk)
+        });
+        let chunk = reading.await.map_err(io::Error::other)??;
+        if chunk.is_empty() {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+        offset += chunk.len() as u64;
+        let sending = frame::write(stream, |out| out.extend_from_slice(&chunk));
+        frame::within(SNAPSHOT_PEER_MAX, sending).await?;
+    }
+    Ok(())
+}

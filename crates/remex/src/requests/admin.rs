@@ -1,0 +1,449 @@
+//! Implements the interface [`Admin`] for a node: status, cluster, metrics, changes of the membership, and
+//! snapshots.
+
+use std::pin::Pin;
+use std::time::{Duration, Instant};
+
+use remex_consensus::Role;
+use remex_engine::Engine;
+use remex_model::audit::AuditPage;
+use remex_model::auth::{Need, Users, Verb};
+use remex_model::quota::{QuotaUsage, Resource};
+use remex_model::{
+    Admin, ClusterVersion, ClusterView, Context, EngineUsage, Error, ErrorCode, HealthCheck,
+    KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo,
+    NodeRole, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
+};
+
+use crate::config::settings::host_name;
+use crate::config::timeouts::millis;
+use crate::membership::changes::ChangedMember;
+use crate::peers::cluster::Cluster;
+use crate::peers::no_leader::no_leader;
+use crate::peers::protocol::enroll::CaRequest;
+use crate::peers::protocol::handshake::VERSION;
+use crate::peers::protocol::request::PeerResponse;
+use crate::replica::handle::ReplicaHandle;
+use crate::replica::snapshots::SnapshotUnavailable;
+use crate::requests::audit::describe_request;
+use crate::requests::context::NodeContext;
+use crate::requests::metrics;
+use crate::shared::status::{Stage, StatusValues};
+use crate::unpoisoned::{lock, read};
+
+/// Largest lag of a node that is ready, in log entries.
+const CAUGHT_UP_ENTRIES: u64 = 1000;
+
+/// Longest time to wait for the leader's confirmation that a snapshot will contain all acknowledged writes.
+const CONFIRM_MAX: Duration = Duration::from_secs(5);
+
+impl NodeContext {
+    /// Returns the current view of a member. A node that has not applied the change yet uses the result of
+    /// the leader instead.
+    fn member(&self, (member, role): &ChangedMember) -> MemberView {
+        let is_current = |view: &MemberView| view.id == member.id && view.role == *role;
+        let found = self.cluster().members.into_iter().find(is_current);
+        let part = match role {
+            MemberRole::Voter => VotingRole::Voter,
+            MemberRole::Learner => VotingRole::Learner,
+        };
+        found.unwrap_or_else(|| view(member, part, false))
+    }
+
+    /// Checks a request that the leader executes without a check of its own.
+    async fn authorize_change(&self, context: &Context<'_>, need: Need<'_>) -> Result<(), Error> {
+        // A member waits for its replica, which restarts after a snapshot. Other nodes fail at once.
+        if self.membership_service.cluster().is_none() {
+            self.membership_service.require_replica()?;
+        }
+        self.requests.authorize_current(context, need).await.map(drop)
+    }
+
+    async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
+        // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
+        // leader.
+        let deadline = context.deadline.min(Instant::now() + CONFIRM_MAX);
+        self.requests.check_open()?;
+        let confirmed = Context { deadline, ..*context };
+        let replica = self.requests.wait_readable(&confirmed, None).await?;
+        self.requests.authorize(&confirmed, Need::Root).await?;
+        let applied = read(&replica.state).applied();
+        let built = replica.snapshot_server.get_or_create(applied, |_| true).await.map_err(
+            |unavailable| {
+                let detail = unavailable.to_string();
+                match unavailable {
+                    SnapshotUnavailable::NoSpace => Error::new(ErrorCode::NoSpace, detail).hint(
+                        "free disk space, or send the request to another node of the cluster",
+                    ),
+                    SnapshotUnavailable::Behind | SnapshotUnavailable::Failed(_) => {
+                        Error::new(ErrorCode::NotReady, detail)
+                            .hint("send the request to another node of the cluster")
+                    }
+                }
+            },
+        )?;
+        replica.authorize_read(context, Need::Root)?;
+        let file = built.open().map_err(|error| {
+            Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))
+        })?;
+        let detail = format!("download a snapshot at revision {}", built.summary.header.revision);
+        self.audit(context, "snapshot.save", &detail).await;
+        Ok(SnapshotSource {
+            cluster_id: replica.cluster.id,
+            index: built.index(),
+            revision: built.summary.header.revision,
+            bytes: built.bytes,
+            sha256: built.sha256,
+            read: Box::new(file),
+        })
+    }
+}
+
+impl Admin for NodeContext {
+    fn node(&self) -> NodeInfo {
+        let handshake = self.membership_service.handshake();
+        NodeInfo {
+            id: handshake.node.id,
+            name: handshake.node.name,
+            incarnation: handshake.node.incarnation,
+            cluster_id: handshake.cluster,
+            client_url: handshake.node.client_url,
+            peer_address: handshake.node.peer_address,
+            version: VERSION,
+            host_name: host_name(),
+        }
+    }
+
+    fn status(&self) -> NodeStatus {
+        let replica = self.requests.replica();
+        let snapshot = replica.as_ref().map(|it| it.cluster.status.values()).unwrap_or_default();
+        let mut status = NodeStatus {
+            role: match self.status.stage() {
+                Stage::Waiting | Stage::Running => NodeRole::Waiting,
+                Stage::Repairing => NodeRole::Repairing,
+            },
+            term: snapshot.leadership.term,
+            leader: snapshot.leadership.leader,
+            commit_index: snapshot.commit,
+            applied_index: snapshot.applied,
+            revision: Revision(0),
+            oldest_revision: Revision(0),
+            uptime_ms: millis(self.started.elapsed()),
+            pending: snapshot.pending,
+            log: LogUsage {
+                first_index: snapshot.log_first,
+                last_index: snapshot.last,
+                disk_bytes: snapshot.log_bytes,
+            },
+            engine: EngineUsage::default(),
+            disk: snapshot.disk,
+        };
+        if let Some(replica) = replica {
+            let state = read(&replica.state);
+            status.role = role(&replica, &snapshot);
+            (status.revision, status.oldest_revision) = (state.revision(), state.oldest_revision());
+            status.engine = EngineUsage {
+                disk_bytes: replica.engine.disk_bytes(),
+                buffer_bytes: state.buffer_bytes() as u64,
+                durable_index: state.durable(),
+            };
+        }
+        status
+    }
+
+    fn users(&self) -> Option<&dyn Users> {
+        Some(self)
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        self.status.leader()
+    }
+
+    fn cluster(&self) -> ClusterView {
+        let Some(replica) = self.requests.replica() else {
+            return single_member_view(
+                &self.membership_service.local_member(),
+                self.membership_service.cluster(),
+            );
+        };
+        let (cluster, snapshot) = (&replica.cluster, replica.cluster.status.values());
+        let membership = replica.cluster.membership();
+        let mut members: Vec<MemberView> = membership
+            .members()
+            .map(|(member, part)| member_view(cluster, member, part, &snapshot))
+            .collect();
+        members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+        ClusterView {
+            id: Some(cluster.id),
+            term: snapshot.leadership.term,
+            leader: snapshot.leadership.leader,
+            version: membership.version(),
+            changing: membership.is_joint(),
+            quorum: cluster.quorum(&membership),
+            members,
+        }
+    }
+
+    fn readiness(&self) -> Vec<HealthCheck> {
+        let Some(replica) = self.requests.ready_replica() else {
+            let detail = match self.status.stage() {
+                Stage::Waiting => "waiting for other nodes or for an invitation",
+                Stage::Running => "installing a snapshot of another member",
+                Stage::Repairing => "repairing damaged data from the other members",
+            };
+            let join_problem = self.membership_service.join_problem();
+            let mut checks = vec![check("cluster", false, detail)];
+            checks.extend(join_problem.map(|reason| check("join", false, &**reason)));
+            checks.push(failure_check(self));
+            return checks;
+        };
+        let (cluster, snapshot) = (&replica.cluster, replica.cluster.status.values());
+        let draining = self.requests.is_draining();
+        let leader = snapshot.leadership.leader;
+        let behind = snapshot.commit.get().saturating_sub(snapshot.applied.get());
+        let leader_state = match leader {
+            Some(leader) => format!("{} is the leader", cluster.name(leader)),
+            None => no_leader(cluster).detail,
+        };
+        // The commit index of a follower is never after the end of its log, so it does not show missing entries.
+        let needs_snapshot = replica.fetcher.is_requested();
+        let lag = match needs_snapshot {
+            true => "this node lags too far behind the leader and needs a snapshot".to_owned(),
+            false => format!("{behind} committed entries are not applied yet"),
+        };
+        vec![
+            check("cluster", true, format!("cluster {}", cluster.id)),
+            check("leader", leader.is_some(), leader_state),
+            check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
+            hung_disk_check(self, &snapshot).unwrap_or_else(|| disk_check(cluster, &snapshot)),
+            check(
+                "serving",
+                !draining,
+                if draining { "is shutting down" } else { "accepts requests" },
+            ),
+            failure_check(self),
+        ]
+    }
+
+    fn liveness(&self) -> Vec<HealthCheck> {
+        vec![failure_check(self)]
+    }
+
+    fn metrics(&self) -> Vec<Metric> {
+        metrics::collect(self)
+    }
+
+    fn change_members<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        request: MemberRequest,
+    ) -> ResultFuture<'a, MemberView> {
+        Box::pin(async move {
+            self.authorize_change(context, Need::Root).await?;
+            // The record comes first, because the change can remove this node or the quorum.
+            let (action, detail) = describe_request(&request);
+            self.audit(context, &action, &detail).await;
+            let changed = self.membership_service.change_members(context, request).await?;
+            Ok(self.member(&changed))
+        })
+    }
+
+    fn transfer_leadership<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        to: Option<String>,
+    ) -> ResultFuture<'a, (NodeId, Term)> {
+        Box::pin(async move {
+            self.authorize_change(context, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+            let detail =
+                format!("request to make {} the leader", to.as_deref().unwrap_or("another voter"));
+            self.audit(context, "leader.transfer", &detail).await;
+            self.membership_service.transfer_leadership(context, to).await
+        })
+    }
+
+    fn create_join_token<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        ttl_s: u32,
+    ) -> ResultFuture<'a, (String, i64)> {
+        Box::pin(async move {
+            // A member can read and change everything.
+            self.authorize_change(context, Need::Root).await?;
+            match self.membership_service.request_ca(CaRequest::CreateToken { ttl_s }).await? {
+                PeerResponse::JoinToken(token) => {
+                    let detail = format!("create a join token that is valid for {ttl_s} s");
+                    self.audit(context, "join-token.create", &detail).await;
+                    Ok((token.reveal(), token.expires_s))
+                }
+                _ => {
+                    Err(Error::new(ErrorCode::Internal, "a member responded without a join token"))
+                }
+            }
+        })
+    }
+
+    fn read_audit<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        from: u64,
+    ) -> ResultFuture<'a, AuditPage> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            self.requests.authorize(context, Need::Root).await?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            let page = read(&replica.state).read_audit(from);
+            replica.authorize_read(context, Need::Root)?;
+            replica.check_running(page.map_err(Into::into))
+        })
+    }
+
+    fn record_action<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        action: &'a str,
+        detail: &'a str,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send + 'a>> {
+        Box::pin(self.audit(context, action, detail))
+    }
+
+    fn quotas<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Vec<QuotaUsage>> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            let replica = self.requests.wait_readable(context, None).await?;
+            replica.authorize_read(context, Need::Root)?;
+            let mut quotas = read(&replica.state).quotas();
+            for QuotaUsage { quota, used, .. } in &mut quotas {
+                used[Resource::Watches as usize] =
+                    Some(self.requests.limits.quotas.watches(&quota.scope));
+            }
+            quotas.sort_by_key(|usage| usage.quota.name);
+            Ok(quotas)
+        })
+    }
+
+    fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource> {
+        Box::pin(self.take_snapshot(context))
+    }
+}
+
+fn check(name: &'static str, ok: bool, detail: impl Into<String>) -> HealthCheck {
+    HealthCheck { name, ok, detail: detail.into() }
+}
+
+/// Returns the health check of the disk. Clients should use another node if this node refuses puts that
+/// the leader accepts. If the disk of the leader is full too, all nodes refuse puts. Then clients must
+/// still reach a node to delete keys.
+fn disk_check(cluster: &Cluster, snapshot: &StatusValues) -> HealthCheck {
+    let peers = cluster.peers();
+    let leader = snapshot.leadership.leader.and_then(|leader| peers.get(&leader));
+    let leader_accepts_puts =
+        leader.is_some_and(|peer| peer.vitals().is_some_and(|vitals| !vitals.disk.full));
+    let is_ready = !(cluster.status.refuses_puts() && leader_accepts_puts);
+    let detail = format!("{} bytes are free", snapshot.disk.free_bytes);
+    check("disk", is_ready, detail)
+}
+
+/// Returns a failed check if a disk hangs. The node then cannot complete any write.
+fn hung_disk_check(node_context: &NodeContext, snapshot: &StatusValues) -> Option<HealthCheck> {
+    const HUNG_SECONDS: u64 = 3;
+    let waits = [
+        ("Raft log", *lock(&node_context.measurements.log_busy_since)),
+        ("storage engine", snapshot.blocked_since),
+    ];
+    waits.into_iter().find_map(|(part, since)| {
+        let seconds = since?.elapsed().as_secs();
+        let detail = format!("this node has waited {seconds} s for the disk of the {part}");
+        (seconds >= HUNG_SECONDS).then(|| check("disk", false, detail))
+    })
+}
+
+fn failure_check(node_context: &NodeContext) -> HealthCheck {
+    match node_context.status.failure() {
+        None => check("process", true, "runs"),
+        Some(fatal) => check("process", false, fatal.to_string()),
+    }
+}
+
+fn role(replica: &ReplicaHandle, snapshot: &StatusValues) -> NodeRole {
+    let membership = replica.cluster.membership();
+    let part = membership.get(replica.cluster.local_member.id).map(|(_, part)| part);
+    match snapshot.leadership.role {
+        Role::Follower if !part.is_some_and(|part| part.is_voter() || part.was_voter()) => {
+            NodeRole::Learner
+        }
+        Role::Follower => NodeRole::Follower,
+        Role::Candidate => NodeRole::Candidate,
+        Role::Leader => NodeRole::Leader,
+    }
+}
+
+/// Returns the cluster status that a node reports while it has no running replica, for example before it
+/// joins.
+fn single_member_view(local: &Member, id: Option<remex_model::ClusterId>) -> ClusterView {
+    ClusterView {
+        id,
+        term: Term(0),
+        leader: None,
+        version: ClusterVersion::FIRST,
+        changing: false,
+        quorum: QuorumView { voters: 0, reachable: 0, needed: 1 },
+        members: vec![view(local, VotingRole::Learner, false)],
+    }
+}
+
+fn view(member: &Member, part: VotingRole, leader: bool) -> MemberView {
+    MemberView {
+        id: member.id,
+        name: member.name.clone(),
+        role: if part.is_voter() { MemberRole::Voter } else { MemberRole::Learner },
+        auto_promote: part == VotingRole::Learner && member.promote,
+        pending: member.is_pending(),
+        leader,
+        client_url: member.client_url.clone(),
+        peer_address: member.peer_address.clone(),
+        version: None,
+        match_index: None,
+        lag: None,
+        last_contact_ms: None,
+        disk: None,
+    }
+}
+
+fn member_view(
+    cluster: &Cluster,
+    member: &Member,
+    part: VotingRole,
+    snapshot: &StatusValues,
+) -> MemberView {
+    let leader = snapshot.leadership.leader == Some(member.id);
+    // The node of the member reports its name and addresses. The membership decides whether the member
+    // becomes a voter, so `auto_promote` comes from there.
+    let auto_promote = view(member, part, leader).auto_promote;
+    if member.id == cluster.local_member.id {
+        return MemberView {
+            auto_promote,
+            version: Some(VERSION.to_owned()),
+            match_index: leader.then_some(snapshot.last),
+            lag: leader.then_some(0),
+            last_contact_ms: Some(0),
+            disk: Some(snapshot.disk),
+            ..view(&cluster.local_member, part, leader)
+        };
+    }
+    let Some(peer) = cluster.peers().get(&member.id).cloned() else {
+        return view(member, part, leader);
+    };
+    let (known, vitals) = (peer.info(), peer.vitals());
+    let progress = snapshot.progress.iter().find(|progress| progress.id == member.id);
+    MemberView {
+        auto_promote,
+        version: known.version,
+        match_index: progress.map(|progress| progress.matched),
+        lag: progress.map(|progress| snapshot.last.get().saturating_sub(progress.matched.get())),
+        last_contact_ms: cluster.since_contact(&peer).map(millis),
+        // All values are 0 until the member has measured its disk.
+        disk: vitals.map(|vitals| vitals.disk).filter(|disk| disk.used_bytes > 0),
+        ..view(&known.member, part, leader)
+    }
+}

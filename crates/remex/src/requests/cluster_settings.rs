@@ -1,0 +1,92 @@
+//! Stores the first settings of a cluster.
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_model::{ClusterVersion, Command, Context, Limits, Setting, Write};
+
+use crate::Config;
+use crate::requests::context::NodeContext;
+use crate::unpoisoned::read;
+
+/// Interval at which the leader checks whether the settings have values.
+const PAUSE: Duration = Duration::from_secs(1);
+
+/// Time limit for storing the first values.
+const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Stores the options of the leader as the first settings of the cluster. Keeps values that a client has set before.
+/// In an existing cluster, waits until the cluster version has risen, because a stored setting would prevent
+/// a downgrade.
+pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
+    let requests = &node_context.requests;
+    let is_new = read(&requests.next_replica().await.state).revision().get() == 1;
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        // A new leader may not have applied the entry with the settings yet.
+        let context = Context::of_node(Instant::now() + TIMEOUT);
+        let Ok(replica) = requests.wait_readable(&context, None).await else { continue };
+        let stored = Arc::clone(read(&replica.state).settings());
+        let missing = first_values(&node_context.config)
+            .into_iter()
+            .filter(|(setting, _)| stored.get(*setting).is_none());
+        let set = |(setting, value)| Write::SetFirst { setting, value };
+        let writes: Vec<Write> = missing.map(set).collect();
+        if writes.is_empty() {
+            warn_about_ignored_options(&node_context);
+            return;
+        }
+        let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
+        let is_supported = replica.cluster.membership().version() >= ClusterVersion::LEASES;
+        if leads && (is_new || is_supported) {
+            let command = Command { writes, ..Command::default() };
+            if let Err(error) = requests.commit(&context, command).await {
+                tracing::debug!(%error, "cannot store the first settings of the cluster, still retrying");
+            }
+        }
+    }
+}
+
+/// Returns the value of a setting in a cluster whose nodes have no options.
+pub(crate) fn default_value(setting: Setting) -> Option<u64> {
+    let mut values = first_values(&Config::new("")).into_iter();
+    values.find(|(other, _)| *other == setting).map(|(_, value)| value)
+}
+
+fn first_values(config: &Config) -> [(Setting, u64); 7] {
+    let Limits {
+        key_chars_max,
+        value_bytes_max,
+        request_bytes_max,
+        batch_writes_max,
+        transaction_operations_max,
+        ..
+    } = config.limits;
+    [
+        (Setting::KeyChars, key_chars_max as u64),
+        (Setting::ValueBytes, value_bytes_max as u64),
+        (Setting::RequestBytes, request_bytes_max as u64),
+        (Setting::BatchWrites, batch_writes_max as u64),
+        (Setting::TransactionOperations, transaction_operations_max as u64),
+        (Setting::HistoryAge, config.history_age_ms),
+        (Setting::HistoryBytes, config.history_bytes),
+    ]
+}
+
+/// Warns if an option of this node differs from the default and from the stored setting.
+fn warn_about_ignored_options(node_context: &NodeContext) {
+    let Some(replica) = node_context.requests.ready_replica() else { return };
+    let settings = Arc::clone(read(&replica.state).settings());
+    for (setting, value) in first_values(&node_context.config) {
+        if default_value(setting) != Some(value)
+            && settings.get(setting).is_some_and(|stored| stored != value)
+        {
+            let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());
+            tracing::warn!(
+                option = %name, value, stored,
+                "ignored an option, because the cluster has stored another value; to change it, \
+                 run: remex settings {name} VALUE"
+            );
+        }
+    }
+}

@@ -1,0 +1,38 @@
+//! The shared state of a node. It exists as long as the node, even while the replica restarts.
+
+use std::sync::Arc;
+use std::time::Instant;
+
+use remex_model::{KeyRange, Revision};
+
+use crate::Config;
+use crate::disk::data_directory::Directory;
+use crate::disk::replica_storage::SnapshotDir;
+use crate::membership::service::MembershipService;
+use crate::requests::handler::RequestHandler;
+use crate::requests::watcher::{Sources, Watcher};
+use crate::shared::measurements::Measurements;
+use crate::shared::status::PublishedStatus;
+use crate::shared::watch_hub::Hub;
+
+#[derive(Debug)]
+pub(crate) struct NodeContext {
+    pub(crate) config: Config,
+    pub(crate) directory: Arc<Directory>,
+    pub(crate) snapshot_dir: SnapshotDir,
+    pub(crate) membership_service: Arc<MembershipService>,
+    pub(crate) requests: Arc<RequestHandler>,
+    pub(crate) status: Arc<PublishedStatus>,
+    pub(crate) hub: Arc<Hub>,
+    pub(crate) measurements: Arc<Measurements>,
+    pub(crate) started: Instant,
+}
+
+impl NodeContext {
+    /// Returns a watcher for these ranges that starts with a revision.
+    pub(crate) fn watch_ranges(&self, ranges: Vec<KeyRange>, from: Revision) -> Watcher {
+        let (hub, requests) = (Arc::clone(&self.hub), Arc::clone(&self.requests));
+        let sources = Sources { hub, requests, status: Arc::clone(&self.status) };
+        Watcher::new(sources, ranges, from)
+    }
+}

@@ -1,0 +1,181 @@
+//! Checks and carries out the data requests of a node's clients.
+
+use std::sync::Arc;
+
+use remex_model::auth::{Need, Verb};
+use remex_model::{
+    Command, Context, Error, ErrorCode, Get, GetResponse, Key, LeasePage, Limits, List,
+    ListResponse, Outcome, ReadLeases, ResultFuture, Service, Settings, Watch,
+    Watcher as WatcherPort, Write,
+};
+
+use crate::requests::cluster_settings::default_value;
+use crate::requests::context::NodeContext;
+use crate::requests::watcher::{Watcher, compacted};
+use crate::shared::rules::authorize_now;
+use crate::unpoisoned::read;
+
+impl NodeContext {
+    /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
+    fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
+        if error.code == ErrorCode::KeyTooLong
+            && key.chars() <= Limits::KEY_CHARS_CEILING
+            && let Some(replica) = self.requests.ready_replica()
+            && replica.check_running(read(&replica.state).get(key, None))?.record.is_some()
+        {
+            let limits = Limits::clone(&self.requests.limits.get());
+            return Ok(Limits { key_chars_max: key.chars(), ..limits });
+        }
+        Err(error)
+    }
+
+    async fn open_watch(&self, context: &Context<'_>, watch: Watch) -> Result<Watcher, Error> {
+        let requests = &self.requests;
+        requests.check_open()?;
+        if watch.ranges.is_empty() || watch.ranges.iter().any(|range| range.is_empty()) {
+            return Err(Error::new(
+                ErrorCode::BadRequest,
+                "the range of the watch contains no keys",
+            )
+            .hint("the end of a range must be greater than its start"));
+        }
+        let replica = requests.wait_readable(context, None).await?;
+        let need = Need::Ranges(Verb::Read, &watch.ranges);
+        let identity = requests.admit(context, need).await?;
+        let permit = requests.limits.quotas.open_watch(&identity, need)?;
+        let (newest, oldest) = {
+            let state = read(&replica.state);
+            let oldest = watch.ranges.iter().map(|range| state.oldest_in(range)).max();
+            (state.revision(), oldest.unwrap_or_default())
+        };
+        let from = watch.from.unwrap_or(newest.next());
+        let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
+        if watcher.position() < oldest {
+            return Err(compacted(watcher.position(), oldest));
+        }
+        Ok(watcher)
+    }
+}
+
+impl Service for NodeContext {
+    fn get<'a>(&'a self, context: &'a Context<'a>, get: Get) -> ResultFuture<'a, GetResponse> {
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            let need = Need::Key(Verb::Read, get.key.as_bytes());
+            requests.admit(context, need).await?;
+            if let Err(error) = requests.limits.get().admit_key(&get.key) {
+                self.limits_for_stored_key(&get.key, error)?;
+            }
+            let replica = requests.wait_readable(context, get.options.min_revision).await?;
+            let state = read(&replica.state);
+            authorize_now(state.rules(), &context.caller, need)?;
+            let found = state.get(&get.key, get.options.at);
+            replica.check_running(found)
+        })
+    }
+
+    fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse> {
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            let need = Need::Range(Verb::Read, &list.range);
+            requests.admit(context, need).await?;
+            let replica = requests.wait_readable(context, list.options.min_revision).await?;
+            let page = replica.list(context, list.clone()).await;
+            replica.authorize_read(context, need).and(page)
+        })
+    }
+
+    fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
+        Box::pin(async move {
+            self.requests.check_open()?;
+            self.requests.wait_for_capacity(context).await
+        })
+    }
+
+    fn leases<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        read: ReadLeases,
+    ) -> ResultFuture<'a, LeasePage> {
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            requests.admit(context, Need::User).await?;
+            requests.wait_readable(context, None).await?.leases(context, &read)
+        })
+    }
+
+    fn write<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        mut command: Command,
+    ) -> ResultFuture<'a, Outcome> {
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            // This check keeps forbidden commands out of the log. The check at apply time decides.
+            let wants_previous = context.wants_previous;
+            requests.admit(context, Need::Command { command: &command, wants_previous }).await?;
+            if let Err(error) = requests.limits.get().admit_command(&command) {
+                let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
+                self.limits_for_stored_key(key, error)?.admit_command(&command)?;
+            }
+            for write in &command.writes {
+                if let Write::Set { setting, prefix, value: Some(_) } = write
+                    && setting.is_history()
+                    && let Some(replica) = requests.ready_replica()
+                {
+                    read(&replica.state).admit_history_prefix(prefix)?;
+                }
+            }
+            // The boxes keep the future of a put small, which is copied several times.
+            match &mut command.writes[..] {
+                [Write::Transaction(transaction)] if transaction.is_read_only() => {
+                    let transaction = (**transaction).clone();
+                    let replica = Box::pin(requests.wait_readable(context, None)).await?;
+                    let outcome = Box::pin(replica.read_transaction(transaction)).await;
+                    let need = Need::Command { command: &command, wants_previous };
+                    replica.authorize_read(context, need).and(outcome)
+                }
+                [Write::DeleteRange { range }] => {
+                    Box::pin(requests.delete_range(context, range.clone(), command.request_key))
+                        .await
+                }
+                [Write::Set { setting, prefix, value }] if prefix.is_empty() => {
+                    // Without a stored value, each node would use its own option.
+                    *value = value.or_else(|| default_value(*setting));
+                    requests.commit(context, command).await
+                }
+                _ => requests.commit(context, command).await,
+            }
+        })
+    }
+
+    fn watch<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        watch: Watch,
+    ) -> ResultFuture<'a, Box<dyn WatcherPort>> {
+        Box::pin(async move {
+            let watcher = self.open_watch(context, watch).await?;
+            Ok(Box::new(watcher) as Box<dyn WatcherPort>)
+        })
+    }
+
+    fn settings<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            let replica = requests.wait_readable(context, None).await?;
+            let settings = Arc::clone(read(&replica.state).settings());
+            replica.authorize_read(context, Need::User)?;
+            Ok(settings)
+        })
+    }
+
+    fn limits(&self) -> Arc<Limits> {
+        self.requests.limits.get()
+    }
+}

@@ -1,0 +1,200 @@
+//! One open watch. Runs a [`Cursor`] in the task of its client.
+
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+use remex_model::auth::{Need, Verb};
+use remex_model::{
+    Caller, Effect, Error, ErrorCode, KeyRange, ResultFuture, Revision, RevisionChanges,
+    Watcher as Port,
+};
+use remex_replica::watch::{Accepted, Next};
+
+use crate::replica::handle::{ChangesError, stopped};
+use crate::requests::handler::RequestHandler;
+use crate::shared::quotas::WatchPermit;
+use crate::shared::rules::{NodeRules, authorize_now, wall_ms};
+use crate::shared::status::PublishedStatus;
+use crate::shared::watch_hub::{Cursor, Hub};
+use crate::unpoisoned::read;
+
+/// Pause before the next read while the node replaces its state.
+const PAUSE: Duration = Duration::from_millis(20);
+
+/// The parts of the node that a watch needs.
+#[derive(Clone, Debug)]
+pub(crate) struct Sources {
+    pub(crate) hub: Arc<Hub>,
+    pub(crate) requests: Arc<RequestHandler>,
+    pub(crate) status: Arc<PublishedStatus>,
+}
+
+pub(crate) struct Watcher {
+    sources: Sources,
+    cursor: Cursor,
+    is_over: bool,
+    caller: Caller,
+    _permit: WatchPermit,
+    /// The position before the changes that the caller was not allowed to get.
+    denied_at: Option<Revision>,
+}
+
+impl Watcher {
+    /// Creates a watcher for these ranges that starts with a revision.
+    pub(crate) fn new(sources: Sources, ranges: Vec<KeyRange>, revision: Revision) -> Self {
+        let cursor = Cursor::new(Arc::clone(&sources.hub), ranges, revision);
+        Self {
+            sources,
+            cursor,
+            is_over: false,
+            caller: Caller::Node,
+            _permit: WatchPermit::default(),
+            denied_at: None,
+        }
+    }
+
+    /// Ends the watch as soon as this caller may no longer read the ranges.
+    pub(crate) fn for_caller(self, caller: Caller, permit: WatchPermit) -> Self {
+        Self { caller, _permit: permit, ..self }
+    }
+
+    fn authorize(&self) -> Result<(), Error> {
+        let need = Need::Ranges(Verb::Read, self.cursor.ranges());
+        authorize_now(&self.sources.requests.rules.get(), &self.caller, need).map(drop)
+    }
+
+    /// See [`Port::next`].
+    pub(crate) async fn next(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        if self.denied_at.is_some() {
+            return Err(stopped(Effect::None));
+        }
+        let changes = self.next_unchecked().await?;
+        // The check follows the read, so the rules are at least as new as the changes.
+        if let Err(error) = self.authorize() {
+            self.denied_at = Some(Revision(changes.revision.get().saturating_sub(1)));
+            return Err(error);
+        }
+        Ok(changes)
+    }
+
+    async fn next_unchecked(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        if let Next::Changes(changes) = self.cursor.take() {
+            return Ok(changes);
+        }
+        if self.is_over {
+            return Err(stopped(Effect::None));
+        }
+        let sources = self.sources.clone();
+        let next = tokio::select! {
+            biased;
+            error = ended(&sources) => Err(error),
+            next = self.wait() => next,
+        };
+        self.is_over = next.is_err();
+        next
+    }
+
+    async fn wait(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        let mut has_read = false;
+        loop {
+            match self.cursor.take() {
+                Next::Changes(changes) => return Ok(changes),
+                Next::Wait => {
+                    let rules = &self.sources.requests.rules;
+                    let changed = rules.changed();
+                    self.authorize()?;
+                    tokio::select! {
+                        biased;
+                        () = self.cursor.signal().wait() => {}
+                        () = changed => {}
+                        () = expired(rules, &self.caller) => {}
+                    }
+                }
+                Next::ReadAfter(revision) => {
+                    // A long history without watched keys must not block the requests of other clients.
+                    if std::mem::replace(&mut has_read, true) {
+                        tokio::task::yield_now().await;
+                    }
+                    self.read(revision).await?;
+                }
+            }
+        }
+    }
+
+    /// Reads the next changes from the stored history.
+    async fn read(&mut self, after: Revision) -> Result<(), Error> {
+        let replica = self.sources.requests.next_replica().await;
+        let page = replica.changes(&self.cursor);
+        // The driver may not have published the rules of this state yet.
+        self.sources.requests.rules.advance(read(&replica.state).rules());
+        drop(replica);
+        match page.map(|page| self.cursor.accept(page)) {
+            Ok(Accepted::Progress) => return Ok(()),
+            Ok(Accepted::NoMemory) => {
+                let detail = "slow watches use all memory of this node for large revisions";
+                let hint = "continue on another node after the last revision";
+                return Err(Error::new(ErrorCode::Overloaded, detail).hint(hint).retry_after(1000));
+            }
+            Err(ChangesError::Compacted { oldest }) => return Err(compacted(after, oldest)),
+            Ok(Accepted::NoProgress) | Err(ChangesError::GenerationEnded) => {}
+        }
+        // The node is replacing its state. For a moment, the new state may be older than the position of the
+        // watcher.
+        tokio::time::sleep(PAUSE).await;
+        Ok(())
+    }
+}
+
+impl Port for Watcher {
+    fn next(&mut self) -> ResultFuture<'_, Arc<RevisionChanges>> {
+        Box::pin(self.next())
+    }
+
+    fn position(&self) -> Revision {
+        self.denied_at.unwrap_or_else(|| self.cursor.position())
+    }
+}
+
+impl fmt::Debug for Watcher {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter
+            .debug_struct("Watcher")
+            .field("ranges", &self.cursor.ranges())
+            .field("position", &self.position())
+            .finish_non_exhaustive()
+    }
+}
+
+/// Waits until the token of a caller expires. Returns after a minute at the latest, because the clock can jump.
+async fn expired(rules: &NodeRules, caller: &Caller) {
+    let expires_ms = match caller {
+        Caller::Token(hash) if rules.get().is_enabled => {
+            rules.get().tokens.get(hash).map_or(0, |token| token.expires_ms)
+        }
+        _ => return std::future::pending().await,
+    };
+    let left_ms = expires_ms.saturating_sub(wall_ms()).min(60_000);
+    tokio::time::sleep(Duration::from_millis(left_ms)).await;
+}
+
+/// Waits until the node shuts down or fails.
+async fn ended(sources: &Sources) -> Error {
+    tokio::select! {
+        biased;
+        () = sources.requests.drained() => stopped(Effect::None),
+        fatal = sources.status.failed() => Error::new(ErrorCode::NotReady, fatal.to_string()),
+    }
+}
+
+/// Returns the error for a watch whose next changes are no longer stored.
+pub(crate) fn compacted(after: Revision, oldest: Revision) -> Error {
+    let (wanted, first) = (after.next(), oldest.next());
+    let detail = format!(
+        "the changes of revision {wanted} are no longer stored; the oldest stored changes are \
+         those of revision {first}"
+    );
+    Error::new(ErrorCode::Compacted, detail)
+        .hint("list the keys again, and watch from the revision after that of the list")
+        .at_revision(first)
+}

@@ -1,0 +1,46 @@
+//! The limits for requests on this node.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use arc_swap::ArcSwap;
+use remex_model::{Limits, Settings};
+
+use crate::shared::quotas::NodeQuotas;
+
+/// The limits for requests on this node.
+#[derive(Debug)]
+pub(crate) struct NodeLimits {
+    /// The limits in the options of this node. They apply until the cluster has stored its settings.
+    own: Limits,
+    current: ArcSwap<Limits>,
+    pub(crate) quotas: NodeQuotas,
+    audits_keys: AtomicBool,
+}
+
+impl NodeLimits {
+    pub(crate) fn new(own: Limits) -> Self {
+        Self {
+            current: ArcSwap::from_pointee(own.clone()),
+            own,
+            quotas: NodeQuotas::default(),
+            audits_keys: AtomicBool::new(false),
+        }
+    }
+
+    pub(crate) fn get(&self) -> Arc<Limits> {
+        self.current.load_full()
+    }
+
+    /// See [`Settings::audits_keys`].
+    pub(crate) fn audits_keys(&self) -> bool {
+        self.audits_keys.load(Ordering::Relaxed)
+    }
+
+    /// Applies the stored settings of the cluster.
+    pub(crate) fn apply(&self, settings: &Settings) {
+        self.current.store(Arc::new(settings.limits(&self.own)));
+        self.quotas.apply(&settings.quotas);
+        self.audits_keys.store(settings.audits_keys(), Ordering::Relaxed);
+    }
+}

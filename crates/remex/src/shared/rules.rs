@@ -1,0 +1,61 @@
+//! The users, roles and tokens that this node has applied. Requests read them without a lock.
+
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use arc_swap::{ArcSwap, Guard};
+use remex_model::auth::{Identity, Need, Rules};
+use remex_model::{Caller, Error};
+use tokio::sync::Notify;
+use tokio::sync::futures::Notified;
+
+use crate::config::timeouts::millis;
+
+#[derive(Debug, Default)]
+pub(crate) struct NodeRules {
+    current: ArcSwap<Rules>,
+    changed: Notify,
+}
+
+impl NodeRules {
+    pub(crate) fn get(&self) -> Guard<Arc<Rules>> {
+        self.current.load()
+    }
+
+    /// Stores the rules of a replica that starts.
+    pub(crate) fn replace(&self, rules: &Arc<Rules>) {
+        self.current.store(Arc::clone(rules));
+        self.changed.notify_waiters();
+    }
+
+    /// Stores rules unless newer rules are known.
+    pub(crate) fn advance(&self, rules: &Arc<Rules>) {
+        if rules.revision > self.get().revision {
+            self.current.rcu(|known| {
+                Arc::clone(if rules.revision > known.revision { rules } else { known })
+            });
+            self.changed.notify_waiters();
+        }
+    }
+
+    /// Returns a future that ends at the first change after this call.
+    pub(crate) fn changed(&self) -> Notified<'_> {
+        self.changed.notified()
+    }
+}
+
+/// Checks a request with the clock of this node.
+pub(crate) fn authorize_now(
+    rules: &Rules,
+    caller: &Caller,
+    need: Need<'_>,
+) -> Result<Identity, Error> {
+    // Only tokens expire, so other requests do not read the clock.
+    let now_ms = if matches!(caller, Caller::Token(_)) { wall_ms() } else { 0 };
+    rules.authorize(caller, now_ms, need)
+}
+
+/// Returns the milliseconds since 1970.
+pub(crate) fn wall_ms() -> u64 {
+    millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
+}

@@ -7,20 +7,19 @@ use std::time::{Duration, Instant};
 
 use http::Extensions;
 use remex_model::{Admin, Error, Service};
+use remex_ops::Call;
+use remex_ops::lock::QueueReader;
 use remex_tls::ClientTls;
 use tokio::sync::{Notify, Semaphore};
 
 use crate::config::{LogControl, NonHttpProtocol, Options, PeerLookup, ServerConfig};
-use crate::layers::{NodeHeaders, RequestIds, limit_deadline, request_deadline};
+use crate::layers::{CurrentRequest, NodeHeaders, RequestIds, limit_deadline, request_deadline};
 use crate::memory::RequestMemory;
 use crate::native;
 use crate::protocol::{Availability, Protocol};
 use crate::streams::{Stream, Streams};
 use crate::tls::ServerTls;
 use crate::traffic::Traffic;
-
-/// Maximum number of long lock queues that are read at the same time.
-const LOCK_READS_MAX: usize = 2;
 
 /// State that all requests of one server share.
 #[derive(Debug)]
@@ -44,8 +43,7 @@ pub struct ServerState {
     pub(crate) memory: Arc<RequestMemory>,
     /// One permit for each snapshot that may be sent at the same time.
     pub(crate) snapshots: Arc<Semaphore>,
-    /// One permit for each long lock queue that may be in memory. Every waiting client reads the whole queue.
-    pub(crate) lock_reads: Semaphore,
+    pub(crate) lock_queues: QueueReader,
     pub(crate) request_ids: RequestIds,
     pub(crate) node_headers: NodeHeaders,
     is_draining: AtomicBool,
@@ -71,7 +69,7 @@ impl ServerState {
             watch_pacing: native::Pacing::default(),
             memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
             snapshots: Arc::new(Semaphore::new(options.snapshots_max)),
-            lock_reads: Semaphore::new(LOCK_READS_MAX),
+            lock_queues: QueueReader::default(),
             options,
             request_ids: RequestIds::new(),
             is_draining: AtomicBool::new(false),
@@ -82,6 +80,12 @@ impl ServerState {
     /// Returns the TLS settings for requests to the client ports of other nodes. `None` if this node has no TLS.
     pub fn client_tls(&self) -> Option<ClientTls> {
         self.tls.as_ref().map(|tls| tls.certificates.client())
+    }
+
+    /// Returns the call of the current request. It does not check the method of the request before a write.
+    pub(crate) fn call(&self) -> Call {
+        let timeout = Duration::from_millis(self.options.request_timeout_ms);
+        CurrentRequest::get().into_call(Arc::clone(&self.service), timeout)
     }
 
     /// Returns the deadline of the current request.

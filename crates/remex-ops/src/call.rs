@@ -10,7 +10,7 @@ use remex_model::{
     ListResponse, Outcome, ReadLeases, Service, Settings, Watch, Watcher, Write, Written,
 };
 
-use crate::deadline::{Deadline, within};
+use crate::deadline::{Deadline, now, within};
 
 /// Maximum time for a range delete. Deleting a million keys takes less than a minute.
 const RANGE_DELETE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
@@ -82,7 +82,12 @@ impl Call {
     /// applies.
     #[must_use]
     pub fn restarted(&self) -> Self {
-        Self { deadline: Deadline::per_call(self.deadline.timeout), ..self.clone() }
+        self.restarted_with(self.deadline.timeout)
+    }
+
+    /// Returns the call like [`Call::restarted`], but with another timeout.
+    pub(crate) fn restarted_with(&self, timeout: Duration) -> Self {
+        Self { deadline: Deadline::per_call(timeout), ..self.clone() }
     }
 
     /// Returns the service, for methods that the call does not wrap.
@@ -98,7 +103,7 @@ impl Call {
     /// Returns the end of a step that begins now and has its own time limit, such as a wait. It is not later than
     /// the client's deadline.
     pub fn deadline_in(&self, limit: Duration) -> Instant {
-        self.deadline.after(Instant::now(), limit)
+        self.deadline.after(now(), limit)
     }
 
     /// Returns the context for a linearizable call of `Service` or `Admin` that begins now.
@@ -170,7 +175,16 @@ impl Call {
     /// # Errors
     /// See [`Service::watch`].
     pub async fn watch(&self, watch: Watch) -> Result<Box<dyn Watcher>, Error> {
-        let context = self.context();
+        self.watch_with(watch, Consistency::Linearizable).await
+    }
+
+    /// Opens a watch. A stale watch needs no quorum, and misses nothing if it has [`Watch::from`].
+    pub(crate) async fn watch_with(
+        &self,
+        watch: Watch,
+        consistency: Consistency,
+    ) -> Result<Box<dyn Watcher>, Error> {
+        let context = self.context().with(consistency);
         within(context.deadline, self.service.watch(&context, watch), || self.late_read()).await
     }
 
@@ -199,7 +213,7 @@ impl Call {
         let context = Context { wants_previous, ..self.context() };
         let write = self.service.write(&context, command);
         if is_range_delete {
-            let start = Instant::now();
+            let start = now();
             let end = self.deadline.after(start, RANGE_DELETE_MAX);
             return within(end, write, || late_range_delete(end - start)).await;
         }
@@ -250,4 +264,61 @@ fn late_range_delete(limit: Duration) -> Error {
     Error::new(ErrorCode::Timeout, detail)
         .effect_unknown()
         .hint("repeat the delete with the same Idempotency-Key to delete the other keys")
+}
+
+#[cfg(test)]
+mod tests {
+    use remex_model::{Effect, KeyRange, Retry};
+
+    use super::*;
+    use crate::fake::{Fake, Fault};
+
+    const SECOND: Duration = Duration::from_secs(1);
+
+    #[tokio::test(start_paused = true)]
+    async fn steps_share_the_deadline_of_their_request_until_it_is_restarted() {
+        let (arrival, (_, call)) = (now(), Fake::new());
+        let patient = call.clone().with_arrival(arrival, None);
+        let hurried = call.with_arrival(arrival, Some(arrival + 2 * SECOND));
+        tokio::time::advance(SECOND).await;
+        let seconds = |deadline: Instant| (deadline - arrival).as_secs();
+        assert_eq!([patient.deadline(), patient.deadline_in(9 * SECOND)].map(seconds), [5, 10]);
+        assert_eq!([hurried.deadline(), hurried.deadline_in(Duration::MAX)].map(seconds), [2, 2]);
+        assert_eq!(seconds(hurried.restarted().deadline()), 6);
+    }
+
+    #[test]
+    fn restarted_call_keeps_its_client() {
+        let (address, caller) = (Some(([10, 0, 0, 1], 9).into()), Caller::Password(3));
+        let call = Fake::new().1.with_caller(caller).with_client(address, "r-1".into());
+        let call = call.with_follow_up(true).restarted();
+        let context = call.context();
+        assert_eq!((context.caller, context.address, context.request_id), (caller, address, "r-1"));
+        assert!(context.is_follow_up);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn late_read_can_be_repeated_and_late_write_has_an_unknown_effect() {
+        let (fake, call) = Fake::new();
+        let read = call.settings().await.unwrap_err();
+        assert_eq!(read.detail, "the node did not complete the request within 5000 ms");
+        assert_eq!((read.effect, read.retry), (Effect::None, Retry::After { pause_ms: 1_000 }));
+        let range = Write::DeleteRange { range: KeyRange::all() };
+        for (write, limit) in [(Write::Delete { key: "a".into() }, 5), (range, 6 * 3_600)] {
+            fake.fail_writes([Fault::NoResponse]);
+            let start = now();
+            let error = call.write_all(vec![write]).await.unwrap_err();
+            assert_eq!((error.code, error.effect), (ErrorCode::Timeout, Effect::Unknown));
+            assert_eq!((now() - start).as_secs(), limit);
+        }
+    }
+
+    #[tokio::test]
+    async fn read_only_call_writes_nothing() {
+        let ((fake, call), refusal) = (Fake::new(), Error::new(ErrorCode::Denied, "read only"));
+        let call = call.read_only(Arc::new(refusal.clone())).restarted();
+        let put = Write::Put { key: "a".into(), value: "1".into(), lease: 0 };
+        assert_eq!(call.write_all(vec![put]).await, Err(refusal));
+        assert!(fake.state().keys.is_empty());
+    }
 }

@@ -27,7 +27,7 @@ impl Deadline {
     }
 
     pub(crate) fn get(&self) -> Instant {
-        self.after(self.start.unwrap_or_else(Instant::now), self.timeout)
+        self.after(self.start.unwrap_or_else(now), self.timeout)
     }
 
     /// Returns the end of a duration, or the end of the client's timeout if that is earlier.
@@ -35,6 +35,11 @@ impl Deadline {
         let end = start + duration.min(DURATION_MAX);
         self.client.map_or(end, |client| client.min(end))
     }
+}
+
+/// Returns the time of the clock that the timers use, which a test can pause.
+pub(crate) fn now() -> Instant {
+    tokio::time::Instant::now().into_std()
 }
 
 /// Waits for a call of `Service` or `Admin` until shortly after its deadline.

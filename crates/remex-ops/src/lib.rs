@@ -3,12 +3,19 @@
 //!
 //! Every operation takes a [`Call`], which names the service, the caller and the deadline.
 //!
+//! - [`lock`]: locks and elections.
+//! - [`lease`]: renews a lease in the background.
+//!
 //! Invariants:
 //! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
 //! - Only the service knows whether a failed write was applied. If it does not respond, the effect is unknown.
 
 mod call;
 mod deadline;
+#[cfg(test)]
+mod fake;
+pub mod lease;
+pub mod lock;
 
 pub use call::Call;
 pub use deadline::within;

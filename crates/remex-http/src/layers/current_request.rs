@@ -5,10 +5,13 @@
 //! [`ServerState`](crate::state::ServerState) respects this timeout.
 
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use bytes::Bytes;
 use http::{HeaderMap, HeaderName, HeaderValue};
-use remex_model::{Caller, Context, Error, ErrorCode};
+use remex_model::{Caller, Context, Error, ErrorCode, Service};
+use remex_ops::Call;
 
 use super::request_id;
 
@@ -65,6 +68,13 @@ impl CurrentRequest {
     /// Returns the request with another caller.
     pub(crate) fn with_caller(self, caller: Caller) -> Self {
         Self { caller, ..self }
+    }
+
+    pub(crate) fn into_call(self, service: Arc<dyn Service>, timeout: Duration) -> Call {
+        Call::new(service, self.caller, timeout)
+            .with_client(self.address, Bytes::copy_from_slice(self.id.as_bytes()))
+            .with_arrival(self.arrival.unwrap_or_else(Instant::now), self.client_deadline)
+            .with_follow_up(self.is_follow_up)
     }
 
     /// Runs the handler of the request.

@@ -7,10 +7,12 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use remex_model::{
-    Admin, ClusterView, Consistency, Context, Effect, Error, Metric, NodeInfo, NodeRole,
+    Admin, Caller, ClusterView, Consistency, Context, Effect, Error, Metric, NodeInfo, NodeRole,
     NodeStatus, Revision, Service,
 };
-use tokio::sync::{Semaphore, watch};
+use remex_ops::Call;
+use remex_ops::lock::QueueReader;
+use tokio::sync::watch;
 
 use super::Builder;
 use crate::replica::handle::stopped;
@@ -41,14 +43,13 @@ impl Default for Deadlines {
 pub struct Store {
     pub(super) shared: Arc<Shared>,
     deadlines: Deadlines,
-    consistency: Consistency,
+    pub(super) consistency: Consistency,
 }
 
 /// The running node, which all clones of a [`Store`] share. The last clone drops the node.
 pub(super) struct Shared {
     pub(super) node_context: Arc<NodeContext>,
-    /// The permit to read the queue of a lock. Otherwise all waiting callers could have a copy at the same time.
-    pub(super) lock_reads: Semaphore,
+    pub(super) lock_queues: QueueReader,
     peer_address: SocketAddr,
     /// The running node. `None` after the first call of [`Store::close`].
     node: Mutex<Option<Node>>,
@@ -110,7 +111,7 @@ impl Store {
     pub(super) fn new(node: Node, deadlines: Deadlines) -> Self {
         let shared = Shared {
             node_context: Arc::clone(&node.node_context),
-            lock_reads: Semaphore::new(1),
+            lock_queues: QueueReader::default(),
             peer_address: node.peer_address(),
             node: Mutex::new(Some(node)),
             closed: watch::Sender::new(None),
@@ -213,15 +214,15 @@ impl Store {
         Context::of_node(after(self.deadlines.members))
     }
 
-    /// Returns a handle whose reads are linearizable, even if this handle is from [`Store::stale`].
-    pub(super) fn linearizable(&self) -> Self {
-        Self { consistency: Consistency::Linearizable, ..self.clone() }
+    /// Returns the call for an operation of several steps, each of which has the time limit of this handle.
+    pub(super) fn call(&self) -> Call {
+        Call::new(self.service(), Caller::Node, self.deadlines.data)
     }
 }
 
 /// Returns the time at which `timeout` has passed. Longer timeouts than a year count as a year, because an
 /// [`Instant`] can overflow.
-pub(super) fn after(timeout: Duration) -> Instant {
+fn after(timeout: Duration) -> Instant {
     const YEAR: Duration = Duration::from_secs(365 * 24 * 60 * 60);
     Instant::now() + timeout.min(YEAR)
 }

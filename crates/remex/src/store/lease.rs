@@ -6,17 +6,15 @@ use remex_model::{
     Command, Error, ErrorCode, Key, Lease, ReadLeases, Service, Value, Write, WriteResult,
     new_lease_id,
 };
+use remex_ops::lease::Renewal;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
-use tokio::time::{Instant, sleep_until, timeout_at};
+use tokio::time::Instant;
 
 use super::{Batch, Receipt, Store};
 
 /// Maximum number of keys that [`Store::lease`] returns.
 const KEYS_MAX: usize = 1000;
-
-/// A kept lease is renewed after its time to live divided by this number.
-const RENEWAL_PART: u32 = 3;
 
 /// A lease that a background task renews until this value is dropped. Then the lease ends after its time to
 /// live. [`KeptLease::revoke`] ends it at once.
@@ -127,35 +125,13 @@ impl Store {
         let grant = Write::grant_lease(new_lease_id(None), ttl)?;
         let (id, ttl) = self.start_lease(grant).await?;
         let (lost, is_lost) = watch::channel(false);
-        let store = self.clone();
+        let renewal = Renewal::new(&self.call(), id, ttl, asked_at.into_std());
         let renewal = tokio::spawn(async move {
-            store.renew_until_lost(id, ttl, asked_at).await;
+            renewal.until_lost().await;
             lost.send_replace(true);
         });
         let renewal = renewal.abort_handle();
         Ok(KeptLease { store: self.clone(), id, is_lost, renewal })
-    }
-
-    /// Renews a lease until it is lost. `asked_at` is the time before the last confirmed renewal was sent. The
-    /// cluster cannot end the lease earlier than `ttl` after this time.
-    async fn renew_until_lost(&self, id: u64, ttl: Duration, mut asked_at: Instant) {
-        let pause = ttl / RENEWAL_PART;
-        let store = self.with_timeout(pause);
-        let mut next = asked_at + pause;
-        loop {
-            let end = asked_at + ttl;
-            sleep_until(next.min(end)).await;
-            let now = Instant::now();
-            if now >= end {
-                return;
-            }
-            match timeout_at(end, store.renew_lease(id)).await {
-                Ok(Ok(())) => (asked_at, next) = (now, now + pause),
-                Ok(Err(error)) if error.code == ErrorCode::LeaseNotFound => return,
-                Ok(Err(_)) => next = Instant::now() + pause / RENEWAL_PART,
-                Err(_elapsed) => return,
-            }
-        }
     }
 
     /// Grants or renews a lease. Returns its id and its time to live.

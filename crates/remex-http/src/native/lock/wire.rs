@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use remex_model::{Error, ErrorCode, Failure, Value, units};
+use remex_ops::lock::{Lease, LockKey, LockName, Queue, Request};
 use serde::{Deserialize, Serialize};
 
-use super::acquire::{Lease, Request};
-use super::{LockKey, LockName, Queue};
 use crate::native::lease;
 use crate::native::wire::{KeyBody, ValueBody};
 
@@ -31,7 +30,7 @@ pub(crate) struct RequestBody {
 impl RequestBody {
     pub(crate) fn into_request(self, name: LockName) -> Result<Request, Error> {
         let lease = match (self.lease, self.ttl) {
-            (None, ttl) => Lease::New { ttl: duration("ttl", ttl)?.unwrap_or(TTL_DEFAULT) },
+            (None, ttl) => Lease::New(duration("ttl", ttl)?.unwrap_or(TTL_DEFAULT)),
             (Some(lease), None) => match lease::parse(&lease)? {
                 0 => return Err(Failure::LeaseNotFound(0).into()),
                 lease => Lease::Existing(lease),
@@ -48,7 +47,7 @@ impl RequestBody {
             return Err(Error::new(ErrorCode::BadRequest, detail)
                 .hint("repeat the request until you have the lock"));
         }
-        Ok(Request { name, lease, wait, value: Value::from(self.value.unwrap_or_default()) })
+        Ok(Request::new(name, lease, wait, Value::from(self.value.unwrap_or_default())))
     }
 }
 
@@ -102,9 +101,9 @@ impl<'a> LockBody<'a> {
     pub(crate) fn new(name: &'a LockName, queue: &'a Queue, value: Option<&'a Value>) -> Self {
         Self {
             name: name.as_str(),
-            revision: queue.revision.get(),
+            revision: queue.revision().get(),
             holder: queue.holder().map(|holder| LockKeyBody::new(holder, value)),
-            waiters: queue.first.iter().skip(1).map(|key| LockKeyBody::new(key, None)).collect(),
+            waiters: queue.waiters().map(|key| LockKeyBody::new(key, None)).collect(),
         }
     }
 }

@@ -1,33 +1,38 @@
 //! `/v1/locks/{name}`: locks and elections.
 
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
 use remex_model::auth::{Need, Verb};
-use remex_model::{Consistency, Error, ErrorCode, Key, Revision, Write, WriteResult};
+use remex_model::{Error, ErrorCode, Key, Revision, WriteResult};
+use remex_ops::lock::{self as ops, Release};
 
 use super::{Shared, body};
 use crate::layers;
-use crate::native::lock::{self, HeldBody, LockBody, LockKeyBody, LockName, RequestBody};
+use crate::native::lock::{self, HeldBody, LockBody, LockKeyBody, RequestBody};
 use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::DeleteBody;
 use crate::native::{convert, lease, precondition};
+use crate::state::ServerState;
 
 pub(crate) async fn acquire(State(shared): Shared, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let name = LockName::from_path(parts.uri.path())?;
+    let name = lock::in_path(parts.uri.path())?;
     let body = body::json::<RequestBody>(&shared, &parts, body, lock::HINT).await?;
     let request = body.unwrap_or_default().into_request(name.clone())?;
     // A client that cannot see the holder must not enter the queue.
     layers::authorize(&shared, Need::Range(Verb::Read, &name.range())).await?;
     // A waiting request ends when its client disconnects, and does not count as a connection.
     let stream = shared.open_stream(&parts.extensions)?;
-    let (key, revision) = lock::acquire(&shared, request, stream).await?;
+    let (call, shutdown) = (shared.call(), shutdown(Arc::clone(&shared)));
+    let result = ops::acquire(&call, &shared.lock_queues, request, shutdown, stream).await?;
+    let (key, revision) = lock::granted(&name, result)?;
     let body = HeldBody { name: name.as_str(), key: LockKeyBody::new(&key, None) };
     let mut response = response::json(StatusCode::OK, &body, is_pretty);
     response::add_revision(&mut response, revision);
@@ -37,7 +42,7 @@ pub(crate) async fn acquire(State(shared): Shared, request: Request) -> HandlerR
 pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["after", "wait", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = LockName::from_path(parts.uri.path())?;
+    let name = lock::in_path(parts.uri.path())?;
     let wait = query.duration("wait", (Duration::ZERO, lock::WAIT_MAX))?;
     let after = Revision(query.number("after")?.unwrap_or(0));
     if wait.is_none()
@@ -46,12 +51,13 @@ pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
         return Err(invalid("after", after, "it also needs `wait`, such as `wait=30s`").into());
     }
     let _stream = wait.map(|_| shared.open_stream(&parts.extensions)).transpose()?;
-    let end = layers::limit_deadline(Instant::now() + wait.unwrap_or_default());
-    let queue = lock::wait_for_holder(&shared, &name, after, end).await?;
-    let value = lock::holder_value(&shared, &queue).await?;
+    let (call, wait) = (shared.call(), wait.unwrap_or_default());
+    let shutdown = shutdown(Arc::clone(&shared));
+    let (queue, value) =
+        ops::wait_for_holder(&call, &shared.lock_queues, &name, after, wait, shutdown).await?;
     let body = LockBody::new(&name, &queue, value.as_ref());
     let mut response = response::json(StatusCode::OK, &body, is_pretty);
-    response::add_revision(&mut response, queue.revision);
+    response::add_revision(&mut response, queue.revision());
     Ok(response)
 }
 
@@ -59,13 +65,10 @@ pub(crate) async fn release(State(shared): Shared, parts: Parts) -> HandlerResul
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["lease", "key", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = LockName::from_path(parts.uri.path())?;
-    let (key, lease) = match (query.text("lease"), query.text("key")) {
-        (Some(lease), None) => {
-            let lease = lease::parse(lease)?;
-            (name.key(lease), Some(lease))
-        }
-        (None, Some(key)) => (Key::from(key), None),
+    let name = lock::in_path(parts.uri.path())?;
+    let release = match (query.text("lease"), query.text("key")) {
+        (Some(lease), None) => Release::Lease(lease::parse(lease)?),
+        (None, Some(key)) => Release::Key(Key::from(key)),
         _ => {
             let detail = "the request must have either `lease` or `key`";
             return Err(Error::new(ErrorCode::BadRequest, detail)
@@ -73,23 +76,18 @@ pub(crate) async fn release(State(shared): Shared, parts: Parts) -> HandlerResul
                 .into());
         }
     };
-    let found = layers::get(&shared, key.clone(), Consistency::Linearizable).await?;
-    if !found.record.is_some_and(|record| name.has(&key, &record)) {
-        let key = String::from_utf8_lossy(key.as_bytes());
-        let detail = format!("the lock `{}` has no key `{key}`", name.as_str());
-        return Err(Error::new(ErrorCode::KeyNotFound, detail)
-            .hint("the lock was released before, or its lease has expired")
-            .into());
-    }
-    let write = match lease {
-        Some(lease) => Write::RevokeLease { lease },
-        None => Write::Delete { key },
-    };
-    let written = layers::write_all(&shared, vec![write]).await?;
+    let written = ops::release(&shared.call(), &name, release).await?;
     let [WriteResult::Deleted { count: deleted, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
     let revision = written.revision.get();
     let body = DeleteBody { deleted, dry_run: false, revision, prev: None };
     Ok(response::written(StatusCode::OK, &body, &written, is_pretty))
+}
+
+/// Waits until the shutdown begins, and returns the error for the clients that wait.
+async fn shutdown(shared: Arc<ServerState>) -> Error {
+    shared.drained().await;
+    Error::new(ErrorCode::Draining, "the node is shutting down")
+        .hint("repeat the request on another node")
 }

@@ -20,4 +20,4 @@ mod tailfeather;
 pub use command_line::{CommandLine, JoinRequest, Machine, OptionNames, Plan, RunMode, UsageError};
 pub use embedded::Server;
 pub use registry::{Dialect, IMITATED_STORES, ImitatedStore};
-pub use tailfeather::TailFeatherClient;
+pub use remex_client::tailfeather::TailFeatherClient;

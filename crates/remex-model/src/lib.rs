@@ -13,6 +13,7 @@
 pub mod auth;
 mod codec;
 mod command;
+mod deprecated;
 mod error;
 mod ids;
 mod kv;
@@ -31,6 +32,8 @@ pub use command::transaction::{
 };
 pub use command::write::Write;
 pub use command::{Command, DeleteStep, RequestKey, SessionRequest, audit};
+#[expect(deprecated, reason = "released names stay available")]
+pub use deprecated::{BoxFuture, Check, MemberStep, Part, Proposed, Response, Test};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
 pub use kv::key::{Key, KeyRange};

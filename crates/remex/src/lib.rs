@@ -91,6 +91,8 @@ pub use remex_replica::Fatal;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;
 pub use requests::users::new_token;
+#[expect(deprecated, reason = "released names stay available")]
+pub use store::deprecated::{Changed, Changes};
 pub use store::{
     Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Entry, KeptLease,
     Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store, Transaction,

@@ -10,9 +10,7 @@
 //! - `parameter`: reads query parameters as .NET does.
 //! - `wire`: bodies. `convert`: converts between bodies and the types of `remex-model`.
 //! - `lenient`: reads JSON as Json.NET does. `equal`: compares JSON.
-//! - `client`: a client of this API.
 
-mod client;
 mod command_line;
 mod convert;
 mod equal;
@@ -23,6 +21,5 @@ mod redirect;
 mod routes;
 mod wire;
 
-pub use client::TailFeatherClient;
 pub(crate) use command_line::COMMAND_LINE;
 pub(crate) use routes::PROTOCOL;

@@ -1,6 +1,6 @@
 //! JSON bodies of responses.
 
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::value::RawValue;
 
 /// The response to a read or to a compare-and-set.
@@ -21,8 +21,8 @@ pub(crate) struct KeyBody<'a> {
 }
 
 /// The cluster as a node sees it.
-#[derive(Debug, Default, Serialize, Deserialize)]
-#[serde(rename_all = "PascalCase", default)]
+#[derive(Debug, Default, Serialize)]
+#[serde(rename_all = "PascalCase")]
 pub(crate) struct Flock {
     pub(crate) current_leader: Option<String>,
     pub(crate) current_term: u64,
@@ -35,46 +35,10 @@ pub(crate) struct Flock {
 }
 
 /// A member.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize)]
 #[serde(rename_all = "PascalCase")]
 pub(crate) struct Node {
     pub(crate) name: String,
     /// The URL for clients; `None` if it is not known.
     pub(crate) uri: Option<String>,
-}
-
-impl Flock {
-    /// Returns the URL of the leader, if it is known.
-    pub(crate) fn leader(&self) -> Option<&str> {
-        let leader = self.current_leader.as_ref()?;
-        self.nodes().find(|node| node.name == *leader)?.uri.as_deref()
-    }
-
-    /// Returns all members.
-    pub(crate) fn nodes(&self) -> impl Iterator<Item = &Node> {
-        self.all_voting_nodes.iter().chain(&self.promotable_nodes).chain(&self.non_voting_nodes)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn leader_without_a_url_is_unknown() {
-        for (leader, url) in [
-            ("\"One\"", Some("http://one:1")),
-            ("\"Two\"", None),
-            ("\"Three\"", None),
-            ("null", None),
-        ] {
-            let text = format!(
-                r#"{{"CurrentLeader":{leader},"CommitIndex":1,
-                "AllVotingNodes":[{{"Name":"One","Uri":"http://one:1","More":1}}],
-                "PromotableNodes":[{{"Name":"Two","Uri":null}}]}}"#
-            );
-            let flock: Flock = serde_json::from_str(&text).unwrap();
-            assert_eq!(flock.leader(), url, "{leader}");
-        }
-    }
 }

@@ -152,6 +152,18 @@ impl BatchBuilder {
         self.count += 1;
     }
 
+    /// Returns the number of commands so far.
+    #[deprecated(note = "count the calls of `push`")]
+    pub fn count(&self) -> u32 {
+        self.count
+    }
+
+    /// Returns the size of the batch so far, in bytes.
+    #[deprecated(note = "add up `Proposal::encoded_bytes`")]
+    pub fn encoded_bytes(&self) -> usize {
+        self.out.len()
+    }
+
     /// Returns the encoded batch.
     pub fn finish(mut self) -> Vec<u8> {
         self.out[self.count_at..self.count_at + 4].copy_from_slice(&self.count.to_le_bytes());

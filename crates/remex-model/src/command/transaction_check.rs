@@ -55,7 +55,7 @@ impl Limits {
             let admitted =
                 self.admit_range(&comparison.range).and_then(|()| match &comparison.field {
                     Field::Value(value) | Field::Json { operand: value, .. } => {
-                        self.admit_value(value)
+                        self.admit_value_bytes(value)
                     }
                     _ => Ok(()),
                 });

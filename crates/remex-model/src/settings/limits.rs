@@ -111,7 +111,7 @@ impl Limits {
         for condition in &command.conditions {
             self.admit_key(&condition.key)?;
             if let Predicate::Value(value) = &condition.test {
-                self.admit_value(value)?;
+                self.admit_value_bytes(value)?;
             }
         }
         for (position, write) in command.writes.iter().enumerate() {
@@ -140,7 +140,7 @@ impl Limits {
         match write {
             Write::Put { key, value, .. } => {
                 self.admit_key(key)?;
-                self.admit_value(&value.bytes)
+                self.admit_value_bytes(&value.bytes)
             }
             Write::Delete { key } | Write::SetLease { key, .. } => self.admit_key(key),
             Write::Transaction(transaction) => self.admit_transaction(transaction),
@@ -188,7 +188,7 @@ impl Limits {
         Ok(())
     }
 
-    pub(crate) fn admit_value(&self, value: &[u8]) -> Result<(), Error> {
+    pub(crate) fn admit_value_bytes(&self, value: &[u8]) -> Result<(), Error> {
         let (length, max) = (value.len(), self.value_bytes_max);
         if length > max { Err(Self::value_too_large(length, max)) } else { Ok(()) }
     }

@@ -81,6 +81,10 @@ pub struct NewCluster {
     pub index: Index,
 }
 
+/// See [`NewCluster`].
+#[deprecated(note = "use `NewCluster`")]
+pub type Founded = NewCluster;
+
 /// Creates a cluster of one node from a snapshot, with a new cluster id. Other nodes can join it.
 ///
 /// # Errors

@@ -22,7 +22,7 @@ use crate::{Config, Node, OpenError};
 pub struct Builder {
     config: Config,
     listen: Option<String>,
-    deadlines: Deadlines,
+    pub(super) deadlines: Deadlines,
 }
 
 impl Builder {

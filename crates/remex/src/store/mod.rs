@@ -7,6 +7,7 @@
 mod batch;
 mod builder;
 mod changes;
+pub(crate) mod deprecated;
 mod entry;
 mod handle;
 mod lease;

@@ -1,4 +1,5 @@
 //! A client of TailFeather's API, with the operations and the rules of TailFeather's own client.
+//! The crate `remex-dialects` exports the same type.
 //!
 //! - The client asks all known nodes for their view of the cluster. The view with the highest commit index
 //!   names the leader.
@@ -9,14 +10,13 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use remex_client::{
-    Call, Client, Code, Endpoint, EndpointError, Error, Method, Options, Outcome, Response,
-};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::wire::Flock;
+use crate::{
+    Call, Client, Code, Endpoint, EndpointError, Error, Method, Options, Outcome, Response,
+};
 
 /// Pauses before the retries. Together they are longer than an election.
 const PAUSES: [Duration; 3] =
@@ -56,6 +56,38 @@ struct Body {
     missing: bool,
     value: serde_json::Value,
     error: Option<String>,
+}
+
+/// The cluster as a node sees it.
+#[derive(Default, Deserialize)]
+#[serde(rename_all = "PascalCase", default)]
+struct Flock {
+    current_leader: Option<String>,
+    commit_index: u64,
+    all_voting_nodes: Vec<Node>,
+    promotable_nodes: Vec<Node>,
+    non_voting_nodes: Vec<Node>,
+}
+
+#[derive(Deserialize)]
+#[serde(rename_all = "PascalCase")]
+struct Node {
+    name: String,
+    /// The URL for clients; `None` if it is not known.
+    uri: Option<String>,
+}
+
+impl Flock {
+    /// Returns the URL of the leader, if it is known.
+    fn leader(&self) -> Option<&str> {
+        let leader = self.current_leader.as_ref()?;
+        self.nodes().find(|node| node.name == *leader)?.uri.as_deref()
+    }
+
+    /// Returns all members.
+    fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.all_voting_nodes.iter().chain(&self.promotable_nodes).chain(&self.non_voting_nodes)
+    }
 }
 
 impl TailFeatherClient {
@@ -273,5 +305,23 @@ mod tests {
         ];
         assert_eq!(newest(views).unwrap().0, "new");
         assert!(newest::<()>(Vec::new()).is_none());
+    }
+
+    #[test]
+    fn leader_without_a_url_is_unknown() {
+        for (leader, url) in [
+            ("\"One\"", Some("http://one:1")),
+            ("\"Two\"", None),
+            ("\"Three\"", None),
+            ("null", None),
+        ] {
+            let text = format!(
+                r#"{{"CurrentLeader":{leader},"CommitIndex":1,
+                "AllVotingNodes":[{{"Name":"One","Uri":"http://one:1","More":1}}],
+                "PromotableNodes":[{{"Name":"Two","Uri":null}}]}}"#
+            );
+            let flock: Flock = serde_json::from_str(&text).unwrap();
+            assert_eq!(flock.leader(), url, "{leader}");
+        }
     }
 }

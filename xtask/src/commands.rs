@@ -83,7 +83,7 @@ pub fn example(name: &str, arguments: &[&str]) -> anyhow::Result<()> {
 }
 
 /// Builds `remex` and returns the path of the program.
-fn build() -> anyhow::Result<PathBuf> {
+pub(crate) fn build() -> anyhow::Result<PathBuf> {
     let build = ["build", "--release", "--locked", "--package", "remex-cli"];
     cargo("the program", &build, &[])?;
     let target =
@@ -223,7 +223,11 @@ fn parse_options<'a>(
 }
 
 /// Prints a heading and runs cargo in the root directory of the repository.
-fn cargo(heading: &str, arguments: &[&str], variables: &[(&str, &str)]) -> anyhow::Result<()> {
+pub(crate) fn cargo(
+    heading: &str,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> anyhow::Result<()> {
     print_heading(heading)?;
     let cargo = env::var("CARGO").unwrap_or_else(|_| "cargo".to_owned());
     run(&cargo, arguments, variables).with_context(|| format!("{heading} failed"))

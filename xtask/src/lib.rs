@@ -5,6 +5,7 @@
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
+//! - [`freeze`]: records the API, the programs and the data of a release
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
 //! - [`texts`]: selects random texts, to test how clear they are
 //!
@@ -12,6 +13,7 @@
 //! and `golden` rewrites the expected output of tests.
 
 pub mod commands;
+pub mod freeze;
 pub mod mutations;
 pub mod packages;
 pub mod rehearse;

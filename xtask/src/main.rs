@@ -3,7 +3,7 @@
 use std::env;
 
 use anyhow::bail;
-use xtask::{commands, packages};
+use xtask::{commands, freeze, packages};
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
@@ -17,6 +17,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
   acceptance [ARGS]     compare with a real etcd (--seed N, --operations N); run the examples of the documents
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
+  freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
   rehearse [--binary F] test deploy/kubernetes with local processes; needs Linux and root
@@ -37,6 +38,8 @@ fn main() -> anyhow::Result<()> {
         ["crash", rest @ ..] => commands::crash(rest),
         ["acceptance", rest @ ..] => commands::acceptance(rest),
         ["upgrade", commit] => commands::upgrade(commit),
+        ["freeze", part, release] => freeze::run(part, release, None),
+        ["freeze", part, release, from] => freeze::run(part, release, Some(from)),
         ["mutations"] => commands::mutations("100", "2000"),
         ["mutations", count] => commands::mutations(count, "2000"),
         ["mutations", count, seeds] => commands::mutations(count, seeds),

@@ -4,6 +4,7 @@
 //! - `layers`: each folder of the crate `remex` imports only the folders below it
 //! - `libraries`: only allowed crates use a library; every crate uses the lints of the workspace
 //! - `sizes`: a file has at most 500 lines, without tests
+//! - `exhaustive`: new public types can grow without breaking programs
 //! - `documents`: links and paths in documents exist
 //! - `dialects`: tests that the dialect pages name exist
 //! - `sources`: modules start with a description; no forgotten markers and unused files
@@ -17,6 +18,7 @@
 mod crates;
 mod dialects;
 mod documents;
+mod exhaustive;
 mod layers;
 mod libraries;
 mod machine_paths;
@@ -27,6 +29,7 @@ mod sizes;
 mod sources;
 mod tree;
 
+pub use exhaustive::{PUBLIC_CRATES, RELEASES};
 pub use tree::Tree;
 
 /// A description of one problem, with its file.
@@ -39,6 +42,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
         layers::check,
         libraries::check,
         sizes::check,
+        exhaustive::check,
         documents::check,
         dialects::check,
         sources::check,

@@ -1,0 +1,117 @@
+//! Starts a node on the data directory and on the snapshot of each release, and repeats the
+//! requests whose responses the release has recorded.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "clippy allows unwrap in test functions, but not in their helper functions"
+)]
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use remex_testkit::cluster::{Cluster, Node, Plan};
+use serde_json::Value;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_remex");
+
+/// Fields that are not stored: the rest of a time to live, and the id of the responding cluster in
+/// an audit record, which is new after a restore.
+const VARYING: &[&str] = &["remaining_ms", "cluster"];
+
+#[test]
+fn data_directory_of_each_release_opens_whole() {
+    for release in releases() {
+        check(&release, |directory| unpack(&release.join("directory.hex"), directory));
+    }
+}
+
+#[test]
+fn snapshot_of_each_release_is_restored_whole() {
+    for release in releases() {
+        check(&release, |directory| {
+            let mut restore = Command::new(PROGRAM);
+            restore.args(["snapshot", "restore"]).arg(release.join("backup.snapshot"));
+            let output = restore.args(["--name", "n1", "--data-dir"]).arg(directory).output();
+            assert!(output.as_ref().unwrap().status.success(), "{release:?}: {output:?}");
+        });
+    }
+}
+
+fn releases() -> Vec<PathBuf> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
+    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let releases: Vec<PathBuf> = paths.filter(|path| path.is_dir()).collect();
+    assert!(releases.len() >= 3, "a release is missing: {releases:?}");
+    releases
+}
+
+/// Starts a node in the data directory that `fill` creates, and compares its responses.
+fn check(release: &Path, fill: impl FnOnce(&Path)) {
+    let plan = Plan { binary: PROGRAM.into(), nodes: 1, arguments: Vec::new() };
+    let mut cluster = Cluster::prepare(&plan).unwrap();
+    let node = cluster.node(0);
+    fill(node.data_directory());
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+
+    let lines = fs::read_to_string(release.join("responses.ndjson")).unwrap();
+    assert!(!lines.is_empty(), "{release:?} has no responses");
+    for line in lines.lines() {
+        let recorded: Value = serde_json::from_str(line).unwrap();
+        let response = send(node, &recorded);
+        assert!(contains(&response, &recorded["response"]), "{release:?}\n{line}\nnow: {response}");
+    }
+}
+
+/// Returns the JSON of the response, or a list if it has several JSON lines.
+fn send(node: &Node, request: &Value) -> Value {
+    let text = |field: &str| request[field].as_str().unwrap();
+    let headers = request["headers"].as_object().unwrap().iter();
+    let headers: Vec<_> = headers.map(|(name, it)| (name.as_str(), it.as_str().unwrap())).collect();
+    let reply =
+        node.client().request(text("method"), text("path"), &headers, text("body").as_bytes());
+    let body = reply.unwrap().text();
+    serde_json::from_str(&body).unwrap_or_else(|_| {
+        body.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()).collect()
+    })
+}
+
+/// Returns whether a response has everything that was recorded. Objects may have gained fields.
+fn contains(response: &Value, recorded: &Value) -> bool {
+    match (response, recorded) {
+        (Value::Object(now), Value::Object(then)) => then.iter().all(|(name, then)| {
+            now.get(name).is_some_and(|now| VARYING.contains(&name.as_str()) || contains(now, then))
+        }),
+        (Value::Array(now), Value::Array(then)) => {
+            // The audit log grows with the snapshot, the restore and the start.
+            let is_audit_log = then.first().is_some_and(|it| it.get("sequence").is_some());
+            (now.len() == then.len() || (is_audit_log && now.len() > then.len()))
+                && now.iter().zip(then).all(|(now, then)| contains(now, then))
+        }
+        _ => response == recorded,
+    }
+}
+
+/// Creates the directory that the lines `folder PATH`, `file PATH LENGTH` and `at OFFSET HEX`
+/// describe. All other bytes of its files are zero.
+fn unpack(dump: &Path, directory: &Path) {
+    fs::create_dir(directory).unwrap();
+    let mut file = None;
+    for line in fs::read_to_string(dump).unwrap().lines() {
+        match line.split(' ').collect::<Vec<_>>()[..] {
+            ["folder", path] => fs::create_dir(directory.join(path)).unwrap(),
+            ["file", path, length] => {
+                let created = file.insert(File::create(directory.join(path)).unwrap());
+                created.set_len(length.parse().unwrap()).unwrap();
+            }
+            ["at", offset, hex] => {
+                let byte = |at| u8::from_str_radix(&hex[at..at + 2], 16).unwrap();
+                let bytes: Vec<u8> = (0..hex.len()).step_by(2).map(byte).collect();
+                file.as_ref().unwrap().write_all_at(&bytes, offset.parse().unwrap()).unwrap();
+            }
+            _ => panic!("{dump:?} has the line {line:?}"),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! `cargo xtask freeze`: records what a release promises, for the tests in [`RELEASES`].
+//!
+//! - `api`: a use of every public item
+//! - `programs`: the examples, and the programs in documents
+//! - `data`: a data directory and a snapshot, and the responses that they must give
+
+mod api;
+mod data;
+mod exports;
+mod programs;
+mod syntax;
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use anyhow::{Context, bail};
+
+use crate::commands::{self, root};
+use crate::tidy::{RELEASES, Tree};
+
+/// Freezes one part of a release. The input is the working tree, unless `from` names a folder with
+/// rustdoc's JSON (`api`), a checkout (`programs`) or a program (`data`).
+///
+/// # Errors
+/// Fails if the part is unknown, or its input cannot be built or read.
+pub fn run(part: &str, release: &str, from: Option<&str>) -> anyhow::Result<()> {
+    let from = from.map(PathBuf::from);
+    let folder = root().join(RELEASES).join(release);
+    match part {
+        "api" => write(&folder, "api.rs", api::uses(&from.map_or_else(document, Ok)?)?),
+        "programs" => {
+            let tree = Tree::read(&from.unwrap_or_else(root))?;
+            write(&folder, "programs.rs", programs::collect(&tree))
+        }
+        "data" => {
+            let fixture = data::record(&from.map_or_else(commands::build, Ok)?)?;
+            write(&folder, "directory.hex", fixture.directory)?;
+            write(&folder, "backup.snapshot", fixture.snapshot)?;
+            write(&folder, "responses.ndjson", fixture.responses)
+        }
+        _ => bail!("the part is `{part}`; it must be `api`, `programs` or `data`"),
+    }
+}
+
+/// Runs rustdoc, and returns the folder with its JSON.
+fn document() -> anyhow::Result<PathBuf> {
+    let target = root().join("target").join("freeze");
+    let folder = target.display().to_string();
+    // The public crates re-export items of internal crates, so rustdoc must describe all of them.
+    let arguments =
+        ["doc", "--locked", "--workspace", "--lib", "--no-deps", "--target-dir", &folder];
+    let variables =
+        [("RUSTC_BOOTSTRAP", "1"), ("RUSTDOCFLAGS", "-Zunstable-options --output-format json")];
+    commands::cargo("public items", &arguments, &variables)?;
+    Ok(target.join("doc"))
+}
+
+fn write(folder: &Path, name: &str, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
+    let path = folder.join(name);
+    fs::create_dir_all(folder)
+        .and_then(|()| fs::write(&path, content))
+        .with_context(|| format!("writing {}", path.display()))
+}

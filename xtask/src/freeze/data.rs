@@ -290,7 +290,12 @@ fn dump(directory: &Path, is_wanted: impl Fn(&Path) -> bool) -> anyhow::Result<S
             writeln!(text, "folder {name}")?;
             continue;
         }
-        let content = fs::read(&path)?;
+        let mut content = fs::read(&path)?;
+        if path.ends_with("owner") {
+            // This text names the data directory for people. A fixture has no path of one machine.
+            let temporary = directory.display().to_string();
+            content = String::from_utf8(content)?.replace(&temporary, "/var/lib/remex").into();
+        }
         writeln!(text, "file {name} {}", content.len())?;
         for (number, row) in content.chunks(ROW).enumerate() {
             if let Some(last) = row.iter().rposition(|byte| *byte != 0) {

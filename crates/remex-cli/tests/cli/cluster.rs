@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use crate::scripted_server::{ScriptedServer, Step, reply};
-use crate::{binary, run};
+use crate::cli::scripted_server::{ScriptedServer, Step, reply};
+use crate::cli::{binary, run};
 
 const SHA256: &str = "9a52e4ccaaf7a745b59b003104fb6bb298a808579ca0b77cf0a1ff83d72e9a66";
 const SNAPSHOT: &str = "200 OK\r\nremex-revision: 42\r\nrepr-digest: \

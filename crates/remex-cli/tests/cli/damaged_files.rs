@@ -5,7 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use crate::{CommandOutput, remex_command, run};
+use crate::cli::{CommandOutput, remex_command, run};
 
 /// Time limit of one command.
 const LIMIT: Duration = Duration::from_secs(60);

@@ -4,8 +4,8 @@ use std::io::Read;
 use std::net::TcpListener;
 use std::process::{Command, Stdio};
 
-use crate::scripted_server::{ScriptedServer, Step, reply};
-use crate::{binary, remex_command, run, run_with_input};
+use crate::cli::scripted_server::{ScriptedServer, Step, reply};
+use crate::cli::{binary, remex_command, run, run_with_input};
 
 const WRITTEN: &str = "{\"key\":\"a\",\"revision\":42,\"create_revision\":2,\"version\":9}\n";
 const MISSING: &str = r#"{"code":"key_not_found","detail":"the key `a` does not exist",

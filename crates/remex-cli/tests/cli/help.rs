@@ -1,6 +1,6 @@
 //! Tests of the help texts, the version and the usage errors of `remex`.
 
-use crate::run;
+use crate::cli::run;
 
 const COMMANDS: [&str; 23] = [
     "serve", "dev", "as", "get", "put", "del", "ls", "watch", "txn", "lock", "elect", "lease",

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use remex_testkit::http::HttpClient;
 
-use crate::{binary, remex_command, run, run_with_input};
+use crate::cli::{binary, remex_command, run, run_with_input};
 
 /// Time limit of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);

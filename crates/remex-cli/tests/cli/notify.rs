@@ -7,7 +7,7 @@ use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use crate::remex_command;
+use crate::cli::remex_command;
 
 /// Time limit for receiving one message.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);

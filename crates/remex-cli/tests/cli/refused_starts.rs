@@ -4,7 +4,7 @@ use std::fs;
 use std::net::TcpListener;
 use std::path::Path;
 
-use crate::{CommandOutput, remex_command, run};
+use crate::cli::{CommandOutput, remex_command, run};
 
 /// Checks that a command failed with this exit code, and printed one error line that contains all parts.
 #[track_caller]

@@ -1,7 +1,7 @@
 //! `remex watch` with a scripted server.
 
-use crate::run;
-use crate::scripted_server::{ScriptedServer, reply};
+use crate::cli::run;
+use crate::cli::scripted_server::{ScriptedServer, reply};
 
 const OPEN: &str = "200 OK\r\nremex-revision: 5";
 const PUT: &str = r#"{"type":"put","key":"a\tb","value":"x \"y\"","revision":6,"version":1}"#;

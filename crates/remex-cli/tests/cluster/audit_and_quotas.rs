@@ -9,8 +9,8 @@ use std::process::{Child, Command};
 use remex_testkit::cluster::TEST_TIMEOUT;
 use serde_json::Value;
 
-use crate::users::User;
-use crate::{binary, expect_success, prepare, restart_all, start, text_at, wait_for};
+use crate::cluster::users::User;
+use crate::cluster::{binary, expect_success, prepare, restart_all, start, text_at, wait_for};
 
 struct KillOnDrop(Child);
 

@@ -10,7 +10,7 @@ use remex_client::{
 use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
 use tokio::task::{JoinSet, block_in_place};
 
-use crate::{put, restart_all, send, start, wait_for_settings};
+use crate::cluster::{put, restart_all, send, start, wait_for_settings};
 
 /// Creates a client of all nodes, which begins with the node `first`.
 fn connect(cluster: &Cluster, first: usize, retries: u32) -> Client {

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use remex_testkit::cluster::{Cluster, Logs, Node, Process, TEST_TIMEOUT, ports};
 
-use crate::{binary, cluster_id, copy_folder, get, prepare, put, run_on, start, wait_for};
+use crate::cluster::{binary, cluster_id, copy_folder, get, prepare, put, run_on, start, wait_for};
 
 #[test]
 fn any_start_order_creates_one_cluster() {

@@ -9,7 +9,7 @@ use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, ports};
 use remex_testkit::http::HttpClient;
 use tempfile::TempDir;
 
-use crate::{binary, wait_for};
+use crate::cluster::{binary, wait_for};
 
 /// Three nodes that read their addresses from one cluster file.
 struct FileCluster {

@@ -14,7 +14,7 @@ use remex_testkit::cluster::{Logs, Process, Signal, TEST_TIMEOUT, ports};
 use remex_testkit::http::HttpClient;
 use tempfile::TempDir;
 
-use crate::{CommandOutput, binary, expect_success, run, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, run, wait_for};
 
 /// Distance between the client ports of two nodes. The peer port of a node is its client port plus 1.
 const STRIDE: u16 = 10;

@@ -9,8 +9,8 @@ use std::time::Duration;
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
 
-use crate::load::Load;
-use crate::{
+use crate::cluster::load::Load;
+use crate::cluster::{
     binary, copy_folder, get, node_id, put, start, wait_for, wait_for_log_line, wait_voters,
 };
 

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
 
-use crate::{
+use crate::cluster::{
     FILLER_KEYS, get, node_id, put, start, start_small, wait_for, wait_for_log_line, wait_voters,
     write_filler_keys,
 };

@@ -5,7 +5,7 @@ use std::process::Command;
 use remex_testkit::cluster::{Cluster, Logs, Process};
 use serde_json::{Map, Value};
 
-use crate::{put, start, wait_for, wait_for_settings};
+use crate::cluster::{put, start, wait_for, wait_for_settings};
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/http-api.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial/first-application.md");

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
 
-use crate::{cluster_id, get, prepare, put, run, wait_for, wait_voters};
+use crate::cluster::{cluster_id, get, prepare, put, run, wait_for, wait_voters};
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 

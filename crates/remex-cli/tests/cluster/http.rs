@@ -2,7 +2,7 @@
 
 use remex_testkit::http::HttpClient;
 
-use crate::{get, send, start, text_at};
+use crate::cluster::{get, send, start, text_at};
 
 /// JSON that a server must store unchanged, with its white space, order of members and digits.
 const JSON: &str = "{ \"replicas\": 3,  \"big\": 12345678901234567890, \"a\": 1.50 }";
@@ -119,7 +119,7 @@ fn lost_quorum_allows_only_stale_reads() {
     let mut cluster = start(3);
     let leader = cluster.wait_leader().unwrap();
     let survivor = (leader + 1) % 3;
-    crate::put(&cluster.nodes()[leader], "color", "blue");
+    crate::cluster::put(&cluster.nodes()[leader], "color", "blue");
     assert_eq!(get(&cluster.nodes()[survivor], "color"), "blue");
     for node in (0..3).filter(|node| *node != survivor) {
         cluster.node(node).kill().unwrap();
@@ -150,7 +150,7 @@ fn lost_quorum_allows_only_stale_reads() {
 fn resumed_leader_serves_no_stale_read() {
     let mut cluster = start(3);
     let old = cluster.wait_leader().unwrap();
-    crate::put(&cluster.nodes()[old], "color", "blue");
+    crate::cluster::put(&cluster.nodes()[old], "color", "blue");
     cluster.nodes()[old].pause().unwrap();
     let other = (old + 1) % 3;
     // The other nodes elect a new leader while the paused node still considers itself the leader.
@@ -177,7 +177,7 @@ fn resumed_leader_serves_no_stale_read() {
 fn read_can_wait_for_the_highest_revision() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
-    crate::put(node, "a", "1");
+    crate::cluster::put(node, "a", "1");
     for (path, status) in [("kv/a", 200), ("kv/missing", 404), ("locks/a", 200)] {
         let reply = node.get(&format!("/v1/{path}?wait=1ms&after={}", u64::MAX)).unwrap();
         assert_eq!(reply.status, status, "{path}: {}", reply.text());

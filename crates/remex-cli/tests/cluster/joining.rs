@@ -6,7 +6,7 @@ use std::fs;
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
 
-use crate::{
+use crate::cluster::{
     cluster_id, expect_success, get, node_id, put, run_on, start, start_small, text_at, wait_for,
     wait_for_log_line, wait_voters, write_filler_keys,
 };

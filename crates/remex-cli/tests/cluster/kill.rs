@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
 
-use crate::load::{HistoryCounts, Load};
-use crate::start;
+use crate::cluster::load::{HistoryCounts, Load};
+use crate::cluster::start;
 
 const KILLS: usize = 32;
 

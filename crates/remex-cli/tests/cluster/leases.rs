@@ -2,7 +2,7 @@
 
 use remex_testkit::cluster::{Cluster, Node};
 
-use crate::{expect_success, get, put, run_on, start, text_at, wait_for};
+use crate::cluster::{expect_success, get, put, run_on, start, text_at, wait_for};
 
 /// The remaining time of a lease can increase by this much after a change of the leader.
 const LOST_MS: u64 = 1_500;

@@ -10,7 +10,7 @@ use remex_testkit::cluster::{Cluster, Logs, Node, Process, Signal, TEST_TIMEOUT}
 use remex_testkit::http::HttpClient;
 use serde_json::Value;
 
-use crate::{CommandOutput, binary, expect_success, run, start, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, run, start, wait_for};
 
 /// Starts `remex` with all nodes of the cluster as endpoints. Its output is in the directory of the cluster.
 fn spawn(cluster: &Cluster, name: &str, arguments: &[&str]) -> Process {

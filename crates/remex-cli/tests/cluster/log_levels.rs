@@ -21,8 +21,8 @@ use remex_testkit::{
 use rustix::process::Signal;
 
 #[cfg(target_os = "linux")]
-use crate::binary;
-use crate::{expect_success, get, prepare, put, run_on, start, wait_for, wait_voters};
+use crate::cluster::binary;
+use crate::cluster::{expect_success, get, prepare, put, run_on, start, wait_for, wait_voters};
 
 /// Returns the log lines above INFO.
 fn warnings_and_errors(node: &Node) -> Vec<String> {

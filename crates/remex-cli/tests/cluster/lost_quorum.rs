@@ -2,14 +2,14 @@
 
 use std::fs;
 
-use crate::{expect_success, run, run_on, start, wait_for};
+use crate::cluster::{expect_success, run, run_on, start, wait_for};
 
 const TIMEOUT: [&str; 2] = ["--timeout", "3s"];
 
 #[test]
 fn commands_report_lost_quorum_with_next_steps() {
     let mut cluster = start(3);
-    crate::put(&cluster.nodes()[0], "color", "blue");
+    crate::cluster::put(&cluster.nodes()[0], "color", "blue");
     for node in [1, 2] {
         cluster.node(node).kill().unwrap();
     }

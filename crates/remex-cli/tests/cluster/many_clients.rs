@@ -2,7 +2,7 @@
 
 use std::net::TcpStream;
 
-use crate::{expect_success, get, prepare, put, run_on, start};
+use crate::cluster::{expect_success, get, prepare, put, run_on, start};
 
 #[test]
 fn idle_connections_cannot_use_all_open_files() {

@@ -6,8 +6,8 @@ use std::time::Duration;
 use remex_testkit::cluster::{Cluster, Deadline, TEST_TIMEOUT};
 use remex_testkit::http::{HttpClient, Reply};
 
-use crate::load::Load;
-use crate::{
+use crate::cluster::load::Load;
+use crate::cluster::{
     expect_success, get, put, run_on, start, start_small, wait_for, wait_for_log_line, wait_voters,
 };
 

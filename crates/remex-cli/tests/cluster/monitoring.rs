@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use remex_testkit::cluster::{Cluster, Node, Plan, SECRET};
 use remex_testkit::http::HttpClient;
 
-use crate::{expect_success, get, plan, put, run, run_on, start, wait_for};
+use crate::cluster::{expect_success, get, plan, put, run, run_on, start, wait_for};
 
 /// Returns the rows of `docs/reference/metrics.md`: name, type and labels.
 fn documented_metrics() -> BTreeMap<String, (String, String)> {

@@ -3,8 +3,8 @@
 
 use remex_testkit::cluster::PeerNetwork;
 
-use crate::load::Load;
-use crate::prepare;
+use crate::cluster::load::Load;
+use crate::cluster::prepare;
 
 /// Number of writes that each node with a majority must acknowledge during a partition.
 const WRITES: u64 = 40;

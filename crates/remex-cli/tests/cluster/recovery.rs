@@ -8,7 +8,7 @@ use std::thread;
 
 use remex_testkit::cluster::Node;
 
-use crate::{binary, expect_success, get, put, run, start, wait_for};
+use crate::cluster::{binary, expect_success, get, put, run, start, wait_for};
 
 fn data_directory(node: &Node) -> String {
     node.data_directory().display().to_string()

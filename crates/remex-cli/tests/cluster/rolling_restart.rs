@@ -12,7 +12,7 @@ use remex_client::{Client, Put};
 use remex_testkit::cluster::{Cluster, Deadline, Plan, SECRET};
 use tokio::runtime::Builder;
 
-use crate::{binary, plan, run, start};
+use crate::cluster::{binary, plan, run, start};
 
 /// Documented time limit of a graceful stop.
 const EXIT_LIMIT: Duration = Duration::from_secs(10);

@@ -3,7 +3,7 @@
 use remex_testkit::cluster::Node;
 use remex_testkit::http::Reply;
 
-use crate::{
+use crate::cluster::{
     expect_success, restart_all, run_on, send, start, start_small, text_at, wait_for,
     wait_for_settings, write_filler_keys,
 };
@@ -144,7 +144,7 @@ fn commands_close_their_sessions() {
         // With this timeout, a session that is not closed outlives the test.
         let command = format!("-e {} --timeout 1h {command}", node.address());
         let before = posts();
-        let output = crate::run(&command.split(' ').collect::<Vec<_>>());
+        let output = crate::cluster::run(&command.split(' ').collect::<Vec<_>>());
         assert_eq!(output.code, Some(code), "{command}: {output:?}");
         // `remex lock` also grants a lease, which has the same labels as a session.
         let leases = f64::from(command.contains(" lock "));

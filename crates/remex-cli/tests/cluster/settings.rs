@@ -2,7 +2,7 @@
 
 use remex_testkit::cluster::{Cluster, Node};
 
-use crate::{
+use crate::cluster::{
     expect_success, prepare, put, restart_all, run_on, start, start_small, wait_for,
     wait_for_settings,
 };
@@ -69,7 +69,7 @@ fn value_larger_than_log_segment_survives_restart() {
     cluster.node(0).kill().unwrap();
     cluster.node(0).start().unwrap();
     cluster.wait_ready().unwrap();
-    assert!(crate::get(&cluster.nodes()[0], "large") == value);
+    assert!(crate::cluster::get(&cluster.nodes()[0], "large") == value);
 }
 
 #[test]
@@ -80,7 +80,8 @@ fn existing_key_can_be_read_and_deleted_after_limit_is_lowered() {
     put(node, "long", "1");
     settings(node, "max-key-chars 3");
     put(node, "a", "1");
-    let status = |method| crate::send(&mut node.client(), method, "/v1/kv/long", &[]).status;
+    let status =
+        |method| crate::cluster::send(&mut node.client(), method, "/v1/kv/long", &[]).status;
     assert_eq!(["PUT", "GET", "DELETE", "GET", "DELETE"].map(status), [400, 200, 200, 400, 400]);
 }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use crate::load::Load;
-use crate::{get, put, start};
+use crate::cluster::load::Load;
+use crate::cluster::{get, put, start};
 
 /// Documented time limit of a graceful stop.
 const EXIT_LIMIT: Duration = Duration::from_secs(10);

@@ -8,8 +8,8 @@ use std::time::Duration;
 use remex_testkit::cluster::Cluster;
 use remex_testkit::shim::{Shim, SlowDisk};
 
-use crate::load::Load;
-use crate::{kill, prepare, rolling_restart, wait_for};
+use crate::cluster::load::Load;
+use crate::cluster::{kill, prepare, rolling_restart, wait_for};
 
 const SYNC: Duration = Duration::from_millis(3);
 
@@ -54,7 +54,7 @@ fn nodes_with_slow_disks_keep_every_acknowledged_write() {
 #[test]
 fn rolling_restart_with_slow_disks_fails_no_request() {
     let Some(SlowCluster { mut cluster, .. }) = start_slow() else { return };
-    rolling_restart::restart_under_load(&mut cluster, &[crate::binary()]);
+    rolling_restart::restart_under_load(&mut cluster, &[crate::cluster::binary()]);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Deadline, Node, TEST_TIMEOUT};
 
-use crate::{
+use crate::cluster::{
     FILLER_KEYS, cluster_id, expect_success, get, put, run, run_on, small_plan, start, start_small,
     wait_for, wait_voters, write_filler_keys,
 };

@@ -5,7 +5,7 @@ use std::path::Path;
 use remex_testkit::cluster::{Cluster, Node};
 use serde_json::{Value, json};
 
-use crate::{expect_success, get, put, run_on, start, text_at, wait_for};
+use crate::cluster::{expect_success, get, put, run_on, start, text_at, wait_for};
 
 fn send(node: &Node, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
     let reply = node.client().request("POST", "/v1/txn", headers, body.as_bytes()).unwrap();

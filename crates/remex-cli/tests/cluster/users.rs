@@ -11,7 +11,7 @@ use remex_client::{Client, Endpoint, Options, Put};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT};
 use remex_testkit::http::Reply;
 
-use crate::{CommandOutput, binary, expect_success, put, start, text_at, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, put, start, text_at, wait_for};
 
 /// A client of one node with a token, which may be empty.
 pub(crate) struct User<'a>(pub(crate) &'a Node, pub(crate) &'a str);
@@ -138,10 +138,10 @@ fn running_cluster_moves_to_users_without_a_failed_request() {
 
 #[test]
 fn lagging_follower_accepts_new_token_and_refuses_stranger() {
-    let mut cluster = crate::prepare(3);
+    let mut cluster = crate::cluster::prepare(3);
     let network = remex_testkit::cluster::PeerNetwork::attach(&mut cluster).unwrap();
-    crate::restart_all(&mut cluster);
-    cluster.nodes().iter().for_each(crate::wait_for_settings);
+    crate::cluster::restart_all(&mut cluster);
+    cluster.nodes().iter().for_each(crate::cluster::wait_for_settings);
     let leader = cluster.wait_leader().unwrap();
     let (lagging, mut token) = ((leader + 1) % 3, String::new());
     let follower = &cluster.nodes()[lagging];
@@ -266,7 +266,7 @@ fn watches_and_lock_waiters_end_with_their_access() {
 fn login_and_recovery_work_and_store_no_secret() {
     let mut cluster = start(1);
     let lost = User(&cluster.nodes()[0], "").auth("enable");
-    crate::restart_all(&mut cluster);
+    crate::cluster::restart_all(&mut cluster);
     let node = &cluster.nodes()[0];
     let (anonymous, password) = (User(node, ""), "first password");
     assert_eq!(
@@ -332,7 +332,7 @@ fn settings_of_an_admin_are_bounded_and_do_not_block_root() {
 
 #[test]
 fn protected_node_refuses_administration_until_it_knows_the_users() {
-    let mut cluster = crate::prepare(1);
+    let mut cluster = crate::cluster::prepare(1);
     let file = cluster.directory().join("secret").display().to_string();
     std::fs::write(&file, "0123456789abcdef").unwrap();
     let index = cluster.add(&["--wait", "--peer-secret-file", &file]).unwrap();

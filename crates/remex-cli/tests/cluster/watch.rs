@@ -12,8 +12,8 @@ use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
-use crate::load::Load;
-use crate::{binary, expect_success, put, run_on, start, wait_for};
+use crate::cluster::load::Load;
+use crate::cluster::{binary, expect_success, put, run_on, start, wait_for};
 
 /// Number of writes between two failures.
 const WRITES: u64 = 100;

@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use remex_testkit::cluster::ports::free_address;
 use serde_json::{Value, json};
 
-use crate::dialect_node::DialectNode;
-use crate::{Sandbox, send};
+use crate::dialects::dialect_node::DialectNode;
+use crate::dialects::{Sandbox, send};
 
 /// The key for tests that compare values.
 const KEY: &str = "/app/color";

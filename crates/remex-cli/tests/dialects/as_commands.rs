@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use remex_testkit::cluster::{Deadline, Signal, TEST_TIMEOUT, ports};
 use remex_testkit::http::{HttpClient, Reply};
 
-use crate::Sandbox;
+use crate::dialects::Sandbox;
 
 /// The result of a command.
 #[derive(Debug)]

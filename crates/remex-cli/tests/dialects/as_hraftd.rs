@@ -5,8 +5,8 @@ use std::net::SocketAddr;
 use remex_testkit::cluster::TEST_TIMEOUT;
 use serde_json::Value;
 
-use crate::as_commands::{addresses, assert_printed};
-use crate::{Sandbox, send};
+use crate::dialects::as_commands::{addresses, assert_printed};
+use crate::dialects::{Sandbox, send};
 
 const SET: (&str, &str, &str) = ("POST", "/key", r#"{"user1": "batman"}"#);
 const GET: (&str, &str, &str) = ("GET", "/key/user1", "");

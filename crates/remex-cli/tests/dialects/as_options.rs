@@ -6,8 +6,8 @@ use std::net::SocketAddr;
 
 use remex_model::Limits;
 
-use crate::as_commands::addresses;
-use crate::{Sandbox, send};
+use crate::dialects::as_commands::addresses;
+use crate::dialects::{Sandbox, send};
 
 /// Returns the largest key and the largest value. A line feed needs two bytes in JSON.
 fn largest() -> (String, String) {

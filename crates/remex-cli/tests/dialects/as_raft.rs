@@ -6,8 +6,8 @@ use std::path::Path;
 
 use remex_testkit::cluster::{Signal, TEST_TIMEOUT};
 
-use crate::as_commands::{addresses, assert_printed};
-use crate::{Sandbox, send};
+use crate::dialects::as_commands::{addresses, assert_printed};
+use crate::dialects::{Sandbox, send};
 
 const SET: (&str, &str, &str) = ("POST", "/v1/data", r#"{"k":"a", "v":"1"}"#);
 const GET: (&str, &str, &str) = ("GET", "/v1/data/a", "");

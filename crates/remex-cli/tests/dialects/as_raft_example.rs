@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use crate::as_commands::{addresses, assert_printed};
-use crate::{Sandbox, binary, send};
+use crate::dialects::as_commands::{addresses, assert_printed};
+use crate::dialects::{Sandbox, binary, send};
 
 const SET: (&str, &str, &str) = ("POST", "/set", r#"{"key": "x", "value": "23"}"#);
 const GET: (&str, &str, &str) = ("GET", "/get?key=x", "");

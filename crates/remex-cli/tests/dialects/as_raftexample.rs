@@ -2,8 +2,8 @@
 
 use std::net::SocketAddr;
 
-use crate::as_commands::{addresses, assert_printed};
-use crate::{Sandbox, send};
+use crate::dialects::as_commands::{addresses, assert_printed};
+use crate::dialects::{Sandbox, send};
 
 /// The addresses of the nodes in a Procfile.
 struct Procfile {

@@ -6,8 +6,8 @@ use std::process::Stdio;
 
 use remex_testkit::cluster::TEST_TIMEOUT;
 
-use crate::as_commands::{addresses, assert_printed};
-use crate::{Sandbox, send};
+use crate::dialects::as_commands::{addresses, assert_printed};
+use crate::dialects::{Sandbox, send};
 
 const SET: &str = "/tailfeather/key-val/set?key=ravendb&val=\
                    { 'Url': 'http://live-test.ravendb.net', 'Database': 'Sample' }";

@@ -6,7 +6,7 @@ use remex_testkit::cluster::ports::free_address;
 use remex_testkit::cluster::{Signal, TEST_TIMEOUT};
 use remex_testkit::http::{HttpClient, Reply};
 
-use crate::{Sandbox, eventually, send};
+use crate::dialects::{Sandbox, eventually, send};
 
 /// A node with fixed addresses and arguments.
 pub(crate) struct DialectNode {

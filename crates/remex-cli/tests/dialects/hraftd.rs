@@ -4,8 +4,8 @@ use remex_testkit::cluster::Deadline;
 use remex_testkit::http::HttpClient;
 use serde_json::json;
 
-use crate::dialect_node::{DialectNode, wait_for};
-use crate::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
+use crate::dialects::dialect_node::{DialectNode, wait_for};
+use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
 
 const DIALECT: &str = "hraftd";
 

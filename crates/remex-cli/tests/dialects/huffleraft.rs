@@ -1,6 +1,6 @@
 //! Tests of the API of huffleraft, a Go package with a replicated store.
 
-use crate::Sandbox;
+use crate::dialects::Sandbox;
 
 #[path = "../../examples/huffleraft.rs"]
 #[expect(dead_code, reason = "the test calls the walk, not the program's `main`")]

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use remex_testkit::cluster::{Cluster, Plan};
 use remex_testkit::http::Reply;
 
-use crate::{binary, cluster, eventually, send, send_with};
+use crate::dialects::{binary, cluster, eventually, send, send_with};
 
 const JSON: (&str, &str) = ("Content-Type", "application/json");
 

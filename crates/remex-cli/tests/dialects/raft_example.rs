@@ -2,8 +2,8 @@
 
 use remex_testkit::http::HttpClient;
 
-use crate::dialect_node::{DialectNode, wait_for};
-use crate::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
+use crate::dialects::dialect_node::{DialectNode, wait_for};
+use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
 
 const DIALECT: &str = "raft-example";
 const JSON: (&str, &str) = ("Content-Type", "application/json");

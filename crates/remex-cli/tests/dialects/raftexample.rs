@@ -5,8 +5,8 @@ use std::net::{Shutdown, TcpStream};
 
 use remex_testkit::http::HttpClient;
 
-use crate::dialect_node::{DialectNode, wait_for};
-use crate::{Sandbox, TEST_TIMEOUT, send};
+use crate::dialects::dialect_node::{DialectNode, wait_for};
+use crate::dialects::{Sandbox, TEST_TIMEOUT, send};
 
 const DIALECT: &str = "raftexample";
 
@@ -284,7 +284,7 @@ fn r11_write_without_a_leader_has_status_500() {
     let mut sandbox = Sandbox::new();
     let mut node = DialectNode::new(DIALECT, "1", &["--wait", "--request-timeout", "300ms"]);
     node.start(&mut sandbox);
-    let reply = crate::eventually("a response", || {
+    let reply = crate::dialects::eventually("a response", || {
         HttpClient::new(node.dialect, TEST_TIMEOUT).request("PUT", "/my-key", &[], b"hello").ok()
     });
     assert_eq!(reply.status, 500, "{}", reply.text());

@@ -8,7 +8,7 @@ use std::process::{Command, Output, Stdio};
 
 use remex_testkit::cluster::ports;
 
-use crate::{Sandbox, binary};
+use crate::dialects::{Sandbox, binary};
 
 /// Runs a script in the directory. Returns `None` if Ruby is not installed.
 fn script(sandbox: &Sandbox, name: &str, arguments: &[&str]) -> Option<Output> {

@@ -1,8 +1,8 @@
 //! All APIs of a node with users enabled.
 
-use crate::across::AllDialects;
-use crate::dialect_node::DialectNode;
-use crate::{Sandbox, send, send_with};
+use crate::dialects::across::AllDialects;
+use crate::dialects::dialect_node::DialectNode;
+use crate::dialects::{Sandbox, send, send_with};
 
 /// Enables users. Returns the header `Authorization` of root.
 pub(crate) fn enable(node: std::net::SocketAddr) -> String {

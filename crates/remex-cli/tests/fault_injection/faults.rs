@@ -6,10 +6,10 @@ use std::time::Instant;
 
 use remex_testkit::cluster::Cluster;
 
-use crate::run::{
+use crate::fault_injection::run::{
     Context, JOBS, RunResult, in_parallel, prepare, restart_and_verify, run_with_faults, writers,
 };
-use crate::settings::{number, print, skip, spread};
+use crate::fault_injection::settings::{number, print, skip, spread};
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 
 /// Default number of injected faults. The option `--points` of `cargo xtask crash` changes it.

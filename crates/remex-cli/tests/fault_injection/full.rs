@@ -9,10 +9,10 @@ use std::time::{Duration, Instant};
 
 use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
 
-use crate::disks::{Kind, Mount};
-use crate::run::{self, Context, verify_present};
-use crate::settings::{binary, print, skip};
-use crate::writer::{WriteResult, Writer, client};
+use crate::fault_injection::disks::{Kind, Mount};
+use crate::fault_injection::run::{self, Context, verify_present};
+use crate::fault_injection::settings::{binary, print, skip};
+use crate::fault_injection::writer::{WriteResult, Writer, client};
 
 const DISK_MIB: u64 = 96;
 /// Size of a file that takes disk space until the test deletes it.

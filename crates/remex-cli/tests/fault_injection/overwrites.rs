@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use remex_testkit::cluster::{Cluster, Plan};
 
-use crate::settings::{binary, number, print};
+use crate::fault_injection::settings::{binary, number, print};
 
 /// Number of different keys.
 const KEYS: &str = "10000";

@@ -11,12 +11,12 @@ use std::time::Instant;
 use remex_testkit::cluster::Cluster;
 use tempfile::TempDir;
 
-use crate::run::{
+use crate::fault_injection::run::{
     Context, JOBS, SMALL_LIMITS, STEPS, copy, in_parallel, load, prepare, restart_and_verify,
     run_with_faults, writers,
 };
-use crate::settings::{number, print, skip, spread};
-use crate::writer::Writer;
+use crate::fault_injection::settings::{number, print, skip, spread};
+use crate::fault_injection::writer::Writer;
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 
 /// The faults at each tested system call.

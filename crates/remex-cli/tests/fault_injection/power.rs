@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use remex_testkit::cluster::TEST_TIMEOUT;
 
-use crate::disks::{Kind, Mount};
-use crate::run::{Context, load, prepare, restart_and_verify, writers};
-use crate::settings::{number, print, skip};
+use crate::fault_injection::disks::{Kind, Mount};
+use crate::fault_injection::run::{Context, load, prepare, restart_and_verify, writers};
+use crate::fault_injection::settings::{number, print, skip};
 
 /// Default number of simulated power failures. The option `--power-cuts` of `cargo xtask crash` changes it.
 const DEFAULT_CUTS: usize = 4;
@@ -55,7 +55,8 @@ fn r12_acknowledged_writes_survive_power_failure() {
         restart_and_verify(node, &mut writers);
         drop(context);
     }
-    let changes: usize = writers.iter().map(crate::writer::Writer::acknowledged).sum();
+    let changes: usize =
+        writers.iter().map(crate::fault_injection::writer::Writer::acknowledged).sum();
     print(&format!(
         "{cuts} power failures, {changes} acknowledged changes, in {:.0?}",
         start_time.elapsed()

@@ -7,8 +7,8 @@ use std::time::{Duration, Instant};
 
 use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT};
 
-use crate::settings::{binary, print};
-use crate::writer::{WriteResult, Writer, client, revision};
+use crate::fault_injection::settings::{binary, print};
+use crate::fault_injection::writer::{WriteResult, Writer, client, revision};
 use remex_testkit::shim::{Fault, Plan as Faults, Shim, SyncedFiles, Trace};
 
 /// Small segments and buffers. They make a node rotate segments, flush buffers, compact tables and truncate its log

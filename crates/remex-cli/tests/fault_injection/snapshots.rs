@@ -9,9 +9,11 @@ use std::time::{Duration, Instant};
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::Reply;
 
-use crate::run::{Context, in_parallel, load, prepare, verify, wait_ready_or_exit, writers};
-use crate::settings::{number, print, skip, spread};
-use crate::writer::Writer;
+use crate::fault_injection::run::{
+    Context, in_parallel, load, prepare, verify, wait_ready_or_exit, writers,
+};
+use crate::fault_injection::settings::{number, print, skip, spread};
+use crate::fault_injection::writer::Writer;
 use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 
 /// Default number of times that the test kills a node. The option `--points` of `cargo xtask crash` changes it.

@@ -13,8 +13,8 @@ use std::process::{Command, Stdio};
 use remex_testkit::cluster::{Cluster, Deadline};
 use remex_testkit::shim::{Plan, Shim, Trace};
 
-use crate::run::prepare;
-use crate::settings::{binary, skip};
+use crate::fault_injection::run::prepare;
+use crate::fault_injection::settings::{binary, skip};
 
 /// Runs `remex`. Returns the arguments, followed by one line for each sync and rename below `root`.
 fn record(shim: &Shim, cluster: &Cluster, root: &Path, arguments: &str) -> String {

@@ -8,9 +8,11 @@ use std::process::{Command, Output, Stdio};
 use remex_testkit::cluster::Cluster;
 use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 
-use crate::run::{Context, SMALL_LIMITS, copy, load, prepare, verify_present, writers};
-use crate::settings::{binary, print, skip};
-use crate::writer::Writer;
+use crate::fault_injection::run::{
+    Context, SMALL_LIMITS, copy, load, prepare, verify_present, writers,
+};
+use crate::fault_injection::settings::{binary, print, skip};
+use crate::fault_injection::writer::Writer;
 
 /// Runs a command that changes files in a directory, and then removes all unsynced changes.
 fn run_and_cut_power(

@@ -12,8 +12,8 @@ use std::process::{Command, Stdio};
 use remex_testkit::cluster::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
-use crate::across::AllDialects;
-use crate::{Sandbox, send};
+use crate::dialects::across::AllDialects;
+use crate::dialects::{Sandbox, send};
 use site::Site;
 
 /// Host names of a node on 127.0.0.1. Chromium sends `Sec-Fetch-Site` only to the first two. The last name

@@ -8,7 +8,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::{Site, open_with};
-use crate::{Sandbox, eventually, send_with};
+use crate::dialects::{Sandbox, eventually, send_with};
 
 #[test]
 #[ignore = "needs chromium and a network interface; run: cargo xtask acceptance"]
@@ -63,7 +63,7 @@ fn users_stop_image_form_fetch_and_dns_rebinding() {
     assert!(visit("/own", remote).contains("hidden"));
     assert!(send("GET", "/v1/kv?prefix=", "").contains("by-post"));
 
-    let root = crate::users::enable(local);
+    let root = crate::dialects::users::enable(local);
     let before = send("GET", "/v1/kv?prefix=", &root);
     assert_eq!(visit("/attack", remote), "");
     for node in [local, remote] {

@@ -7,7 +7,7 @@ use remex_testkit::cluster::{Deadline, ports};
 use serde_json::json;
 
 use super::{sorted, value};
-use crate::cluster;
+use crate::dialects::cluster;
 
 fn run<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();

@@ -6,7 +6,7 @@ use remex_testkit::cluster::{Cluster, Plan};
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, raw, read, set, sorted, value};
-use crate::{binary, cluster, eventually, send};
+use crate::dialects::{binary, cluster, eventually, send};
 
 #[test]
 fn t17_follower_redirects_writes_with_path_and_query() {

@@ -8,7 +8,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, read, set, sorted, value};
-use crate::{Sandbox, cluster, eventually, send};
+use crate::dialects::{Sandbox, cluster, eventually, send};
 
 fn flock(node: SocketAddr) -> Value {
     let reply = send(node, "GET", "/tailfeather/admin/flock", "");

@@ -16,7 +16,7 @@ use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
 use remex_testkit::http::Reply;
 use serde_json::Value;
 
-use crate::send;
+use crate::dialects::send;
 
 /// A request from the documentation of the store TailFeather. Its spaces and braces are not valid
 /// in a URL.

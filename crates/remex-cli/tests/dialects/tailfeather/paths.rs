@@ -1,7 +1,7 @@
 //! Requests for paths and methods that do not exist.
 
 use super::error;
-use crate::{cluster, send};
+use crate::dialects::{cluster, send};
 
 #[test]
 fn unknown_methods_have_status_405_and_unknown_paths_404() {

@@ -5,7 +5,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::{error, read, set, sorted, value};
-use crate::{cluster, eventually, send};
+use crate::dialects::{cluster, eventually, send};
 
 #[test]
 fn t10_read_returns_the_value_and_the_state_of_the_node() {

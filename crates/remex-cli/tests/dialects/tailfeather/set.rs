@@ -5,7 +5,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::{DOCUMENT, error, raw, read, set, value};
-use crate::{cluster, send};
+use crate::dialects::{cluster, send};
 
 #[test]
 fn t1_set_rejects_a_key_or_value_over_the_limit() {

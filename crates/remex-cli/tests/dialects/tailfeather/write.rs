@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::json;
 
 use super::{error, read, set, value};
-use crate::{cluster, send};
+use crate::dialects::{cluster, send};
 
 #[test]
 fn t13_delete_has_status_202_for_existing_and_missing_keys() {

@@ -15,11 +15,6 @@
 //! `cargo test` runs a sample that takes about 1 min. `cargo xtask crash` runs more. A test that needs root or another
 //! missing program is skipped and prints the reason.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "clippy allows unwrap in test functions, but not in their helper functions"
-)]
-
 mod disks;
 mod faults;
 mod full;

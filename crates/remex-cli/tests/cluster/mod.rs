@@ -2,11 +2,6 @@
 //!
 //! A failed test keeps the data and logs of its cluster, and prints their path.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "clippy allows unwrap in test functions, but not in their helper functions"
-)]
-
 mod audit_and_quotas;
 mod client;
 mod cluster_creation;

@@ -1,8 +1,6 @@
 //! Tests of the command line: arguments, output, exit codes and help. Commands that need a server use a scripted server or
 //! a single real node.
 
-#![expect(clippy::unwrap_used, reason = "a test can panic at an unexpected error")]
-
 mod cluster;
 mod damaged_files;
 mod data;

@@ -4,11 +4,6 @@
 //! begins with the numbers that it covers, for example `t5`. Tests repeat a check until it succeeds or a long deadline
 //! passes.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "all of it is test code; clippy only spares test functions"
-)]
-
 mod access;
 mod across;
 mod as_commands;

@@ -1,0 +1,14 @@
+//! Tests of the program `remex`. They are one executable, because cargo runs executables one after the other, and most
+//! of these tests wait for other processes.
+
+#![expect(
+    clippy::unwrap_used,
+    reason = "clippy allows unwrap in test functions, but not in their helper functions"
+)]
+
+mod cli;
+mod cluster;
+mod dialects;
+// The faults are injected through the dynamic linker and the file systems of Linux.
+#[cfg(target_os = "linux")]
+mod fault_injection;

@@ -224,6 +224,7 @@ fn save(file: &Path, content: &Content) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[cfg(target_os = "linux")]
 mod tests {
     use std::env;
     use std::process::Command;
@@ -240,12 +241,7 @@ mod tests {
             let content = Content { version: VERSION, prefix, revision: None, values };
             return save(Path::new(&file), &content).unwrap();
         }
-        let shim = match Shim::build() {
-            Ok(shim) => shim,
-            Err(missing) => {
-                return writeln!(io::stderr(), "SKIPPED: this machine lacks {missing}").unwrap();
-            }
-        };
+        let shim = Shim::build();
         let folder = tempfile::tempdir().unwrap();
         let trace = folder.path().join("trace");
         let output = Command::new(env::current_exe().unwrap())

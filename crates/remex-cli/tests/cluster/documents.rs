@@ -79,7 +79,7 @@ fn http_reference_has_curl_command_for_each_endpoint() {
 }
 
 #[test]
-#[ignore = "needs curl; run `cargo xtask acceptance`"]
+#[ignore = "needs curl"]
 fn curl_commands_of_http_reference_succeed() {
     let mut cluster = start(3);
     wait_for_settings(&cluster.nodes()[0]);
@@ -92,7 +92,7 @@ fn curl_commands_of_http_reference_succeed() {
 }
 
 #[test]
-#[ignore = "needs curl and Python; run `cargo xtask acceptance`"]
+#[ignore = "needs curl and Python"]
 fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
     let mut cluster = start(3);
     let (before, after) = TUTORIAL.split_once("$ python3 orders.py").unwrap();

@@ -28,6 +28,7 @@ mod rolling_restart;
 mod sessions;
 mod settings;
 mod shutdown;
+#[cfg(target_os = "linux")]
 mod slow_disks;
 mod snapshots;
 mod tls;

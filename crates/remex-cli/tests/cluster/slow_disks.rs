@@ -2,7 +2,6 @@
 //!
 //! With such a disk, a node writes its log in a separate thread. With a faster disk, the node syncs before it continues.
 
-use std::io::Write;
 use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
@@ -23,18 +22,9 @@ struct SlowCluster {
     _shim: Shim,
 }
 
-/// Returns `None` if the machine cannot delay syncs, and prints the reason.
-fn build_shim() -> Option<Shim> {
-    let skip = |missing: &String| {
-        let line = format!("SKIPPED slow disks: this machine lacks {missing}\n");
-        std::io::stderr().write_all(line.as_bytes()).unwrap();
-    };
-    Shim::build().inspect_err(skip).ok()
-}
-
-/// Starts three nodes, if the machine can delay their syncs.
-fn start_slow() -> Option<SlowCluster> {
-    let shim = build_shim()?;
+/// Starts three nodes with delayed syncs.
+fn start_slow() -> SlowCluster {
+    let shim = Shim::build();
     let mut cluster = prepare(3);
     let disks =
         cluster.nodes_mut().iter_mut().map(|node| SlowDisk::attach(&shim, node, SYNC)).collect();
@@ -42,24 +32,24 @@ fn start_slow() -> Option<SlowCluster> {
         node.start().unwrap();
     }
     cluster.wait_ready().unwrap();
-    Some(SlowCluster { cluster, disks, _shim: shim })
+    SlowCluster { cluster, disks, _shim: shim }
 }
 
 #[test]
 fn nodes_with_slow_disks_keep_every_acknowledged_write() {
-    let Some(SlowCluster { mut cluster, .. }) = start_slow() else { return };
+    let SlowCluster { mut cluster, disks: _disks, _shim } = start_slow();
     kill::kill_nodes_under_load(&mut cluster, 10);
 }
 
 #[test]
 fn rolling_restart_with_slow_disks_fails_no_request() {
-    let Some(SlowCluster { mut cluster, .. }) = start_slow() else { return };
+    let SlowCluster { mut cluster, disks: _disks, _shim } = start_slow();
     rolling_restart::restart_under_load(&mut cluster, &[crate::cluster::binary()]);
 }
 
 #[test]
 fn cluster_serves_while_any_disk_hangs() {
-    let Some(SlowCluster { mut cluster, disks, _shim }) = start_slow() else { return };
+    let SlowCluster { mut cluster, disks, _shim } = start_slow();
     let load = Load::start(&mut cluster, 6);
     load.wait_writes(WRITES);
     for hangs_leader in [true, false] {
@@ -90,7 +80,7 @@ fn cluster_serves_while_any_disk_hangs() {
 
 #[test]
 fn node_is_not_ready_while_it_waits_for_its_engine() {
-    let Some(shim) = build_shim() else { return };
+    let shim = Shim::build();
     let mut cluster = prepare(1);
     let node = cluster.node(0);
     let disk = SlowDisk::attach_to(&shim, node, SYNC, "/engine");

@@ -1,4 +1,4 @@
-//! TLS as other programs see it: curl, openssl and sslyze. `cargo xtask acceptance` runs these tests.
+//! TLS as other programs see it: curl, openssl and sslyze.
 
 use std::process::{Command, Stdio};
 
@@ -60,7 +60,7 @@ fn documented_openssl_commands_create_a_node_certificate() {
 }
 
 #[test]
-#[ignore = "needs sslyze: pip install sslyze"]
+#[ignore = "needs sslyze"]
 fn sslyze_finds_the_intermediate_configuration_of_mozilla() {
     let mut cluster = prepare(1);
     let dir = init(&cluster, "");

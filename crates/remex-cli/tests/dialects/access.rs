@@ -2,7 +2,7 @@
 //! TailFeather.
 
 use std::io::{Read, Write};
-use std::net::{SocketAddr, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpStream};
 
 use remex_testkit::cluster::ports::free_address;
 
@@ -98,22 +98,10 @@ fn request_of_another_site_is_rejected_by_every_api() {
     }
 }
 
-/// Returns an address of this machine beyond loopback, if it has one. Sends nothing.
-fn own_address() -> Option<SocketAddr> {
-    let socket = UdpSocket::bind("0.0.0.0:0").ok()?;
-    socket.connect("192.0.2.1:9").ok()?;
-    let mut address = socket.local_addr().ok().filter(|address| !address.ip().is_loopback())?;
-    address.set_port(free_address().unwrap().port());
-    Some(address)
-}
-
 #[test]
+#[ignore = "needs a network interface"]
 fn dialects_accept_any_host_name_beyond_loopback() {
-    let Some(address) = own_address() else {
-        let line = "access: SKIPPED dialects_accept_any_host_name_beyond_loopback: loopback only\n";
-        std::io::stderr().write_all(line.as_bytes()).unwrap();
-        return;
-    };
+    let address = SocketAddr::new(own_ip(), free_address().unwrap().port());
     let mut sandbox = Sandbox::new();
     let listen = address.to_string();
     let arguments = ["serve", "--listen", &listen, "--peer-listen", "127.0.0.1:0"];

@@ -24,7 +24,7 @@ mod scripts;
 mod tailfeather;
 mod users;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
@@ -80,6 +80,14 @@ impl Sandbox {
     fn process(&mut self, number: usize) -> &mut Process {
         &mut self.processes[number]
     }
+}
+
+/// Returns an address of this machine beyond loopback.
+fn own_ip() -> IpAddr {
+    // Connecting a UDP socket sends nothing, but selects the address of an interface.
+    let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
+    socket.connect("198.51.100.1:9").expect("this machine has a default route");
+    socket.local_addr().unwrap().ip()
 }
 
 /// Sends a request. `target` can contain characters that are invalid in URLs.

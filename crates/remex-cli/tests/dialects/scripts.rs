@@ -1,8 +1,6 @@
-//! Tests of the Ruby scripts in `scripts`, which start a cluster with the options of the imitated store `raft`. The
-//! tests are skipped if Ruby is not installed.
+//! Tests of the Ruby scripts in `scripts`, which start a cluster with the options of the imitated store `raft`.
 
 use std::fs;
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 
@@ -10,20 +8,12 @@ use remex_testkit::cluster::ports;
 
 use crate::dialects::{Sandbox, binary};
 
-/// Runs a script in the directory. Returns `None` if Ruby is not installed.
-fn script(sandbox: &Sandbox, name: &str, arguments: &[&str]) -> Option<Output> {
-    if let Err(error) = Command::new("ruby").arg("--version").stdout(Stdio::null()).status() {
-        let reason =
-            format!("SKIPPED: {name} was not run, because ruby cannot be started: {error}");
-        // The reason is written directly to standard error, because the test harness hides the output of macros when a
-        // test passes.
-        std::io::stderr().write_all(format!("{reason}\n").as_bytes()).unwrap();
-        return None;
-    }
+/// Runs a script in the directory.
+fn script(sandbox: &Sandbox, name: &str, arguments: &[&str]) -> Output {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts");
     let mut command = Command::new(scripts.join(name));
     command.args(arguments).env("REMEX", binary()).current_dir(sandbox.path()).stdin(Stdio::null());
-    Some(command.output().unwrap())
+    command.output().unwrap()
 }
 
 fn text(bytes: &[u8]) -> String {
@@ -42,12 +32,13 @@ fn free_ports() -> u16 {
 }
 
 #[test]
+#[ignore = "needs ruby"]
 fn u14_scripts_print_commands_that_start_a_cluster() {
     let sandbox = &mut Sandbox::new();
     let base = free_ports();
     let [rpc, api] = [base, base + 3].map(|port| port.to_string());
     let options = ["--rpcport-start", &rpc, "--apiport-start", &api];
-    let Some(output) = script(sandbox, "setup_cluster_dir.rb", &options) else { return };
+    let output = script(sandbox, "setup_cluster_dir.rb", &options);
     let printed = text(&output.stdout);
     assert!(output.status.success(), "{output:?}");
     assert_eq!(printed.lines().count(), 3, "{printed}");
@@ -56,7 +47,7 @@ fn u14_scripts_print_commands_that_start_a_cluster() {
 
     // `cluster_manager.rb` and `setup_cluster_dir.rb` must print the same commands for starting the nodes.
     let options = ["--rpc-port", &rpc, "--api-port", &api, "--generate", "--launch", "--dry-run"];
-    let output = script(sandbox, "cluster_manager.rb", &options).unwrap();
+    let output = script(sandbox, "cluster_manager.rb", &options);
     assert_eq!(text(&output.stdout), printed, "{output:?}");
 
     let nodes: Vec<usize> = printed
@@ -79,6 +70,7 @@ fn u14_scripts_print_commands_that_start_a_cluster() {
 }
 
 #[test]
+#[ignore = "needs ruby"]
 fn u14_scripts_accept_the_documented_options() {
     let sandbox = &Sandbox::new();
     let base = free_ports();
@@ -86,28 +78,28 @@ fn u14_scripts_accept_the_documented_options() {
     let options = ["--nodeid-prefix", "raft", "--cluster-size", "2", "--cluster-dir", "./other"];
     let more = ["--run-cluster=false", "--rpcport-start", &first, "--apiport-start", &same];
     let options = [&options[..], &more].concat();
-    let Some(output) = script(sandbox, "setup_cluster_dir.rb", &options) else { return };
+    let output = script(sandbox, "setup_cluster_dir.rb", &options);
     let printed = text(&output.stdout);
     assert!(printed.lines().nth(1).unwrap().contains("--id=raft-2 "), "{output:?}");
     assert!(sandbox.path().join("other/raft-2/cluster/config.json").is_file());
 
     // Overlapping port ranges are an error, and no file is written.
     let overlap = ["--rpcport-start", &first, "--apiport-start", &first];
-    let output = script(sandbox, "setup_cluster_dir.rb", &overlap).unwrap();
+    let output = script(sandbox, "setup_cluster_dir.rb", &overlap);
     assert!(!output.status.success() && text(&output.stderr).contains("--rpc-port"), "{output:?}");
     assert!(!sandbox.path().join("local-cluster").exists());
 
     // With `--dry-run`, the script prints its `docker run` commands instead of running them.
     let docker = ["--generate", "--launch", "--dry-run", "--docker-mode", "--cluster-size", "1"];
     let network = ["--docker-network-name", "net"];
-    let output = script(sandbox, "cluster_manager.rb", &[&docker[..], &network].concat()).unwrap();
+    let output = script(sandbox, "cluster_manager.rb", &[&docker[..], &network].concat());
     let printed = text(&output.stdout);
     assert_eq!(printed.lines().count(), 1, "{output:?}");
     assert!(printed.starts_with("docker run --detach --name node-1 "), "{printed}");
     assert!(printed.contains(" --network net --publish 127.0.0.1:7777:7480 "), "{printed}");
 
     for name in ["setup_cluster_dir.rb", "cluster_manager.rb"] {
-        let output = script(sandbox, name, &["--nope"]).unwrap();
+        let output = script(sandbox, name, &["--nope"]);
         assert_eq!(output.status.code(), Some(1), "{output:?}");
         assert!(text(&output.stderr).contains("--nope"), "{output:?}");
     }

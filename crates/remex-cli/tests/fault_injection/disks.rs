@@ -21,39 +21,33 @@ pub(crate) struct Mount {
 
 impl Mount {
     /// Creates and mounts a file system. The image file of an ext4 file system is created in the directory `beside`.
-    ///
-    /// # Errors
-    /// Returns the missing program or permission.
     pub(crate) fn make(
         kind: Kind,
         mebibytes: u64,
         path: &Path,
         beside: &Path,
-    ) -> Result<Self, String> {
+    ) -> Self {
         fs::create_dir_all(path).unwrap();
         match kind {
             Kind::Tmpfs => {
                 let size = format!("size={mebibytes}m");
-                run("mount", &["-t", "tmpfs", "-o", &size, "remex-rig", text(path)])?;
-                Ok(Self { path: path.to_owned(), image: None })
+                run("mount", &["-t", "tmpfs", "-o", &size, "remex-rig", text(path)]).unwrap();
+                Self { path: path.to_owned(), image: None }
             }
             Kind::Ext4 => {
                 let image = beside.join("disk.img");
                 File::create(&image).unwrap().set_len(mebibytes << 20).unwrap();
-                run("mkfs.ext4", &["-q", "-F", text(&image)])?;
+                run("mkfs.ext4", &["-q", "-F", text(&image)]).unwrap();
                 Self::of_image(image, path)
             }
         }
     }
 
     /// Mounts the image file of an ext4 file system.
-    ///
-    /// # Errors
-    /// Returns the missing program or permission.
-    pub(crate) fn of_image(image: PathBuf, path: &Path) -> Result<Self, String> {
+    fn of_image(image: PathBuf, path: &Path) -> Self {
         fs::create_dir_all(path).unwrap();
-        run("mount", &["-o", "loop", text(&image), text(path)])?;
-        Ok(Self { path: path.to_owned(), image: Some(image) })
+        run("mount", &["-o", "loop", text(&image), text(path)]).unwrap();
+        Self { path: path.to_owned(), image: Some(image) }
     }
 
     pub(crate) fn image(&self) -> &Path {
@@ -76,7 +70,7 @@ impl Mount {
     pub(crate) fn remount(self) -> Self {
         let (path, image) = (self.path.clone(), self.image().to_owned());
         drop(self);
-        Self::of_image(image, &path).unwrap()
+        Self::of_image(image, &path)
     }
 }
 
@@ -97,10 +91,10 @@ fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
     let output = Command::new(program)
         .args(arguments)
         .output()
-        .map_err(|error| format!("{program} ({error})"))?;
+        .map_err(|error| format!("cannot start {program}: {error}"))?;
     if output.status.success() {
         return Ok(());
     }
     let messages = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-    Err(format!("the permission to run {program} {} ({messages})", arguments.join(" ")))
+    Err(format!("{program} {} failed: {messages}", arguments.join(" ")))
 }

@@ -9,7 +9,7 @@ use remex_testkit::cluster::Cluster;
 use crate::fault_injection::run::{
     Context, JOBS, RunResult, in_parallel, prepare, restart_and_verify, run_with_faults, writers,
 };
-use crate::fault_injection::settings::{number, print, skip, spread};
+use crate::fault_injection::settings::{number, print, spread};
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 
 /// Default number of injected faults. The option `--points` of `cargo xtask crash` changes it.
@@ -31,10 +31,7 @@ const FAULTS: [(Fault, &str, Calls, usize); 10] = [
 
 #[test]
 fn failed_calls_lose_no_acknowledged_write() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("calls that fail", &missing),
-    };
+    let shim = Shim::build();
     let start_time = Instant::now();
     let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS) / FAULTS.len();
     let mut points = Vec::new();

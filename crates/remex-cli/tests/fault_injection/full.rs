@@ -11,7 +11,7 @@ use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
 
 use crate::fault_injection::disks::{Kind, Mount};
 use crate::fault_injection::run::{self, Context, verify_present};
-use crate::fault_injection::settings::{binary, print, skip};
+use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::{WriteResult, Writer, client};
 
 const DISK_MIB: u64 = 96;
@@ -120,14 +120,12 @@ fn wait_reported(node: &mut Node, full: bool) {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn full_disk_refuses_only_puts_until_space_is_free() {
     for kind in [Kind::Tmpfs, Kind::Ext4] {
         let mut cluster = prepare(1);
         let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = match Mount::make(kind, DISK_MIB, &data, cluster.directory()) {
-            Ok(mount) => mount,
-            Err(missing) => return skip("a full disk", &missing),
-        };
+        let mount = Mount::make(kind, DISK_MIB, &data, cluster.directory());
         let context = Context(format!("one node on a full {kind:?}"));
         let ballast = Ballast::create(&data);
         let node = cluster.node(0);
@@ -172,15 +170,13 @@ fn full_disk_refuses_only_puts_until_space_is_free() {
 /// The error about a full disk advises to delete keys. So deletes must free disk space, although a node keeps old
 /// revisions for some time. The test then writes the same keys again.
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn deletes_on_full_disk_free_space_for_puts() {
     for (order, factor) in [("in order", 1), ("scattered", 7_919)] {
         let key = |number| number * factor % 100_003;
         let mut cluster = prepare(1);
         let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = match Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory()) {
-            Ok(mount) => mount,
-            Err(missing) => return skip("deletes on a full disk", &missing),
-        };
+        let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
         let context = Context(format!("one node on a full disk, keys {order} are deleted"));
         let node = cluster.node(0);
         node.start().unwrap();
@@ -207,13 +203,11 @@ fn deletes_on_full_disk_free_space_for_puts() {
 /// A snapshot needs as much disk space as the data. If this space is not free, the node refuses to create a snapshot, and
 /// still accepts puts.
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn snapshot_does_not_fill_disk() {
     let mut cluster = prepare(1);
     let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = match Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory()) {
-        Ok(mount) => mount,
-        Err(missing) => return skip("a snapshot on a small disk", &missing),
-    };
+    let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
     let node = cluster.node(0);
     node.start().unwrap();
     node.wait_ready().unwrap();
@@ -243,13 +237,11 @@ fn snapshot_does_not_fill_disk() {
 /// A lagging follower has no disk space for its snapshot. The follower keeps its old data and is not ready, until space is
 /// free.
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn follower_without_space_for_snapshot_keeps_its_data() {
     let mut cluster = run::prepare(3);
     let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = match Mount::make(Kind::Tmpfs, BALLAST_MIB + 10, &data, cluster.directory()) {
-        Ok(mount) => mount,
-        Err(missing) => return skip("a follower without space for a snapshot", &missing),
-    };
+    let mount = Mount::make(Kind::Tmpfs, BALLAST_MIB + 10, &data, cluster.directory());
     for node in cluster.nodes_mut() {
         node.start().unwrap();
     }
@@ -281,13 +273,11 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn follower_fetches_from_another_member_if_leader_has_no_space_for_snapshot() {
     let mut cluster = run::prepare(3);
     let snapshots = cluster.directory().join("small");
-    let mount = match Mount::make(Kind::Tmpfs, 4, &snapshots, cluster.directory()) {
-        Ok(mount) => mount,
-        Err(missing) => return skip("a leader without space for a snapshot", &missing),
-    };
+    let mount = Mount::make(Kind::Tmpfs, 4, &snapshots, cluster.directory());
     let mut flags = cluster.nodes()[0].flags().to_vec();
     flags.push(format!("--snapshot-dir={}", snapshots.display()));
     cluster.node(0).set_flags(&flags);
@@ -352,14 +342,12 @@ fn put_keys(node: &Node, writer: &mut Writer, numbers: std::ops::Range<usize>) {
 
 /// The other two nodes have free disk space, so one of them leads. The full node forwards puts to it.
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn one_full_disk_of_three_does_not_stop_puts() {
     for leader_is_full in [true, false] {
         let mut cluster = prepare(3);
         let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = match Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory()) {
-            Ok(mount) => mount,
-            Err(missing) => return skip("a full disk of one node of three", &missing),
-        };
+        let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
         let context = Context(format!("three nodes, the leader's disk is full: {leader_is_full}"));
         let ballast = Ballast::create(&data);
         for node in cluster.nodes_mut() {

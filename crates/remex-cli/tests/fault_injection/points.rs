@@ -15,7 +15,7 @@ use crate::fault_injection::run::{
     Context, JOBS, SMALL_LIMITS, STEPS, copy, in_parallel, load, prepare, restart_and_verify,
     run_with_faults, writers,
 };
-use crate::fault_injection::settings::{number, print, skip, spread};
+use crate::fault_injection::settings::{number, print, spread};
 use crate::fault_injection::writer::Writer;
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 
@@ -59,10 +59,7 @@ impl Start {
 
 #[test]
 fn node_killed_at_any_call_keeps_acknowledged_writes() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("crash points of one node", &missing),
-    };
+    let shim = Shim::build();
     let start_time = Instant::now();
     let folder = tempfile::tempdir().unwrap();
     let starts = [
@@ -93,10 +90,7 @@ fn node_killed_at_any_call_keeps_acknowledged_writes() {
 
 #[test]
 fn first_start_with_separate_directories_can_be_killed_at_any_call() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("crash points of a first start", &missing),
-    };
+    let shim = Shim::build();
     let start_time = Instant::now();
     let start =
         Start { name: "with separate directories", data: None, has_separate_directories: true };

@@ -1,4 +1,4 @@
-//! Environment variables that `cargo xtask crash` sets, and messages about skipped tests.
+//! Environment variables that `cargo xtask crash` sets, and output of tests that pass.
 
 use std::env;
 use std::io::Write;
@@ -23,11 +23,6 @@ pub(crate) fn number(name: &str, default: usize) -> usize {
 pub(crate) fn print(text: &str) {
     let line = format!("fault injection: {text}\n");
     std::io::stderr().write_all(line.as_bytes()).unwrap();
-}
-
-/// Prints that a test was skipped, and what the machine lacks.
-pub(crate) fn skip(test: &str, missing: &str) {
-    print(&format!("SKIPPED {test}: this machine lacks {missing}"));
 }
 
 /// Returns `wanted` evenly distributed numbers from 1 to `last`, or all of them if there are fewer.

@@ -12,7 +12,7 @@ use remex_testkit::http::Reply;
 use crate::fault_injection::run::{
     Context, in_parallel, load, prepare, verify, wait_ready_or_exit, writers,
 };
-use crate::fault_injection::settings::{number, print, skip, spread};
+use crate::fault_injection::settings::{number, print, spread};
 use crate::fault_injection::writer::Writer;
 use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 
@@ -114,10 +114,7 @@ fn check_sync_order(trace: &Trace) {
 
 #[test]
 fn node_killed_while_installing_snapshot_recovers() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("crash points of installing a snapshot", &missing),
-    };
+    let shim = Shim::build();
     let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS) / 2;
     let start_time = Instant::now();
     in_parallel(&[false, true], 2, |wipe| {

@@ -14,7 +14,7 @@ use remex_testkit::cluster::{Cluster, Deadline};
 use remex_testkit::shim::{Plan, Shim, Trace};
 
 use crate::fault_injection::run::prepare;
-use crate::fault_injection::settings::{binary, skip};
+use crate::fault_injection::settings::{binary};
 
 /// Runs `remex`. Returns the arguments, followed by one line for each sync and rename below `root`.
 fn record(shim: &Shim, cluster: &Cluster, root: &Path, arguments: &str) -> String {
@@ -46,10 +46,7 @@ fn normalize(call: &str) -> String {
 
 #[test]
 fn commands_sync_and_rename_in_expected_order() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("the order of syncs", &missing),
-    };
+    let shim = Shim::build();
     let mut cluster = prepare(1);
     cluster.node(0).start().unwrap();
     cluster.wait_ready().unwrap();
@@ -79,10 +76,7 @@ fn commands_sync_and_rename_in_expected_order() {
 
 #[test]
 fn audit_file_is_synced_before_its_rotation() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("the rotation of the audit file", &missing),
-    };
+    let shim = Shim::build();
     let mut cluster = prepare(1);
     let root = cluster.directory().canonicalize().unwrap().join("root");
     fs::create_dir(&root).unwrap();

@@ -11,7 +11,7 @@ use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 use crate::fault_injection::run::{
     Context, SMALL_LIMITS, copy, load, prepare, verify_present, writers,
 };
-use crate::fault_injection::settings::{binary, print, skip};
+use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::Writer;
 
 /// Runs a command that changes files in a directory, and then removes all unsynced changes.
@@ -40,10 +40,7 @@ fn start_and_verify(cluster: &mut Cluster, writers: &mut [Writer]) {
 
 #[test]
 fn saved_and_restored_snapshots_survive_power_failure() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("power failures after commands", &missing),
-    };
+    let shim = Shim::build();
     let (mut cluster, mut writers) = (prepare(1), writers());
     let backups = cluster.directory().join("backups");
     fs::create_dir(&backups).unwrap();
@@ -69,10 +66,7 @@ fn saved_and_restored_snapshots_survive_power_failure() {
 
 #[test]
 fn certificates_survive_power_failure() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("a power failure after `remex cert init`", &missing),
-    };
+    let shim = Shim::build();
     let cluster = prepare(1);
     let directory = cluster.directory().join("certs");
     let init = ["cert", "init", &directory.display().to_string()];
@@ -86,10 +80,7 @@ fn certificates_survive_power_failure() {
 
 #[test]
 fn recovery_can_be_repeated_after_power_failure() {
-    let shim = match Shim::build() {
-        Ok(shim) => shim,
-        Err(missing) => return skip("power failures during a recovery", &missing),
-    };
+    let shim = Shim::build();
     let (mut cluster, mut writers) = (prepare(1), writers());
     let node = cluster.node(0);
     let data = node.data_directory().display().to_string();

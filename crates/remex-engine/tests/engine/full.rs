@@ -18,20 +18,15 @@ struct TinyDisk {
 }
 
 impl TinyDisk {
-    /// Returns `None` and prints a message if the test may not mount file systems.
-    #[expect(clippy::explicit_write, reason = "the test harness captures the output of macros")]
-    fn mount(bytes: u64) -> Option<Self> {
+    fn mount(bytes: u64) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let status = Command::new("mount")
+        let output = Command::new("mount")
             .args(["-t", "tmpfs", "-o", &format!("size={bytes}"), "tmpfs"])
             .arg(directory.path())
-            .output();
-        if status.is_ok_and(|output| output.status.success()) {
-            return Some(Self { directory });
-        }
-        writeln!(io::stderr(), "SKIPPED: a tmpfs cannot be mounted here (that takes root)")
+            .output()
             .unwrap();
-        None
+        assert!(output.status.success(), "cannot mount a tmpfs: {output:?}");
+        Self { directory }
     }
 
     fn path(&self) -> &Path {
@@ -98,8 +93,9 @@ fn values(engine: &LsmEngine) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn failed_run_on_full_disk_can_be_retried() {
-    let Some(disk) = TinyDisk::mount(4 << 20) else { return };
+    let disk = TinyDisk::mount(4 << 20);
     let directory = disk.path().join("engine");
     let engine = open(&directory).unwrap();
     ingest(&engine, &rows(0..500, 1));
@@ -128,8 +124,9 @@ fn failed_run_on_full_disk_can_be_retried() {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn failed_compaction_on_full_disk_can_be_retried() {
-    let Some(disk) = TinyDisk::mount(8 << 20) else { return };
+    let disk = TinyDisk::mount(8 << 20);
     let directory = disk.path().join("engine");
     let options = LsmOptions { table_bytes: 100_000, ..LsmOptions::default() };
     let engine = LsmEngine::open(&directory, options).unwrap();
@@ -155,9 +152,9 @@ fn failed_compaction_on_full_disk_can_be_retried() {
 
 /// Fills three quarters of a disk, deletes some keys and reclaims space. Returns the size of the
 /// engine before and after.
-fn reclaimed(deleted: impl Fn(u32) -> bool) -> Option<(u64, u64)> {
+fn reclaimed(deleted: impl Fn(u32) -> bool) -> (u64, u64) {
     const KEYS: u32 = 12_000;
-    let disk = TinyDisk::mount(16 << 20)?;
+    let disk = TinyDisk::mount(16 << 20);
     let options = LsmOptions { table_bytes: 500_000, pending_tables_max: 4, ..Default::default() };
     let engine = LsmEngine::open(&disk.path().join("engine"), options).unwrap();
     // Each write of the test also changes the first row of the engine and adds rows at its end, as
@@ -181,10 +178,11 @@ fn reclaimed(deleted: impl Fn(u32) -> bool) -> Option<(u64, u64)> {
     while engine.reclaim().unwrap() {}
     let left = 1 + 2_500 + (0..KEYS).filter(|key| !deleted(*key)).count();
     assert_eq!(values(&engine), vec![1; left]);
-    Some((before, engine.disk_bytes()))
+    (before, engine.disk_bytes())
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn reclaim_frees_space_of_deleted_rows() {
     let kinds: [(&str, &dyn Fn(u32) -> bool); 3] = [
         ("every third key", &|key| key % 3 == 0),
@@ -192,7 +190,7 @@ fn reclaim_frees_space_of_deleted_rows() {
         ("all keys", &|_| true),
     ];
     for (kind, deleted) in kinds {
-        let Some((before, after)) = reclaimed(deleted) else { return };
+        let (before, after) = reclaimed(deleted);
         let share = if kind == "all keys" { 100 } else { 30 };
         assert!((before - after) * 100 >= before * share / 100 * 99, "{kind}: {before} to {after}");
     }
@@ -240,11 +238,12 @@ fn reclaim_in_rounds(disk: &TinyDisk, key: impl Fn(&mut Rng, u32) -> u32) {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
 fn reclaim_frees_space_after_any_write_order() {
     let orders: [fn(&mut Rng, u32) -> u32; 3] =
         [|_, number| number, |rng, _| rng.u32(..), |rng, _| rng.u32(..20_000)];
     for order in orders {
-        let Some(disk) = TinyDisk::mount(20 << 20) else { return };
+        let disk = TinyDisk::mount(20 << 20);
         reclaim_in_rounds(&disk, order);
     }
 }

@@ -97,15 +97,9 @@ pub struct Shim {
 impl Shim {
     /// Compiles `shim.c` to a library.
     ///
-    /// # Errors
-    /// Returns the name of the missing program or operating system.
-    ///
     /// # Panics
-    /// Panics if the compiler reports an error.
-    pub fn build() -> Result<Self, String> {
-        if !cfg!(target_os = "linux") {
-            return Err("Linux".to_owned());
-        }
+    /// Panics if the compiler `cc` is missing or reports an error.
+    pub fn build() -> Self {
         let directory = tempfile::tempdir().expect("a test can create a temporary directory");
         let library = directory.path().join("shim.so");
         let source = directory.path().join("shim.c");
@@ -114,10 +108,10 @@ impl Shim {
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .args([&library, &source])
             .output()
-            .map_err(|error| format!("a C compiler called cc ({error})"))?;
+            .expect("the C compiler cc is installed");
         let messages = String::from_utf8_lossy(&compiler.stderr);
         assert!(compiler.status.success(), "cannot compile shim.c: {messages}");
-        Ok(Self { library, _directory: directory })
+        Self { library, _directory: directory }
     }
 
     /// Returns environment variables for a process with the data directory `root`. The library writes one line to `trace`

@@ -1,12 +1,11 @@
 //! Tests with Chromium: which requests a web page can send to a node.
 //!
-//! The tests need the program `chromium` on the `PATH`. Without `chromium` they are skipped, with a line on
-//! standard error. Only the test in `users` uses another address than loopback.
+//! The tests need the program `chromium` on the `PATH`. Only the test in `users` uses another address than
+//! loopback.
 
 mod site;
 mod users;
 
-use std::io::Write;
 use std::process::{Command, Stdio};
 
 use remex_testkit::cluster::TEST_TIMEOUT;
@@ -19,19 +18,6 @@ use site::Site;
 /// Host names of a node on 127.0.0.1. Chromium sends `Sec-Fetch-Site` only to the first two. The last name
 /// belongs to the owner of the page.
 const HOSTS: [&str; 5] = ["127.0.0.1", "localhost", "0.0.0.0", "[::ffff:127.0.0.1]", "evil.test"];
-
-/// Returns whether Chromium is installed. Reports a skipped test otherwise.
-fn has_browser(test: &str) -> bool {
-    let paths = std::env::var_os("PATH").unwrap_or_default();
-    let is_there = std::env::split_paths(&paths).any(|path| path.join("chromium").is_file());
-    if !is_there {
-        // The message is written directly to standard error, because the test harness hides the output of macros when a
-        // test passes.
-        let line = format!("browser: SKIPPED {test}: no program chromium on the PATH\n");
-        std::io::stderr().write_all(line.as_bytes()).unwrap();
-    }
-    is_there
-}
 
 /// Opens a URL in a new browser and waits until the page has loaded.
 fn open(sandbox: &mut Sandbox, url: &str) {
@@ -110,10 +96,8 @@ fn assert_untouched(node: &AllDialects) {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn page_of_another_site_cannot_read_or_write() {
-    if !has_browser("page_of_another_site_cannot_read_or_write") {
-        return;
-    }
     let mut sandbox = Sandbox::new();
     let node = AllDialects::start(&mut sandbox);
     node.write("native", "secret", "\"hidden\"");
@@ -130,10 +114,8 @@ fn page_of_another_site_cannot_read_or_write() {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn page_with_dns_rebinding_cannot_read_or_write() {
-    if !has_browser("page_with_dns_rebinding_cannot_read_or_write") {
-        return;
-    }
     let mut sandbox = Sandbox::new();
     let node = AllDialects::start(&mut sandbox);
     node.write("native", "secret", "\"hidden\"");
@@ -144,10 +126,8 @@ fn page_with_dns_rebinding_cannot_read_or_write() {
 }
 
 #[test]
+#[ignore = "needs chromium"]
 fn page_of_the_node_can_read_and_write() {
-    if !has_browser("page_of_the_node_can_read_and_write") {
-        return;
-    }
     let mut sandbox = Sandbox::new();
     let node = AllDialects::start(&mut sandbox);
     node.write("native", "secret", "\"hidden\"");

@@ -1,6 +1,6 @@
 //! Web pages attack a node with users, over loopback and over another address of this machine.
 
-use std::net::{SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 
 use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::cluster::ports::free_address;
@@ -8,16 +8,13 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::{Site, open_with};
-use crate::dialects::{Sandbox, eventually, send_with};
+use crate::dialects::{Sandbox, eventually, own_ip, send_with};
 
 #[test]
-#[ignore = "needs chromium and a network interface; run: cargo xtask acceptance"]
+#[ignore = "needs chromium and a network interface"]
 fn users_stop_image_form_fetch_and_dns_rebinding() {
-    // Connecting a UDP socket sends nothing, but selects the address of an interface.
-    let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
-    socket.connect("198.51.100.1:9").unwrap();
     let (mut sandbox, [local, peer]) = (Sandbox::new(), [(); 2].map(|()| free_address().unwrap()));
-    let (port, ip) = (local.port(), socket.local_addr().unwrap().ip());
+    let (port, ip) = (local.port(), own_ip());
     let remote = SocketAddr::new(ip, port);
     let line = format!(
         "serve --listen 0.0.0.0:{port} --peer-listen {peer} --dialect tailfeather --allow-get-writes tailfeather"

@@ -8,7 +8,7 @@ use std::process::Command;
 use anyhow::{Context, bail, ensure};
 
 use crate::tidy::{self, Tree};
-use crate::{mutations, rehearse, texts};
+use crate::{mutations, rehearse};
 
 /// Golden tests rewrite their expected output if this environment variable is set.
 pub const GOLDEN_VARIABLE: &str = "REMEX_GOLDEN";
@@ -173,16 +173,6 @@ pub fn mutations(count: &str, seeds: &str) -> anyhow::Result<()> {
     let measured = mutations::run(&source, &folder.join("target"), count, seeds);
     run("git", &["worktree", "remove", "--force", &path], &[])?;
     measured
-}
-
-/// Prints random texts of the repository, and then the files that contain them.
-///
-/// # Errors
-/// Fails if `count` is not a number, or a file cannot be read.
-pub fn texts(count: &str) -> anyhow::Result<()> {
-    let (list, sources) = texts::sample(&Tree::read(&root())?, count.parse()?);
-    print_heading("Explain each text in your own words")?;
-    write!(std::io::stdout(), "{list}\n# Sources\n\n{sources}").context("cannot print the texts")
 }
 
 /// Checks the repository with [`tidy::check`].

@@ -7,7 +7,6 @@
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
 //! - [`freeze`]: records the API, the programs and the data of a release
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
-//! - [`texts`]: selects random texts, to test how clear they are
 //!
 //! Only two of these commands change files of the working tree: `fix-all` applies automatic fixes,
 //! and `golden` rewrites the expected output of tests.
@@ -17,5 +16,4 @@ pub mod freeze;
 pub mod mutations;
 pub mod packages;
 pub mod rehearse;
-pub mod texts;
 pub mod tidy;

@@ -21,7 +21,6 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
   rehearse [--binary F] test deploy/kubernetes with local processes; needs Linux and root
-  texts [--sample N]    print N random texts without their code, to test how clear they are
   tidy                  check the rules of this repository";
 
 fn main() -> anyhow::Result<()> {
@@ -46,8 +45,6 @@ fn main() -> anyhow::Result<()> {
         ["packages"] => packages::check(&commands::root()),
         ["rehearse"] => commands::rehearse(None),
         ["rehearse", "--binary", program] => commands::rehearse(Some(program)),
-        ["texts"] => commands::texts("100"),
-        ["texts", "--sample", count] => commands::texts(count),
         ["tidy"] => commands::tidy(),
         _ => bail!("{USAGE}"),
     }

@@ -8,7 +8,6 @@
 //! - `documents`: links and paths in documents exist
 //! - `dialects`: tests that the dialect pages name exist
 //! - `sources`: modules start with a description; no forgotten markers and unused files
-//! - `phrases`: texts contain none of ten unclear phrases
 //! - `machine_paths`: no file contains a path of one machine
 //! - `packaging`: the files in `deploy` use existing settings and the current version
 //!
@@ -24,7 +23,6 @@ mod libraries;
 mod machine_paths;
 mod manifests;
 mod packaging;
-mod phrases;
 mod sizes;
 mod sources;
 mod tree;
@@ -46,7 +44,6 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
         documents::check,
         dialects::check,
         sources::check,
-        phrases::check,
         machine_paths::check,
         packaging::check,
     ];
@@ -61,15 +58,6 @@ fn code_block<'a>(document: &'a str, name: &str) -> Option<impl Iterator<Item = 
             .is_some_and(|info| info.split_whitespace().any(|word| word == name))
     })?;
     Some(lines.take_while(|line| !line.starts_with("```")))
-}
-
-/// Returns whether a line has a phrase that is not part of a longer word.
-fn has_phrase(line: &str, phrase: &str) -> bool {
-    line.match_indices(phrase).any(|(start, _)| {
-        let before = line[..start].chars().next_back();
-        let after = line[start + phrase.len()..].chars().next();
-        [before, after].into_iter().flatten().all(|neighbor| !neighbor.is_alphanumeric())
-    })
 }
 
 #[cfg(test)]

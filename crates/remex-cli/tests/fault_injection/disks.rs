@@ -21,12 +21,7 @@ pub(crate) struct Mount {
 
 impl Mount {
     /// Creates and mounts a file system. The image file of an ext4 file system is created in the directory `beside`.
-    pub(crate) fn make(
-        kind: Kind,
-        mebibytes: u64,
-        path: &Path,
-        beside: &Path,
-    ) -> Self {
+    pub(crate) fn make(kind: Kind, mebibytes: u64, path: &Path, beside: &Path) -> Self {
         fs::create_dir_all(path).unwrap();
         match kind {
             Kind::Tmpfs => {

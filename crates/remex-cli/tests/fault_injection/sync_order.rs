@@ -14,7 +14,7 @@ use remex_testkit::cluster::{Cluster, Deadline};
 use remex_testkit::shim::{Plan, Shim, Trace};
 
 use crate::fault_injection::run::prepare;
-use crate::fault_injection::settings::{binary};
+use crate::fault_injection::settings::binary;
 
 /// Runs `remex`. Returns the arguments, followed by one line for each sync and rename below `root`.
 fn record(shim: &Shim, cluster: &Cluster, root: &Path, arguments: &str) -> String {

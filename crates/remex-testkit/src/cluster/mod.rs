@@ -11,6 +11,7 @@ mod nodes;
 mod peer_network;
 pub mod ports;
 mod process;
+mod signals;
 
 pub use deadline::Deadline;
 pub use node::Node;

@@ -45,11 +45,13 @@ impl Process {
         Self::launch(command, logs)
     }
 
-    /// Starts a command. Removes all `REMEX_*` variables that the command does not set.
+    /// Starts a command. Removes all `REMEX_*` variables that the command does not set. The process does not inherit
+    /// ignored signals from the test run.
     ///
     /// # Errors
     /// See [`Process::start`].
     pub fn launch(mut command: Command, logs: &Logs) -> anyhow::Result<Self> {
+        super::signals::stop_inheritance();
         for (name, _) in std::env::vars_os() {
             let is_set = command.get_envs().any(|(other, _)| other == name);
             if !is_set && name.to_string_lossy().starts_with("REMEX_") {

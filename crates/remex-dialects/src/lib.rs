@@ -2,7 +2,7 @@
 //!
 //! Each imitated store has a folder with its API (the dialect) and its command line. A dialect converts a
 //! request to the types of `remex-model`, calls the ports, and converts the result to a response. It has
-//! no state. `remex-http` listens, and checks the requests first ([`remex_http::mount`]).
+//! no state. The server listens, checks each request, and gives its handler a `Call` ([`remex_http::mount`]).
 //!
 //! Invariant: a dialect does not import another dialect. To remove a dialect, delete its folder, its `mod`
 //! line here and its line in `registry`.

@@ -1,15 +1,13 @@
 //! Configuration of an HTTP server.
 
-use std::fmt;
 use std::sync::Arc;
-use std::time::Instant;
 
-use remex_model::{Admin, ResultFuture, Service};
-use remex_tls::ClientTls;
-use tokio::net::TcpStream;
+use remex_model::{Admin, Service};
+use remex_server::{NonHttpProtocol, ServerTls};
 
-use crate::protocol::Protocol;
-use crate::tls::ServerTls;
+use crate::log_control::LogControl;
+use crate::mount::Protocol;
+use crate::mount::state::PeerLookup;
 
 /// The node that an HTTP server belongs to, and the options of the server.
 #[derive(Clone, Debug)]
@@ -49,35 +47,6 @@ impl ServerConfig {
     }
 }
 
-/// Returns the peer address (`host:port`) of the node that serves clients at a URL.
-///
-/// # Errors
-/// [`NotReady`](remex_model::ErrorCode::NotReady) if no server responds until the deadline. Another code if the
-/// server at the URL is not a node.
-pub type PeerLookup =
-    fn(url: String, tls: Option<ClientTls>, deadline: Instant) -> ResultFuture<'static, String>;
-
-/// A protocol other than HTTP on the same port.
-pub trait NonHttpProtocol: fmt::Debug + Send + Sync + 'static {
-    /// Returns whether a connection with these first bytes uses this protocol. `None` if more bytes are needed
-    /// to decide; 32 bytes must be enough.
-    fn matches(&self, first: &[u8]) -> Option<bool>;
-    /// Accepts a connection. No byte of it has been read.
-    fn accept(&self, stream: TcpStream);
-}
-
-/// Reads and changes the log filter of the program.
-pub trait LogControl: fmt::Debug + Send + Sync + 'static {
-    /// Returns the current filter: a level such as `info`, or levels for single crates such as
-    /// `info,remex_http=debug`.
-    fn filter(&self) -> String;
-    /// Changes the filter.
-    ///
-    /// # Errors
-    /// Returns the reason why the filter is invalid, such as "the log level must be …".
-    fn set_filter(&self, filter: &str) -> Result<(), String>;
-}
-
 /// Options of an HTTP server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -105,8 +74,7 @@ pub struct Options {
     pub memory_bytes_max: usize,
     /// Maximum number of streams, such as watches. The server rejects further streams.
     pub streams_max: usize,
-    /// Additional host names of this node. A request over loopback must have a known host name: see
-    /// `layers::access`.
+    /// Additional host names of this node. A request over loopback must have a known host name.
     pub allow_hosts: Vec<String>,
     /// Protocols whose GET requests may write while users are enabled.
     pub allow_get_writes: Vec<&'static Protocol>,
@@ -115,41 +83,20 @@ pub struct Options {
     pub on_request: Vec<&'static Protocol>,
 }
 
-/// Number of open files that clients cannot use. The node needs them for its data, its peers and health checks.
-const RESERVED_FILES: usize = 1024;
-
-impl Options {
-    /// Lowers the limits for connections and streams if the process cannot open enough files for them.
-    pub(crate) fn limit_to_open_files(&mut self, files_max: u64) {
-        let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
-        let for_clients = files_max - RESERVED_FILES.min(files_max / 2);
-        if self.connections_max.saturating_add(self.streams_max) <= for_clients {
-            return;
-        }
-        self.streams_max = self.streams_max.min(for_clients / 3 * 2);
-        self.connections_max = self.connections_max.min(for_clients - self.streams_max);
-        tracing::info!(
-            open_files = files_max,
-            connections = self.connections_max,
-            watches = self.streams_max,
-            "this node accepts fewer connections than usual, because its limit for open files (`ulimit -n`) is low"
-        );
-    }
-}
-
 impl Default for Options {
     fn default() -> Self {
+        let server = remex_server::Options::default();
         Self {
-            request_timeout_ms: 5_000,
+            request_timeout_ms: server.request_timeout_ms,
             change_timeout_ms: 30_000,
             snapshot_timeout_ms: 600_000,
             snapshots_max: 4,
-            head_timeout_ms: 10_000,
-            idle_timeout_ms: 60_000,
-            drain_timeout_ms: 6_000,
-            connections_max: 10_000,
-            memory_bytes_max: 256 * 1024 * 1024,
-            streams_max: 10_000,
+            head_timeout_ms: server.head_timeout_ms,
+            idle_timeout_ms: server.idle_timeout_ms,
+            drain_timeout_ms: server.drain_timeout_ms,
+            connections_max: server.connections_max,
+            memory_bytes_max: server.memory_bytes_max,
+            streams_max: server.streams_max,
             allow_hosts: Vec::new(),
             allow_get_writes: Vec::new(),
             on_request: Vec::new(),

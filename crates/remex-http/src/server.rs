@@ -1,39 +1,20 @@
-//! The server: its listeners, the accept loop, and the shutdown.
+//! Mounts the protocols of a node on a server.
 
-use std::future::poll_fn;
 use std::io;
-use std::net::IpAddr;
-use std::pin::pin;
 use std::sync::Arc;
-use std::task::Poll;
 use std::time::Duration;
 
-use hyper_util::server::graceful::GracefulShutdown;
-use rustix::net::sockopt;
-use rustix::process::{Resource, getrlimit};
-use tokio::net::{TcpListener, TcpStream};
-use tokio::time::Instant;
+use axum::Router;
+use remex_ops::lock::QueueReader;
+use remex_server::{Protocols, Server};
+use tokio::net::TcpListener;
+use tokio::sync::Semaphore;
 
-use crate::activity::Activity;
-use crate::config::ServerConfig;
-use crate::connection::Connections;
-use crate::connections::OpenConnections;
-use crate::dispatch::Dispatch;
-use crate::protocol::Protocol;
-use crate::state::ServerState;
-
-/// Pause after a failed accept, for example without a free file descriptor.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-
-/// Maximum number of connections that the server has not accepted yet. The operating system may have a lower limit.
-const BACKLOG: i32 = 4096;
-
-/// TCP keepalive: idle time before the first probe.
-const PROBE_AFTER: Duration = Duration::from_secs(60);
-/// TCP keepalive: time between two probes.
-const PROBE_PAUSE: Duration = Duration::from_secs(10);
-/// TCP keepalive: number of unanswered probes that closes the connection.
-const PROBES: u32 = 6;
+use crate::config::{Options, ServerConfig};
+use crate::mount::adapter::Adapter;
+use crate::mount::{Availability, Protocol, ServerState};
+use crate::native::{Native, NativeState};
+use crate::route::Route;
 
 /// A listening socket and its protocol.
 #[derive(Debug)]
@@ -54,7 +35,7 @@ impl From<TcpListener> for Listener {
 
 /// Serves requests on all `listeners` until `shutdown` is ready. Then the server closes the listeners and the idle
 /// connections, and completes the requests in progress. Returns after the last request, or after
-/// [`Options::drain_timeout_ms`](crate::Options::drain_timeout_ms).
+/// [`Options::drain_timeout_ms`].
 ///
 /// Drop the future to close all connections at once.
 ///
@@ -63,115 +44,109 @@ impl From<TcpListener> for Listener {
 /// continues.
 pub async fn serve(
     listeners: impl IntoIterator<Item = Listener>,
-    mut config: ServerConfig,
+    config: ServerConfig,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<()> {
-    if let Some(files_max) = getrlimit(Resource::Nofile).current {
-        config.options.limit_to_open_files(files_max);
-    }
-    let shared = Arc::new(ServerState::new(config));
-    let mut sockets: Vec<Socket> =
-        listeners.into_iter().map(|listener| open(listener, &shared)).collect();
-    let settings = Arc::new(Connections::new(&shared.options));
-    let graceful = GracefulShutdown::new();
-    let mut connections = OpenConnections::new(shared.options.connections_max);
-    let mut shutdown = pin!(shutdown);
-    let mut paused_until = None;
-    loop {
-        tokio::select! {
-            biased;
-            () = &mut shutdown => break,
-            Some(()) = connections.ended() => {}
-            () = shared.memory.exhausted() => connections.close_slowest_client(),
-            (stream, address, dispatch) = accept(&mut sockets, &mut paused_until), if connections.can_accept() => {
-                let admission = connections.admit(address, shared.streams.connections());
-                let activity = Arc::new(Activity::new(admission, shared.memory.of_connection()));
-                let (settings, watcher) = (Arc::clone(&settings), graceful.watcher());
-                connections.spawn(address, Arc::clone(&activity), async move {
-                    settings.serve(stream, dispatch, activity, watcher).await;
-                });
-            }
+    serve_with(listeners, config, |_server| Vec::new(), shutdown).await
+}
+
+/// Like [`serve`], but the client port also serves the protocols that `protocols` creates. Unlike a [`Protocol`], they
+/// have their own credentials, timeouts and error format.
+///
+/// # Errors
+/// See [`serve`].
+pub async fn serve_with(
+    listeners: impl IntoIterator<Item = Listener>,
+    config: ServerConfig,
+    protocols: impl FnOnce(&Arc<Server>) -> Vec<Arc<dyn remex_server::Protocol>>,
+    shutdown: impl Future<Output = ()> + Send + 'static,
+) -> io::Result<()> {
+    let mut server_config = server_config(&config);
+    server_config.options.limit_to_open_files();
+    let server = Server::new(server_config);
+    let state = server_state(&server, &config);
+    let native = Native::new(native_state(&server, &config));
+    let client_port = client_port(native, &state, &config);
+    let client_port = protocols(&server).into_iter().fold(client_port, Protocols::and);
+    let mount = |Listener { socket, protocol }| match protocol {
+        Some(protocol) => {
+            let adapter = Adapter::on_own_port(protocol, &state);
+            remex_server::Listener::new(socket, Protocols::new(Arc::new(adapter)))
         }
-    }
-    drop(sockets);
-    shared.start_draining();
-    let drain_timeout = Duration::from_millis(shared.options.drain_timeout_ms);
-    if tokio::time::timeout(drain_timeout, graceful.shutdown()).await.is_err() {
-        let count = connections.count();
-        tracing::warn!(
-            count,
-            "closing client connections with unfinished requests, because the time to stop is over"
-        );
-    }
-    connections.close_all().await;
+        None => {
+            let mut listener = remex_server::Listener::new(socket, client_port.clone());
+            listener.non_http.clone_from(&config.non_http);
+            listener
+        }
+    };
+    let listeners: Vec<_> = listeners.into_iter().map(mount).collect();
+    remex_server::serve(server, listeners, shutdown).await;
     Ok(())
 }
 
-/// A listening socket with the handler of its requests.
-type Socket = (TcpListener, Arc<Dispatch>);
-
-fn open(listener: Listener, shared: &Arc<ServerState>) -> Socket {
-    let Listener { socket, protocol } = listener;
-    if let Err(error) = set_keepalive(&socket) {
-        tracing::warn!(%error, "cannot turn on TCP keepalive; streams of disconnected clients may stay open");
-    }
-    if let Err(error) = rustix::net::listen(&socket, BACKLOG) {
-        tracing::warn!(%error, "cannot raise the limit of waiting TCP connections; clients may be refused when many connect at once");
-    }
-    (socket, Arc::new(Dispatch::new(Arc::clone(shared), protocol)))
+/// Returns all routes of the client port, including the checks of every request, as one router. Use it to serve Remex
+/// in the HTTP server of another program.
+///
+/// The router does not know whether a connection came over loopback, so it always rejects unknown host names. Add
+/// the host names to [`Options::allow_hosts`].
+pub fn router(config: ServerConfig) -> Router {
+    let server = Server::new(server_config(&config));
+    let native = Native::in_router(native_state(&server, &config));
+    let protocols = client_port(native, &server_state(&server, &config), &config);
+    remex_server::router(server, protocols)
 }
 
-/// Turns on TCP keepalive, which closes connections of clients that no longer exist. Accepted sockets inherit the
-/// settings.
-fn set_keepalive(socket: &TcpListener) -> io::Result<()> {
-    sockopt::set_tcp_keepidle(socket, PROBE_AFTER)?;
-    sockopt::set_tcp_keepintvl(socket, PROBE_PAUSE)?;
-    sockopt::set_tcp_keepcnt(socket, PROBES)?;
-    sockopt::set_socket_keepalive(socket, true)?;
-    Ok(())
+fn client_port(native: Native, state: &Arc<ServerState>, config: &ServerConfig) -> Protocols {
+    let others = config.protocols.iter().filter(|it| it.availability != Availability::OwnPort);
+    others.fold(Protocols::new(Arc::new(native)), |protocols, protocol| {
+        protocols.and(Arc::new(Adapter::on_client_port(protocol, state)))
+    })
 }
 
-/// Returns the next connection to any of the sockets. The pause after an error continues if the call is cancelled.
-async fn accept(
-    sockets: &mut [Socket],
-    paused_until: &mut Option<Instant>,
-) -> (TcpStream, IpAddr, Arc<Dispatch>) {
-    loop {
-        if let Some(end) = *paused_until {
-            tokio::time::sleep_until(end).await;
-            *paused_until = None;
-        }
-        let (position, accepted) = poll_fn(|context| {
-            for (position, (socket, _)) in sockets.iter().enumerate() {
-                if let Poll::Ready(accepted) = socket.poll_accept(context) {
-                    return Poll::Ready((position, accepted));
-                }
-            }
-            Poll::Pending
-        })
-        .await;
-        let dispatch = Arc::clone(&sockets[position].1);
-        // The next call checks the listeners in another order, so that a busy listener does not block the others.
-        sockets.rotate_left(position + 1);
-        match accepted {
-            Ok((stream, peer)) => {
-                if let Err(error) = stream.set_nodelay(true) {
-                    tracing::debug!(%error, %peer, "cannot set TCP_NODELAY, so small responses may be delayed");
-                }
-                return (stream, peer.ip().to_canonical(), dispatch);
-            }
-            Err(error) if is_closed_by_client(&error) => {
-                tracing::debug!(%error, "client closed its connection before it was accepted");
-            }
-            Err(error) => {
-                tracing::warn!(%error, "cannot accept client connections, retrying");
-                *paused_until = Some(Instant::now() + ACCEPT_PAUSE);
-            }
-        }
+fn server_config(config: &ServerConfig) -> remex_server::Config {
+    let mut server =
+        remex_server::Config::new(Arc::clone(&config.service), Arc::clone(&config.admin));
+    server.tls.clone_from(&config.tls);
+    server.labels = Route::ALL.map(Route::label).into();
+    let (from, to) = (&config.options, &mut server.options);
+    to.request_timeout_ms = from.request_timeout_ms;
+    to.head_timeout_ms = from.head_timeout_ms;
+    to.idle_timeout_ms = from.idle_timeout_ms;
+    to.drain_timeout_ms = from.drain_timeout_ms;
+    to.connections_max = from.connections_max;
+    to.memory_bytes_max = from.memory_bytes_max;
+    to.streams_max = from.streams_max;
+    to.allow_hosts.clone_from(&from.allow_hosts);
+    to.allow_get_writes = names(&from.allow_get_writes);
+    server
+}
+
+fn server_state(server: &Arc<Server>, config: &ServerConfig) -> Arc<ServerState> {
+    Arc::new(ServerState {
+        service: Arc::clone(&config.service),
+        admin: Arc::clone(&config.admin),
+        peer_lookup: config.peer_lookup,
+        server: Arc::clone(server),
+        change_timeout: Duration::from_millis(config.options.change_timeout_ms),
+        protocols: names(&config.protocols),
+        on_request: names(&config.options.on_request),
+    })
+}
+
+fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
+    let Options { change_timeout_ms, snapshot_timeout_ms, snapshots_max, .. } = config.options;
+    NativeState {
+        server: Arc::clone(server),
+        logs: config.logs.clone(),
+        change_timeout: Duration::from_millis(change_timeout_ms),
+        snapshot_timeout: Duration::from_millis(snapshot_timeout_ms),
+        snapshots_max,
+        snapshots: Arc::new(Semaphore::new(snapshots_max)),
+        watches: Arc::default(),
+        lock_queues: QueueReader::default(),
     }
 }
 
-fn is_closed_by_client(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
+fn names(protocols: &[&Protocol]) -> Vec<&'static str> {
+    protocols.iter().map(|protocol| protocol.name).collect()
 }

@@ -39,6 +39,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         libraries: &["tokio"],
         crates: &[
             "remex",
+            "remex-server",
             "remex-http",
             "remex-dialects",
             "remex-ops",
@@ -52,7 +53,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
     },
     LibraryRule {
         libraries: &["axum"],
-        crates: &["remex-http", "remex-dialects"],
+        crates: &["remex-server", "remex-http", "remex-dialects"],
         allowed_in_tests: true,
         reason: "the node knows nothing of HTTP",
     },

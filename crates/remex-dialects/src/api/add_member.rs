@@ -1,6 +1,6 @@
 //! Adds a node to the cluster.
 
-use remex_http::mount::{ServerState, change_members};
+use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
 /// The leader must have heard from a new member within this many milliseconds.
@@ -12,17 +12,19 @@ const SILENCE_MS_MAX: u64 = 2_000;
 /// stores send their next request to the new node.
 pub(crate) async fn add_member(
     server: &ServerState,
+    call: &Call,
     peer_address: String,
     name: Option<String>,
 ) -> Result<(), Error> {
     let allow_pending = name.is_some();
     let action = MemberAction::Add { peer_address, name, role: MemberRole::Voter, allow_pending };
-    let member = change_members(server, action, server.change_deadline()).await?;
+    let deadline = call.deadline_in(server.change_timeout());
+    let member = server.change_members(call, action, deadline).await?;
     if member.role == MemberRole::Voter {
         return Ok(());
     }
     let action = MemberAction::Promote(member.id.to_string());
-    if let Err(error) = change_members(server, action, server.deadline()).await {
+    if let Err(error) = server.change_members(call, action, call.deadline()).await {
         check_contact(server, &member)?;
         tracing::debug!(member = %member.name, %error, "new member is still a learner, and becomes a voter after it has caught up");
     }

@@ -13,12 +13,12 @@ mod value;
 
 pub(crate) use add_member::add_member;
 pub(crate) use remex_http::mount::{
-    authorize, change_members, error_text, final_error, final_response, get, indent,
-    is_addressed_to, peer_address, retry_after, status_of, within, write, write_all,
+    error_text, final_error, final_response, indent, is_addressed_to, peer_address, retry_after,
+    status_of, within,
 };
 pub(crate) use request::{
-    consistency, delete, invalid_json, key, key_in_path, members, parameter, parameter_text, put,
-    read_body, write_body,
+    consistency, delete, get, invalid_json, key, key_in_path, members, parameter, parameter_text,
+    put, read_body, write_body,
 };
 pub(crate) use response::{
     error_status, method_not_allowed, plain_error, plain_json, plain_status,

@@ -6,47 +6,54 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http::StatusCode;
-use remex_http::mount::{PlusSign, ServerState, decode, key_text, read, write_all};
-use remex_model::{Consistency, Error, ErrorCode, Key, Limits, Write};
+use remex_http::mount::{Call, PlusSign, decode, key_text, read};
+use remex_model::{
+    Consistency, Error, ErrorCode, Get, GetResponse, Key, Limits, ReadOptions, Write,
+};
 use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
-use super::plain_status;
+use super::response::plain_status;
 
 /// Maximum size of a JSON body without its key and value, in bytes.
 const JSON_BYTES: usize = 4 * 1024;
 
 /// Reads a body of at most `bytes_max` bytes.
-pub(crate) async fn read_body(
-    server: &ServerState,
-    body: Body,
-    bytes_max: usize,
-) -> Result<Bytes, Error> {
+pub(crate) async fn read_body(call: &Call, body: Body, bytes_max: usize) -> Result<Bytes, Error> {
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("send shorter values, or fewer keys in one request")
     };
-    read(body, bytes_max, server.deadline(), too_large).await
+    read(body, bytes_max, call.deadline(), too_large).await
 }
 
 /// Reads a body, and atomically applies the writes that `convert` returns for it. Returns an empty response.
 pub(crate) async fn write_body(
-    server: &ServerState,
+    call: &Call,
     body: Body,
     convert: fn(&[u8]) -> Result<Vec<Write>, Error>,
 ) -> Result<Response, Error> {
-    let bytes_max = body_bytes_max(&server.service.limits());
-    let writes = convert(&read_body(server, body, bytes_max).await?)?;
+    let bytes_max = body_bytes_max(&call.service().limits());
+    let writes = convert(&read_body(call, body, bytes_max).await?)?;
     if !writes.is_empty() {
-        write_all(server, writes).await?;
+        call.write_all(writes).await?;
     }
     Ok(plain_status(StatusCode::OK))
 }
 
+/// Reads a key at the newest revision.
+pub(crate) async fn get(
+    call: &Call,
+    key: Key,
+    consistency: Consistency,
+) -> Result<GetResponse, Error> {
+    call.get(Get { key, options: ReadOptions::default() }, consistency).await
+}
+
 /// Deletes a key. Returns an empty response.
-pub(crate) async fn delete(server: &ServerState, key: Key) -> Result<Response, Error> {
-    write_all(server, vec![Write::Delete { key }]).await?;
+pub(crate) async fn delete(call: &Call, key: Key) -> Result<Response, Error> {
+    call.write_all(vec![Write::Delete { key }]).await?;
     Ok(plain_status(StatusCode::OK))
 }
 

@@ -5,7 +5,7 @@
 //! - If the node at the new address has another name than the request, `/join` removes no member.
 //! - If the member to replace still runs, `/join` removes it only if another node responds at the new address.
 
-use remex_http::mount::ServerState;
+use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
 use super::convert::JoiningNode;
@@ -15,9 +15,13 @@ use crate::api;
 const RUNNING_MS: u64 = 3_000;
 
 /// Makes a node a member. Waits until the node votes, but not after the deadline of the request.
-pub(crate) async fn join(server: &ServerState, node: &JoiningNode) -> Result<(), Error> {
+pub(crate) async fn join(
+    server: &ServerState,
+    call: &Call,
+    node: &JoiningNode,
+) -> Result<(), Error> {
     let JoiningNode { name, address } = node;
-    let add = || api::add_member(server, address.clone(), Some(name.clone()));
+    let add = || api::add_member(server, call, address.clone(), Some(name.clone()));
     let has_only_name =
         |member: &MemberView| member.name == *name && member.peer_address != *address;
     let has_only_address =
@@ -30,7 +34,7 @@ pub(crate) async fn join(server: &ServerState, node: &JoiningNode) -> Result<(),
             // Another member has the address of the new member. That member cannot run there any more, so it is
             // removed.
             old.retain(has_only_address);
-            return remove(server, &old).await.map_err(|error| {
+            return remove(server, call, &old).await.map_err(|error| {
                 let detail = format!("{name} has joined the cluster, but {}", error.detail);
                 Error { detail, ..error }
             });
@@ -47,13 +51,13 @@ pub(crate) async fn join(server: &ServerState, node: &JoiningNode) -> Result<(),
         has_only_name(member) && member.id != me && silence_ms < RUNNING_MS
     };
     if let Some(MemberView { peer_address, .. }) = old.iter().find(is_running)
-        && !answers(server, node).await
+        && !answers(server, call, node).await
     {
         let detail = format!("{name} runs at {peer_address}, and no node answers at {address}");
         let hint = "check `addr`, start the node at that address first, or stop the old node";
         return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).retry_after(1_000));
     }
-    remove(server, &old).await?;
+    remove(server, call, &old).await?;
     add().await.map_err(|error| {
         let names: Vec<&str> = old.iter().map(|member| member.name.as_str()).collect();
         let detail = format!("{} was removed, but {}", names.join(" and "), error.detail);
@@ -62,7 +66,7 @@ pub(crate) async fn join(server: &ServerState, node: &JoiningNode) -> Result<(),
 }
 
 /// Returns whether a node answers at the address.
-async fn answers(server: &ServerState, node: &JoiningNode) -> bool {
+async fn answers(server: &ServerState, call: &Call, node: &JoiningNode) -> bool {
     let action = MemberAction::Add {
         peer_address: node.address.clone(),
         name: Some(node.name.clone()),
@@ -70,13 +74,13 @@ async fn answers(server: &ServerState, node: &JoiningNode) -> bool {
         // If no node responds at the new address, adding the member fails with `NotReady`.
         allow_pending: false,
     };
-    let result = api::change_members(server, action, server.deadline()).await;
+    let result = server.change_members(call, action, call.deadline()).await;
     !matches!(result, Err(error) if error.code == ErrorCode::NotReady)
 }
 
 /// Removes members one after the other. Refuses to remove this node, which would exit before it could
 /// respond.
-async fn remove(server: &ServerState, members: &[MemberView]) -> Result<(), Error> {
+async fn remove(server: &ServerState, call: &Call, members: &[MemberView]) -> Result<(), Error> {
     let me = server.admin.node().id;
     if let Some(member) = members.iter().find(|member| member.id == me) {
         let detail =
@@ -86,7 +90,8 @@ async fn remove(server: &ServerState, members: &[MemberView]) -> Result<(), Erro
     }
     for (index, member) in members.iter().enumerate() {
         let action = MemberAction::Remove(member.id.to_string());
-        match api::change_members(server, action, server.change_deadline()).await {
+        let deadline = call.deadline_in(server.change_timeout());
+        match server.change_members(call, action, deadline).await {
             Ok(_) => {}
             Err(error) if error.code == ErrorCode::MemberNotFound => {}
             Err(error) => {

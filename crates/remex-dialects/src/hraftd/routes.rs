@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use axum::{Extension, Router};
 use http::{Method, StatusCode, Uri};
-use remex_http::mount::{Availability, Protocol, Route, ServerState};
+use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::{Error, ErrorCode};
 
 use super::{convert, join};
@@ -66,18 +66,22 @@ impl Target {
     }
 }
 
-async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Response {
+async fn respond(
+    State(server): State<Arc<ServerState>>,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> Response {
     let (parts, body) = request.into_parts();
     let (uri, target) = (&parts.uri, Target::of(parts.uri.path()));
     let result = match (target, parts.method) {
-        (Some(Target::Key), Method::GET) => get(&server, uri).await,
-        (Some(Target::Key), Method::POST) => api::write_body(&server, body, convert::pairs).await,
+        (Some(Target::Key), Method::GET) => get(&call, uri).await,
+        (Some(Target::Key), Method::POST) => api::write_body(&call, body, convert::pairs).await,
         (Some(Target::KeyInDirectory), Method::POST) => {
-            api::write_body(&server, body, convert::put).await
+            api::write_body(&call, body, convert::put).await
         }
-        (Some(Target::Key | Target::KeyInDirectory), Method::DELETE) => delete(&server, uri).await,
-        (Some(Target::Join), Method::POST) => join(&server, body, false).await,
-        (Some(Target::JoinInDirectory), Method::POST) => join(&server, body, true).await,
+        (Some(Target::Key | Target::KeyInDirectory), Method::DELETE) => delete(&call, uri).await,
+        (Some(Target::Join), Method::POST) => join(&server, &call, body, false).await,
+        (Some(Target::JoinInDirectory), Method::POST) => join(&server, &call, body, true).await,
         (Some(Target::Status), Method::GET) => {
             let status = convert::status(server.admin.node(), server.admin.cluster());
             Ok(api::plain_json(StatusCode::OK, &status))
@@ -100,24 +104,29 @@ fn failed(error: Error) -> Response {
     api::plain_error(api::error_status(error.code), "", error)
 }
 
-async fn get(server: &ServerState, uri: &Uri) -> Result<Response, Error> {
+async fn get(call: &Call, uri: &Uri) -> Result<Response, Error> {
     let key = convert::key(uri.path())?;
     let consistency = api::consistency(uri.query())?;
-    let read = api::get(server, key.clone(), consistency).await?;
+    let read = api::get(call, key.clone(), consistency).await?;
     Ok(api::plain_json(StatusCode::OK, &convert::pair(&key, read.record.as_ref())))
 }
 
-async fn delete(server: &ServerState, uri: &Uri) -> Result<Response, Error> {
-    api::delete(server, convert::key(uri.path())?).await
+async fn delete(call: &Call, uri: &Uri) -> Result<Response, Error> {
+    api::delete(call, convert::key(uri.path())?).await
 }
 
 /// Adds a node. A malformed request is an error. The status is 500 if the node cannot become a member.
-async fn join(server: &ServerState, body: Body, in_directory: bool) -> Result<Response, Error> {
-    let body = api::read_body(server, body, JOIN_BYTES_MAX).await?;
+async fn join(
+    server: &ServerState,
+    call: &Call,
+    body: Body,
+    in_directory: bool,
+) -> Result<Response, Error> {
+    let body = api::read_body(call, body, JOIN_BYTES_MAX).await?;
     let joined = if in_directory {
-        api::add_member(server, convert::address(&body)?, None).await
+        api::add_member(server, call, convert::address(&body)?, None).await
     } else {
-        join::join(server, &convert::joining_node(&body)?).await
+        join::join(server, call, &convert::joining_node(&body)?).await
     };
     Ok(match joined {
         Ok(()) => api::plain_status(StatusCode::OK),

@@ -1,14 +1,12 @@
 //! Serves `/v1/data` and `/v1/data/{key}`.
 
-use std::sync::Arc;
-
-use axum::Router;
-use axum::extract::{Request, State};
+use axum::extract::Request;
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
+use axum::{Extension, Router};
 use http::header::CONTENT_TYPE;
 use http::{Method, StatusCode};
-use remex_http::mount::{Availability, Protocol, Route, ServerState};
+use remex_http::mount::{Availability, Call, Protocol, Route};
 use remex_model::{Consistency, Effect, Error, ErrorCode, Retry};
 
 use super::convert;
@@ -33,21 +31,21 @@ fn route_of(path: &str) -> Option<Route> {
     (rest.is_empty() || rest.starts_with('/')).then_some(Route::Key)
 }
 
-async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Response {
+async fn respond(Extension(call): Extension<Call>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let result = match (parts.uri.path().strip_prefix("/v1/data/"), parts.method) {
-        (None, Method::POST) => api::write_body(&server, body, convert::put).await,
+        (None, Method::POST) => api::write_body(&call, body, convert::put).await,
         (None, _) => return api::method_not_allowed("POST", failed),
-        (Some(key), Method::GET | Method::HEAD) => get(&server, key).await,
-        (Some(key), Method::DELETE) => delete(&server, key).await,
+        (Some(key), Method::GET | Method::HEAD) => get(&call, key).await,
+        (Some(key), Method::DELETE) => delete(&call, key).await,
         (Some(_), _) => return api::method_not_allowed("GET, HEAD, DELETE", failed),
     };
     result.unwrap_or_else(failed)
 }
 
-async fn get(server: &ServerState, key: &str) -> Result<Response, Error> {
+async fn get(call: &Call, key: &str) -> Result<Response, Error> {
     let key = api::key_in_path(key)?;
-    let read = api::get(server, key.clone(), Consistency::Linearizable).await?;
+    let read = api::get(call, key.clone(), Consistency::Linearizable).await?;
     let Some(record) = read.record else {
         return Ok(api::plain_status(StatusCode::NOT_FOUND));
     };
@@ -55,8 +53,8 @@ async fn get(server: &ServerState, key: &str) -> Result<Response, Error> {
     Ok(api::final_response((headers, convert::pair(&key, &record.value)).into_response()))
 }
 
-async fn delete(server: &ServerState, key: &str) -> Result<Response, Error> {
-    api::delete(server, api::key_in_path(key)?).await
+async fn delete(call: &Call, key: &str) -> Result<Response, Error> {
+    api::delete(call, api::key_in_path(key)?).await
 }
 
 /// Returns the response to a request that failed. With status 500, the message asks the client to try again, as

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use axum::{Extension, Router};
 use http::{StatusCode, Uri};
-use remex_http::mount::{Availability, Protocol, Route, ServerState};
+use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::{Error, ErrorCode};
 use serde_json::json;
 
@@ -27,39 +27,48 @@ pub(crate) static PROTOCOL: Protocol = Protocol {
     example: |url| format!(r#"curl -X POST '{url}/set' -d '{{"key": "x", "value": "23"}}'"#),
 };
 
-async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Response {
+async fn respond(
+    State(server): State<Arc<ServerState>>,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> Response {
     let (parts, body) = request.into_parts();
-    let result = route(&server, &parts.uri, body).await;
+    let result = route(&server, &call, &parts.uri, body).await;
     result.unwrap_or_else(|error| failed(api::error_status(error.code), error))
 }
 
-async fn route(server: &ServerState, uri: &Uri, body: Body) -> Result<Response, Error> {
+async fn route(
+    server: &ServerState,
+    call: &Call,
+    uri: &Uri,
+    body: Body,
+) -> Result<Response, Error> {
     match uri.path() {
-        "/get" => get(server, uri.query()).await,
-        "/join" => Ok(join(server, uri.query()).await),
-        "/set" => api::write_body(server, body, convert::put).await,
-        "/del" => api::delete(server, convert::key(uri.query())?).await,
+        "/get" => get(call, uri.query()).await,
+        "/join" => Ok(join(server, call, uri.query()).await),
+        "/set" => api::write_body(call, body, convert::put).await,
+        "/del" => api::delete(call, convert::key(uri.query())?).await,
         other => Err(Error::new(ErrorCode::NotFound, format!("the path {other} does not exist"))
             .hint("the supported paths are /set, /get, /join and /del")),
     }
 }
 
-async fn get(server: &ServerState, query: Option<&str>) -> Result<Response, Error> {
+async fn get(call: &Call, query: Option<&str>) -> Result<Response, Error> {
     let (key, consistency) = (convert::key(query)?, api::consistency(query)?);
-    let record = api::get(server, key, consistency).await?.record;
+    let record = api::get(call, key, consistency).await?.record;
     let text = record.map(|record| api::value_text(&record.value)).unwrap_or_default();
     Ok(api::plain_json(StatusCode::OK, &json!({ "data": text })))
 }
 
 /// Adds a node. Only the leader does so, as in the imitated store, which responds to every failure with
 /// the same status.
-async fn join(server: &ServerState, query: Option<&str>) -> Response {
+async fn join(server: &ServerState, call: &Call, query: Option<&str>) -> Response {
     if server.admin.leader() != Some(server.admin.node().id) {
         return api::plain_json(StatusCode::BAD_REQUEST, &json!({ "error": "Not the leader" }));
     }
     let added = async {
         let (name, address) = convert::follower(query)?;
-        api::add_member(server, address, Some(name)).await
+        api::add_member(server, call, address, Some(name)).await
     };
     match added.await {
         Ok(()) => api::plain_status(StatusCode::OK),

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
+use axum::{Extension, Router};
 use http::header::CONTENT_TYPE;
 use http::{Method, StatusCode, Uri};
-use remex_http::mount::{Availability, Protocol, Route, ServerState, read};
+use remex_http::mount::{Availability, Call, Protocol, Route, ServerState, read};
 use remex_model::{Consistency, Error, ErrorCode, Limits, MemberAction, Value, Write};
 
 use super::convert;
@@ -26,14 +26,18 @@ pub(crate) static PROTOCOL: Protocol = Protocol {
 /// Longest URL of a peer, in bytes.
 const URL_BYTES_MAX: usize = 1024;
 
-async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Response {
+async fn respond(
+    State(server): State<Arc<ServerState>>,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> Response {
     let (parts, body) = request.into_parts();
     // `line` is the first line of an error response, as in the imitated store.
     let (result, line) = match parts.method {
-        Method::PUT => (put(&server, &parts.uri, body).await, "Failed on PUT"),
-        Method::GET => (get(&server, &parts.uri).await, "Failed to GET"),
-        Method::POST => (add(&server, &parts.uri, body).await, "Failed on POST"),
-        Method::DELETE => (remove(&server, &parts.uri).await, "Failed on DELETE"),
+        Method::PUT => (put(&call, &parts.uri, body).await, "Failed on PUT"),
+        Method::GET => (get(&call, &parts.uri).await, "Failed to GET"),
+        Method::POST => (add(&server, &call, &parts.uri, body).await, "Failed on POST"),
+        Method::DELETE => (remove(&server, &call, &parts.uri).await, "Failed on DELETE"),
         _ => {
             return api::method_not_allowed("PUT, GET, POST, DELETE", |error| {
                 failed("Method not allowed", error)
@@ -51,19 +55,19 @@ fn failed(line: &str, error: Error) -> Response {
     api::plain_error(status, line, error)
 }
 
-async fn put(server: &ServerState, uri: &Uri, body: Body) -> Result<Response, Error> {
+async fn put(call: &Call, uri: &Uri, body: Body) -> Result<Response, Error> {
     let key = convert::key(uri)?;
-    let bytes_max = server.service.limits().value_bytes_max;
+    let bytes_max = call.service().limits().value_bytes_max;
     let too_large = |length| Limits::value_too_large(length, bytes_max);
-    let body = read(body, bytes_max, server.deadline(), too_large).await?;
+    let body = read(body, bytes_max, call.deadline(), too_large).await?;
     let put = Write::Put { key, value: Value::raw(body), lease: 0 };
-    api::write_all(server, vec![put]).await?;
+    call.write_all(vec![put]).await?;
     Ok(api::plain_status(StatusCode::NO_CONTENT))
 }
 
-async fn get(server: &ServerState, uri: &Uri) -> Result<Response, Error> {
+async fn get(call: &Call, uri: &Uri) -> Result<Response, Error> {
     let key = convert::key(uri)?;
-    let read = api::get(server, key, Consistency::Stale).await?;
+    let read = api::get(call, key, Consistency::Stale).await?;
     let record = read.record.ok_or_else(|| {
         Error::new(ErrorCode::KeyNotFound, "the key does not exist")
             .hint("the key is everything after the first slash of the URL, including the query")
@@ -76,17 +80,18 @@ async fn get(server: &ServerState, uri: &Uri) -> Result<Response, Error> {
     Ok(api::final_response(([(CONTENT_TYPE, content_type)], value).into_response()))
 }
 
-async fn add(server: &ServerState, uri: &Uri, body: Body) -> Result<Response, Error> {
-    let body = api::read_body(server, body, URL_BYTES_MAX).await?;
+async fn add(server: &ServerState, call: &Call, uri: &Uri, body: Body) -> Result<Response, Error> {
+    let body = api::read_body(call, body, URL_BYTES_MAX).await?;
     let name = convert::node_name(uri)?;
-    api::add_member(server, convert::address(&body)?, Some(name)).await?;
+    api::add_member(server, call, convert::address(&body)?, Some(name)).await?;
     Ok(api::plain_status(StatusCode::NO_CONTENT))
 }
 
-async fn remove(server: &ServerState, uri: &Uri) -> Result<Response, Error> {
+async fn remove(server: &ServerState, call: &Call, uri: &Uri) -> Result<Response, Error> {
     let name = convert::node_name(uri)?;
     let action = MemberAction::Remove(name.clone());
-    match api::change_members(server, action, server.change_deadline()).await {
+    let deadline = call.deadline_in(server.change_timeout());
+    match server.change_members(call, action, deadline).await {
         // A retry is successful too: an earlier attempt of the client may have removed the node.
         Err(error) if error.code == ErrorCode::MemberNotFound => {
             tracing::info!(

@@ -6,10 +6,9 @@ use axum::response::{IntoResponse, Response};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, Method, StatusCode};
-use remex_http::mount::ServerState;
+use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, NodeId};
 
-use super::routes::{Call, PROTOCOL};
 use crate::api;
 
 /// Longest wait for a leader. An election takes less.
@@ -18,33 +17,35 @@ const LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Pause between two checks for a leader.
 const PAUSE: Duration = Duration::from_millis(20);
 
-impl Call<'_> {
-    /// Returns the redirect for a request that only the leader can serve. Returns `None` if this node can
-    /// serve the request: as the leader, or by forwarding the request inside the cluster.
-    ///
-    /// # Errors
-    /// Returns an error if this node does not know the leader of the cluster in time.
-    pub(super) async fn redirect(&self) -> Result<Option<Response>, Error> {
-        let Self { server, parts } = *self;
-        let leader = wait_for_leader(server).await?;
-        let own = server.admin.node();
-        // A client is redirected to the client port of the leader. The leader probably serves the TailFeather API there
-        // if this node does.
-        if leader == own.id || !server.serves(&PROTOCOL) {
-            return Ok(None);
-        }
-        let mut members = server.admin.cluster().members.into_iter();
-        let url = members.find(|member| member.id == leader).map(|member| member.client_url);
-        // Several nodes can share the URL of a load balancer, which would send the request here again.
-        let url = url.filter(|url| {
-            !url.is_empty() && *url != own.client_url && !api::is_addressed_to(parts, url)
-        });
-        Ok(url.and_then(|url| redirect(&url, parts)))
+/// Returns the redirect for a request that only the leader can serve. Returns `None` if this node can
+/// serve the request: as the leader, or by forwarding the request inside the cluster.
+///
+/// # Errors
+/// Returns an error if this node does not know the leader of the cluster in time.
+pub(super) async fn to_leader(
+    server: &ServerState,
+    call: &Call,
+    parts: &Parts,
+    is_on_client_port: bool,
+) -> Result<Option<Response>, Error> {
+    let leader = wait_for_leader(server, call).await?;
+    let own = server.admin.node();
+    // A client is redirected to the client port of the leader. The leader probably serves the TailFeather API there
+    // if this node does.
+    if leader == own.id || !is_on_client_port {
+        return Ok(None);
     }
+    let mut members = server.admin.cluster().members.into_iter();
+    let url = members.find(|member| member.id == leader).map(|member| member.client_url);
+    // Several nodes can share the URL of a load balancer, which would send the request here again.
+    let url = url.filter(|url| {
+        !url.is_empty() && *url != own.client_url && !api::is_addressed_to(parts, url)
+    });
+    Ok(url.and_then(|url| redirect(&url, parts)))
 }
 
-async fn wait_for_leader(server: &ServerState) -> Result<NodeId, Error> {
-    let until = server.deadline().min(Instant::now() + LEADER_TIMEOUT);
+async fn wait_for_leader(server: &ServerState, call: &Call) -> Result<NodeId, Error> {
+    let until = call.deadline().min(Instant::now() + LEADER_TIMEOUT);
     loop {
         if let Some(leader) = server.admin.leader() {
             return Ok(leader);

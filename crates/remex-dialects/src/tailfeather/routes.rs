@@ -4,14 +4,14 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use axum::Router;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::routing::any;
+use axum::{Extension, Router};
 use http::StatusCode;
 use http::request::Parts;
-use remex_http::mount::{Availability, Protocol, Route, ServerState};
+use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::auth::Need;
 use remex_model::{
     Command, Error, ErrorCode, Key, MemberAction, NodeRole, Outcome, Predicate, Value, Write,
@@ -20,9 +20,9 @@ use tokio::net::lookup_host;
 
 use super::convert::{self, ReadMode, json_response};
 use super::equal::equal;
-use super::error;
 use super::parameter::{optional, required};
 use super::wire::KeyBody;
+use super::{error, redirect};
 use crate::api;
 
 pub(crate) static PROTOCOL: Protocol = Protocol {
@@ -51,7 +51,11 @@ fn route_of(path: &str) -> Option<Route> {
     })
 }
 
-async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Response {
+async fn respond(
+    State(server): State<Arc<ServerState>>,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> Response {
     let (parts, body) = request.into_parts();
     let path = parts.uri.path().strip_prefix("/tailfeather/").unwrap_or_default();
     let allowed = match path {
@@ -69,15 +73,15 @@ async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Re
     if allowed.split(", ").all(|method| parts.method != method) {
         return api::method_not_allowed(allowed, error::respond);
     }
-    let call = Call { server: &server, parts: &parts };
+    let operation = Operation { server: &server, call: &call, parts: &parts };
     let result = match path {
-        "key-val/read" => call.read().await,
-        "key-val/set" => call.set().await,
-        "key-val/del" => call.delete().await,
-        "key-val/cas" => call.compare_and_set().await,
-        "key-val/batch" => call.batch(body).await,
-        "admin/fly-with-us" => call.add_member().await,
-        "admin/fly-away" => call.remove_member().await,
+        "key-val/read" => operation.read().await,
+        "key-val/set" => operation.set().await,
+        "key-val/del" => operation.delete().await,
+        "key-val/cas" => operation.compare_and_set().await,
+        "key-val/batch" => operation.batch(body).await,
+        "admin/fly-with-us" => operation.add_member().await,
+        "admin/fly-away" => operation.remove_member().await,
         _ => {
             let flock = convert::flock(&server.admin.status(), server.admin.cluster());
             Ok(json_response(StatusCode::OK, &flock))
@@ -87,12 +91,18 @@ async fn respond(State(server): State<Arc<ServerState>>, request: Request) -> Re
 }
 
 /// A request without its body.
-pub(super) struct Call<'a> {
-    pub(super) server: &'a ServerState,
-    pub(super) parts: &'a Parts,
+struct Operation<'a> {
+    server: &'a ServerState,
+    call: &'a Call,
+    parts: &'a Parts,
 }
 
-impl Call<'_> {
+impl Operation<'_> {
+    async fn redirect(&self) -> Result<Option<Response>, Error> {
+        let is_on_client_port = self.server.serves(&PROTOCOL);
+        redirect::to_leader(self.server, self.call, self.parts, is_on_client_port).await
+    }
+
     fn required(&self, name: &str) -> Result<String, Error> {
         required(self.parts.uri.query(), name)
     }
@@ -106,7 +116,7 @@ impl Call<'_> {
         let (mode, consistency) = (self.optional("mode")?, self.optional("consistency")?);
         let mode = ReadMode::of(mode.as_deref(), consistency.as_deref())?;
         let key = api::key(name.as_bytes())?;
-        self.server.service.limits().admit_key(&key)?;
+        self.call.service().limits().admit_key(&key)?;
         if mode == ReadMode::Leader
             && let Some(redirect) = self.redirect().await?
         {
@@ -117,7 +127,7 @@ impl Call<'_> {
         let record = if mode == ReadMode::Any && role == NodeRole::Waiting {
             None
         } else {
-            api::get(self.server, key, mode.consistency()).await?.record
+            api::get(self.call, key, mode.consistency()).await?.record
         };
         let body = KeyBody { state: convert::state(role), key: &name, ..KeyBody::default() };
         let Some(record) = record else {
@@ -140,8 +150,8 @@ impl Call<'_> {
     }
 
     async fn batch(&self, body: Body) -> Result<Response, Error> {
-        let bytes_max = self.server.service.limits().request_bytes_max;
-        self.write(convert::batch(&api::read_body(self.server, body, bytes_max).await?)?).await
+        let bytes_max = self.call.service().limits().request_bytes_max;
+        self.write(convert::batch(&api::read_body(self.call, body, bytes_max).await?)?).await
     }
 
     /// Applies the writes atomically.
@@ -150,7 +160,7 @@ impl Call<'_> {
             return Ok(redirect);
         }
         if !writes.is_empty() {
-            api::write_all(self.server, writes).await?;
+            self.call.write_all(writes).await?;
         }
         Ok(api::plain_status(StatusCode::ACCEPTED))
     }
@@ -174,7 +184,7 @@ impl Call<'_> {
     async fn swap(&self, key: Key, previous: &str, value: Value) -> Result<bool, Error> {
         let linearizable = ReadMode::Quorum.consistency();
         loop {
-            let read = api::get(self.server, key.clone(), linearizable).await?;
+            let read = api::get(self.call, key.clone(), linearizable).await?;
             let (current, test) = match read.record {
                 Some(record) => {
                     (convert::value_json(&record.value), Predicate::Revision(record.mod_revision))
@@ -185,10 +195,10 @@ impl Call<'_> {
                 return Ok(false);
             }
             let command = Command::put(key.clone(), value.clone()).only_if(key.clone(), test);
-            match api::write(self.server, command).await? {
+            match self.call.write(command).await? {
                 Outcome::Written(_) => return Ok(true),
                 Outcome::Failed { failure, .. } => return Err(failure.into()),
-                Outcome::Refused(_) if Instant::now() < self.server.deadline() => {}
+                Outcome::Refused(_) if Instant::now() < self.call.deadline() => {}
                 Outcome::Refused(_) | Outcome::KeyReused { .. } => {
                     let detail = "other clients wrote the key after every read of this request";
                     return Err(Error::new(ErrorCode::Timeout, detail).retry_after(1_000));
@@ -199,7 +209,7 @@ impl Call<'_> {
 
     async fn add_member(&self) -> Result<Response, Error> {
         // The node connects to the URL before it changes the membership.
-        api::authorize(self.server, Need::Root).await?;
+        self.server.authorize(self.call, Need::Root).await?;
         let url = self.required("url")?;
         let address = api::peer_address("url", &convert::with_port(&url)).map_err(|error| {
             error.hint("send the URL for clients of the node: http://HOST:PORT")
@@ -213,14 +223,14 @@ impl Call<'_> {
             // A member that is added before its node starts needs a name.
             None => (address.clone(), Some(name.unwrap_or(address))),
         };
-        api::add_member(self.server, address, name).await?;
+        api::add_member(self.server, self.call, address, name).await?;
         Ok(api::plain_status(StatusCode::ACCEPTED))
     }
 
     /// Returns the peer address of the node with this client address. Returns `None` if no node answers yet.
     async fn peer_address(&self, address: &str) -> Result<Option<String>, Error> {
         let Some(peer_lookup) = self.server.peer_lookup else { return Ok(None) };
-        let until = self.server.deadline().min(Instant::now() + PEER_LOOKUP_TIMEOUT);
+        let until = self.call.deadline().min(Instant::now() + PEER_LOOKUP_TIMEOUT);
         let lookup = peer_lookup(format!("http://{address}"), self.server.client_tls(), until);
         match api::within(until, lookup).await {
             Ok(peer_address) => return Ok(Some(peer_address)),
@@ -240,7 +250,8 @@ impl Call<'_> {
             return Ok(redirect);
         }
         let action = MemberAction::Remove(name);
-        api::change_members(self.server, action, self.server.change_deadline()).await?;
+        let deadline = self.call.deadline_in(self.server.change_timeout());
+        self.server.change_members(self.call, action, deadline).await?;
         Ok(api::plain_status(StatusCode::ACCEPTED))
     }
 }

@@ -4,7 +4,7 @@
 use http::HeaderMap;
 use remex_model::{Error, ErrorCode, RequestKey, Write, new_lease_id, units};
 
-use super::convert;
+use super::idempotency;
 use super::query::Query;
 
 /// Path prefix of a single lease.
@@ -63,7 +63,7 @@ pub(crate) fn of_key(query: &Query<'_>, headers: &HeaderMap) -> Result<Option<Ke
         (None, None) => Ok(None),
         (None, Some(lease)) => Ok(Some(KeyLease { id: parse(lease)?, grant: None })),
         (Some(ttl), None) => {
-            let id = new_lease_id(convert::request_key(headers)?.as_ref());
+            let id = new_lease_id(idempotency::request_key(headers)?.as_ref());
             let grant = Some(grant(ttl, Some(id), None)?);
             Ok(Some(KeyLease { id, grant }))
         }

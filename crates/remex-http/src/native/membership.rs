@@ -4,7 +4,7 @@
 use remex_model::{ClusterView, Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
 use super::wire::AddMemberBody;
-use crate::layers::{self, PlusSign, decode};
+use crate::parse::{PlusSign, decode, peer_address};
 
 /// Path prefix of a single member.
 const MEMBER_PATH: &str = "/v1/cluster/members/";
@@ -57,7 +57,7 @@ pub(crate) fn add(body: AddMemberBody) -> Result<MemberAction, Error> {
         return Err(Error::new(ErrorCode::BadRequest, detail).hint(ADD_HINT));
     }
     let peer_address =
-        layers::peer_address("peer_url", &body.peer_url).map_err(|error| error.hint(ADD_HINT))?;
+        peer_address("peer_url", &body.peer_url).map_err(|error| error.hint(ADD_HINT))?;
     Ok(MemberAction::Add { peer_address, name: body.name, role, allow_pending: false })
 }
 

@@ -3,8 +3,8 @@
 use http::Uri;
 use remex_model::{Error, ErrorCode, Key};
 
-use crate::layers::{PlusSign, decode, key_text};
-use crate::traffic::Route;
+use crate::parse::{PlusSign, decode, key_text};
+use crate::route::Route;
 
 /// Path prefix of a single key.
 const KEY_PATH: &str = "/v1/kv/";

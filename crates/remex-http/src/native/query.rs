@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use remex_model::{Error, ErrorCode, Revision, units};
 
-use crate::layers::{PlusSign, decode};
+use crate::parse::{PlusSign, decode};
 
 /// The query parameters of a request.
 #[derive(Debug)]

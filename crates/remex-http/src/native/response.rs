@@ -1,7 +1,5 @@
 //! Functions that create responses.
 
-use std::pin::Pin;
-
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
@@ -12,7 +10,8 @@ use serde::Serialize;
 
 use super::lease;
 use super::query::Query;
-use crate::layers::{Problem, entity_tag, indent};
+use crate::conventions::{Problem, entity_tag};
+use crate::pretty::indent;
 
 const JSON: HeaderValue = HeaderValue::from_static("application/json");
 pub(crate) const TEXT: HeaderValue = HeaderValue::from_static("text/plain; charset=utf-8");
@@ -25,15 +24,16 @@ const VERSION: HeaderName = HeaderName::from_static("remex-version");
 const LEASE: HeaderName = HeaderName::from_static("remex-lease");
 const REPLAYED: HeaderName = HeaderName::from_static("idempotency-replayed");
 
-/// Usual number of headers in a response, including those of the layers.
+/// Usual number of headers in a response, including those that the server adds.
 const HEADERS_USUAL: usize = 12;
+
+/// The methods of a path that only reads, for the header `Allow`.
+pub(crate) const READ: &str = "GET, HEAD, OPTIONS";
+/// The methods of a path that only accepts POST.
+pub(crate) const POST: &str = "POST, OPTIONS";
 
 /// The result of a handler.
 pub(crate) type HandlerResult = Result<Response, Problem>;
-
-/// A handler that has received its request. The [`CurrentRequest`](crate::layers::CurrentRequest) and its deadline are
-/// available only inside this future, not in the function that creates the future.
-pub(crate) type Handler = Pin<Box<dyn Future<Output = HandlerResult> + Send>>;
 
 /// Returns a response without a body.
 pub(crate) fn empty(status: StatusCode) -> Response {
@@ -141,4 +141,14 @@ pub(crate) fn other_method(method: &Method, allow: &'static str) -> HandlerResul
     let error = Error::new(ErrorCode::MethodNotAllowed, detail)
         .hint(format!("this path supports only the methods {allow}"));
     Err(Problem::from(error).allow(allow))
+}
+
+/// Returns the response to a path that does not exist.
+pub(crate) fn unknown_path(method: &Method, uri: &Uri) -> HandlerResult {
+    let path = uri.path();
+    if method == Method::OPTIONS && path == "*" {
+        return other_method(method, "GET, HEAD, PUT, POST, DELETE, OPTIONS");
+    }
+    let error = Error::new(ErrorCode::NotFound, format!("the path {path} does not exist"));
+    Err(error.hint("for a list of all paths, send GET /").into())
 }

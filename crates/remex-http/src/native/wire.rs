@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::lease;
-use crate::layers::CheckBody;
+use crate::conventions::CheckBody;
 
 /// A key as JSON: a string, or `{"base64": …}` if the key is not text.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use remex_ops::lock::{Acquisition, LockKey, LockName};
 pub(crate) use wire::{HINT, HeldBody, LockBody, LockKeyBody, RequestBody, WAIT_MAX};
 
 use super::lease;
-use crate::layers::{PlusSign, decode, key_text};
+use crate::parse::{PlusSign, decode, key_text};
 
 /// Path prefix of a lock.
 const LOCK_PATH: &str = "/v1/locks/";

@@ -2,21 +2,21 @@
 
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderName, HeaderValue};
 use remex_model::audit::{AuditPage, AuditRecord};
-use remex_model::{ClusterId, Error, Key};
+use remex_model::{Admin, ClusterId, Error, Key};
+use remex_ops::Call;
 use serde::Serialize;
 
-use super::Shared;
-use crate::layers::CurrentRequest;
 use crate::native::query::Query;
 use crate::native::response::HandlerResult;
+use crate::native::state::Shared;
 use crate::native::watch::{BodyWriter, written_body};
 use crate::native::wire::{KeyBody, ValueBody};
-use crate::state::ServerState;
 
 /// Header with the sequence number of the newest record.
 const NEWEST: HeaderName = HeaderName::from_static("remex-audit-sequence");
@@ -72,25 +72,27 @@ fn encode_line(cluster: Option<ClusterId>, sequence: u64, record: &AuditRecord) 
     line
 }
 
-pub(crate) async fn stream(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn stream(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["from", "follow", "page"])?;
     let (from, follows, is_page) =
         (query.number("from")?.unwrap_or(1), query.flag("follow")?, query.flag("page")?);
-    let page = read(&shared, from).await?;
+    let page = shared.admin().read_audit(&call.context(), from).await?;
     let newest = page.newest;
     let body = if is_page {
-        audit_lines(shared.admin.node().cluster_id, &page.records).into()
+        audit_lines(shared.admin().node().cluster_id, &page.records).into()
     } else {
-        let (stream, current) =
-            (shared.open_stream(&parts.extensions)?, CurrentRequest::get().restarted());
-        stream.body(written_body(|out| {
-            current.run(async move {
-                if let Err(error) = write_pages(&shared, &out, page, from, follows).await {
-                    let line =
-                        serde_json::json!({"error": error.code.as_str(), "detail": error.detail});
-                    out.write(format!("{line}\n")).await;
-                }
-            })
+        let (stream, call) = (shared.server.open_stream(&parts.extensions)?, call.restarted());
+        stream.body(written_body(|out| async move {
+            if let Err(error) = write_pages(shared.admin(), &call, &out, page, from, follows).await
+            {
+                let line =
+                    serde_json::json!({"error": error.code.as_str(), "detail": error.detail});
+                out.write(format!("{line}\n")).await;
+            }
         }))
     };
     let mut response = Response::new(body);
@@ -103,13 +105,14 @@ pub(crate) async fn stream(State(shared): Shared, parts: Parts) -> HandlerResult
 }
 
 async fn write_pages(
-    shared: &ServerState,
+    admin: &dyn Admin,
+    call: &Call,
     out: &BodyWriter,
     mut page: AuditPage,
     mut from: u64,
     follows: bool,
 ) -> Result<(), Error> {
-    let (cluster, newest) = (shared.admin.node().cluster_id, page.newest);
+    let (cluster, newest) = (admin.node().cluster_id, page.newest);
     loop {
         out.write(audit_lines(cluster, &page.records)).await;
         from = from.max(page.records.last().map_or(page.newest, |last| last.0).saturating_add(1));
@@ -119,10 +122,6 @@ async fn write_pages(
         if from > page.newest {
             tokio::time::sleep(PAUSE).await;
         }
-        page = read(shared, from).await?;
+        page = admin.read_audit(&call.context(), from).await?;
     }
-}
-
-async fn read(shared: &ServerState, from: u64) -> Result<AuditPage, Error> {
-    shared.admin.read_audit(&CurrentRequest::get().context(shared.deadline()), from).await
 }

@@ -1,25 +1,26 @@
 //! `/v1/batch`: puts and deletes in one atomic write.
 
-use axum::extract::{Request, State};
+use axum::Extension;
+use axum::extract::Request;
 use http::StatusCode;
 use remex_model::{Command, Key, Write, WriteResult};
+use remex_ops::Call;
 
-use super::{Shared, body};
-use crate::layers;
+use super::body;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{BatchBody, BatchResult, KeyBody};
-use crate::native::{convert, precondition};
+use crate::native::{convert, idempotency, precondition};
 
-pub(crate) async fn write(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn write(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let writes = convert::batch(&body::writes(&shared, &parts, body, "batch").await?)?;
+    let writes = convert::batch(&body::writes(&call, &parts, body, "batch").await?)?;
     let keys: Vec<Key> = writes.iter().filter_map(key).cloned().collect();
-    let request_key = convert::request_key(&parts.headers)?;
+    let request_key = idempotency::request_key(&parts.headers)?;
     let command = Command { request_key, writes, ..Command::default() };
-    let written = convert::written(layers::write(&shared, command).await?, &[])?;
+    let written = convert::written(call.write(command).await?, &[])?;
     if written.results.len() != keys.len() {
         return Err(convert::wrong_results(&written));
     }

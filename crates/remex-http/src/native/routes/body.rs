@@ -4,55 +4,51 @@ use axum::body::Body;
 use bytes::Bytes;
 use http::request::Parts;
 use remex_model::{Error, ErrorCode};
+use remex_ops::Call;
 use serde::de::DeserializeOwned;
 
-use crate::layers::{self, Problem};
+use crate::conventions::Problem;
 use crate::native::media;
-use crate::state::ServerState;
 
 /// Maximum size of a request body about the node or its cluster.
 const BYTES_MAX: usize = 16 * 1024;
 
 /// Reads the body.
-pub(crate) async fn bytes(
-    shared: &ServerState,
-    parts: &Parts,
-    body: Body,
-) -> Result<Bytes, Problem> {
+pub(crate) async fn bytes(call: &Call, parts: &Parts, body: Body) -> Result<Bytes, Problem> {
     media::of(&parts.headers)?;
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {BYTES_MAX}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("send less data in the body of the request")
     };
-    Ok(layers::read(body, BYTES_MAX, shared.deadline(), too_large).await?)
+    Ok(remex_server::read(body, BYTES_MAX, call.deadline(), too_large).await?)
 }
 
 /// Reads the body of a request with several writes. `name` is its name in error messages.
 pub(crate) async fn writes(
-    shared: &ServerState,
+    call: &Call,
     parts: &Parts,
     body: Body,
     name: &str,
 ) -> Result<Bytes, Problem> {
     media::of(&parts.headers)?;
-    let bytes_max = shared.service.limits().request_bytes_max;
+    let bytes_max = call.service().limits().request_bytes_max;
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint(format!("split the {name}, or raise the cluster setting max-request-bytes"))
     };
-    Ok(layers::read(body, bytes_max, shared.deadline(), too_large).await?)
+    Ok(remex_server::read(body, bytes_max, call.deadline(), too_large).await?)
 }
 
 /// Reads the body as JSON. Returns `None` for an empty body. `hint` has an example of the body.
 pub(crate) async fn json<T: DeserializeOwned>(
-    shared: &ServerState,
+    call: &Call,
     parts: &Parts,
     body: Body,
     hint: &'static str,
 ) -> Result<Option<T>, Problem> {
-    let bytes = bytes(shared, parts, body).await?;
+    let bytes = bytes(call, parts, body).await?;
     if bytes.trim_ascii().is_empty() {
         return Ok(None);
     }

@@ -1,18 +1,20 @@
 //! `/v1/cluster/join-tokens`, and the expiry of the certificates in other responses.
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, StatusCode};
 use jiff::Timestamp;
 use remex_model::{Error, ErrorCode, units};
+use remex_ops::Call;
 use serde::{Deserialize, Serialize};
 
-use super::{Shared, body};
-use crate::layers::{self, CurrentRequest};
+use super::body;
+use crate::admin::within;
 use crate::native::precondition;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::state::ServerState;
+use crate::native::state::{NativeState, Shared};
 
 const HINT: &str = r#"the body is {"ttl":"15m"}, or empty for one hour"#;
 
@@ -24,21 +26,24 @@ struct TokenRequest {
     ttl: Option<String>,
 }
 
-pub(crate) async fn create_join_token(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn create_join_token(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let TokenRequest { ttl } = body::json(&shared, &parts, body, HINT).await?.unwrap_or_default();
+    let TokenRequest { ttl } = body::json(&call, &parts, body, HINT).await?.unwrap_or_default();
     let ttl = ttl.as_deref().unwrap_or("1h");
     let ttl_s = units::duration(ttl).ok().and_then(|ttl| u32::try_from(ttl.as_secs()).ok());
     let ttl_s = ttl_s.filter(|ttl_s| (1..=TTL_MAX_S).contains(ttl_s)).ok_or_else(|| {
         let detail = format!("`ttl` is `{ttl}`, but must be a time from 1s to 7d");
         Error::new(ErrorCode::BadRequest, detail).hint("use a time such as 15m")
     })?;
-    let (current, deadline) = (CurrentRequest::get(), shared.deadline());
-    let context = current.context(deadline);
+    let context = call.context();
     let (token, expires_s) =
-        layers::within(deadline, shared.admin.create_join_token(&context, ttl_s)).await?;
+        within(context.deadline, shared.admin().create_join_token(&context, ttl_s)).await?;
     let body = serde_json::json!({"token": token, "expires": time(expires_s)});
     let mut response = response::json(StatusCode::CREATED, &body, is_pretty);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -61,8 +66,8 @@ pub(super) struct WithExpiry<T> {
     certificate: Option<ExpiryBody>,
 }
 
-pub(super) fn with_expiry<T>(shared: &ServerState, body: T) -> WithExpiry<T> {
-    let expiry = shared.tls.as_ref().map(|tls| tls.certificates.expiry());
+pub(super) fn with_expiry<T>(shared: &NativeState, body: T) -> WithExpiry<T> {
+    let expiry = shared.server.tls().map(|tls| tls.certificates.expiry());
     let certificate = expiry.map(|expiry| ExpiryBody {
         expires: time(expiry.node_s),
         ca_expires: time(expiry.ca_s),

@@ -6,32 +6,32 @@ use http::header::HOST;
 use http::request::Parts;
 use http::uri::Authority;
 
-use super::Shared;
 use super::certificates::with_expiry;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::Shared;
 use crate::native::wire::{ClusterBody, NodeBody, StatusBody, VersionBody};
 
 pub(crate) async fn node(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &NodeBody::from(shared.admin.node()))
+    response::info(&uri, &NodeBody::from(shared.admin().node()))
 }
 
 pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &StatusBody::from((shared.admin.node(), shared.admin.status())))
+    response::info(&uri, &StatusBody::from((shared.admin().node(), shared.admin().status())))
 }
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &with_expiry(&shared, ClusterBody::from(shared.admin.cluster())))
+    response::info(&uri, &with_expiry(&shared, ClusterBody::from(shared.admin().cluster())))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &VersionBody { version: shared.admin.node().version, api: ["v1"] })
+    response::info(&uri, &VersionBody { version: shared.admin().node().version, api: ["v1"] })
 }
 
 pub(crate) async fn front(State(shared): Shared, parts: Parts) -> HandlerResult {
     Query::parse(parts.uri.query(), &[])?;
-    let node = shared.admin.node();
-    let (name, address) = (shared.node_headers.name(), address(&parts, &node.client_url));
+    let node = shared.admin().node();
+    let (name, address) = (shared.server.node_name(), address(&parts, &node.client_url));
     let text = format!(
         "Remex {}, node {name}\n{PATHS}
   curl -X PUT {address}/v1/kv/app/config -d '{{\"replicas\": 3}}'

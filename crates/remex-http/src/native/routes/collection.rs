@@ -1,5 +1,6 @@
 //! `/v1/kv`: listings and deletes of ranges.
 
+use axum::Extension;
 use axum::extract::State;
 use http::header::LINK;
 use http::request::Parts;
@@ -8,16 +9,15 @@ use remex_model::auth::{Need, Verb};
 use remex_model::{
     Command, Consistency, Error, ErrorCode, KeyRange, List, ListResponse, Write, WriteResult,
 };
+use remex_ops::Call;
 
-use super::Shared;
-use crate::layers;
 use crate::native::convert::{self, Listing};
 use crate::native::cursor::Cursor;
-use crate::native::precondition;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::Shared;
 use crate::native::wire::{DeleteBody, PageBody, RecordBody};
-use crate::state::ServerState;
+use crate::native::{idempotency, precondition};
 
 const LIST_PARAMETERS: [&str; 12] = [
     "prefix",
@@ -34,12 +34,12 @@ const LIST_PARAMETERS: [&str; 12] = [
     "pretty",
 ];
 
-pub(crate) async fn list(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &LIST_PARAMETERS)?;
     let is_pretty = query.flag("pretty")?;
     let Listing { list, consistency, counted } =
-        convert::listing(&query, &shared.service.limits())?;
-    let page = layers::list(&shared, list.clone(), consistency).await?;
+        convert::listing(&query, &call.service().limits())?;
+    let page = call.list(list.clone(), consistency).await?;
     let count = page.count.or(counted);
     let next = next(&list, &page, count);
     let items = page.items.iter().map(|item| {
@@ -76,7 +76,11 @@ fn next(list: &List, page: &ListResponse, count: Option<u64>) -> Option<String> 
     Some(cursor.to_text())
 }
 
-pub(crate) async fn delete(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn delete(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["prefix", "all", "dry_run", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
@@ -92,13 +96,13 @@ pub(crate) async fn delete(State(shared): Shared, parts: Parts) -> HandlerResult
     };
     let range = KeyRange::prefix(prefix.as_bytes().to_vec());
     if query.flag("dry_run")? {
-        layers::authorize(&shared, Need::Range(Verb::Write, &range)).await?;
-        return count(&shared, range, is_pretty).await;
+        shared.server.authorize(&call, Need::Range(Verb::Write, &range)).await?;
+        return count(&call, range, is_pretty).await;
     }
     let writes = vec![Write::DeleteRange { range }];
-    let request_key = convert::request_key(&parts.headers)?;
+    let request_key = idempotency::request_key(&parts.headers)?;
     let command = Command { request_key, writes, ..Command::default() };
-    let written = layers::write(&shared, command).await?;
+    let written = call.write(command).await?;
     let written = convert::written(written, &[])?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
@@ -109,9 +113,9 @@ pub(crate) async fn delete(State(shared): Shared, parts: Parts) -> HandlerResult
 }
 
 /// Counts the keys that a delete of the range would delete.
-async fn count(shared: &ServerState, range: KeyRange, is_pretty: bool) -> HandlerResult {
+async fn count(call: &Call, range: KeyRange, is_pretty: bool) -> HandlerResult {
     let list = List { range, limit: 1, keys_only: true, count_max: u64::MAX, ..List::default() };
-    let page = layers::list(shared, list, Consistency::default()).await?;
+    let page = call.list(list, Consistency::default()).await?;
     let Some(deleted) = page.count else {
         return Err(Error::new(
             ErrorCode::Internal,

@@ -5,12 +5,11 @@ use axum::extract::State;
 use http::{StatusCode, Uri};
 use remex_model::{Error, ErrorCode, HealthCheck, NodeRole};
 
-use super::Shared;
-use crate::layers::Problem;
+use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::{NativeState, Shared};
 use crate::native::wire::HealthBody;
-use crate::state::ServerState;
 
 const READY_PATH: &str = "/readyz/";
 /// Names of the readiness checks that the HTTP server makes. The node makes the others.
@@ -18,7 +17,7 @@ const DRAINING: &str = "draining";
 const MEMBER: &str = "member";
 
 pub(crate) async fn live(State(shared): Shared, uri: Uri) -> HandlerResult {
-    respond(&uri, shared.admin.liveness())
+    respond(&uri, shared.admin().liveness())
 }
 
 pub(crate) async fn ready(State(shared): Shared, uri: Uri) -> HandlerResult {
@@ -38,12 +37,12 @@ pub(crate) async fn ready_check(State(shared): Shared, uri: Uri) -> HandlerResul
     respond(&uri, checks)
 }
 
-fn readiness(shared: &ServerState) -> Vec<HealthCheck> {
-    let mut checks = shared.admin.readiness();
+fn readiness(shared: &NativeState) -> Vec<HealthCheck> {
+    let mut checks = shared.admin().readiness();
     if checks.iter().all(|check| check.name != MEMBER) {
-        checks.push(membership(shared.admin.status().role));
+        checks.push(membership(shared.admin().status().role));
     }
-    let is_draining = shared.is_draining();
+    let is_draining = shared.server.is_draining();
     let detail = if is_draining { "this node is shutting down" } else { "accepts connections" };
     checks.push(HealthCheck { name: DRAINING, ok: !is_draining, detail: detail.to_owned() });
     checks

@@ -1,6 +1,7 @@
 //! `/v1/leases`: leases and the keys that are attached to them.
 
-use axum::extract::{Request, State};
+use axum::Extension;
+use axum::extract::Request;
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use http::header::LOCATION;
@@ -10,25 +11,25 @@ use remex_model::{
     Command, Error, ErrorCode, Failure, Key, Lease, ReadLeases, RequestKey, Write, WriteResult,
     Written,
 };
+use remex_ops::Call;
 
-use super::{Shared, body};
-use crate::layers::{self, Problem};
+use super::body;
+use crate::conventions::Problem;
 use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{DeleteBody, GrantBody, KeyBody, LeaseBody, LeaseKeysBody, LeasesBody};
-use crate::native::{convert, lease, precondition};
-use crate::state::ServerState;
+use crate::native::{convert, idempotency, lease, precondition};
 
 const GRANT_HINT: &str = r#"the body is {"ttl":"30s"}; "id" is optional"#;
 
 const READ_PARAMETERS: [&str; 4] = ["limit", "cursor", "consistency", "pretty"];
 
-pub(crate) async fn list(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &READ_PARAMETERS)?;
     let (is_pretty, consistency) = (query.flag("pretty")?, convert::consistency(&query)?);
-    let limit = convert::page_limit(&query, &shared.service.limits())?;
+    let limit = convert::page_limit(&query, &call.service().limits())?;
     let after = query.text("cursor").map_or(Ok(0), lease::parse)?;
-    let page = layers::leases(&shared, ReadLeases::All { after, limit }, consistency).await?;
+    let page = call.leases(ReadLeases::All { after, limit }, consistency).await?;
     let last = page.leases.last().filter(|_| page.more);
     let next = last.map(|last| lease::text(last.id));
     let items = page.leases.iter().map(|lease| lease_body(lease, None)).collect();
@@ -38,14 +39,13 @@ pub(crate) async fn list(State(shared): Shared, parts: Parts) -> HandlerResult {
     Ok(response)
 }
 
-pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &READ_PARAMETERS)?;
     let (is_pretty, consistency) = (query.flag("pretty")?, convert::consistency(&query)?);
-    let limit = convert::page_limit(&query, &shared.service.limits())?;
+    let limit = convert::page_limit(&query, &call.service().limits())?;
     let after = query.text("cursor").map(key_after).transpose()?;
     let id = lease::in_path(parts.uri.path())?;
-    let page =
-        layers::leases(&shared, ReadLeases::One { lease: id, after, limit }, consistency).await?;
+    let page = call.leases(ReadLeases::One { lease: id, after, limit }, consistency).await?;
     let Some(lease) = page.leases.first() else {
         let missing = Problem::from(Error::from(Failure::LeaseNotFound(id)));
         return Err(missing.store_revision(page.revision));
@@ -73,33 +73,33 @@ fn lease_body<'a>(lease: &Lease, keys: Option<LeaseKeysBody<'a>>) -> LeaseBody<'
     LeaseBody { id: lease::text(id), ttl_ms, remaining_ms, keys }
 }
 
-pub(crate) async fn grant(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn grant(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
     let is_pretty = is_pretty(&parts)?;
-    let body = body::json::<GrantBody>(&shared, &parts, body, GRANT_HINT).await?;
+    let body = body::json::<GrantBody>(&call, &parts, body, GRANT_HINT).await?;
     let body = body.ok_or_else(|| body::missing(GRANT_HINT))?;
     let id = body.id.as_deref().map(lease::parse).transpose()?;
     if id == Some(0) {
         let detail = "the id of a lease cannot be 0";
         return Err(Error::new(ErrorCode::BadRequest, detail).hint(GRANT_HINT).into());
     }
-    let request_key = convert::request_key(&parts.headers)?;
+    let request_key = idempotency::request_key(&parts.headers)?;
     let grant = lease::grant(&body.ttl, id, request_key.as_ref())?;
-    started(&write(&shared, request_key, grant).await?, StatusCode::CREATED, is_pretty)
+    started(&write(&call, request_key, grant).await?, StatusCode::CREATED, is_pretty)
 }
 
 /// Starts the time to live of a lease again. Ignores an idempotency key: the response to a repeated request would
 /// not contain the time of the renewal.
-pub(crate) async fn keep_alive(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn keep_alive(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let is_pretty = is_pretty(&parts)?;
     let renew = Write::RenewLease { lease: lease::in_path(parts.uri.path())? };
-    started(&write(&shared, None, renew).await?, StatusCode::OK, is_pretty)
+    started(&write(&call, None, renew).await?, StatusCode::OK, is_pretty)
 }
 
-pub(crate) async fn revoke(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn revoke(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let is_pretty = is_pretty(&parts)?;
     let revoke = Write::RevokeLease { lease: lease::in_path(parts.uri.path())? };
-    let written = write(&shared, convert::request_key(&parts.headers)?, revoke).await?;
+    let written = write(&call, idempotency::request_key(&parts.headers)?, revoke).await?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
@@ -114,12 +114,12 @@ fn is_pretty(parts: &Parts) -> Result<bool, Error> {
 }
 
 async fn write(
-    shared: &ServerState,
+    call: &Call,
     request_key: Option<RequestKey>,
     write: Write,
 ) -> Result<Written, Problem> {
     let command = Command { request_key, writes: vec![write], ..Command::default() };
-    convert::written(layers::write(shared, command).await?, &[])
+    convert::written(call.write(command).await?, &[])
 }
 
 /// Returns the response with a lease whose time to live has just started.

@@ -3,34 +3,39 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
 use remex_model::auth::{Need, Verb};
 use remex_model::{Error, ErrorCode, Key, Revision, WriteResult};
+use remex_ops::Call;
 use remex_ops::lock::{self as ops, Release};
 
-use super::{Shared, body};
-use crate::layers;
+use super::body;
 use crate::native::lock::{self, HeldBody, LockBody, LockKeyBody, RequestBody};
 use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::{NativeState, Shared};
 use crate::native::wire::DeleteBody;
 use crate::native::{convert, lease, precondition};
-use crate::state::ServerState;
 
-pub(crate) async fn acquire(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn acquire(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
     let name = lock::in_path(parts.uri.path())?;
-    let body = body::json::<RequestBody>(&shared, &parts, body, lock::HINT).await?;
+    let body = body::json::<RequestBody>(&call, &parts, body, lock::HINT).await?;
     let request = body.unwrap_or_default().into_request(name.clone())?;
     // A client that cannot see the holder must not enter the queue.
-    layers::authorize(&shared, Need::Range(Verb::Read, &name.range())).await?;
+    shared.server.authorize(&call, Need::Range(Verb::Read, &name.range())).await?;
     // A waiting request ends when its client disconnects, and does not count as a connection.
-    let stream = shared.open_stream(&parts.extensions)?;
-    let (call, shutdown) = (shared.call(), shutdown(Arc::clone(&shared)));
+    let stream = shared.server.open_stream(&parts.extensions)?;
+    let shutdown = shutdown(Arc::clone(&shared));
     let result = ops::acquire(&call, &shared.lock_queues, request, shutdown, stream).await?;
     let (key, revision) = lock::granted(&name, result)?;
     let body = HeldBody { name: name.as_str(), key: LockKeyBody::new(&key, None) };
@@ -39,7 +44,11 @@ pub(crate) async fn acquire(State(shared): Shared, request: Request) -> HandlerR
     Ok(response)
 }
 
-pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn get(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["after", "wait", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
     let name = lock::in_path(parts.uri.path())?;
@@ -50,8 +59,8 @@ pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
     {
         return Err(invalid("after", after, "it also needs `wait`, such as `wait=30s`").into());
     }
-    let _stream = wait.map(|_| shared.open_stream(&parts.extensions)).transpose()?;
-    let (call, wait) = (shared.call(), wait.unwrap_or_default());
+    let _stream = wait.map(|_| shared.server.open_stream(&parts.extensions)).transpose()?;
+    let wait = wait.unwrap_or_default();
     let shutdown = shutdown(Arc::clone(&shared));
     let (queue, value) =
         ops::wait_for_holder(&call, &shared.lock_queues, &name, after, wait, shutdown).await?;
@@ -61,7 +70,7 @@ pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
     Ok(response)
 }
 
-pub(crate) async fn release(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn release(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["lease", "key", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
@@ -76,7 +85,7 @@ pub(crate) async fn release(State(shared): Shared, parts: Parts) -> HandlerResul
                 .into());
         }
     };
-    let written = ops::release(&shared.call(), &name, release).await?;
+    let written = ops::release(&call, &name, release).await?;
     let [WriteResult::Deleted { count: deleted, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
@@ -86,8 +95,8 @@ pub(crate) async fn release(State(shared): Shared, parts: Parts) -> HandlerResul
 }
 
 /// Waits until the shutdown begins, and returns the error for the clients that wait.
-async fn shutdown(shared: Arc<ServerState>) -> Error {
-    shared.drained().await;
+async fn shutdown(shared: Arc<NativeState>) -> Error {
+    shared.server.drained().await;
     Error::new(ErrorCode::Draining, "the node is shutting down")
         .hint("repeat the request on another node")
 }

@@ -1,40 +1,47 @@
 //! `/v1/cluster/members` and `/v1/cluster/leader/transfer`: membership changes and transfers of leadership.
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, Uri};
-use remex_model::{MemberAction, MemberRequest};
+use remex_model::{Error, MemberAction, MemberRequest, MemberView};
+use remex_ops::Call;
 
-use super::{Shared, body};
-use crate::layers::{self, CurrentRequest, Problem};
+use super::body;
+use crate::admin;
+use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::{NativeState, Shared};
 use crate::native::wire::{AddMemberBody, LeaderBody, MemberBody, MembersBody, TransferBody};
 use crate::native::{membership, precondition};
-use crate::state::ServerState;
 
 const TRANSFER_HINT: &str = r#"the body is {"to":"n2"}, or empty to let the node choose"#;
 
 pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let view = shared.admin.cluster();
+    let view = shared.admin().cluster();
     let members = view.members.into_iter().map(MemberBody::from).collect();
     response::info(&uri, &MembersBody { changing: view.changing, members })
 }
 
 pub(crate) async fn get(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let member = membership::find(shared.admin.cluster(), &membership::named(uri.path())?)?;
+    let member = membership::find(shared.admin().cluster(), &membership::named(uri.path())?)?;
     response::info(&uri, &MemberBody::from(member))
 }
 
-pub(crate) async fn add(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn add(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let (is_forced, is_pretty) = switches(&parts)?;
-    let body = body::json::<AddMemberBody>(&shared, &parts, body, membership::ADD_HINT).await?;
+    let body = body::json::<AddMemberBody>(&call, &parts, body, membership::ADD_HINT).await?;
     let body = body.ok_or_else(|| body::missing(membership::ADD_HINT))?;
     let request = MemberRequest { action: membership::add(body)?, force: is_forced };
-    let member = layers::change_members(&shared, request, shared.change_deadline()).await?;
+    let member = change(&shared, &call, request).await?;
     let location = HeaderValue::try_from(format!("/v1/cluster/members/{}", member.id));
     let mut response = response::json(StatusCode::ACCEPTED, &MemberBody::from(member), is_pretty);
     let location = location.expect("an id has hexadecimal digits");
@@ -42,30 +49,45 @@ pub(crate) async fn add(State(shared): Shared, request: Request) -> HandlerResul
     Ok(response)
 }
 
-pub(crate) async fn remove(State(shared): Shared, parts: Parts) -> HandlerResult {
-    change_one(&shared, &parts, MemberAction::Remove).await
+pub(crate) async fn remove(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
+    change_one(&shared, &call, &parts, MemberAction::Remove).await
 }
 
-pub(crate) async fn promote(State(shared): Shared, parts: Parts) -> HandlerResult {
-    change_one(&shared, &parts, MemberAction::Promote).await
+pub(crate) async fn promote(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
+    change_one(&shared, &call, &parts, MemberAction::Promote).await
 }
 
-pub(crate) async fn demote(State(shared): Shared, parts: Parts) -> HandlerResult {
-    change_one(&shared, &parts, MemberAction::Demote).await
+pub(crate) async fn demote(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
+    change_one(&shared, &call, &parts, MemberAction::Demote).await
 }
 
-pub(crate) async fn transfer(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn transfer(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
     let TransferBody { to } =
-        body::json(&shared, &parts, body, TRANSFER_HINT).await?.unwrap_or_default();
-    let deadline = shared.change_deadline();
-    let current = CurrentRequest::get();
-    let context = current.context(deadline);
+        body::json(&call, &parts, body, TRANSFER_HINT).await?.unwrap_or_default();
+    let deadline = call.deadline_in(shared.change_timeout);
+    let context = call.context_until(deadline);
     let (id, term) =
-        layers::within(deadline, shared.admin.transfer_leadership(&context, to)).await?;
-    let members = shared.admin.cluster().members;
+        admin::within(deadline, shared.admin().transfer_leadership(&context, to)).await?;
+    let members = shared.admin().cluster().members;
     let name = members.into_iter().find(|member| member.id == id).map(|member| member.name);
     let body = LeaderBody { leader: id.to_string(), name, term: term.get() };
     Ok(response::json(StatusCode::OK, &body, is_pretty))
@@ -73,7 +95,8 @@ pub(crate) async fn transfer(State(shared): Shared, request: Request) -> Handler
 
 /// Changes the member in the path.
 async fn change_one(
-    shared: &ServerState,
+    shared: &NativeState,
+    call: &Call,
     parts: &Parts,
     action: fn(String) -> MemberAction,
 ) -> HandlerResult {
@@ -81,8 +104,17 @@ async fn change_one(
     let (is_forced, is_pretty) = switches(parts)?;
     let action = action(membership::named(parts.uri.path())?);
     let request = MemberRequest { action, force: is_forced };
-    let member = layers::change_members(shared, request, shared.change_deadline()).await?;
+    let member = change(shared, call, request).await?;
     Ok(response::json(StatusCode::OK, &MemberBody::from(member), is_pretty))
+}
+
+async fn change(
+    shared: &NativeState,
+    call: &Call,
+    request: MemberRequest,
+) -> Result<MemberView, Error> {
+    admin::change_members(shared.admin(), call, request, call.deadline_in(shared.change_timeout))
+        .await
 }
 
 /// Returns the query parameters `force` and `pretty`.

@@ -1,7 +1,7 @@
 //! The paths of the native API and their handlers.
 //!
-//! A handler decodes the request, calls `Service` or `Admin`, and creates the response. The outermost layer writes the body
-//! of a [`crate::layers::Problem`]. Every path supports OPTIONS, and responds with status 405 to other methods.
+//! A handler decodes the request, uses its [`Call`] or `Admin`, and creates the response. The server completes the body
+//! of a [`crate::conventions::Problem`]. Every path supports OPTIONS, and responds with status 405 to other methods.
 
 mod audit;
 mod auth;
@@ -13,6 +13,7 @@ mod collection;
 mod errors;
 mod health;
 mod key;
+mod key_read;
 mod leases;
 mod locks;
 mod long_poll;
@@ -26,26 +27,25 @@ mod watch;
 
 use std::sync::Arc;
 
-use axum::Router;
-use axum::extract::{Request, State};
+use axum::body::Body;
+use axum::extract::State;
+use axum::response::Response;
 use axum::routing::{MethodRouter, any, delete, get, post};
+use axum::{Extension, Router};
+use http::request::Parts;
 use http::{Method, Uri};
-use remex_model::{Error, ErrorCode};
+use remex_ops::Call;
 
 pub use audit::audit_lines;
 pub(crate) use key::handle as handle_key;
 
-use crate::native::response::{HandlerResult, other_method};
-use crate::state::ServerState;
+use crate::native::response::{POST, READ, other_method, unknown_path};
+use crate::native::state::{NativeState, Shared};
 
-type Shared = State<Arc<ServerState>>;
-
-const READ: &str = "GET, HEAD, OPTIONS";
-const POST: &str = "POST, OPTIONS";
 const LOCK: &str = "GET, HEAD, POST, DELETE, OPTIONS";
 
 /// Returns the routes of the native API, and the response to unknown paths.
-pub(crate) fn routes() -> Router<Arc<ServerState>> {
+pub(crate) fn routes() -> Router<Arc<NativeState>> {
     Router::new()
         .route("/", only(READ, get(cluster::front)))
         .route(
@@ -112,26 +112,22 @@ pub(crate) fn routes() -> Router<Arc<ServerState>> {
         .route("/docs/errors", only(READ, get(errors::page)))
         .route("/docs/errors/", only(READ, get(errors::page)))
         .route("/docs/errors/{code}", only(READ, get(errors::page)))
-        .fallback(unknown_path)
+        .fallback(async |method: Method, uri: Uri| unknown_path(&method, &uri))
 }
 
 /// Adds the response to methods that the path does not support. `allow` are the supported methods.
 fn only(
     allow: &'static str,
-    handlers: MethodRouter<Arc<ServerState>>,
-) -> MethodRouter<Arc<ServerState>> {
+    handlers: MethodRouter<Arc<NativeState>>,
+) -> MethodRouter<Arc<NativeState>> {
     handlers.fallback(move |method: Method| async move { other_method(&method, allow) })
 }
 
-async fn one_key(State(shared): Shared, request: Request) -> HandlerResult {
-    key::handle(shared, request).await
-}
-
-async fn unknown_path(method: Method, uri: Uri) -> HandlerResult {
-    let path = uri.path();
-    if method == Method::OPTIONS && path == "*" {
-        return other_method(&method, "GET, HEAD, PUT, POST, DELETE, OPTIONS");
-    }
-    let error = Error::new(ErrorCode::NotFound, format!("the path {path} does not exist"));
-    Err(error.hint("for a list of all paths, send GET /").into())
+async fn one_key(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+    body: Body,
+) -> Response {
+    key::handle(&shared, call, parts, body).await
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
 use base64::Engine;
@@ -11,16 +12,18 @@ use http::request::Parts;
 use http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
 use remex_model::auth::{Need, Verb};
 use remex_model::{Error, ErrorCode, KeyRange};
+use remex_ops::Call;
 
-use super::{Shared, body};
-use crate::config::LogControl;
-use crate::layers::{self, CurrentRequest, Problem};
+use super::body;
+use crate::admin::within;
+use crate::conventions::Problem;
+use crate::log_control::LogControl;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::snapshot::SnapshotBody;
+use crate::native::state::{NativeState, Shared};
 use crate::native::wire::LogLevelBody;
 use crate::native::{convert, exposition, precondition};
-use crate::state::ServerState;
 
 /// Header with the digest of the body (RFC 9530).
 const REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
@@ -28,20 +31,23 @@ const REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
 const LEVEL_HINT: &str =
     r#"the body is {"level":"debug"}, or a filter as text: info,remex_http=debug"#;
 
-pub(crate) async fn snapshot(State(shared): Shared, uri: Uri) -> HandlerResult {
+pub(crate) async fn snapshot(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    uri: Uri,
+) -> HandlerResult {
     let consistency = convert::consistency(&Query::parse(uri.query(), &["consistency"])?)?;
     let Ok(permit) = Arc::clone(&shared.snapshots).try_acquire_owned() else {
-        let max = shared.options.snapshots_max;
+        let max = shared.snapshots_max;
         let detail = format!("this node already sends {max} snapshots, which is the limit");
         return Err(Error::new(ErrorCode::Overloaded, detail)
             .hint("retry later, or use another node")
             .retry_after(5_000)
             .into());
     };
-    let deadline = shared.snapshot_deadline();
-    let current = CurrentRequest::get();
-    let context = current.context(deadline).with(consistency);
-    let source = layers::within(deadline, shared.admin.snapshot(&context)).await?;
+    let deadline = call.deadline_in(shared.snapshot_timeout);
+    let context = call.context_until(deadline).with(consistency);
+    let source = within(deadline, shared.admin().snapshot(&context)).await?;
     let name = format!("remex-{}-{}.snapshot", source.cluster_id, source.index);
     let header = |text: String| {
         HeaderValue::try_from(text).expect("ids, numbers and base64 are visible ASCII")
@@ -62,14 +68,16 @@ pub(crate) async fn snapshot(State(shared): Shared, uri: Uri) -> HandlerResult {
 /// Returns the metrics of the node and of this server.
 pub(crate) async fn metrics(State(shared): Shared, uri: Uri) -> HandlerResult {
     Query::parse(uri.query(), &[])?;
-    let (node, mut server) = (shared.admin.metrics(), shared.traffic.metrics());
-    server.push(shared.streams.metric());
-    server.push(shared.memory.metric());
+    let (node, server) = (shared.admin().metrics(), shared.server.metrics());
     let text = exposition::text(node.iter().chain(&server));
     Ok(response::text(HeaderValue::from_static(exposition::MEDIA_TYPE), text))
 }
 
-pub(crate) async fn log_level(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn log_level(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let Some(logs) = &shared.logs else {
         let detail = "the log level of this program cannot be changed";
         return Err(Error::new(ErrorCode::NotFound, detail)
@@ -79,22 +87,23 @@ pub(crate) async fn log_level(State(shared): Shared, request: Request) -> Handle
     let (parts, body) = request.into_parts();
     match parts.method {
         Method::GET | Method::HEAD => {}
-        Method::PUT => set_log_level(&shared, &**logs, &parts, body).await?,
+        Method::PUT => set_log_level(&shared, &call, &**logs, &parts, body).await?,
         _ => return response::other_method(&parts.method, "GET, HEAD, PUT, OPTIONS"),
     }
     response::info(&parts.uri, &LogLevelBody { level: logs.filter() })
 }
 
 async fn set_log_level(
-    shared: &ServerState,
+    shared: &NativeState,
+    call: &Call,
     logs: &dyn LogControl,
     parts: &Parts,
     body: Body,
 ) -> Result<(), Problem> {
-    layers::authorize(shared, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+    shared.server.authorize(call, Need::Range(Verb::Admin, &KeyRange::all())).await?;
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let body = body::bytes(shared, parts, body).await?;
+    let body = body::bytes(call, parts, body).await?;
     let body = body.trim_ascii();
     let level = match body.first() {
         None => return Err(body::missing(LEVEL_HINT)),
@@ -108,8 +117,7 @@ async fn set_log_level(
         Error::new(ErrorCode::BadRequest, detail).hint(LEVEL_HINT)
     })?;
     tracing::info!(before, now = logs.filter(), "changed the log level");
-    let detail = format!("set the log level of {} to {level}", shared.admin.node().name);
-    let current = CurrentRequest::get();
-    shared.admin.record_action(&current.context(shared.deadline()), "log-level.set", &detail).await;
+    let detail = format!("set the log level of {} to {level}", shared.admin().node().name);
+    shared.admin().record_action(&call.context(), "log-level.set", &detail).await;
     Ok(())
 }

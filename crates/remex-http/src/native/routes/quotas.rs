@@ -1,5 +1,6 @@
 //! `/v1/quotas`: limits for users and prefixes.
 
+use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Path, State};
 use http::request::Parts;
@@ -7,28 +8,40 @@ use http::{StatusCode, Uri};
 use remex_model::auth::Name;
 use remex_model::quota::{Quota, QuotaUsage, Resource, Scope};
 use remex_model::{AdminWrite, Command, Error, ErrorCode, Write};
+use remex_ops::Call;
 use serde_json::{Map, Value, json};
 
-use super::{Shared, body};
-use crate::layers::{self, CurrentRequest, Problem};
+use super::body;
+use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, precondition};
-use crate::state::ServerState;
+use crate::native::state::Shared;
+use crate::native::{convert, idempotency, precondition};
 
 const HINT: &str = r#"send `user` or `prefix`, and any of `bytes`, `keys`, `leases`, `rate` and `watches`: {"prefix":"app/","bytes":"1GiB"}"#;
 
-pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let quotas: Vec<Value> = read(&shared).await?.iter().map(usage_json).collect();
+pub(crate) async fn list(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    uri: Uri,
+) -> HandlerResult {
+    let quotas: Vec<Value> =
+        shared.admin().quotas(&call.context()).await?.iter().map(usage_json).collect();
     response::info(&uri, &json!({ "quotas": quotas }))
 }
 
 pub(crate) async fn get(
     State(shared): Shared,
+    Extension(call): Extension<Call>,
     Path(name): Path<String>,
     uri: Uri,
 ) -> HandlerResult {
-    let found = read(&shared).await?.into_iter().find(|it| it.quota.name.as_str() == name);
+    let found = shared
+        .admin()
+        .quotas(&call.context())
+        .await?
+        .into_iter()
+        .find(|it| it.quota.name.as_str() == name);
     let found = found.ok_or_else(|| {
         Error::new(ErrorCode::NotFound, format!("the quota `{name}` does not exist"))
             .hint("list the quotas: GET /v1/quotas")
@@ -37,38 +50,33 @@ pub(crate) async fn get(
 }
 
 pub(crate) async fn set(
-    State(shared): Shared,
+    Extension(call): Extension<Call>,
     Path(name): Path<String>,
     parts: Parts,
     body: Body,
 ) -> HandlerResult {
-    let fields =
-        body::json(&shared, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
+    let fields = body::json(&call, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
     let quota = parse(Name::new(&name)?, fields)?;
-    write(&shared, &parts, AdminWrite::SetQuota(quota.clone())).await?;
+    write(&call, &parts, AdminWrite::SetQuota(quota.clone())).await?;
     response::info(&parts.uri, &quota_json(&quota))
 }
 
 pub(crate) async fn remove(
-    State(shared): Shared,
+    Extension(call): Extension<Call>,
     Path(name): Path<String>,
     parts: Parts,
 ) -> HandlerResult {
-    write(&shared, &parts, AdminWrite::RemoveQuota(Name::new(&name)?)).await?;
+    write(&call, &parts, AdminWrite::RemoveQuota(Name::new(&name)?)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-async fn read(shared: &ServerState) -> Result<Vec<QuotaUsage>, Error> {
-    shared.admin.quotas(&CurrentRequest::get().context(shared.deadline())).await
-}
-
-async fn write(shared: &ServerState, parts: &Parts, write: AdminWrite) -> Result<(), Problem> {
+async fn write(call: &Call, parts: &Parts, write: AdminWrite) -> Result<(), Problem> {
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let request_key = convert::request_key(&parts.headers)?;
+    let request_key = idempotency::request_key(&parts.headers)?;
     let command =
         Command { request_key, writes: vec![Write::Admin(Box::new(write))], ..Command::default() };
-    convert::written(layers::write(shared, command).await?, &[]).map(drop)
+    convert::written(call.write(command).await?, &[]).map(drop)
 }
 
 fn parse(name: Name, mut fields: Map<String, Value>) -> Result<Quota, Error> {

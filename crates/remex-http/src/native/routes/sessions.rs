@@ -1,18 +1,19 @@
 //! `/v1/sessions`: client sessions, in which the cluster applies each numbered write at most once.
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use http::StatusCode;
 use http::request::Parts;
-use remex_model::{ClusterVersion, Error, ErrorCode, Write, WriteResult, new_session_id};
+use remex_model::{Admin, ClusterVersion, Error, ErrorCode, Write, WriteResult, new_session_id};
+use remex_ops::Call;
 use serde::Deserialize;
 use serde_json::json;
 
-use super::{Shared, body};
-use crate::layers;
+use super::body;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, lease, precondition};
-use crate::state::ServerState;
+use crate::native::state::Shared;
+use crate::native::{convert, idempotency, lease, precondition};
 
 const TTL_DEFAULT: &str = "1m";
 
@@ -25,18 +26,22 @@ struct OpenBody {
 }
 
 /// Opens a session. Ignores an idempotency key: a late retry must not create an ended session again.
-pub(crate) async fn open(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn open(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["keep_version", "pretty"])?;
     let (keeps_version, is_pretty) = (query.flag("keep_version")?, query.flag("pretty")?);
-    let body = body::json::<OpenBody>(&shared, &parts, body, OPEN_HINT).await?;
+    let body = body::json::<OpenBody>(&call, &parts, body, OPEN_HINT).await?;
     let ttl = body.and_then(|body| body.ttl);
     let grant = lease::grant(ttl.as_deref().unwrap_or(TTL_DEFAULT), Some(new_session_id()), None)?;
     if keeps_version {
-        check_version(&shared).await?;
+        check_version(shared.admin(), &call).await?;
     }
-    let written = layers::write_all(&shared, vec![grant]).await?;
+    let written = call.write_all(vec![grant]).await?;
     let [WriteResult::Lease { lease: id, ttl_ms }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
@@ -45,13 +50,13 @@ pub(crate) async fn open(State(shared): Shared, request: Request) -> HandlerResu
 }
 
 /// Returns an error if a session would raise the cluster version, which prevents a downgrade.
-async fn check_version(shared: &ServerState) -> Result<(), Error> {
-    let (version, needed) = (|| shared.admin.cluster().version, ClusterVersion::LEASES);
+async fn check_version(admin: &dyn Admin, call: &Call) -> Result<(), Error> {
+    let (version, needed) = (|| admin.cluster().version, ClusterVersion::LEASES);
     if version() >= needed {
         return Ok(());
     }
     // A lagging node knows the current version only after a linearizable read.
-    layers::settings(shared).await?;
+    call.settings().await?;
     let version = version();
     if version >= needed {
         return Ok(());
@@ -63,15 +68,15 @@ async fn check_version(shared: &ServerState) -> Result<(), Error> {
 }
 
 /// Closes a session. The session may have ended before.
-pub(crate) async fn close(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn close(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &[])?;
     let id = parts.uri.path().rsplit('/').next().unwrap_or_default();
-    let lease = convert::session_id(id).ok_or_else(|| {
+    let lease = idempotency::session_id(id).ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, format!("`{id}` is not the id of a session"))
             .hint("use the id from the response to POST /v1/sessions")
     })?;
-    match layers::write_all(&shared, vec![Write::RevokeLease { lease }]).await {
+    match call.write_all(vec![Write::RevokeLease { lease }]).await {
         Err(error) if error.code != ErrorCode::LeaseNotFound => Err(error.into()),
         Ok(_) | Err(_) => Ok(response::empty(StatusCode::NO_CONTENT)),
     }

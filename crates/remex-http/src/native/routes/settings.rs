@@ -2,20 +2,21 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use axum::Extension;
 use axum::body::Body;
-use axum::extract::{Path, State};
+use axum::extract::Path;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
 use remex_model::{Command, Error, ErrorCode, Setting, Settings, Write};
+use remex_ops::Call;
 use serde_json::{Map, Value};
 
-use super::{Shared, body};
-use crate::layers;
-use crate::native::convert;
+use super::body;
+use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::state::ServerState;
+use crate::native::{convert, idempotency};
 
 /// Maximum number of prefixes with their own settings. Each of them costs some time for every write.
 const PREFIXES_MAX: usize = 100;
@@ -23,8 +24,8 @@ const PREFIXES_MAX: usize = 100;
 const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 
 /// Lists all settings that have a value.
-pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let settings = layers::settings(&shared).await?;
+pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerResult {
+    let settings = call.settings().await?;
     let of_prefix = |prefix: &Bytes| {
         let values = settings.values.iter().filter(|((other, _), _)| other == prefix);
         let value = |((_, setting), value): (&(Bytes, Setting), &u64)| {
@@ -41,17 +42,21 @@ pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 /// Changes several settings together, or none of them.
-pub(crate) async fn change(State(shared): Shared, parts: Parts, body: Body) -> HandlerResult {
+pub(crate) async fn change(
+    Extension(call): Extension<Call>,
+    parts: Parts,
+    body: Body,
+) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["prefix", "pretty"])?;
     let is_pretty = query.flag("pretty")?;
     let prefix = Bytes::copy_from_slice(query.text("prefix").unwrap_or_default().as_bytes());
-    let body = body::bytes(&shared, &parts, body).await?;
+    let body = body::bytes(&call, &parts, body).await?;
     let values = serde_json::from_slice::<Map<String, Value>>(&body).ok();
     let mut values = values.filter(|values| !values.is_empty()).ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, "the body is not a JSON object with at least one setting")
             .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)
     })?;
-    let settings = layers::settings(&shared).await?;
+    let settings = call.settings().await?;
     let mut writes = Vec::new();
     for (name, json) in &mut values {
         let setting = Setting::from_name(name).map_err(|mut error| {
@@ -63,7 +68,7 @@ pub(crate) async fn change(State(shared): Shared, parts: Parts, body: Body) -> H
         writes.push(Write::Set { setting, prefix: prefix.clone(), value: Some(value) });
         check_prefixes(&settings, setting, &prefix)?;
     }
-    set(&shared, &parts, writes).await?;
+    set(&call, &parts, writes).await?;
     Ok(response::json(StatusCode::OK, &values, is_pretty))
 }
 
@@ -76,7 +81,7 @@ fn parse_value(setting: Setting, text: &str) -> Result<u64, Error> {
 
 /// Shows, changes or removes the value of one setting.
 pub(crate) async fn one(
-    State(shared): Shared,
+    Extension(call): Extension<Call>,
     Path(name): Path<String>,
     parts: Parts,
     body: Body,
@@ -87,20 +92,20 @@ pub(crate) async fn one(
     let prefix = Bytes::copy_from_slice(prefix.as_bytes());
     let value = match parts.method {
         Method::GET | Method::HEAD => {
-            let settings = layers::settings(&shared).await?;
+            let settings = call.settings().await?;
             stored(&settings, setting, &prefix)?
         }
         Method::DELETE => {
-            set(&shared, &parts, vec![Write::Set { setting, prefix, value: None }]).await?;
+            set(&call, &parts, vec![Write::Set { setting, prefix, value: None }]).await?;
             return Ok(response::empty(StatusCode::NO_CONTENT));
         }
         Method::PUT => {
-            let text = body::bytes(&shared, &parts, body).await?;
+            let text = body::bytes(&call, &parts, body).await?;
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
             let value = parse_value(setting, text)?;
-            let settings = layers::settings(&shared).await?;
+            let settings = call.settings().await?;
             check_prefixes(&settings, setting, &prefix)?;
-            set(&shared, &parts, vec![Write::Set { setting, prefix, value: Some(value) }]).await?;
+            set(&call, &parts, vec![Write::Set { setting, prefix, value: Some(value) }]).await?;
             value
         }
         _ => return response::other_method(&parts.method, "GET, HEAD, PUT, DELETE, OPTIONS"),
@@ -133,14 +138,10 @@ fn stored(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<u64, 
     })
 }
 
-async fn set(
-    shared: &ServerState,
-    parts: &Parts,
-    writes: Vec<Write>,
-) -> Result<(), layers::Problem> {
-    let request_key = convert::request_key(&parts.headers)?;
+async fn set(call: &Call, parts: &Parts, writes: Vec<Write>) -> Result<(), Problem> {
+    let request_key = idempotency::request_key(&parts.headers)?;
     let command = Command { request_key, writes, ..Command::default() };
-    convert::written(layers::write(shared, command).await?, &[]).map(drop)
+    convert::written(call.write(command).await?, &[]).map(drop)
 }
 
 /// Returns a number, or text with a unit.

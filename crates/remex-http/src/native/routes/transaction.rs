@@ -1,28 +1,29 @@
 //! `/v1/txn`: operations that depend on conditions, applied at one revision.
 
-use axum::extract::{Request, State};
+use axum::Extension;
+use axum::extract::Request;
 use http::StatusCode;
 use remex_model::{Command, Write};
+use remex_ops::Call;
 
-use super::{Shared, body};
-use crate::layers;
+use super::body;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, precondition, transaction};
+use crate::native::{convert, idempotency, precondition, transaction};
 
-pub(crate) async fn execute(State(shared): Shared, request: Request) -> HandlerResult {
+pub(crate) async fn execute(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let body = body::writes(&shared, &parts, body, "transaction").await?;
-    let transaction = transaction::transaction(&body, &shared.service.limits())?;
+    let body = body::writes(&call, &parts, body, "transaction").await?;
+    let transaction = transaction::transaction(&body, &call.service().limits())?;
     drop(body);
     let command = Command {
-        request_key: convert::request_key(&parts.headers)?,
+        request_key: idempotency::request_key(&parts.headers)?,
         writes: vec![Write::Transaction(Box::new(transaction))],
         ..Command::default()
     };
-    let written = convert::written(layers::write(&shared, command).await?, &[])?;
+    let written = convert::written(call.write(command).await?, &[])?;
     let Some(body) = transaction::body(&written) else {
         return Err(convert::wrong_results(&written));
     };

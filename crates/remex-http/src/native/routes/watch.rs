@@ -1,32 +1,36 @@
 //! `/v1/watch`: a stream of events about changed keys.
 
-use std::sync::Arc;
-
+use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
 use http::header::{CACHE_CONTROL, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode};
 use remex_model::{Error, ErrorCode, Watch};
+use remex_ops::Call;
 
-use super::Shared;
-use crate::layers::{self, final_error};
+use crate::conventions::final_error;
 use crate::native::response::{self, HandlerResult};
+use crate::native::state::Shared;
 use crate::native::watch::{Format, WatchRequest, event_stream};
 
 /// Header that turns off the buffer of nginx, which would delay events.
 const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
-pub(crate) async fn watch(State(shared): Shared, parts: Parts) -> HandlerResult {
+pub(crate) async fn watch(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
     let request = WatchRequest::parse(&parts)?;
-    let stream = shared.open_stream(&parts.extensions)?;
+    let stream = shared.server.open_stream(&parts.extensions)?;
     let (format, ranges) = (request.selection.format, request.selection.ranges.clone());
-    let watcher = match layers::watch(&shared, Watch { ranges, from: request.from }).await {
+    let watcher = match call.watch(Watch { ranges, from: request.from }).await {
         Err(error) if error.code == ErrorCode::Compacted => return Ok(compacted(format, error)),
         watcher => watcher?,
     };
     let position = watcher.position();
-    let events = event_stream(Arc::clone(&shared), request, watcher);
+    let events = event_stream(&shared.server, &shared.watches, &call, request, watcher);
     let mut response = Response::new(stream.body(events));
     response::add_revision(&mut response, position);
     add_stream_headers(&mut response, format.media_type());

@@ -12,8 +12,8 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::wire::{ConditionBody, DeleteBody, GetBody, OperationBody, PutBody, TransactionBody};
-use crate::layers::key_text;
 use crate::native::convert::value_of_fields;
+use crate::parse::key_text;
 
 const TRANSACTION_HINT: &str = r#"a transaction is {"if":[{"key":"a","revision":5}],"then":[{"put":{"key":"a","value":1}}],"else":[{"get":{"key":"a"}}]}"#;
 const KEYS_HINT: &str =

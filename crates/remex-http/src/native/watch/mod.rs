@@ -22,9 +22,7 @@ mod request;
 mod stream;
 mod written_body;
 
-pub(crate) use encoded_events::EncodedEvents;
 pub(crate) use events::Format;
-pub(crate) use pacing::Pacing;
 pub(crate) use request::WatchRequest;
-pub(crate) use stream::{draining, event_stream};
+pub(crate) use stream::{Watches, draining, event_stream};
 pub(crate) use written_body::{BodyWriter, written_body};

@@ -8,8 +8,8 @@ use http::{HeaderMap, HeaderName};
 use remex_model::{Error, ErrorCode, Key, KeyRange, Revision};
 
 use super::events::{ChangeType, Format};
-use crate::layers::key_text;
 use crate::native::query::{Query, invalid};
+use crate::parse::key_text;
 
 const PARAMETERS: [&str; 9] =
     ["key", "prefix", "start", "end", "from", "initial", "prev", "types", "heartbeat"];

@@ -10,14 +10,15 @@ use remex_model::{
     Change, Consistency, Error, ErrorCode, Get, Key, List, ReadOptions, Revision, RevisionChanges,
     Watcher,
 };
+use remex_ops::Call;
+use remex_server::Server;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
-use super::encoded_events::SelectionName;
+use super::encoded_events::{EncodedEvents, SelectionName};
 use super::events::{ChangeType, Previous};
+use super::pacing::Pacing;
 use super::request::WatchRequest;
 use super::written_body::{BodyWriter, written_body};
-use crate::layers;
-use crate::state::ServerState;
 
 /// Maximum number of existing keys that a watch reads at a time.
 const EXISTING_KEYS_MAX: usize = 64;
@@ -36,19 +37,28 @@ const PART_BYTES: usize = 16 * 1024;
 /// Estimated size of an event without key and value.
 const EVENT_BYTES: usize = 128;
 
+/// What all watches of one server share.
+#[derive(Debug, Default)]
+pub(crate) struct Watches {
+    encoded_events: EncodedEvents,
+    pacing: Pacing,
+}
+
 /// Returns a body with the events of a watch that was just opened.
 pub(crate) fn event_stream(
-    shared: Arc<ServerState>,
+    server: &Arc<Server>,
+    watches: &Arc<Watches>,
+    call: &Call,
     request: WatchRequest,
     watcher: Box<dyn Watcher>,
 ) -> Body {
-    // The body is written after the handler has returned, and its reads need the caller.
-    let current = layers::CurrentRequest::get().restarted().with_follow_up(true);
+    let (server, watches) = (Arc::clone(server), Arc::clone(watches));
+    let call = call.restarted().with_follow_up(true);
     written_body(|out| async move {
         let selection_name = SelectionName::from(&request.selection);
-        let stream = EventStream { shared, request, selection_name, out };
+        let stream = EventStream { server, watches, call, request, selection_name, out };
         let mut sent = None;
-        let Err(mut error) = current.run(stream.write_events(watcher, &mut sent)).await;
+        let Err(mut error) = stream.write_events(watcher, &mut sent).await;
         if error.code == ErrorCode::Draining {
             // The node describes the end of a request, not of a stream.
             error = draining();
@@ -58,7 +68,9 @@ pub(crate) fn event_stream(
 }
 
 struct EventStream {
-    shared: Arc<ServerState>,
+    server: Arc<Server>,
+    watches: Arc<Watches>,
+    call: Call,
     request: WatchRequest,
     selection_name: SelectionName,
     out: BodyWriter,
@@ -72,19 +84,19 @@ impl EventStream {
         mut watcher: Box<dyn Watcher>,
         sent: &mut Option<Revision>,
     ) -> Result<Infallible, Error> {
-        let (shared, out, format) = (&self.shared, &self.out, self.request.selection.format);
+        let (server, out, format) = (&self.server, &self.out, self.request.selection.format);
         let start = watcher.position();
         if self.request.has_initial {
             self.write_existing(start).await?;
         }
         out.write(format.position("sync", start)).await;
         *sent = Some(start);
-        let mut drained = pin!(shared.drained());
+        let mut drained = pin!(server.drained());
         let heartbeat = self.request.heartbeat;
         let mut heartbeats = interval_at(Instant::now() + heartbeat, heartbeat);
         heartbeats.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let (mut had_leader, mut has_written) = (true, false);
-        while !shared.is_draining() {
+        while !server.is_draining() {
             tokio::select! {
                 biased;
                 changes = watcher.next() => {
@@ -96,13 +108,13 @@ impl EventStream {
                 // No further change is ready, so the HTTP library writes the events to the connection.
                 () = std::future::ready(()), if has_written => {
                     has_written = false;
-                    if let Some(end) = shared.watch_pacing.after_write(Instant::now()) {
+                    if let Some(end) = self.watches.pacing.after_write(Instant::now()) {
                         sleep_until(end).await;
                     }
                 }
                 () = &mut drained => break,
                 _ = heartbeats.tick() => {
-                    let has_leader = shared.admin.leader().is_some();
+                    let has_leader = server.admin().leader().is_some();
                     if !has_leader && !had_leader {
                         return Err(without_leader());
                     }
@@ -127,7 +139,7 @@ impl EventStream {
                 ..List::default()
             };
             loop {
-                let page = layers::list(&self.shared, list.clone(), Consistency::Stale).await?;
+                let page = self.call.list(list.clone(), Consistency::Stale).await?;
                 let mut part = Vec::new();
                 page.items.iter().for_each(|item| selection.format.existing(&mut part, item));
                 // The next page has about the same size, however large the values are.
@@ -148,7 +160,7 @@ impl EventStream {
         let (revision, selection) = (changes.revision, &self.request.selection);
         let is_selected = |change: &Change| selection.types.contains(&ChangeType::of(change));
         let Some(last) = changes.changes.iter().rposition(is_selected) else { return Ok(()) };
-        let (encoded, changes) = (&self.shared.encoded_events, &changes.changes[..=last]);
+        let (encoded, changes) = (&self.watches.encoded_events, &changes.changes[..=last]);
         let mut start = 0;
         while start <= last {
             let end = start + self.part_length(&changes[start..]);
@@ -201,7 +213,7 @@ impl EventStream {
         let at = Revision(changed.get() - 1);
         let options = ReadOptions { min_revision: Some(changed), at: Some(at) };
         let get = Get { key: key.clone(), options };
-        match layers::read_key(&self.shared, get, Consistency::Stale).await {
+        match self.call.get(get, Consistency::Stale).await {
             Ok(found) => Ok(Some(found.record)),
             // The record is no longer stored, or its key is longer than the present limit.
             Err(error) if matches!(error.code, ErrorCode::Compacted | ErrorCode::KeyTooLong) => {

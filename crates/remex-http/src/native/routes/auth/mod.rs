@@ -5,20 +5,22 @@ mod wire;
 use std::iter::once;
 use std::sync::Arc;
 
+use axum::Extension;
 use axum::extract::{Request, State};
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, Method, StatusCode};
 use remex_model::auth::{Identity, Name, Need, RuleChange, Rules, Secret, TokenHash, Users, Verb};
 use remex_model::{Caller, Context, Error, ErrorCode, Write};
+use remex_ops::Call;
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::{POST, READ, Shared, body, unknown_path};
-use crate::layers::{self, CurrentRequest, PlusSign, decode};
+use super::body;
 use crate::native::precondition;
 use crate::native::query::Query;
-use crate::native::response::{self, HandlerResult};
-use crate::state::ServerState;
+use crate::native::response::{self, HandlerResult, POST, READ};
+use crate::native::state::Shared;
+use crate::parse::{PlusSign, decode};
 
 const LOGIN_TTL: &str = "12h";
 const LOGIN_DAYS_MAX: u64 = 30;
@@ -26,30 +28,33 @@ const TOKEN_TTL: &str = "90d";
 /// Time to live of the token that enabling users or a recovery returns.
 const ROOT_TTL_MS: u64 = 365 * wire::DAY_MS;
 
-pub(super) async fn handle(State(shared): Shared, request: Request) -> HandlerResult {
+pub(super) async fn handle(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
     let (parts, body) = request.into_parts();
     let segments = parts.uri.path().split('/').skip(3).take(5);
     let segments = segments
         .map(|it| Ok(String::from_utf8_lossy(&decode(it, PlusSign::Literal)?).into_owned()));
     let segments = segments.collect::<Result<Vec<_>, Error>>()?;
     let path: Vec<&str> = segments.iter().map(String::as_str).collect();
-    let (Some(users), Some(allow)) = (shared.admin.users(), methods(&path)) else {
-        return unknown_path(parts.method, parts.uri).await;
+    let (Some(users), Some(allow)) = (shared.admin().users(), methods(&path)) else {
+        return response::unknown_path(&parts.method, &parts.uri);
     };
     if parts.method == Method::OPTIONS || !allow.split(", ").any(|it| parts.method == it) {
         return response::other_method(&parts.method, allow);
     }
     precondition::none(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let (body, current) = (body::bytes(&shared, &parts, body).await?, CurrentRequest::get());
-    let call =
-        Call { shared: &shared, users, context: current.context(shared.deadline()), body: &body };
+    let body = body::bytes(&call, &parts, body).await?;
+    let auth = AuthRequest { call: &call, users, context: call.context(), body: &body };
     let (status, result) = match (parts.method.is_safe(), &path[..]) {
-        (true, path) => (StatusCode::OK, call.read(path).await),
-        (false, ["users"]) => (StatusCode::CREATED, call.add_user().await),
-        (false, ["roles"]) => (StatusCode::CREATED, call.add_role().await),
-        (false, ["tokens"]) => (StatusCode::CREATED, call.create_token().await),
-        (false, path) => (StatusCode::OK, call.execute(path, parts.method == Method::DELETE).await),
+        (true, path) => (StatusCode::OK, auth.read(path).await),
+        (false, ["users"]) => (StatusCode::CREATED, auth.add_user().await),
+        (false, ["roles"]) => (StatusCode::CREATED, auth.add_role().await),
+        (false, ["tokens"]) => (StatusCode::CREATED, auth.create_token().await),
+        (false, path) => (StatusCode::OK, auth.execute(path, parts.method == Method::DELETE).await),
     };
     let mut response = response::json(status, &result?, is_pretty);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -71,14 +76,14 @@ fn methods(path: &[&str]) -> Option<&'static str> {
 }
 
 /// One request.
-struct Call<'a> {
-    shared: &'a ServerState,
+struct AuthRequest<'a> {
+    call: &'a Call,
     users: &'a dyn Users,
     context: Context<'a>,
     body: &'a [u8],
 }
 
-impl Call<'_> {
+impl AuthRequest<'_> {
     async fn read(&self, path: &[&str]) -> Result<Value, Error> {
         let need =
             if matches!(path, ["status" | "whoami" | "tokens"]) { Need::User } else { Need::Root };
@@ -278,8 +283,8 @@ impl Call<'_> {
     }
 
     async fn change(&self, caller: Caller, change: RuleChange) -> Result<Value, Error> {
-        let write = layers::write_all(self.shared, vec![Write::Auth(Box::new(change))]);
-        Box::pin(CurrentRequest::get().with_caller(caller).run(write)).await?;
+        let call = self.call.clone().with_caller(caller);
+        Box::pin(call.write_all(vec![Write::Auth(Box::new(change))])).await?;
         Ok(wire::status(&self.users.rules()))
     }
 

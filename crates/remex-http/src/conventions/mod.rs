@@ -1,0 +1,131 @@
+//! The conventions of the native API, which the protocols of [`mount`](crate::mount) share.
+//!
+//! - The token is in the header `Authorization: Bearer`.
+//! - A client with a short timeout sends the header `Remex-Timeout-Ms`. The node then responds earlier, so that the
+//!   client learns why the request failed and whether a write was applied.
+//! - An error is a `problem`, unless its handler has another format: see `final_response`.
+
+mod final_response;
+mod problem;
+mod status;
+
+use std::time::Duration;
+
+use axum::response::{IntoResponse, Response};
+use http::header::{ALLOW, WWW_AUTHENTICATE};
+use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
+use remex_model::{Error, ErrorCode, Retry};
+use remex_server::{Conventions, bearer_token};
+
+use final_response::FinalResponse;
+pub use final_response::{error_text, final_error, final_response, status_of};
+pub use problem::retry_after;
+pub(crate) use problem::{CheckBody, Problem, entity_tag};
+
+const TIMEOUT: HeaderName = HeaderName::from_static("remex-timeout-ms");
+
+#[derive(Debug)]
+pub(crate) struct NativeConventions;
+
+impl Conventions for NativeConventions {
+    fn token<'a>(&self, headers: &'a HeaderMap) -> Option<&'a [u8]> {
+        bearer_token(headers)
+    }
+
+    fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error> {
+        let Some(value) = headers.get(TIMEOUT) else { return Ok(None) };
+        let ms =
+            value.to_str().ok().and_then(|text| text.parse::<u32>().ok()).ok_or_else(|| {
+                Error::new(ErrorCode::BadRequest, "the header `Remex-Timeout-Ms` is not a number")
+                    .hint("send the timeout in milliseconds, as in `Remex-Timeout-Ms: 2000`")
+            })?;
+        Ok(Some(Duration::from_millis(ms.into())))
+    }
+
+    fn refuse(&self, error: Error) -> Response {
+        Problem::from(error).into_response()
+    }
+
+    fn refuse_connection(&self, error: &Error) -> (&'static str, String) {
+        problem::without_request(error)
+    }
+
+    fn retry_pause(&self, response: &Response) -> Option<Duration> {
+        let error = response.extensions().get::<Problem>()?.error();
+        match (error.code, error.retry) {
+            (ErrorCode::Overloaded, Retry::After { pause_ms }) => {
+                Some(Duration::from_millis(pause_ms))
+            }
+            _ => None,
+        }
+    }
+
+    fn finish(&self, response: &mut Response, request_id: &str, node: &str) -> Option<Error> {
+        let status = response.status();
+        let error = match response.extensions_mut().remove::<FinalResponse>() {
+            Some(FinalResponse { error }) => error,
+            None if status.is_client_error() || status.is_server_error() => {
+                Some(write_error(response, request_id, node))
+            }
+            None => None,
+        };
+        if status == StatusCode::UNAUTHORIZED {
+            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+        }
+        error
+    }
+}
+
+/// Writes the body of an error response, and returns its error. Replaces the body of an error that does not come from a
+/// handler, for example an error of the router.
+fn write_error(response: &mut Response, request_id: &str, node: &str) -> Error {
+    let problem = response.extensions_mut().remove::<Problem>().unwrap_or_else(|| {
+        let problem = Problem::from_status(response.status());
+        let allow = response.headers_mut().remove(ALLOW);
+        *response = problem.clone().into_response();
+        if let Some(allow) = allow {
+            response.headers_mut().insert(ALLOW, allow);
+        }
+        problem
+    });
+    problem.write_body(response, request_id, node);
+    problem.into_error()
+}
+
+#[cfg(test)]
+mod tests {
+    use http_body_util::BodyExt;
+
+    use super::*;
+
+    async fn written(response: impl IntoResponse) -> (Response<()>, serde_json::Value) {
+        let mut response = response.into_response();
+        write_error(&mut response, "id-1", "n1");
+        let (parts, body) = response.into_parts();
+        let body = body.collect().await.unwrap().to_bytes();
+        (Response::from_parts(parts, ()), serde_json::from_slice(&body).unwrap())
+    }
+
+    #[tokio::test]
+    async fn error_of_router_gets_problem_body() {
+        let response = (StatusCode::METHOD_NOT_ALLOWED, [(ALLOW, "GET")], "no such method");
+        let (response, body) = written(response).await;
+        assert_eq!(response.status(), StatusCode::METHOD_NOT_ALLOWED);
+        assert_eq!(response.headers()[ALLOW], "GET");
+        assert_eq!(response.headers()["content-type"], "application/problem+json");
+        assert_eq!(body["code"], "method_not_allowed");
+        assert_eq!(
+            (body["request_id"].as_str(), body["node"].as_str()),
+            (Some("id-1"), Some("n1"))
+        );
+    }
+
+    #[tokio::test]
+    async fn status_without_own_code_gets_general_code() {
+        for (status, code) in [(404, "not_found"), (422, "bad_request"), (502, "internal")] {
+            let (response, body) = written(StatusCode::from_u16(status).unwrap()).await;
+            assert_eq!((response.status().as_u16(), body["code"].as_str()), (status, Some(code)));
+            assert_eq!(body["status"], status);
+        }
+    }
+}

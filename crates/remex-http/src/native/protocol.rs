@@ -1,0 +1,71 @@
+//! [`Native`]: the native API as a protocol of the server.
+
+use std::sync::Arc;
+
+use axum::Router;
+use http::request::Parts;
+use remex_model::Limits;
+use remex_ops::Call;
+use remex_server::{Class, Conventions, Handler, Protocol, RequestBody};
+
+use super::state::NativeState;
+use super::{path, routes};
+use crate::conventions::NativeConventions;
+use crate::route::Route;
+
+/// The native API.
+#[derive(Debug)]
+pub(crate) struct Native {
+    state: Arc<NativeState>,
+    /// The route of a read that waits for a change of its key.
+    long_poll: Route,
+}
+
+impl Native {
+    pub(crate) fn new(state: NativeState) -> Self {
+        Self { state: Arc::new(state), long_poll: Route::Watch }
+    }
+
+    /// Creates the API for [`router`](crate::router), whose metrics count a long poll as a request for a key.
+    pub(crate) fn in_router(state: NativeState) -> Self {
+        Self { long_poll: Route::Key, ..Self::new(state) }
+    }
+}
+
+impl Protocol for Native {
+    fn name(&self) -> &'static str {
+        "native"
+    }
+
+    fn classify(&self, head: &Parts, limits: &Limits) -> Option<Class> {
+        let path = head.uri.path();
+        if path::is_key(path) {
+            let is_long_poll = path::is_long_poll(&head.uri);
+            let route = if is_long_poll { self.long_poll } else { Route::Key };
+            let mut class = route.class(head, limits);
+            class.has_fast_path = !is_long_poll;
+            class.waits_for_capacity = true;
+            return Some(class);
+        }
+        let (is_public, is_keepalive) = (path::is_public(path), path::is_keepalive(path));
+        let route = path::route_of(path).or((is_public || is_keepalive).then_some(Route::Other))?;
+        let mut class = route.class(head, limits);
+        class.is_public = is_public;
+        class.waits_for_capacity = class.uses_queue;
+        // A keepalive must not wait for the memory of other clients, or its lease could expire.
+        class.skips_small_reservation = is_keepalive;
+        Some(class)
+    }
+
+    fn conventions(&self) -> &dyn Conventions {
+        &NativeConventions
+    }
+
+    fn routes(&self) -> Router {
+        routes::routes().with_state(Arc::clone(&self.state))
+    }
+
+    fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
+        routes::handle_key(&self.state, call, head, body)
+    }
+}

@@ -1,0 +1,59 @@
+//! [`KeyRead`]: the read of one key, with or without a wait before it.
+
+use http::header::IF_NONE_MATCH;
+use http::request::Parts;
+use http::{HeaderValue, StatusCode};
+use remex_model::{Consistency, Error, ErrorCode, Get, Key, Revision};
+use remex_ops::Call;
+
+use crate::conventions::Problem;
+use crate::native::query::Query;
+use crate::native::response::{self, HandlerResult};
+use crate::native::wire::RecordBody;
+use crate::native::{convert, path, precondition};
+
+/// A request for the value of a key.
+pub(super) struct KeyRead {
+    get: Get,
+    consistency: Consistency,
+    if_none_match: Vec<HeaderValue>,
+    is_meta: bool,
+    is_pretty: bool,
+}
+
+impl KeyRead {
+    pub(super) fn parse(parts: &Parts, query: &Query<'_>) -> Result<Self, Error> {
+        let (is_meta, is_pretty) = (query.flag("meta")?, query.flag("pretty")?);
+        let (options, consistency) = (convert::read_options(query)?, convert::consistency(query)?);
+        let get = Get { key: path::key(parts.uri.path())?, options };
+        let if_none_match = parts.headers.get_all(IF_NONE_MATCH).iter().cloned().collect();
+        Ok(Self { get, consistency, if_none_match, is_meta, is_pretty })
+    }
+
+    pub(super) async fn respond(&self, call: &Call) -> HandlerResult {
+        let found = call.get(self.get.clone(), self.consistency).await?;
+        let Get { key, options } = &self.get;
+        let Some(record) = found.record else {
+            return Err(missing(key, options.at).store_revision(found.revision));
+        };
+        let mut response = if precondition::client_has(&self.if_none_match, record.mod_revision) {
+            response::empty(StatusCode::NOT_MODIFIED)
+        } else if self.is_meta {
+            response::json(StatusCode::OK, &RecordBody::new(key, &record), self.is_pretty)
+        } else {
+            response::value(&record.value, self.is_pretty)
+        };
+        response::add_revision(&mut response, found.revision);
+        response::add_metadata(response.headers_mut(), &record);
+        Ok(response)
+    }
+}
+
+fn missing(key: &Key, at: Option<Revision>) -> Problem {
+    let key = String::from_utf8_lossy(key.as_bytes());
+    let detail = match at {
+        None => format!("the key `{key}` does not exist"),
+        Some(revision) => format!("the key `{key}` did not exist at revision {revision}"),
+    };
+    Error::new(ErrorCode::KeyNotFound, detail).into()
+}

@@ -1,0 +1,36 @@
+//! [`NativeState`]: what all requests of the native API share.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use axum::extract::State;
+use remex_model::Admin;
+use remex_ops::lock::QueueReader;
+use remex_server::Server;
+use tokio::sync::Semaphore;
+
+use super::watch::Watches;
+use crate::log_control::LogControl;
+
+/// The argument of a handler that needs the [`NativeState`].
+pub(super) type Shared = State<Arc<NativeState>>;
+
+/// What all requests of the native API share.
+#[derive(Debug)]
+pub(crate) struct NativeState {
+    pub(crate) server: Arc<Server>,
+    pub(crate) logs: Option<Arc<dyn LogControl>>,
+    pub(crate) change_timeout: Duration,
+    pub(crate) snapshot_timeout: Duration,
+    pub(crate) snapshots_max: usize,
+    /// One permit for each snapshot that may be sent at the same time.
+    pub(crate) snapshots: Arc<Semaphore>,
+    pub(crate) watches: Arc<Watches>,
+    pub(crate) lock_queues: QueueReader,
+}
+
+impl NativeState {
+    pub(super) fn admin(&self) -> &dyn Admin {
+        self.server.admin()
+    }
+}

@@ -1,0 +1,71 @@
+//! [`Class`]: what the server must know about a request before its handler runs.
+
+use remex_model::Limits;
+
+/// How the server admits and counts a request. A protocol derives it from the head of the request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Class {
+    /// Value of the label `route` in the metrics. It must not contain a part of the request.
+    pub label: &'static str,
+    /// The memory that the server reserves. `None` if something else bounds the memory of the request, as for a
+    /// [stream](crate::Server::open_stream).
+    pub memory: Option<Memory>,
+    /// Whether the request works without credentials while users are enabled.
+    pub is_public: bool,
+    /// Whether the server admits the request even if no connection or memory is free.
+    pub is_health_check: bool,
+    /// Whether the request skips the reservation if it needs little memory and is the only one on its connection.
+    pub skips_small_reservation: bool,
+    /// Whether the request can overload the request queue of the store. The server delays a client that sends such a
+    /// request before its [pause](crate::Conventions::retry_pause) is over.
+    pub uses_queue: bool,
+    /// Whether the server waits until the store has capacity before the handler reads a long body.
+    pub waits_for_capacity: bool,
+    /// Whether the handler stops if its client disconnects, because it can take minutes.
+    pub stops_with_client: bool,
+    /// Whether the request bypasses the router: see [`Protocol::fast_path`](crate::Protocol::fast_path).
+    pub has_fast_path: bool,
+}
+
+impl Class {
+    /// The label of requests that no protocol classifies.
+    pub const OTHER: &'static str = "other";
+
+    /// Returns the class of an ordinary request: it needs credentials, and its response is not longer than a value.
+    pub fn new(label: &'static str, limits: &Limits) -> Self {
+        Self {
+            label,
+            memory: Some(Memory::new(limits.request_bytes_max, limits.value_bytes_max)),
+            is_public: false,
+            is_health_check: false,
+            skips_small_reservation: false,
+            uses_queue: false,
+            waits_for_capacity: false,
+            stops_with_client: false,
+            has_fast_path: false,
+        }
+    }
+}
+
+/// The memory that a request can use. The server reserves enough for the body or the response, whichever is longer.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Memory {
+    body_bytes: usize,
+    response_bytes: usize,
+}
+
+impl Memory {
+    /// `body_bytes` counts only if the request does not announce the length of its body.
+    pub fn new(body_bytes: usize, response_bytes: usize) -> Self {
+        Self { body_bytes, response_bytes }
+    }
+
+    /// Returns the number of bytes to reserve for a request that has announced this length of its body.
+    pub(crate) fn bytes(self, announced: Option<u64>, limits: &Limits) -> usize {
+        let body_bytes = announced.map_or(self.body_bytes, |length| {
+            usize::try_from(length).unwrap_or(usize::MAX).min(limits.request_bytes_max)
+        });
+        self.response_bytes.max(body_bytes)
+    }
+}

@@ -1,0 +1,206 @@
+//! A client connection: its protocol and its idle timeout.
+//!
+//! HTTP/1.1 and HTTP/2 with prior knowledge share the port. The header timeout of hyper is not used: it costs two
+//! timer operations for each request, starts only after the protocol is known, and ignores clients that do not
+//! read. Instead the server checks the [`Activity`] of each connection periodically.
+
+use std::fmt;
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use http::Request;
+use hyper::body::Incoming;
+use hyper::service::service_fn;
+use hyper_util::rt::TokioExecutor;
+use hyper_util::server::conn::auto::Builder;
+use hyper_util::server::graceful::Watcher;
+use remex_model::auth::Name;
+use remex_tls::{Kind, Stream, Verified};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+use crate::dispatch::Dispatch;
+use crate::limits::activity::Activity;
+use crate::limits::streams::WRITE_BYTES_MAX;
+use crate::log_target::CONNECTION;
+use crate::request::credentials::Client;
+use crate::server::Server;
+use crate::traffic::Counted;
+use crate::transport::client_stream::ClientStream;
+use crate::transport::request_lines::RequestLines;
+
+/// Maximum size of a request head. The longest allowed key, fully percent-encoded, has 48 KiB.
+const HEAD_BYTES_MAX: usize = 128 * 1024;
+
+/// Number of bytes that [`NonHttpProtocol::matches`] gets at most.
+const FIRST_BYTES: usize = 32;
+
+/// Pause between two checks of a connection whose first bytes do not show its protocol.
+const FIRST_PAUSE: Duration = Duration::from_millis(10);
+
+/// Maximum number of concurrent requests on an HTTP/2 connection.
+const REQUESTS_MAX: u32 = 256;
+
+/// Maximum number of bytes of a request body that a client may send on HTTP/2 before the server reads them. A connection
+/// may have twice as many, for all its requests.
+const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
+
+/// A protocol other than HTTP on the same port.
+pub trait NonHttpProtocol: fmt::Debug + Send + Sync + 'static {
+    /// Returns whether a connection with these first bytes uses this protocol. `None` if more bytes are needed
+    /// to decide; 32 bytes must be enough.
+    fn matches(&self, first: &[u8]) -> Option<bool>;
+    /// Accepts a connection. No byte of it has been read.
+    fn accept(&self, stream: TcpStream);
+}
+
+/// Serves the connections of one listener.
+#[derive(Debug)]
+pub(crate) struct Acceptor {
+    dispatch: Arc<Dispatch>,
+    non_http: Option<Arc<dyn NonHttpProtocol>>,
+    /// See [`Protocol::unescaped`](crate::Protocol::unescaped).
+    unescaped: Arc<[&'static [u8]]>,
+    builder: Builder<TokioExecutor>,
+    /// Timeout for the first request.
+    head_timeout: Duration,
+    idle_timeout: Duration,
+}
+
+impl Acceptor {
+    pub(crate) fn new(dispatch: Dispatch, non_http: Option<Arc<dyn NonHttpProtocol>>) -> Self {
+        let options = &dispatch.server.options;
+        let mut builder = Builder::new(TokioExecutor::new());
+        builder.http1().max_buf_size(HEAD_BYTES_MAX);
+        builder
+            .http2()
+            .max_concurrent_streams(REQUESTS_MAX)
+            .initial_stream_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(2 * STREAM_WINDOW_BYTES)
+            .max_send_buf_size(WRITE_BYTES_MAX)
+            .max_header_list_size(u32::try_from(HEAD_BYTES_MAX).unwrap_or(u32::MAX));
+        Self {
+            builder,
+            head_timeout: Duration::from_millis(options.head_timeout_ms),
+            idle_timeout: Duration::from_millis(options.idle_timeout_ms),
+            non_http,
+            unescaped: dispatch.protocols.unescaped(),
+            dispatch: Arc::new(dispatch),
+        }
+    }
+
+    /// Serves a connection until the client closes it, it is idle for too long, or `watcher` ends it during a
+    /// shutdown.
+    pub(crate) async fn serve(&self, stream: TcpStream, activity: Arc<Activity>, watcher: Watcher) {
+        let dispatch = Arc::clone(&self.dispatch);
+        let _open = Counted::new(&self.dispatch.server.traffic.connections);
+        // If the socket has no address, the client has already closed the connection.
+        let over_loopback =
+            stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
+        let address = stream.peer_addr().ok();
+        let opening = timeout(self.head_timeout, open(stream, &dispatch, self.non_http.as_deref()));
+        let Ok(Some((stream, certificate))) = Box::pin(opening).await else {
+            tracing::debug!(target: CONNECTION, "closed a client connection before its first request");
+            return;
+        };
+        let client =
+            Client { address, over_loopback, certificate: certificate.as_ref().and_then(user_of) };
+        let prefixes = Arc::clone(&self.unescaped);
+        let lines = (!prefixes.is_empty()).then(|| RequestLines::new(prefixes, HEAD_BYTES_MAX));
+        let client_stream = ClientStream::new(stream, lines, Arc::clone(&activity));
+        let request_activity = Arc::clone(&activity);
+        let service = service_fn(move |request: Request<Incoming>| {
+            Arc::clone(&dispatch).respond(request, &request_activity, &client)
+        });
+        let connection = self.builder.serve_connection(client_stream, service);
+        let mut connection = pin!(watcher.watch(connection));
+        let has_certificate = certificate.is_some();
+        let mut distrusted = pin!(Verified::distrusted(certificate));
+        let mut next_check = pin!(tokio::time::sleep(self.head_timeout));
+        loop {
+            tokio::select! {
+                biased;
+                result = &mut connection => {
+                    if let Err(error) = result {
+                        tracing::debug!(target: CONNECTION, error, "client connection ended with an error");
+                    }
+                    return;
+                }
+                () = &mut distrusted, if has_certificate => {
+                    tracing::debug!(target: CONNECTION, "closed the connection of a client whose certificate is no longer trusted");
+                    return;
+                }
+                () = &mut next_check => {
+                    if activity.was_idle() {
+                        tracing::debug!(target: CONNECTION, "closed an idle client connection");
+                        return;
+                    }
+                    next_check.as_mut().reset(tokio::time::Instant::now() + self.idle_timeout);
+                }
+            }
+        }
+    }
+}
+
+/// Returns the user in a client certificate. The certificate of a node names no user.
+fn user_of(certificate: &Verified) -> Option<Name> {
+    Name::new(&certificate.subject.name).ok().filter(|_| certificate.subject.kind == Kind::Client)
+}
+
+/// Returns the stream of an HTTP connection, and the certificate of its client. Returns `None` if the connection has
+/// another protocol, or its TLS handshake fails.
+async fn open(
+    mut socket: TcpStream,
+    dispatch: &Dispatch,
+    non_http: Option<&dyn NonHttpProtocol>,
+) -> Option<(Stream, Option<Verified>)> {
+    let server = &dispatch.server;
+    if let Some(non_http) = non_http {
+        socket = detect(socket, non_http, server).await?;
+    }
+    let Some(tls) = server.tls() else { return Some((socket.into(), None)) };
+    let accepted = tokio::select! {
+        accepted = tls.accept(socket, dispatch.protocols.default_conventions()) => accepted,
+        () = server.drained() => return None,
+    };
+    accepted.inspect_err(|error| tracing::debug!(target: CONNECTION, %error, "TLS handshake with a client failed")).ok()
+}
+
+/// Detects the protocol of a connection without reading from it. Returns an HTTP connection. Returns `None` if
+/// `non_http` has accepted the connection, or if the connection or the server ends first.
+async fn detect(
+    stream: TcpStream,
+    non_http: &dyn NonHttpProtocol,
+    server: &Server,
+) -> Option<TcpStream> {
+    let mut first = [0; FIRST_BYTES];
+    let mut seen = 0;
+    loop {
+        let peeked = tokio::select! {
+            biased;
+            peeked = stream.peek(&mut first) => peeked,
+            () = server.drained() => return None,
+        };
+        let length = match peeked {
+            Ok(0) => return None,
+            Ok(length) => length,
+            Err(error) => {
+                tracing::debug!(target: CONNECTION, %error, "client connection ended with an error");
+                return None;
+            }
+        };
+        match non_http.matches(&first[..length]) {
+            Some(true) => {
+                non_http.accept(stream);
+                return None;
+            }
+            Some(false) => return Some(stream),
+            None if length == FIRST_BYTES => return Some(stream),
+            // `peek` returns at once while the socket has unread bytes, so wait for more with a pause.
+            None if length == seen && server.is_draining() => return None,
+            None if length == seen => tokio::time::sleep(FIRST_PAUSE).await,
+            None => seen = length,
+        }
+    }
+}

@@ -1,0 +1,231 @@
+//! Admits a request, and finds its handler.
+//!
+//! A protocol can serve its most frequent requests without the router of axum. This saves a fifth of the instructions
+//! of a short request.
+//!
+//! The functions here return futures, but are not `async`. Each `async fn` would store the request again, and with many
+//! connections this memory is not in the processor cache.
+
+use std::convert::Infallible;
+use std::future::ready;
+use std::sync::Arc;
+use std::time::Instant;
+
+use axum::Router;
+use axum::response::Response;
+use futures_util::FutureExt;
+use http::header::CONNECTION;
+use http::request::Parts;
+use http::{HeaderValue, Request, Version};
+use hyper::body::{Body, Incoming};
+use hyper::service::Service;
+use hyper_util::service::TowerToHyperService;
+use remex_model::auth::Need;
+use remex_model::{Error, ErrorCode};
+use remex_ops::Call;
+use tokio::sync::OwnedSemaphorePermit;
+
+use crate::class::Class;
+use crate::limits::activity::{Activity, Admission, RequestInProgress};
+use crate::limits::memory::RequestBody;
+use crate::protocol::{Conventions, Handler};
+use crate::protocols::Protocols;
+use crate::request::body::discard_refused;
+use crate::request::credentials::Client;
+use crate::request::exchange::{CheckedRequest, Exchange};
+use crate::server::Server;
+use crate::traffic::Arrival;
+
+/// An HTTP/1.1 connection has one request at a time. If its body and its response are not longer than this, the request
+/// may skip the reservation of memory. This is the default limit for values.
+const SHORT_BYTES_MAX: usize = 16 * 1024;
+
+/// The server reads up to 8 KiB at once, so a body of this length usually arrives together with the head.
+const SHORT_BODY_BYTES_MAX: u64 = 4 * 1024;
+
+/// Responds to the requests of one listener.
+#[derive(Debug)]
+pub(crate) struct Dispatch {
+    pub(crate) server: Arc<Server>,
+    pub(crate) protocols: Protocols,
+    routes: Router,
+}
+
+/// What the head of a request says about its handling.
+#[derive(Clone, Copy, Debug)]
+struct Plan {
+    /// Position of the protocol in [`Dispatch::protocols`].
+    protocol: usize,
+    class: Class,
+    /// The memory that the body or the response can use. 0 if the request needs no reservation.
+    memory_bytes: usize,
+    arrival: Instant,
+}
+
+impl Dispatch {
+    pub(crate) fn new(server: Arc<Server>, protocols: Protocols) -> Self {
+        Self { routes: protocols.routes(), server, protocols }
+    }
+
+    /// Checks a request, runs its handler, and completes the response.
+    pub(crate) fn respond(
+        self: Arc<Self>,
+        request: Request<Incoming>,
+        connection: &Arc<Activity>,
+        client: &Client,
+    ) -> impl Future<Output = Result<Response, Infallible>> + use<> {
+        let in_progress = RequestInProgress::begin(connection);
+        let (head, body) = request.into_parts();
+        let limits = self.server.service.limits();
+        let (protocol, class) = self.protocols.classify(&head, &limits);
+        let memory_bytes =
+            class.memory.map_or(0, |memory| memory.bytes(body.size_hint().upper(), &limits));
+        let arrival = Arrival::now(class.label, &head.method);
+        let plan = Plan { protocol, class, memory_bytes, arrival: arrival.time };
+        connection.record_request(arrival.time, class.stops_with_client);
+        let exchange = Exchange::new(&self.server, arrival, &head);
+        let mounted = self.protocols.get(protocol);
+        let (head_memory, checked) = match self.reserve_head(&class, &head) {
+            Ok(memory) => {
+                (memory, exchange.check(&self.server, mounted, client, &head, class.is_public))
+            }
+            Err(error) => (None, Err(error)),
+        };
+        let handler = match checked {
+            Ok(checked) => self.admit(plan, checked, head, body, connection),
+            Err(error) => Box::pin(ready(self.conventions(protocol).refuse(error))),
+        };
+        let uses_queue = class.uses_queue;
+        handler.map(move |response| {
+            drop(head_memory);
+            let conventions = self.conventions(protocol);
+            if uses_queue && let Some(pause) = conventions.retry_pause(&response) {
+                in_progress.0.pause_for(pause);
+            }
+            drop(in_progress);
+            Ok(exchange.finish(&self.server, conventions, response))
+        })
+    }
+
+    fn conventions(&self, protocol: usize) -> &dyn Conventions {
+        self.protocols.get(protocol).protocol.conventions()
+    }
+
+    /// Reserves memory for the head of an HTTP/2 request. A health check must not fail because of other clients.
+    fn reserve_head(
+        &self,
+        class: &Class,
+        head: &Parts,
+    ) -> Result<Option<OwnedSemaphorePermit>, Error> {
+        if head.version != Version::HTTP_2 {
+            return Ok(None);
+        }
+        match self.server.memory.reserve_head(head) {
+            Err(_) if class.is_health_check => Ok(None),
+            reserved => reserved.map(Some),
+        }
+    }
+
+    /// Returns the handler of a request, together with the steps that must precede the handler.
+    fn admit(
+        self: &Arc<Self>,
+        plan: Plan,
+        CheckedRequest { call, needs_user }: CheckedRequest,
+        head: Parts,
+        body: Incoming,
+        connection: &Arc<Activity>,
+    ) -> Handler {
+        let class = plan.class;
+        let is_refused = connection.admission == Admission::HealthChecks && !class.is_health_check;
+        let needs_capacity = class.waits_for_capacity
+            && body.size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX);
+        let is_http2 = head.version == Version::HTTP_2;
+        // One HTTP/2 connection can serve many callers, so one rejection must not delay all their requests.
+        let is_early = (needs_capacity || (class.uses_queue && !is_http2))
+            && plan.arrival < connection.paused_until();
+        let is_short = class.skips_small_reservation
+            && plan.memory_bytes <= SHORT_BYTES_MAX
+            && !is_http2
+            && !connection.is_blocked();
+        let needs_memory = plan.memory_bytes > 0 && !is_short;
+        if !(needs_user || is_refused || is_early || needs_capacity || needs_memory) {
+            return self.handle(&plan, head, RequestBody::new(body, None), call, connection);
+        }
+        let (this, connection) = (Arc::clone(self), Arc::clone(connection));
+        Box::pin(async move {
+            let server = &this.server;
+            let refuse = |error| this.conventions(plan.protocol).refuse(error);
+            let admitted = async {
+                if is_early {
+                    wait_for_retry_time(&connection, call.deadline()).await;
+                }
+                if needs_user {
+                    server.authorize(&call, Need::User).await?;
+                }
+                if needs_capacity && !is_refused {
+                    call.service().wait_for_capacity(&call.context()).await?;
+                }
+                Ok(())
+            };
+            if let Err(error) = admitted.await {
+                Box::pin(discard_refused(&head, body, call.deadline())).await;
+                return refuse(error);
+            }
+            if is_refused {
+                return closing(refuse(no_free_connection()));
+            }
+            if !needs_memory {
+                let body = RequestBody::new(body, None);
+                return this.handle(&plan, head, body, call, &connection).await;
+            }
+            match server.memory.reserve(&connection, plan.memory_bytes, call.deadline()).await {
+                Ok(reservation) => {
+                    let body = RequestBody::new(body, Some(&connection));
+                    reservation.attach(this.handle(&plan, head, body, call, &connection).await)
+                }
+                Err(error) => refuse(error),
+            }
+        })
+    }
+
+    /// Returns the handler of a request that may begin.
+    fn handle(
+        &self,
+        plan: &Plan,
+        mut head: Parts,
+        body: RequestBody,
+        call: Call,
+        connection: &Arc<Activity>,
+    ) -> Handler {
+        if plan.class.has_fast_path {
+            return self.protocols.get(plan.protocol).protocol.fast_path(head, body, call);
+        }
+        head.extensions.insert(Arc::clone(connection));
+        head.extensions.insert(call);
+        let request = Request::from_parts(head, body);
+        let routed = TowerToHyperService::new(self.routes.clone()).call(request);
+        Box::pin(routed.map(|Ok(response)| response))
+    }
+}
+
+/// Delays a client that ignores the pause after an overload, because rejected requests need processor time too.
+async fn wait_for_retry_time(connection: &Activity, deadline: Instant) {
+    let now = Instant::now();
+    let end = connection.paused_until().min(now + (deadline - now) / 2);
+    tokio::time::sleep_until(end.into()).await;
+}
+
+/// Returns the error for a request on a connection that accepts only health checks.
+fn no_free_connection() -> Error {
+    let detail =
+        "all connections of this node are in use; this connection accepts only health checks";
+    Error::new(ErrorCode::Overloaded, detail)
+        .hint("close connections that are no longer needed, or use another node")
+        .retry_after(1_000)
+}
+
+/// Closes the connection after the response.
+fn closing(mut response: Response) -> Response {
+    response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+    response
+}

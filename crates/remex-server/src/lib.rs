@@ -1,0 +1,54 @@
+//! The HTTP server of Remex: connections, TLS, admission, memory, limits, the caller and the deadline of a request.
+//!
+//! The server knows no API. A [`Protocol`] tells it the [`Class`] of a request, and its [`Conventions`] say where the
+//! credentials and the timeout are, and how a refusal looks. The handlers of a protocol get a
+//! [`Call`](remex_ops::Call), which is their access to the store.
+//!
+//! ```text
+//! listener → connection → dispatch: classify, check, admit, reserve memory → handler of the protocol → finish
+//! ```
+//!
+//! - `transport`: the bytes of a connection, with or without TLS.
+//! - `limits`: the number of connections and streams, and the memory of their requests.
+//! - `request`: the checks before a handler runs, and the headers that all responses have.
+//!
+//! Invariants:
+//! - Nothing here depends on a path, a parameter or an error format of a protocol.
+//! - Every request has a deadline. It is not later than the end of the client's own timeout.
+//! - A health check never fails because of other clients.
+//!
+//! The server does not compress bodies.
+
+mod class;
+mod config;
+mod connection;
+mod dispatch;
+mod limits;
+mod listener;
+mod log_target;
+mod node_headers;
+mod protocol;
+mod protocols;
+mod request;
+mod request_id;
+mod router;
+mod server;
+#[cfg(test)]
+mod tests;
+mod traffic;
+mod transport;
+
+pub use class::{Class, Memory};
+pub use config::{Config, Options};
+pub use connection::NonHttpProtocol;
+pub use limits::memory::RequestBody;
+pub use limits::streams::{Stream, UNREAD_BYTES_MAX};
+pub use listener::{Listener, serve};
+pub use protocol::{Conventions, Handler, Protocol};
+pub use protocols::Protocols;
+pub use request::access::is_addressed_to;
+pub use request::body::read;
+pub use request::credentials::bearer_token;
+pub use router::router;
+pub use server::Server;
+pub use transport::tls::{ServerTls, TlsClients};

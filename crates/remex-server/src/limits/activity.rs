@@ -1,0 +1,219 @@
+//! Tracks whether a connection is idle.
+//!
+//! The server checks each connection periodically. A connection is idle if nothing happened since the last check:
+//! no request began and no byte of a response was sent. A request in progress is not idle, because it has its own
+//! deadline. A stream is not idle while its source has nothing to send.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use super::budget::Budget;
+
+/// A client is slow if the server has had unsent responses for it during this whole time.
+const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
+
+/// A request that stops if its client disconnects runs for at least this time. The server cannot distinguish a client
+/// that has disconnected from a client that has only closed its sending side.
+const RUN_TIME_MIN: Duration = Duration::from_secs(2);
+
+/// The requests that a connection accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Admission {
+    All,
+    HealthChecks,
+}
+
+/// Activity of one connection and its requests.
+#[derive(Debug)]
+pub(crate) struct Activity {
+    pub(crate) admission: Admission,
+    opened: Instant,
+    /// Time from the start of the connection until its last request began, in microseconds.
+    last_request_us: AtomicU64,
+    /// Whether the last request stops if its client disconnects.
+    stops_with_client: AtomicBool,
+    /// Time from the start of the connection until the client may retry after an overload, in microseconds.
+    paused_until_us: AtomicU64,
+    /// Memory for the requests of the connection.
+    pub(crate) memory: Budget,
+    /// Whether a request began or bytes were sent since the last check.
+    is_active: AtomicBool,
+    /// Whether the socket accepted no bytes at the last write, because the client does not read.
+    is_blocked: AtomicBool,
+    /// Number of request bodies whose next bytes have not arrived yet.
+    waiting_bodies: AtomicUsize,
+    /// Number of unsent responses with reserved memory, and since when the number is above 0.
+    unsent: Mutex<(usize, Instant)>,
+    /// Number of requests without a response.
+    requests: AtomicUsize,
+    /// Number of open streams.
+    streams: AtomicUsize,
+    /// Number of streams whose source has nothing to send.
+    waiting: AtomicUsize,
+}
+
+impl Activity {
+    /// Creates the activity of a connection that opens now.
+    pub(crate) fn new(admission: Admission, memory: Budget) -> Self {
+        Self {
+            admission,
+            opened: Instant::now(),
+            last_request_us: AtomicU64::new(0),
+            stops_with_client: AtomicBool::new(false),
+            paused_until_us: AtomicU64::new(0),
+            memory,
+            is_active: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
+            waiting_bodies: AtomicUsize::new(0),
+            unsent: Mutex::new((0, Instant::now())),
+            requests: AtomicUsize::new(0),
+            streams: AtomicUsize::new(0),
+            waiting: AtomicUsize::new(0),
+        }
+    }
+
+    /// Records that a request began at this time, and whether it stops if its client disconnects.
+    pub(crate) fn record_request(&self, time: Instant, stops_with_client: bool) {
+        self.stops_with_client.store(stops_with_client, Ordering::Relaxed);
+        self.last_request_us.store(self.since_opened_us(time), Ordering::Relaxed);
+    }
+
+    /// Records that the client may retry after an overload when this time has passed.
+    pub(crate) fn pause_for(&self, pause: Duration) {
+        self.paused_until_us.store(self.since_opened_us(Instant::now() + pause), Ordering::Relaxed);
+    }
+
+    /// Returns when the client may retry after an overload. The time may have passed.
+    pub(crate) fn paused_until(&self) -> Instant {
+        self.opened + Duration::from_micros(self.paused_until_us.load(Ordering::Relaxed))
+    }
+
+    fn since_opened_us(&self, time: Instant) -> u64 {
+        let us = time.saturating_duration_since(self.opened).as_micros();
+        u64::try_from(us).unwrap_or(u64::MAX)
+    }
+
+    /// Returns when the last request began. `None` if a request is in progress or a stream is open.
+    pub(crate) fn idle_since(&self) -> Option<Instant> {
+        let is_idle = self.requests.load(Ordering::Relaxed) == 0 && !self.has_stream();
+        is_idle.then(|| self.last_request())
+    }
+
+    /// Returns whether the server completes the response after the client has closed its sending side. A stream ends
+    /// instead. A request that stops with its client ends at [`Self::stop_time`].
+    pub(crate) fn completes_response(&self) -> bool {
+        let is_in_progress =
+            self.requests.load(Ordering::Relaxed) > 0 || self.memory.reserved() > 0;
+        is_in_progress && !self.has_stream()
+    }
+
+    /// Returns when the last request stops if its client has disconnected. `None` if the request never stops.
+    pub(crate) fn stop_time(&self) -> Option<Instant> {
+        self.stops_with_client.load(Ordering::Relaxed).then(|| self.last_request() + RUN_TIME_MIN)
+    }
+
+    fn last_request(&self) -> Instant {
+        self.opened + Duration::from_micros(self.last_request_us.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn has_stream(&self) -> bool {
+        self.streams.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns whether the server waits for the client to read a response, or to send the rest of a request body.
+    pub(crate) fn is_blocked(&self) -> bool {
+        self.is_blocked.load(Ordering::Relaxed) || self.waiting_bodies.load(Ordering::Relaxed) > 0
+    }
+
+    /// Returns whether reserved memory waits for the client. The flow control of HTTP/2 can stop responses although the
+    /// socket is not blocked.
+    pub(crate) fn is_slow(&self) -> bool {
+        let (count, since) = *self.unsent();
+        self.is_blocked() || (count > 0 && since.elapsed() > UNSENT_TIME_MAX)
+    }
+
+    /// Counts a response with reserved memory until [`Self::end_response`].
+    pub(crate) fn begin_response(&self) {
+        let (count, since) = &mut *self.unsent();
+        if *count == 0 {
+            *since = Instant::now();
+        }
+        *count += 1;
+    }
+
+    pub(crate) fn end_response(&self) {
+        self.unsent().0 -= 1;
+    }
+
+    fn unsent(&self) -> MutexGuard<'_, (usize, Instant)> {
+        self.unsent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records whether the server waits for the next bytes of a request body.
+    pub(crate) fn set_body_waiting(&self, is_waiting: bool) {
+        if is_waiting {
+            self.waiting_bodies.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.waiting_bodies.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Returns whether the connection was idle since the last call.
+    pub(crate) fn was_idle(&self) -> bool {
+        let is_waiting =
+            self.waiting.load(Ordering::Relaxed) > 0 && !self.is_blocked.load(Ordering::Relaxed);
+        !self.is_active.swap(false, Ordering::Relaxed)
+            && self.requests.load(Ordering::Relaxed) == 0
+            && !is_waiting
+    }
+
+    /// Records that the socket accepted this number of bytes. `None` if the socket was not ready.
+    pub(crate) fn record_write(&self, bytes: Option<usize>) {
+        // The flag rarely changes. Reading an atomic value is cheaper than writing it, so the value is only written if
+        // it changes.
+        if self.is_blocked.load(Ordering::Relaxed) != bytes.is_none() {
+            self.is_blocked.store(bytes.is_none(), Ordering::Relaxed);
+        }
+        if bytes.is_some_and(|bytes| bytes > 0) {
+            self.is_active.store(true, Ordering::Relaxed);
+        }
+    }
+
+    /// Counts a new stream. Returns whether it is the only one.
+    pub(crate) fn begin_stream(&self) -> bool {
+        self.streams.fetch_add(1, Ordering::Relaxed) == 0
+    }
+
+    /// Removes a stream from the count. Returns whether it was the last one.
+    pub(crate) fn end_stream(&self) -> bool {
+        self.streams.fetch_sub(1, Ordering::Relaxed) == 1
+    }
+
+    /// Records whether the source of one stream has nothing to send.
+    pub(crate) fn set_waiting(&self, is_waiting: bool) {
+        if is_waiting {
+            self.waiting.fetch_add(1, Ordering::Relaxed);
+        } else {
+            self.waiting.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+/// Counts a request as in progress until it is dropped.
+#[derive(Debug)]
+pub(crate) struct RequestInProgress(pub(crate) Arc<Activity>);
+
+impl RequestInProgress {
+    pub(crate) fn begin(activity: &Arc<Activity>) -> Self {
+        activity.is_active.store(true, Ordering::Relaxed);
+        activity.requests.fetch_add(1, Ordering::Relaxed);
+        Self(Arc::clone(activity))
+    }
+}
+
+impl Drop for RequestInProgress {
+    fn drop(&mut self) {
+        self.0.requests.fetch_sub(1, Ordering::Relaxed);
+    }
+}

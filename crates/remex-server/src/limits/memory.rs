@@ -1,0 +1,321 @@
+//! Memory for request bodies and responses.
+//!
+//! A client that sends large request bodies slowly, or that does not read the responses, would fill the memory of the
+//! node. So each request first reserves memory, from a budget for its connection and from one for the whole server.
+//! Requests over the budget wait in the order of their arrival. If the server's budget stays exhausted, the server
+//! closes the connection that blocks the most memory ([`OpenConnections`](super::connections::OpenConnections)).
+
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
+
+use axum::body::{Body, HttpBody};
+use axum::response::Response;
+use bytes::Bytes;
+use http::request::Parts;
+use http_body::{Frame, SizeHint};
+use hyper::body::Incoming;
+use remex_model::{Error, ErrorCode, Metric};
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::time::{timeout, timeout_at};
+
+use super::activity::Activity;
+use super::budget::Budget;
+use crate::traffic::Counted;
+
+/// Time that a request waits for memory before the server closes a slow connection. The time starts again after each
+/// closed connection.
+const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
+
+/// Maximum number of requests that wait for memory of the server. The server rejects further requests at once.
+const WAITING_MAX: u64 = 4096;
+
+/// Maximum memory for the short heads of all HTTP/2 requests in progress, in bytes. Streams cannot use all
+/// of this memory, because their number is limited. HTTP/1.1 needs no such limit: a connection has one head at a time.
+const SHORT_HEADS_BYTES_MAX: usize = 224 * 1024 * 1024;
+
+/// Like [`SHORT_HEADS_BYTES_MAX`], for heads that need more memory than [`SHORT_HEAD_BYTES_MAX`].
+const LONG_HEADS_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Maximum memory of one short head, in bytes. It includes [`REQUEST_BYTES`].
+const SHORT_HEAD_BYTES_MAX: usize = 16 * 1024;
+
+/// Memory of an HTTP/2 request without its target and its headers, in bytes.
+const REQUEST_BYTES: usize = 8 * 1024;
+
+/// Memory of a header without its name and value, in bytes.
+const HEADER_BYTES: usize = 128;
+
+/// The memory budget of one server.
+#[derive(Debug)]
+pub(crate) struct RequestMemory {
+    budget: Budget,
+    /// One permit for each free byte of [`SHORT_HEADS_BYTES_MAX`].
+    short_heads: Arc<Semaphore>,
+    /// One permit for each free byte of [`LONG_HEADS_BYTES_MAX`].
+    long_heads: Arc<Semaphore>,
+    /// Number of requests that wait for memory.
+    waiting: AtomicU64,
+    /// Notified when a request has waited for [`EXHAUSTED_MAX`].
+    exhausted: Notify,
+}
+
+impl RequestMemory {
+    pub(crate) fn new(max: usize) -> Self {
+        Self {
+            budget: Budget::new(max),
+            short_heads: Arc::new(Semaphore::new(SHORT_HEADS_BYTES_MAX)),
+            long_heads: Arc::new(Semaphore::new(LONG_HEADS_BYTES_MAX)),
+            waiting: AtomicU64::new(0),
+            exhausted: Notify::new(),
+        }
+    }
+
+    /// Returns the budget for a new connection.
+    pub(crate) fn of_connection(&self) -> Budget {
+        Budget::new(self.budget.max as usize / 8)
+    }
+
+    /// Returns the metric for the memory of responses that clients have not read yet.
+    pub(crate) fn metric(&self) -> Metric {
+        #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^53 bytes of memory")]
+        let bytes = self.budget.reserved() as f64;
+        let help = "Memory reserved for request bodies and for responses.";
+        Metric::gauge("remex_http_reserved_bytes", help, bytes)
+    }
+
+    /// Waits until a request has waited too long for memory of the server.
+    pub(crate) async fn exhausted(&self) {
+        self.exhausted.notified().await;
+    }
+
+    /// Reserves memory for the head of an HTTP/2 request. Never waits, because the head is in memory already.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if the memory is in use.
+    pub(crate) fn reserve_head(&self, head: &Parts) -> Result<OwnedSemaphorePermit, Error> {
+        let target_bytes = head.uri.path_and_query().map_or(0, |it| it.as_str().len())
+            + head.uri.authority().map_or(0, |it| it.as_str().len());
+        let headers = head.headers.iter();
+        let header_bytes: usize =
+            headers.map(|(name, value)| HEADER_BYTES + name.as_str().len() + value.len()).sum();
+        let bytes = REQUEST_BYTES + target_bytes + header_bytes;
+        let heads =
+            if bytes <= SHORT_HEAD_BYTES_MAX { &self.short_heads } else { &self.long_heads };
+        let permits = u32::try_from(bytes).unwrap_or(u32::MAX);
+        Arc::clone(heads).try_acquire_many_owned(permits).map_err(|_no_permits| {
+            let detail = format!(
+                "this request needs {bytes} bytes for its headers, but other HTTP/2 requests use that memory"
+            );
+            Error::new(ErrorCode::Overloaded, detail)
+                .hint("send fewer requests at the same time, or use HTTP/1.1")
+                .retry_after(1_000)
+        })
+    }
+
+    /// Reserves memory for the body and the response of a request on this connection.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if too many requests wait for memory, or if the memory is not available until the
+    /// deadline.
+    pub(crate) async fn reserve(
+        self: &Arc<Self>,
+        connection: &Arc<Activity>,
+        bytes: usize,
+        deadline: Instant,
+    ) -> Result<Reservation, Error> {
+        if let Some(own) = connection.memory.try_take(bytes)
+            && let Some(shared) = self.budget.try_take(bytes)
+        {
+            return Ok(self.reservation(connection, own, shared));
+        }
+        // Requests rarely wait. The box keeps the future of all other requests small.
+        Box::pin(self.wait(connection, bytes, deadline)).await
+    }
+
+    async fn wait(
+        self: &Arc<Self>,
+        connection: &Arc<Activity>,
+        bytes: usize,
+        deadline: Instant,
+    ) -> Result<Reservation, Error> {
+        let reserved = async {
+            let own = connection.memory.take(bytes).await;
+            // A request counts only after it has the memory of its connection. Otherwise, a few connections could reach
+            // the limit for waiting requests.
+            if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
+                return Err(exhausted());
+            }
+            let _waiting = Counted::new(&self.waiting);
+            let mut shared = pin!(self.budget.take(bytes));
+            loop {
+                match timeout(EXHAUSTED_MAX, &mut shared).await {
+                    Ok(shared) => return Ok(self.reservation(connection, own, shared)),
+                    Err(_elapsed) => self.exhausted.notify_one(),
+                }
+            }
+        };
+        timeout_at(deadline.into(), reserved).await.unwrap_or_else(|_elapsed| Err(exhausted()))
+    }
+
+    fn reservation(
+        self: &Arc<Self>,
+        connection: &Arc<Activity>,
+        own: SemaphorePermit<'_>,
+        shared: SemaphorePermit<'_>,
+    ) -> Reservation {
+        let (own_bytes, shared_bytes) = (own.num_permits(), shared.num_permits());
+        own.forget();
+        shared.forget();
+        let (memory, connection) = (Arc::clone(self), Arc::clone(connection));
+        Reservation { memory, connection, own_bytes, shared_bytes, has_response: false }
+    }
+}
+
+fn exhausted() -> Error {
+    let detail = "the requests in progress use all memory for request bodies and responses";
+    Error::new(ErrorCode::Overloaded, detail)
+        .hint("read the earlier responses, and send fewer requests at the same time")
+        .retry_after(1_000)
+}
+
+/// Reserved memory. Drop it to release the memory.
+#[derive(Debug)]
+pub(crate) struct Reservation {
+    memory: Arc<RequestMemory>,
+    connection: Arc<Activity>,
+    /// Bytes from the budget of the connection.
+    own_bytes: usize,
+    /// Bytes from the budget of the server.
+    shared_bytes: usize,
+    has_response: bool,
+}
+
+impl Reservation {
+    /// Keeps the memory reserved until the HTTP library has sent the body.
+    pub(crate) fn attach(mut self, response: Response) -> Response {
+        // The length is unknown for a stream, which produces its bytes only when the client reads.
+        let Some(length) = response.body().size_hint().exact() else { return response };
+        let length = usize::try_from(length).unwrap_or(usize::MAX);
+        if length == 0 {
+            return response;
+        }
+        self.resize(length);
+        self.has_response = true;
+        self.connection.begin_response();
+        let reservation = Arc::new(self);
+        response.map(|body| Body::new(ReservedBody { body, reservation }))
+    }
+
+    fn resize(&mut self, bytes: usize) {
+        self.own_bytes = self.connection.memory.resize(self.own_bytes, bytes);
+        self.shared_bytes = self.memory.budget.resize(self.shared_bytes, bytes);
+    }
+}
+
+impl Drop for Reservation {
+    fn drop(&mut self) {
+        self.resize(0);
+        if self.has_response {
+            self.connection.end_response();
+        }
+    }
+}
+
+/// The body of a request.
+#[derive(Debug)]
+pub struct RequestBody {
+    body: Incoming,
+    /// Records whether the server waits for the client to send more. `None` if the body has no reserved memory.
+    connection: Option<Arc<Activity>>,
+    is_waiting: bool,
+}
+
+impl RequestBody {
+    pub(crate) fn new(body: Incoming, connection: Option<&Arc<Activity>>) -> Self {
+        Self { body, connection: connection.cloned(), is_waiting: false }
+    }
+
+    fn set_waiting(&mut self, is_waiting: bool) {
+        if let Some(connection) = &self.connection
+            && is_waiting != self.is_waiting
+        {
+            connection.set_body_waiting(is_waiting);
+        }
+        self.is_waiting = is_waiting;
+    }
+}
+
+impl HttpBody for RequestBody {
+    type Data = Bytes;
+    type Error = hyper::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
+        let frame = Pin::new(&mut self.body).poll_frame(context);
+        self.set_waiting(frame.is_pending());
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        self.set_waiting(false);
+    }
+}
+
+/// A response body. Its memory stays reserved until its last byte is sent.
+#[derive(Debug)]
+struct ReservedBody {
+    body: Body,
+    reservation: Arc<Reservation>,
+}
+
+impl HttpBody for ReservedBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
+        let reserve = |data| {
+            let reservation = Arc::clone(&self.reservation);
+            Bytes::from_owner(ReservedBytes { data, _reservation: reservation })
+        };
+        Poll::Ready(frame.map(|frame| frame.map(|frame| frame.map_data(reserve))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+/// A part of a response body.
+struct ReservedBytes {
+    data: Bytes,
+    _reservation: Arc<Reservation>,
+}
+
+impl AsRef<[u8]> for ReservedBytes {
+    fn as_ref(&self) -> &[u8] {
+        &self.data
+    }
+}

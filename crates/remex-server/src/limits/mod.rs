@@ -1,0 +1,11 @@
+//! Limits that keep some clients from exhausting the node for all others.
+//!
+//! - `connections`: the number of connections. `streams`: the number of responses that stay open.
+//! - `memory`: the memory of request bodies and responses, which comes from a `budget`.
+//! - `activity`: what each connection is doing, so that the server can close an idle or a slow one.
+
+pub(crate) mod activity;
+mod budget;
+pub(crate) mod connections;
+pub(crate) mod memory;
+pub(crate) mod streams;

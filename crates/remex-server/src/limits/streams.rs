@@ -1,0 +1,170 @@
+//! Streams: responses that stay open, such as a watch.
+//!
+//! - A stream has no idle timeout. Its connection is idle only if the client does not read the sent bytes.
+//! - [`Options::streams_max`](crate::Options::streams_max) limits the number of streams. Connections with a stream
+//!   do not count for [`Options::connections_max`](crate::Options::connections_max), so that other clients can
+//!   connect.
+//! - The source of a stream produces more bytes only after the client has read most of the earlier ones. So this
+//!   process has at most [`UNREAD_BYTES_MAX`] unsent bytes of a stream.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::task::{Context, Poll, ready};
+
+use axum::body::Body;
+use bytes::Bytes;
+use http::Extensions;
+use http_body::{Frame, SizeHint};
+use remex_model::{Error, ErrorCode, Metric};
+
+use super::activity::Activity;
+
+/// Maximum number of unsent bytes of a response before hyper asks the body for more. It applies to an HTTP/1.1
+/// connection, and to each request on an HTTP/2 connection. One part of a body may be larger.
+pub(crate) const WRITE_BYTES_MAX: usize = 128 * 1024;
+
+/// Maximum size of the parts that the HTTP library gets. It requests the next part when it has less than
+/// [`WRITE_BYTES_MAX`] unsent bytes.
+const PART_BYTES_MAX: usize = 64 * 1024;
+
+/// Maximum number of unsent bytes of a stream in this process.
+pub const UNREAD_BYTES_MAX: usize = WRITE_BYTES_MAX + PART_BYTES_MAX;
+
+/// The open streams of one server.
+#[derive(Debug, Default)]
+pub(crate) struct Streams {
+    max: usize,
+    open: AtomicUsize,
+    /// Number of connections with at least one stream.
+    connections: AtomicUsize,
+}
+
+impl Streams {
+    pub(crate) fn new(max: usize) -> Self {
+        Self { max, ..Self::default() }
+    }
+
+    /// Returns the metric for the number of open streams.
+    pub(crate) fn metric(&self) -> Metric {
+        #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^53 streams")]
+        let count = self.open.load(Ordering::Relaxed) as f64;
+        Metric::gauge("remex_http_streams", "Number of open HTTP streams, such as watches.", count)
+    }
+
+    /// Returns the number of connections with at least one stream.
+    pub(crate) fn connections(&self) -> usize {
+        self.connections.load(Ordering::Relaxed)
+    }
+
+    /// Opens a stream on the connection of a request. `request` are the extensions of the request.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if too many streams are open.
+    pub(crate) fn open(self: &Arc<Self>, request: &Extensions) -> Result<Stream, Error> {
+        let max = self.max;
+        let next = |open: usize| (open < max).then_some(open + 1);
+        if self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_err() {
+            let detail = format!("this node already has {max} open streams, which is the limit");
+            return Err(Error::new(ErrorCode::Overloaded, detail)
+                .hint("close unused streams, or use another node")
+                .retry_after(5_000));
+        }
+        let activity = request.get::<Arc<Activity>>().cloned();
+        if activity.as_ref().is_some_and(|activity| activity.begin_stream()) {
+            self.connections.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(Stream { streams: Arc::clone(self), activity })
+    }
+}
+
+/// An open stream. Drop it to close the stream.
+#[derive(Debug)]
+pub struct Stream {
+    streams: Arc<Streams>,
+    /// Activity of the connection. `None` if another server accepted the connection.
+    activity: Option<Arc<Activity>>,
+}
+
+impl Stream {
+    /// Returns the body of the response. The bytes come from `source`.
+    pub fn body(self, source: Body) -> Body {
+        Body::new(StreamBody { source, part: Bytes::new(), is_waiting: false, stream: self })
+    }
+}
+
+impl Drop for Stream {
+    fn drop(&mut self) {
+        if self.activity.as_ref().is_some_and(|activity| activity.end_stream()) {
+            self.streams.connections.fetch_sub(1, Ordering::Relaxed);
+        }
+        self.streams.open.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+/// Splits the bytes of a source into small parts, and records whether the source has nothing to send.
+#[derive(Debug)]
+struct StreamBody {
+    source: Body,
+    /// Bytes of the stream that the HTTP library did not get yet.
+    part: Bytes,
+    /// Whether the source of the stream had nothing to send when it was polled last.
+    is_waiting: bool,
+    stream: Stream,
+}
+
+impl StreamBody {
+    fn set_waiting(&mut self, is_waiting: bool) {
+        if let Some(activity) = &self.stream.activity
+            && is_waiting != self.is_waiting
+        {
+            activity.set_waiting(is_waiting);
+        }
+        self.is_waiting = is_waiting;
+    }
+}
+
+impl http_body::Body for StreamBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        let this = &mut *self;
+        if this.part.is_empty() {
+            let next = Pin::new(&mut this.source).poll_frame(context);
+            this.set_waiting(next.is_pending());
+            match ready!(next) {
+                Some(Ok(frame)) => match frame.into_data() {
+                    Ok(data) => this.part = data,
+                    Err(trailers) => return Poll::Ready(Some(Ok(trailers))),
+                },
+                end => return Poll::Ready(end),
+            }
+        }
+        let length = this.part.len().min(PART_BYTES_MAX);
+        Poll::Ready(Some(Ok(Frame::data(this.part.split_to(length)))))
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.part.is_empty() && self.source.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        let (rest, source) = (self.part.len() as u64, self.source.size_hint());
+        let mut hint = SizeHint::new();
+        hint.set_lower(source.lower().saturating_add(rest));
+        if let Some(upper) = source.upper().and_then(|upper| upper.checked_add(rest)) {
+            hint.set_upper(upper);
+        }
+        hint
+    }
+}
+
+impl Drop for StreamBody {
+    fn drop(&mut self) {
+        self.set_waiting(false);
+    }
+}

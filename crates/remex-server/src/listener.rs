@@ -1,0 +1,168 @@
+//! The listeners of a server, the accept loop, and the shutdown.
+
+use std::future::poll_fn;
+use std::io;
+use std::net::IpAddr;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+use hyper_util::server::graceful::GracefulShutdown;
+use rustix::net::sockopt;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::time::Instant;
+
+use crate::connection::{Acceptor, NonHttpProtocol};
+use crate::dispatch::Dispatch;
+use crate::limits::activity::Activity;
+use crate::limits::connections::OpenConnections;
+use crate::log_target::LISTENER;
+use crate::protocols::Protocols;
+use crate::server::Server;
+
+/// Pause after a failed accept, for example without a free file descriptor.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Maximum number of connections that the server has not accepted yet. The operating system may have a lower limit.
+const BACKLOG: i32 = 4096;
+
+/// TCP keepalive: idle time before the first probe.
+const PROBE_AFTER: Duration = Duration::from_secs(60);
+/// TCP keepalive: time between two probes.
+const PROBE_PAUSE: Duration = Duration::from_secs(10);
+/// TCP keepalive: number of unanswered probes that closes the connection.
+const PROBES: u32 = 6;
+
+/// A listening socket and its protocols.
+#[derive(Debug)]
+pub struct Listener {
+    socket: TcpListener,
+    protocols: Protocols,
+    /// Accepts the connections that are not HTTP.
+    pub non_http: Option<Arc<dyn NonHttpProtocol>>,
+}
+
+impl Listener {
+    /// Creates a listener that accepts only HTTP.
+    pub fn new(socket: TcpListener, protocols: Protocols) -> Self {
+        Self { socket, protocols, non_http: None }
+    }
+}
+
+/// Serves requests on all `listeners` until `shutdown` is ready. Then the server closes the listeners and the idle
+/// connections, and completes the requests in progress. Returns after the last request, or after
+/// [`Options::drain_timeout_ms`](crate::Options::drain_timeout_ms).
+///
+/// Drop the future to close all connections at once. If accepting a connection fails, the server logs a warning and
+/// continues.
+pub async fn serve(
+    server: Arc<Server>,
+    listeners: impl IntoIterator<Item = Listener>,
+    shutdown: impl Future<Output = ()>,
+) {
+    let mut sockets: Vec<Socket> =
+        listeners.into_iter().map(|listener| open(listener, &server)).collect();
+    let graceful = GracefulShutdown::new();
+    let mut connections = OpenConnections::new(server.options.connections_max);
+    let mut shutdown = pin!(shutdown);
+    let mut paused_until = None;
+    loop {
+        tokio::select! {
+            biased;
+            () = &mut shutdown => break,
+            Some(()) = connections.ended() => {}
+            () = server.memory.exhausted() => connections.close_slowest_client(),
+            (stream, address, acceptor) = accept(&mut sockets, &mut paused_until), if connections.can_accept() => {
+                let admission = connections.admit(address, server.streams.connections());
+                let activity = Arc::new(Activity::new(admission, server.memory.of_connection()));
+                let watcher = graceful.watcher();
+                connections.spawn(address, Arc::clone(&activity), async move {
+                    acceptor.serve(stream, activity, watcher).await;
+                });
+            }
+        }
+    }
+    drop(sockets);
+    server.start_draining();
+    let drain_timeout = Duration::from_millis(server.options.drain_timeout_ms);
+    if tokio::time::timeout(drain_timeout, graceful.shutdown()).await.is_err() {
+        let count = connections.count();
+        tracing::warn!(
+            target: LISTENER,
+            count,
+            "closing client connections with unfinished requests, because the time to stop is over"
+        );
+    }
+    connections.close_all().await;
+}
+
+/// A listening socket with the handler of its connections.
+type Socket = (TcpListener, Arc<Acceptor>);
+
+fn open(listener: Listener, server: &Arc<Server>) -> Socket {
+    let Listener { socket, protocols, non_http } = listener;
+    if let Err(error) = set_keepalive(&socket) {
+        tracing::warn!(target: LISTENER, %error, "cannot turn on TCP keepalive; streams of disconnected clients may stay open");
+    }
+    if let Err(error) = rustix::net::listen(&socket, BACKLOG) {
+        tracing::warn!(target: LISTENER, %error, "cannot raise the limit of waiting TCP connections; clients may be refused when many connect at once");
+    }
+    let dispatch = Dispatch::new(Arc::clone(server), protocols);
+    (socket, Arc::new(Acceptor::new(dispatch, non_http)))
+}
+
+/// Turns on TCP keepalive, which closes connections of clients that no longer exist. Accepted sockets inherit the
+/// settings.
+fn set_keepalive(socket: &TcpListener) -> io::Result<()> {
+    sockopt::set_tcp_keepidle(socket, PROBE_AFTER)?;
+    sockopt::set_tcp_keepintvl(socket, PROBE_PAUSE)?;
+    sockopt::set_tcp_keepcnt(socket, PROBES)?;
+    sockopt::set_socket_keepalive(socket, true)?;
+    Ok(())
+}
+
+/// Returns the next connection to any of the sockets. The pause after an error continues if the call is cancelled.
+async fn accept(
+    sockets: &mut [Socket],
+    paused_until: &mut Option<Instant>,
+) -> (TcpStream, IpAddr, Arc<Acceptor>) {
+    loop {
+        if let Some(end) = *paused_until {
+            tokio::time::sleep_until(end).await;
+            *paused_until = None;
+        }
+        let (position, accepted) = poll_fn(|context| {
+            for (position, (socket, _)) in sockets.iter().enumerate() {
+                if let Poll::Ready(accepted) = socket.poll_accept(context) {
+                    return Poll::Ready((position, accepted));
+                }
+            }
+            Poll::Pending
+        })
+        .await;
+        let acceptor = Arc::clone(&sockets[position].1);
+        // The next call checks the listeners in another order, so that a busy listener does not block the others.
+        sockets.rotate_left(position + 1);
+        match accepted {
+            Ok((stream, peer)) => {
+                if let Err(error) = stream.set_nodelay(true) {
+                    tracing::debug!(target: LISTENER, %error, %peer, "cannot set TCP_NODELAY, so small responses may be delayed");
+                }
+                return (stream, peer.ip().to_canonical(), acceptor);
+            }
+            Err(error) if is_closed_by_client(&error) => {
+                tracing::debug!(target: LISTENER, %error, "client closed its connection before it was accepted");
+            }
+            Err(error) => {
+                tracing::warn!(target: LISTENER, %error, "cannot accept client connections, retrying");
+                *paused_until = Some(Instant::now() + ACCEPT_PAUSE);
+            }
+        }
+    }
+}
+
+fn is_closed_by_client(error: &io::Error) -> bool {
+    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset};
+    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset)
+}

@@ -1,0 +1,81 @@
+//! What a protocol tells the server.
+
+use std::fmt;
+use std::future::ready;
+use std::pin::Pin;
+use std::time::Duration;
+
+use axum::Router;
+use axum::response::Response;
+use http::HeaderMap;
+use http::request::Parts;
+use remex_model::{Error, ErrorCode, Limits};
+use remex_ops::Call;
+
+use crate::class::Class;
+use crate::limits::memory::RequestBody;
+
+/// A handler that has received its request.
+pub type Handler = Pin<Box<dyn Future<Output = Response> + Send>>;
+
+/// An API over HTTP.
+pub trait Protocol: fmt::Debug + Send + Sync + 'static {
+    /// Returns the unique name of the protocol in settings and messages.
+    fn name(&self) -> &'static str;
+
+    /// Returns the class of a request, or `None` if the request does not belong to the protocol.
+    fn classify(&self, head: &Parts, limits: &Limits) -> Option<Class>;
+
+    /// Returns where the requests have their credentials and timeout, and how errors look.
+    fn conventions(&self) -> &dyn Conventions;
+
+    /// Returns the handlers. Each finds its [`Call`] in the extensions of the request, with `axum::Extension`.
+    fn routes(&self) -> Router;
+
+    /// Returns the handler of a request with [`Class::has_fast_path`], which saves the cost of the router. Such a
+    /// handler cannot open a stream. [`router`](crate::router()) has no fast path, so [`Self::routes`] must serve the
+    /// request too.
+    fn fast_path(&self, _head: Parts, _body: RequestBody, _call: Call) -> Handler {
+        let detail = format!("the protocol {} has no fast path", self.name());
+        Box::pin(ready(self.conventions().refuse(Error::new(ErrorCode::Internal, detail))))
+    }
+
+    /// Returns the start of the request lines that may have characters which are invalid in a URL. The server escapes
+    /// these characters.
+    fn unescaped(&self) -> Option<&'static [u8]> {
+        None
+    }
+}
+
+/// The headers and the error format of a protocol. Several protocols can share them.
+pub trait Conventions: Send + Sync {
+    /// Returns the token of the client. It must not come from a header that browsers add by themselves, such as a
+    /// cookie. See [`bearer_token`](crate::bearer_token).
+    fn token<'a>(&self, headers: &'a HeaderMap) -> Option<&'a [u8]>;
+
+    /// Returns how long the client waits for the response, if the client says so.
+    ///
+    /// # Errors
+    /// The server refuses the request with the error.
+    fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error>;
+
+    /// Returns the response to a request that the server refuses before its handler runs.
+    fn refuse(&self, error: Error) -> Response;
+
+    /// Returns the media type and the body of the response with status 400 to a connection that the server refuses
+    /// before it has read a request.
+    fn refuse_connection(&self, error: &Error) -> (&'static str, String) {
+        ("text/plain; charset=utf-8", format!("{}\n", error.detail))
+    }
+
+    /// Returns how long the client must wait before it retries, if an unfinished response reports an overload.
+    fn retry_pause(&self, _response: &Response) -> Option<Duration> {
+        None
+    }
+
+    /// Completes every response, whether it comes from a handler, from the router or from [`Self::refuse`]. `node` is
+    /// the name of this node. Returns the error that the response reports, which the server logs.
+    fn finish(&self, _response: &mut Response, _request_id: &str, _node: &str) -> Option<Error> {
+        None
+    }
+}

@@ -1,0 +1,73 @@
+//! [`Protocols`]: the protocols that share a listener.
+
+use std::sync::Arc;
+
+use axum::Router;
+use http::request::Parts;
+use remex_model::{Error, ErrorCode, Limits};
+
+use crate::class::Class;
+use crate::protocol::{Conventions, Protocol};
+
+/// The protocols of one listener. A request belongs to the first protocol that classifies it.
+#[derive(Clone, Debug)]
+pub struct Protocols(Vec<Mounted>);
+
+/// A protocol of a listener.
+#[derive(Clone, Debug)]
+pub(crate) struct Mounted {
+    pub(crate) protocol: Arc<dyn Protocol>,
+    /// The error for a write in a GET request. It is created once, because every GET request refers to it.
+    pub(crate) write_refusal: Arc<Error>,
+}
+
+impl Protocols {
+    /// Begins with the default protocol, whose conventions also apply to the requests that no protocol classifies.
+    pub fn new(default: Arc<dyn Protocol>) -> Self {
+        Self(Vec::new()).and(default)
+    }
+
+    /// Adds a protocol. Its routes must differ from those of the others, and only one of them may have a fallback.
+    #[must_use]
+    pub fn and(mut self, protocol: Arc<dyn Protocol>) -> Self {
+        let name = protocol.name();
+        let refusal =
+            Error::new(ErrorCode::Denied, "GET requests cannot write while users are enabled")
+                .hint(format!(
+                    "start the node with REMEX_ALLOW_GET_WRITES={name} in the environment"
+                ));
+        self.0.push(Mounted { protocol, write_refusal: Arc::new(refusal) });
+        self
+    }
+
+    /// Returns the position of the protocol of a request, and the class of the request.
+    pub(crate) fn classify(&self, head: &Parts, limits: &Limits) -> (usize, Class) {
+        let mut protocols = self.iter().enumerate();
+        protocols
+            .find_map(|(position, protocol)| Some((position, protocol.classify(head, limits)?)))
+            .unwrap_or_else(|| (0, Class::new(Class::OTHER, limits)))
+    }
+
+    /// Returns the protocol at a position from [`Self::classify`].
+    pub(crate) fn get(&self, position: usize) -> &Mounted {
+        &self.0[position]
+    }
+
+    pub(crate) fn default_conventions(&self) -> &dyn Conventions {
+        self.get(0).protocol.conventions()
+    }
+
+    /// Returns the routes of all protocols.
+    pub(crate) fn routes(&self) -> Router {
+        self.iter().map(Protocol::routes).reduce(Router::merge).unwrap_or_default()
+    }
+
+    /// See [`Protocol::unescaped`].
+    pub(crate) fn unescaped(&self) -> Arc<[&'static [u8]]> {
+        self.iter().filter_map(Protocol::unescaped).collect()
+    }
+
+    fn iter(&self) -> impl Iterator<Item = &dyn Protocol> {
+        self.0.iter().map(|mounted| &*mounted.protocol)
+    }
+}

@@ -1,0 +1,122 @@
+//! [`Exchange`]: checks a request before its handler runs, and completes the response afterwards.
+
+use std::sync::Arc;
+
+use axum::response::Response;
+use http::header::CONTENT_LENGTH;
+use http::request::Parts;
+use http::{HeaderValue, Method};
+use http_body::Body;
+use remex_model::{Error, ErrorCode};
+use remex_ops::Call;
+
+use super::access::{check_access, check_browser_host};
+use super::credentials::Client;
+use crate::log_target::RESPONSE;
+use crate::protocol::Conventions;
+use crate::protocols::Mounted;
+use crate::request_id::{REQUEST_ID, RequestId};
+use crate::server::Server;
+use crate::traffic::Arrival;
+
+/// The properties of a request that its response needs.
+#[derive(Debug)]
+pub(crate) struct Exchange {
+    arrival: Arrival,
+    request_id: RequestId,
+    is_head: bool,
+}
+
+/// A request that has passed the checks of its head.
+#[derive(Debug)]
+pub(crate) struct CheckedRequest {
+    pub(crate) call: Call,
+    /// Whether [`Server::authorize`] must find a user before the handler runs.
+    pub(crate) needs_user: bool,
+}
+
+impl Exchange {
+    pub(crate) fn new(server: &Server, arrival: Arrival, head: &Parts) -> Self {
+        let request_id = server.request_ids.of(&head.headers);
+        Self { arrival, request_id, is_head: head.method == Method::HEAD }
+    }
+
+    /// Checks the head of the request, and creates its call.
+    pub(crate) fn check(
+        &self,
+        server: &Server,
+        Mounted { protocol, write_refusal }: &Mounted,
+        client: &Client,
+        head: &Parts,
+        is_public: bool,
+    ) -> Result<CheckedRequest, Error> {
+        check_access(server, head, client.over_loopback)?;
+        let has_users = server.has_users();
+        if has_users && is_public {
+            // Without credentials, only the host shows a web page that has pointed its own name at this node.
+            check_browser_host(server, head)?;
+        }
+        let (conventions, arrival) = (protocol.conventions(), self.arrival.time);
+        let timeout = conventions.timeout(&head.headers)?;
+        let mut call = server
+            .call(client.caller(conventions.token(&head.headers), &head.headers))
+            .with_client(client.address, self.request_id.to_bytes())
+            .with_arrival(arrival, timeout.and_then(|timeout| arrival.checked_add(timeout)));
+        if has_users
+            && head.method.is_safe()
+            && !server.options.allow_get_writes.contains(&protocol.name())
+        {
+            call = call.read_only(Arc::clone(write_refusal));
+        }
+        Ok(CheckedRequest { call, needs_user: has_users && !is_public })
+    }
+
+    /// Completes the response, and counts it.
+    pub(crate) fn finish(
+        self,
+        server: &Server,
+        conventions: &dyn Conventions,
+        mut response: Response,
+    ) -> Response {
+        let Self { arrival, request_id, is_head } = self;
+        let id = request_id.as_str();
+        if let Some(error) = conventions.finish(&mut response, id, server.node_name()) {
+            log_error(&error, id);
+        }
+        let headers = response.headers_mut();
+        headers.insert(REQUEST_ID, request_id.into_header());
+        server.node_headers.add(headers, server.admin());
+        if is_head {
+            remove_body(&mut response);
+        }
+        server.traffic.count(arrival, response.status());
+        response
+    }
+}
+
+fn log_error(error: &Error, request_id: &str) {
+    if error.code == ErrorCode::Internal {
+        tracing::error!(
+            target: RESPONSE,
+            request_id,
+            detail = error.detail,
+            "request failed because of an internal error"
+        );
+    } else {
+        // The detail may quote the request body, and the log must not contain values of the store.
+        tracing::debug!(target: RESPONSE, request_id, code = error.code.as_str(), "request failed");
+    }
+}
+
+/// Removes the body of the response to HEAD. The headers stay the same as for GET.
+fn remove_body(response: &mut Response) {
+    let length = std::mem::take(response.body_mut()).size_hint().exact();
+    let status = response.status();
+    let has_length = !(status.is_informational() || status == 204 || status == 304);
+    // For HEAD, the router has already removed the bodies of its own handlers, and set `Content-Length`.
+    if let (true, Some(length)) = (has_length, length)
+        && !response.headers().contains_key(CONTENT_LENGTH)
+    {
+        response.headers_mut().insert(CONTENT_LENGTH, HeaderValue::from(length));
+    }
+}

@@ -1,0 +1,125 @@
+//! [`Server`]: the state that all requests share.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use http::Extensions;
+use remex_model::auth::Need;
+use remex_model::{Admin, Caller, Error, Metric, Service};
+use remex_ops::Call;
+use tokio::sync::Notify;
+
+use crate::config::{Config, Options};
+use crate::limits::memory::RequestMemory;
+use crate::limits::streams::{Stream, Streams};
+use crate::node_headers::NodeHeaders;
+use crate::request_id::RequestIds;
+use crate::traffic::Traffic;
+use crate::transport::tls::ServerTls;
+
+/// The state that all listeners and protocols of one server share. [`serve`](crate::serve) runs it.
+#[derive(Debug)]
+pub struct Server {
+    pub(crate) service: Arc<dyn Service>,
+    admin: Arc<dyn Admin>,
+    tls: Option<ServerTls>,
+    pub(crate) options: Options,
+    pub(crate) traffic: Traffic,
+    pub(crate) streams: Arc<Streams>,
+    pub(crate) memory: Arc<RequestMemory>,
+    pub(crate) request_ids: RequestIds,
+    pub(crate) node_headers: NodeHeaders,
+    is_draining: AtomicBool,
+    drain: Notify,
+}
+
+impl Server {
+    /// Creates a server that has no listener yet.
+    pub fn new(config: Config) -> Arc<Self> {
+        let Config { service, admin, tls, labels, options } = config;
+        Arc::new(Self {
+            node_headers: NodeHeaders::new(&admin.node()),
+            service,
+            admin,
+            tls,
+            traffic: Traffic::new(&labels),
+            streams: Arc::new(Streams::new(options.streams_max)),
+            memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
+            options,
+            request_ids: RequestIds::new(),
+            is_draining: AtomicBool::new(false),
+            drain: Notify::new(),
+        })
+    }
+
+    /// Returns the status and administration of the node.
+    pub fn admin(&self) -> &dyn Admin {
+        &*self.admin
+    }
+
+    /// Returns the TLS of the listeners. `None` for plain HTTP.
+    pub fn tls(&self) -> Option<&ServerTls> {
+        self.tls.as_ref()
+    }
+
+    /// Returns the name of this node, or its id if it has no name.
+    pub fn node_name(&self) -> &str {
+        self.node_headers.name()
+    }
+
+    /// Returns the metrics of requests, connections, streams and memory.
+    pub fn metrics(&self) -> Vec<Metric> {
+        let mut metrics = self.traffic.metrics();
+        metrics.extend([self.streams.metric(), self.memory.metric()]);
+        metrics
+    }
+
+    /// Returns a call that belongs to no request. It has the timeout of a request.
+    pub fn call(&self, caller: Caller) -> Call {
+        let timeout = Duration::from_millis(self.options.request_timeout_ms);
+        Call::new(Arc::clone(&self.service), caller, timeout)
+    }
+
+    /// Checks a permission of the caller. Methods of `Service` and `Admin` with a context do this themselves.
+    ///
+    /// # Errors
+    /// See [`Rules::authorize`](remex_model::auth::Rules::authorize).
+    pub async fn authorize(&self, call: &Call, need: Need<'_>) -> Result<(), Error> {
+        let Some(users) = self.admin.users() else { return Ok(()) };
+        users.authorize(&call.context(), need).await.map(drop)
+    }
+
+    /// Returns whether requests need credentials.
+    pub(crate) fn has_users(&self) -> bool {
+        self.admin.users().is_some_and(|users| users.is_enabled())
+    }
+
+    /// Opens a stream: a response without an idle timeout. `request` are the extensions of the request. Use a
+    /// stream too for a response that waits for an event.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open.
+    pub fn open_stream(&self, request: &Extensions) -> Result<Stream, Error> {
+        self.streams.open(request)
+    }
+
+    /// Begins the shutdown.
+    pub(crate) fn start_draining(&self) {
+        self.is_draining.store(true, Ordering::Relaxed);
+        self.drain.notify_waiters();
+    }
+
+    /// Waits until the shutdown begins. Streams then have [`Options::drain_timeout_ms`] to end.
+    pub async fn drained(&self) {
+        let drain = self.drain.notified();
+        if !self.is_draining() {
+            drain.await;
+        }
+    }
+
+    /// Returns whether the shutdown has begun.
+    pub fn is_draining(&self) -> bool {
+        self.is_draining.load(Ordering::Relaxed)
+    }
+}

@@ -1,0 +1,5 @@
+//! The bytes of a connection, below the HTTP library.
+
+pub(crate) mod client_stream;
+pub(crate) mod request_lines;
+pub(crate) mod tls;

@@ -108,6 +108,10 @@ impl Proposals {
                 break;
             }
             self.waiting.pop_first();
+            assert!(
+                pending.sent.is_none_or(|before| before.term <= sent.term),
+                "a proposal never returns to the leader of an earlier term"
+            );
             pending.sent = Some(sent);
             let id = ProposalId { session: self.session, sequence };
             taken.push(Proposal { id, command: pending.command.clone() });

@@ -140,7 +140,7 @@ impl Reads {
                 sequences.retain(|sequence| self.pending.contains_key(sequence));
                 !sequences.is_empty()
             });
-            debug_assert!(self.waiting.len() <= self.pending.len());
+            debug_assert!(self.waiting.len() <= self.pending.len(), "waiting reads are pending");
         }
         expired
     }

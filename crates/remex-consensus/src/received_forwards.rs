@@ -60,7 +60,8 @@ impl ReceivedForwards {
     /// Stores how the leader has handled a new batch of writes from a follower.
     pub(crate) fn store(&mut self, session: u64, batch: u64, outcome: ForwardOutcome) {
         let session = self.sessions.entry(session).or_default();
-        session.forwards.insert(batch, outcome);
+        let before = session.forwards.insert(batch, outcome);
+        assert!(before.is_none(), "the leader handles a batch only once");
         if session.forwards.len() > FORWARDS_MAX
             && let Some((oldest, _)) = session.forwards.pop_first()
         {

@@ -92,6 +92,8 @@ impl Tail {
     /// Marks entries up to `applied` as applied. Removes the oldest applied entries above the
     /// memory limit.
     pub(crate) fn applied(&mut self, applied: u64) {
+        assert!(applied >= self.applied, "the applied index never decreases");
+        assert!(applied <= self.last_index, "only entries of the log are applied");
         self.applied = applied;
         while self.entries_bytes > self.entries_bytes_max
             && let Some(entry) = self.entries.pop_front_if(|entry| entry.index <= applied)
@@ -120,7 +122,10 @@ impl Tail {
         while let Some(entry) = self.entries.pop_front_if(|entry| entry.index < first_index) {
             self.entries_bytes -= memory_bytes(&entry);
         }
-        debug_assert!(self.terms.get(1).is_none_or(|&(first, _)| first >= first_index));
+        debug_assert!(
+            self.terms.get(1).is_none_or(|&(first, _)| first >= first_index),
+            "only one run of terms starts before the log"
+        );
         self.debug_assert_bytes();
     }
 

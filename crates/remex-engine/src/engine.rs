@@ -40,7 +40,7 @@ pub trait RowSink {
     /// Fails if the row cannot be written. The engine then discards all rows of the sorted run.
     ///
     /// # Panics
-    /// Panics if `key` is not larger than the previous key.
+    /// Panics if `key` is not larger than the previous key, or if an [`Engine`] does not allow it.
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError>;
 
     /// Deletes a key that an earlier sorted run may contain.
@@ -128,6 +128,14 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns an upper limit for the space that compaction can free. Each row that is not merged
     /// yet may replace an older row of the same size.
     fn reclaimable_bytes(&self) -> u64;
+}
+
+/// All keys are lower than this one, which an engine may use for itself.
+pub(crate) const END: &[u8] = &[0xff; 32];
+
+/// Asserts that an engine can store this key.
+pub(crate) fn assert_key(key: &[u8]) {
+    assert!(!key.is_empty() && key < END, "a key is not empty, and is lower than the reserved one");
 }
 
 /// Whether no key can be between these bounds.

@@ -7,7 +7,7 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 
-use crate::engine::is_empty;
+use crate::engine::{assert_key, is_empty};
 use crate::{Direction, DropFilter, Engine, EngineError, Row, RowSink, Rows, Scrub};
 
 type Map = BTreeMap<Bytes, Bytes>;
@@ -97,6 +97,7 @@ impl Engine for MemoryEngine {
             };
             *bytes -= old.map_or(0, |old| row_bytes(&key, &old));
         }
+        assert_eq!(map.is_empty(), *bytes == 0, "the size counts exactly the stored rows");
         Ok(())
     }
 
@@ -144,6 +145,7 @@ struct Run {
 
 impl Run {
     fn push(&mut self, key: &[u8], value: Option<Bytes>) {
+        assert_key(key);
         if let Some((last, _)) = self.rows.last() {
             assert!(&last[..] < key, "the keys of a run must ascend strictly");
         }

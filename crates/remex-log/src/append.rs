@@ -47,7 +47,10 @@ impl<D: Disk> Log<D> {
                 let term = log.term(index).expect("`check_entries` has checked the index");
                 lead.push(Record::Truncate(Position { index, term }));
             }
-            log.append_groups(&lead, entries)
+            log.append_groups(&lead, entries)?;
+            let expected = entries.last().map_or(last, |entry| entry.index);
+            assert_eq!(log.last_index(), expected, "the log ends with the last appended entry");
+            Ok(())
         })
     }
 
@@ -137,8 +140,13 @@ impl<D: Disk> Log<D> {
             }
             let (now, later) = rest.split_at(planned.entries);
             self.write_group(lead, now)?;
+            assert!(
+                self.end + BLOCK_BYTES <= self.active().bytes,
+                "a segment keeps one block for the record that closes it"
+            );
             (lead, rest) = (&[], later);
         }
+        assert!(rest.is_empty(), "the planned groups contain all entries");
         Ok(())
     }
 
@@ -177,6 +185,8 @@ impl<D: Disk> Log<D> {
 
     /// Writes a group to the last segment, which must have enough space.
     fn write_group(&mut self, lead: &[Record], entries: &[LogEntry]) -> Result<(), LogError> {
+        assert!(self.synced <= self.end, "only written data is synced");
+        assert!(self.proven <= self.synced, "a group header proves only synced data");
         self.buffer.clear();
         for record in lead {
             self.buffer.push(record);
@@ -232,6 +242,10 @@ impl<D: Disk> Log<D> {
         let active = self.segments.back_mut().expect("a log has at least one segment");
         active.end = self.end;
         let spare = self.spares.last_mut().expect("append reserved a spare");
+        assert!(
+            spare.bytes >= self.options.segment_size(),
+            "a new segment has at least the size that the groups were planned for"
+        );
         let header = Header {
             owner: self.options.owner,
             sequence: active.sequence + 1,
@@ -247,6 +261,7 @@ impl<D: Disk> Log<D> {
         let next = self.spares.pop().expect("append reserved a spare").into_segment(&header);
         self.write_group(&[Record::Seal(next.sequence)], &[])?;
         self.sync_active()?;
+        assert_eq!(self.synced, self.end, "only the last segment can have unsynced data");
         self.segments.push_back(next);
         self.closed = false;
         (self.end, self.synced, self.proven) = (BLOCK_BYTES, BLOCK_BYTES, BLOCK_BYTES);

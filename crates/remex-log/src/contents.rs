@@ -81,6 +81,7 @@ impl Contents {
             self.groups.push_back(Group { first_index: position.index, location });
         }
         self.last_index = position.index;
+        self.assert_complete();
         true
     }
 
@@ -105,6 +106,7 @@ impl Contents {
         while self.terms.pop_back_if(|run| run.index > last.index).is_some() {}
         while self.groups.pop_back_if(|group| group.first_index > last.index).is_some() {}
         self.last_index = self.last_index.min(last.index);
+        self.assert_complete();
     }
 
     /// Removes all entries. The next entry follows `base`.
@@ -121,6 +123,10 @@ impl Contents {
     /// Removes the entries of segment `sequence` and of all earlier segments.
     pub(crate) fn release(&mut self, sequence: u64) {
         let first_index = self.first_index_after(sequence);
+        assert!(
+            first_index >= self.first_index(),
+            "releasing a segment never lowers the first index"
+        );
         let before = first_index - 1;
         let term = self.term(before).expect("the log still has the released entries");
         while self.groups.pop_front_if(|group| group.location.sequence <= sequence).is_some() {}
@@ -134,6 +140,24 @@ impl Contents {
             run.index = run.index.max(first_index);
         }
         self.base = Position { index: before, term };
+        self.assert_complete();
+    }
+
+    /// Asserts that the terms and the groups cover exactly the entries of the log. This holds for any
+    /// sequence of records, so a damaged file cannot break it.
+    fn assert_complete(&self) {
+        let first = (self.last_index > self.base.index).then(|| self.first_index());
+        let (run, group) = (self.terms.front(), self.groups.front());
+        assert_eq!(run.map(|run| run.index), first, "the terms start with the first entry");
+        assert_eq!(
+            group.map(|group| group.first_index),
+            first,
+            "the groups start with the first entry"
+        );
+        assert!(
+            self.groups.back().is_none_or(|group| group.first_index <= self.last_index),
+            "no group starts after the last entry"
+        );
     }
 
     /// Returns the group that contains the entry `index`, and the end of its valid entries

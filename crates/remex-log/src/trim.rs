@@ -132,6 +132,7 @@ impl<D: Disk> Log<D> {
     pub fn finish_trim(&mut self, trimmed: Trimmed) -> ReleasedFile<D> {
         let segment = self.segments.pop_front().expect("a log has at least one segment");
         assert_eq!(segment.sequence, trimmed.sequence, "the job must belong to this log");
+        assert!(!self.segments.is_empty(), "the last segment is never released");
         self.contents.release(trimmed.sequence);
         match trimmed.spare {
             Some(spare) => {

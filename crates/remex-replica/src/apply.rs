@@ -42,6 +42,10 @@ impl<S: Storage, R> Replica<S, R> {
             for entry in entries {
                 applied.push(apply_entry(&mut state, entry)?);
             }
+            assert!(
+                state.applied() <= self.core.commit(),
+                "the state contains only committed entries"
+            );
             state.set_applied_at(self.now);
             self.buffer_bytes = state.buffer_bytes();
         }

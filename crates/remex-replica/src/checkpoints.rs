@@ -71,6 +71,10 @@ impl Checkpoints {
     /// `EVERY`.
     pub fn note(&mut self, index: Index, hash: u64) {
         if index.get().is_multiple_of(EVERY) {
+            assert!(
+                self.mine.back().is_none_or(|&(last, _)| last < index),
+                "checkpoints are stored in the order of their entries"
+            );
             keep(&mut self.mine, (index, hash), KEPT);
         }
     }

@@ -144,6 +144,10 @@ impl<D: Disk> LogWriter<D> {
     fn append(&mut self) -> Result<Option<u64>, Ending> {
         let mut last = None;
         while let Some(write) = self.waiting.front() {
+            assert!(
+                last < Some(write.number),
+                "writes reach the log in the order of their numbers"
+            );
             let entries: Vec<LogEntry> = write.entries.iter().cloned().map(entry_to_log).collect();
             // The limits of the cluster can allow larger entries than the options of this node.
             entries.iter().for_each(|entry| self.log.enlarge_segments(entry.data.len()));

@@ -229,7 +229,8 @@ impl<S: Storage, R> Replica<S, R> {
             // log return this job again.
             StorageDone::SegmentRemoved(None) => self.maintenance.kept = None,
             StorageDone::NotFlushed(frozen) => {
-                self.maintenance.unwritten = Some(frozen);
+                let other = self.maintenance.unwritten.replace(frozen);
+                assert!(other.is_none(), "only one flush runs at a time");
                 self.maintenance.flush_has_failed = true;
             }
             StorageDone::Flushed(frozen) => {

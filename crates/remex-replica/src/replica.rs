@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::sync::{Arc, RwLock};
+use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use remex_consensus::{BatchClock, Core, Effect, Event, Role};
@@ -297,6 +297,11 @@ impl<S: Storage, R> Replica<S, R> {
     fn log_done(&mut self, done: LogDone<S::Disk>, host: &mut impl Host<S, R>) {
         (self.log_is_full, self.maintenance.log_bytes) = (done.is_full, done.bytes);
         if std::mem::replace(&mut self.log_first_index, done.first_index) != done.first_index {
+            let durable = self.state.read().unwrap_or_else(PoisonError::into_inner).durable();
+            assert!(
+                done.first_index <= durable.next() || host.has_bug(Bug::TrimmedTooFar),
+                "the log keeps all entries that the engine lacks"
+            );
             self.events.push(Event::Trimmed { first_index: done.first_index });
         }
         // On a full disk, the job that creates a log segment in advance is dropped. The log returns

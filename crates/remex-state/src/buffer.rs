@@ -112,6 +112,10 @@ impl Chain {
     /// In this case, the new version replaces the previous one, because a command has only one
     /// revision.
     fn push(&mut self, version: Version) -> bool {
+        assert!(
+            version.revision() >= self.latest.revision(),
+            "the versions of a key are ordered by revision"
+        );
         let is_repeated = self.latest.revision() == version.revision();
         let before = std::mem::replace(&mut self.latest, version);
         if !is_repeated {
@@ -287,6 +291,10 @@ impl Buffer {
         };
         self.attach(&line_key, old_lease, new_lease);
         if !is_repeated {
+            assert!(
+                self.log.last().is_none_or(|last| last.revision <= revision),
+                "the change log is ordered by revision"
+            );
             self.log.push(ChangeLine { revision, key: line_key, kind });
             self.bytes += LINE_BYTES;
         }

@@ -98,6 +98,7 @@ impl<E: Engine> State<E> {
     /// Freezes the write buffer and starts a new one. Returns `None` during another flush, or if
     /// there are no changes.
     pub fn freeze(&mut self) -> Option<FrozenBuffer<E>> {
+        assert!(self.durable <= self.meta.applied, "the engine contains only applied entries");
         let is_written = self.meta.applied == self.durable && !self.drops_history;
         if self.lower.frozen.is_some() || is_written {
             return None;
@@ -109,6 +110,10 @@ impl<E: Engine> State<E> {
         let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
         let empty = spare.unwrap_or_else(|| Buffer::new(self.options.buffer_bytes_max));
         let buffer = Arc::new(std::mem::replace(&mut self.active, empty));
+        assert!(
+            buffer.log.last().is_none_or(|line| line.revision == self.meta.revision),
+            "a frozen buffer ends with the revision of the store"
+        );
         self.lower.frozen = Some(Arc::clone(&buffer));
         let tables = Box::new(SmallTables {
             requests: self.requests.take_unwritten(),
@@ -141,6 +146,7 @@ impl<E: Engine> State<E> {
             current.is_some_and(|current| Arc::ptr_eq(&current, &frozen.buffer)),
             "the buffer must be the frozen buffer of this state"
         );
+        assert!(frozen.meta.applied >= self.durable, "the durable index never decreases");
         self.durable = frozen.meta.applied;
         FlushedBuffer { buffer: frozen.buffer, spare: Arc::clone(&self.spare) }
     }

@@ -157,7 +157,8 @@ impl Leases {
     }
 
     fn insert(&mut self, id: u64, lease: Lease) {
-        self.by_id.insert(id, lease);
+        let replaced = self.by_id.insert(id, lease);
+        assert!(replaced.is_none(), "a lease is removed before its id is used again");
         self.sessions += usize::from(id >= SESSION_ID_MIN);
         self.by_end.insert((lease.end_ms, id));
         if lease.owner != 0 {
@@ -172,8 +173,10 @@ impl Leases {
     pub(crate) fn remove(&mut self, id: u64) -> Option<Lease> {
         let lease = self.by_id.remove(&id)?;
         self.sessions -= usize::from(id >= SESSION_ID_MIN);
-        self.by_end.remove(&(lease.end_ms, id));
-        self.by_owner.remove(&(lease.owner, id));
+        let had_end = self.by_end.remove(&(lease.end_ms, id));
+        let had_owner = self.by_owner.remove(&(lease.owner, id));
+        assert!(had_end, "every lease is listed by its end");
+        assert_eq!(had_owner, lease.owner != 0, "every lease of a user is listed by its owner");
         if id < SESSION_ID_MIN
             && let Some(count @ 2..) = self.counts.remove(&lease.owner)
         {
@@ -191,6 +194,16 @@ impl Leases {
 
     /// Returns the leases that have changed since the last call. `None` means that the lease was removed.
     pub(crate) fn take_unwritten(&mut self) -> Vec<(u64, Option<Lease>)> {
+        debug_assert_eq!(
+            self.sessions,
+            self.by_id.range(SESSION_ID_MIN..).count(),
+            "the number of sessions matches the leases"
+        );
+        debug_assert_eq!(
+            self.counts.values().sum::<u64>(),
+            self.by_owner.iter().filter(|(_, id)| *id < SESSION_ID_MIN).count() as u64,
+            "the counts of the users match their leases"
+        );
         let changed = std::mem::take(&mut self.unwritten);
         changed.into_iter().map(|lease| (lease, self.get(lease))).collect()
     }

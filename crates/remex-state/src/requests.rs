@@ -179,6 +179,7 @@ impl Requests {
             self.bytes -= oldest.bytes();
             self.first += 1;
         }
+        assert!(self.by_key.len() <= self.entries.len(), "every idempotency key has an entry");
     }
 
     fn insert(&mut self, entry: StoredRequest) {
@@ -189,6 +190,11 @@ impl Requests {
 
     /// Returns the idempotency keys that were stored since the last call, with their numbers.
     pub(crate) fn take_unwritten(&mut self) -> Vec<(u64, Arc<StoredRequest>)> {
+        debug_assert_eq!(
+            self.bytes,
+            self.entries.iter().map(|entry| entry.bytes()).sum::<usize>(),
+            "the size matches the stored entries"
+        );
         let start = self.unwritten.max(self.first);
         self.unwritten = self.next();
         let skip = usize::try_from(start - self.first).expect("the table fits into memory");

@@ -113,6 +113,11 @@ impl Sessions {
             }
             unwritten.insert((request.lease, Some(number)));
         }
+        assert!(session.outcomes.len() <= OUTCOMES_MAX, "a session stays within its limit");
+        assert!(
+            session.outcomes.keys().next().is_none_or(|&number| number >= first),
+            "a session keeps no outcome of a request that is too old"
+        );
         if first > session.first {
             session.first = first;
             unwritten.insert((request.lease, None));
@@ -136,10 +141,17 @@ impl Sessions {
             self.bytes -= stored.bytes();
             self.unwritten.insert((lease, Some(number)));
         }
+        assert!(!self.by_lease.is_empty() || self.bytes == 0, "only sessions have outcomes");
     }
 
     /// Returns the rows that have changed since the last call.
     pub(crate) fn take_unwritten(&mut self) -> Vec<(RowId, SessionRow)> {
+        let outcomes = self.by_lease.values().flat_map(|session| session.outcomes.values());
+        debug_assert_eq!(
+            self.bytes,
+            outcomes.map(|stored| stored.bytes()).sum::<usize>(),
+            "the size matches the stored outcomes"
+        );
         let changed = std::mem::take(&mut self.unwritten).into_iter();
         changed.map(|id| (id, self.row(id).unwrap_or(SessionRow::Removed))).collect()
     }

@@ -76,8 +76,10 @@ impl Droppable {
     pub(crate) fn raise(&self, meta: &Meta, prefixes: PrefixLimits, audit: AuditIndex) {
         *self.audit.write().unwrap_or_else(PoisonError::into_inner) = audit;
         *self.prefixes.write().unwrap_or_else(PoisonError::into_inner) = prefixes;
-        self.oldest.store(meta.history.oldest().get(), Ordering::Release);
-        self.first_request.store(meta.requests.0, Ordering::Release);
+        let oldest = self.oldest.swap(meta.history.oldest().get(), Ordering::Release);
+        let first_request = self.first_request.swap(meta.requests.0, Ordering::Release);
+        debug_assert!(oldest <= meta.history.oldest().get(), "removed history never returns");
+        assert!(first_request <= meta.requests.0, "a removed idempotency key never returns");
     }
 
     fn drops(&self, row: &[u8]) -> bool {

@@ -50,6 +50,18 @@ impl Amount {
         self.combine(other, u64::saturating_sub)
     }
 
+    /// Subtracts a record that this amount counts. The check is only for debug builds, because the
+    /// amount comes from a stored row.
+    fn without(self, counted: Self) -> Self {
+        debug_assert!(
+            self.bytes >= counted.bytes
+                && self.keys >= counted.keys
+                && self.leases >= counted.leases,
+            "the usage includes every record that is removed from it"
+        );
+        self.minus(counted)
+    }
+
     fn combine(self, other: Self, with: fn(u64, u64) -> u64) -> Self {
         Self {
             bytes: with(self.bytes, other.bytes),
@@ -127,7 +139,7 @@ impl Usage {
     /// Counts the change of a key.
     pub(crate) fn replace(&mut self, key: &Bytes, old: Option<&Record>, new: Option<&Record>) {
         if let Some(amount) = old.and_then(|old| self.users.get_mut(&old.owner)) {
-            *amount = amount.minus(Amount::of(key, old));
+            *amount = amount.without(Amount::of(key, old));
         }
         if let Some(record) = new.filter(|new| new.owner != 0) {
             let amount = self.users.entry(record.owner).or_default();
@@ -136,7 +148,8 @@ impl Usage {
         }
         for (prefix, count) in &mut self.prefixes {
             if key.starts_with(prefix) && count.uncounted.as_ref().is_none_or(|first| key < first) {
-                count.amount = count.amount.minus(Amount::of(key, old)).plus(Amount::of(key, new));
+                count.amount =
+                    count.amount.without(Amount::of(key, old)).plus(Amount::of(key, new));
             }
         }
     }

@@ -114,6 +114,8 @@ impl Core {
         changes: &[MemberChange],
         force: bool,
     ) -> Result<(), ChangeRefusal> {
+        assert!(self.is_leader(), "only the leader proposes membership changes");
+        assert!(!self.raft.raft.has_pending_conf(), "the leader proposes one change at a time");
         let after = self.membership.after(changes)?;
         if !force && after.is_joint() {
             if !after.get(self.id()).is_some_and(|(_, role)| role.is_voter()) {

@@ -252,6 +252,10 @@ impl Core {
         if now == self.leadership {
             return;
         }
+        assert!(
+            role != Role::Leader || leader == Some(self.id()),
+            "a leader follows no other node"
+        );
         self.leadership = now;
         self.reads.restart_round();
         effects.push(Effect::Leadership(now));

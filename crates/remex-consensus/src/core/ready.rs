@@ -54,6 +54,10 @@ impl Core {
         let entries = ready.take_entries();
         messages.extend(ready.take_persisted_messages());
         let hard_state = ready.hs().cloned();
+        assert!(
+            entries.first().is_none_or(|first| first.index > self.latest_hard_state.commit),
+            "a committed entry is never replaced"
+        );
         self.raft.mut_store().append(&entries);
         self.raft.advance_append_async(ready);
         let hard_state = self.note_hard_state(hard_state, number, must_sync);
@@ -70,6 +74,10 @@ impl Core {
     /// Stores messages until all earlier writes are synced. The leader repeats its messages while
     /// the disk of this node hangs, so equal responses are stored only once.
     fn hold_messages(&mut self, mut held: HeldMessages) {
+        assert!(
+            self.held.back().is_none_or(|last| last.number < held.number),
+            "messages wait in the order of their writes"
+        );
         if !held.written
             && let Some(mut last) = self.held.pop_back_if(|last| !last.written)
         {
@@ -111,6 +119,11 @@ impl Core {
         must_sync: bool,
     ) -> Option<HardState> {
         if let Some(state) = changed {
+            assert_follows(&self.latest_hard_state, &state);
+            assert!(
+                state.commit <= self.last_index().get(),
+                "only entries of the log are committed"
+            );
             let written = &self.written_hard_state;
             if must_sync && (state.term, state.vote) != (written.term, written.vote) {
                 self.unsynced_vote = number;
@@ -187,6 +200,14 @@ impl Core {
 
     fn apply(&mut self, committed: Vec<eraftpb::Entry>, effects: &mut Vec<Effect>) {
         let Some(last) = committed.last().map(|entry| entry.index) else { return };
+        let log = &self.raft.raft.raft_log;
+        assert_eq!(
+            last,
+            self.applied.get() + committed.len() as u64,
+            "entries are applied once and without gaps"
+        );
+        assert!(last <= log.committed, "only committed entries are applied");
+        assert!(last <= log.persisted, "only synced entries are applied");
         let mut removed = false;
         for entry in &committed {
             self.proposals.start_term(Term(entry.term));
@@ -229,4 +250,14 @@ impl Core {
             }
         }
     }
+}
+
+/// Asserts that Raft allows the step from one hard state to the next (Raft §5.1 to §5.3).
+fn assert_follows(old: &eraftpb::HardState, new: &eraftpb::HardState) {
+    assert!(new.term >= old.term, "the term never decreases");
+    assert!(
+        new.term > old.term || old.vote == 0 || new.vote == old.vote,
+        "a node votes at most once in a term"
+    );
+    assert!(new.commit >= old.commit, "the commit index never decreases");
 }

@@ -51,7 +51,7 @@ use self::manifest::Manifest;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
 use self::writeback::Writeback;
-use crate::engine::is_empty;
+use crate::engine::{END, assert_key, is_empty};
 use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub};
 
 /// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
@@ -66,11 +66,6 @@ const RESTART_INTERVAL: u8 = 2;
 /// Maximum number of sorted runs that are not merged yet. The storage library stores their number
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
-
-/// Every sorted run ends with a row with this key, which reads never return. The storage library
-/// merges a table down only if the next level has tables before and after it. Without this row, the
-/// last table of each level would never be merged.
-const END: &[u8] = &[0xff; 32];
 
 type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
@@ -185,7 +180,10 @@ impl LsmEngine {
             let ingestion = self.tree.ingestion().map_err(convert_error)?;
             let mut run = Run { ingestion, writeback };
             fill(&mut run)?;
-            run.put(END, &[])?;
+            // Every sorted run ends with this row, which reads never return. The storage library
+            // merges a table down only if the next level has tables before and after it. Without
+            // this row, the last table of each level would never be merged.
+            run.ingestion.write(END, &[][..]).map_err(convert_error)?;
             run.ingestion.finish().map_err(convert_error)
         })
     }
@@ -323,11 +321,13 @@ struct Run<'a> {
 
 impl RowSink for Run<'_> {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        assert_key(key);
         self.writeback.add(key.len() + value.len());
         self.ingestion.write(key, value).map_err(convert_error)
     }
 
     fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
+        assert_key(key);
         self.ingestion.write_tombstone(key).map_err(convert_error)
     }
 }

@@ -96,6 +96,7 @@ impl<S: Signal> Cursor<S> {
     /// directly.
     pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> Accepted {
         let through = page.through;
+        assert!(through >= after, "reading the history never moves a watcher back");
         let mut history = revisions(page);
         for changes in &mut history {
             let bytes = bytes(changes);

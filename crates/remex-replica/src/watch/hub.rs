@@ -107,6 +107,10 @@ impl<S: Signal> Hub<S> {
         if self.watchers() > 0
             && let (Some(first), Some(last)) = (changes.first(), changes.last())
         {
+            debug_assert!(
+                changes.is_sorted_by_key(|change| change.revision),
+                "changes are published in the order of their revisions"
+            );
             let (after, through) = (Revision(first.revision.get() - 1), last.revision);
             self.push(Batch { after, through, bytes: bytes(changes), changes: changes.to_vec() });
         }
@@ -144,6 +148,7 @@ impl<S: Signal> Hub<S> {
         let mut queue = lock(&self.queue);
         let batch = queue.batches.pop_front()?;
         queue.bytes -= batch.bytes;
+        assert!(!queue.batches.is_empty() || queue.bytes == 0, "an empty queue has no bytes");
         Some(batch)
     }
 
@@ -193,6 +198,11 @@ impl<S: Signal> Hub<S> {
         }
         live.subscriptions.remove(&subscription.id);
         self.watchers.fetch_sub(1, Ordering::Relaxed);
+        assert_eq!(
+            self.watchers(),
+            live.subscriptions.len() as u64,
+            "each subscription counts as one watcher"
+        );
     }
 
     /// Passes new changes directly to this watcher, which has read the stored history until now. The watcher

@@ -77,6 +77,10 @@ impl<S: Signal> Subscription<S> {
             buffer.is_live = options.has_bug(Bug::WatchOverflowIgnored);
             buffer.through = buffer.through.max(distributed);
         } else {
+            assert!(
+                buffer.revisions.back().is_none_or(|last| last.revision < changes.revision),
+                "a watcher gets each revision once and in order"
+            );
             buffer.revisions.push_back(Arc::clone(changes));
             buffer.bytes += bytes;
             buffer.through = changes.revision;
@@ -103,6 +107,10 @@ impl<S: Signal> Subscription<S> {
     /// Lets the buffer of the watcher receive all changes after this revision.
     pub(super) fn go_live(&self, after: Revision) {
         let mut buffer = lock(&self.buffer);
+        assert!(
+            !buffer.is_live && buffer.revisions.is_empty(),
+            "a watcher reads the history only after it has emptied its buffer"
+        );
         buffer.is_live = true;
         buffer.through = after;
     }
@@ -113,6 +121,10 @@ impl<S: Signal> Subscription<S> {
         match buffer.revisions.pop_front() {
             Some(changes) => {
                 buffer.bytes -= bytes(&changes);
+                assert!(
+                    !buffer.revisions.is_empty() || buffer.bytes == 0,
+                    "an empty buffer has no bytes"
+                );
                 Next::Changes(changes)
             }
             None if buffer.is_live => Next::Wait,

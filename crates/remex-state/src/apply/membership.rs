@@ -37,6 +37,14 @@ impl<E: Engine> State<E> {
             MembershipChange::decode(payload).map_err(|source| Fatal::Entry { index, source })?;
         let meta = &mut self.meta;
         let accepted = meta.membership.after(&changes).map(|membership| {
+            assert!(
+                membership.version() >= meta.membership.version(),
+                "the cluster version never decreases"
+            );
+            assert!(
+                !(meta.membership.is_joint() && membership.is_joint()),
+                "a joint membership ends before the next change"
+            );
             meta.digest.membership(&membership);
             meta.membership = Arc::new(membership);
         });

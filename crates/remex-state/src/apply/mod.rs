@@ -128,6 +128,11 @@ impl<E: Engine> State<E> {
         self.meta.applied = index;
         self.meta.term = term;
         self.poisoned = false;
+        assert_eq!(
+            applied.changes.last().map_or(applied.revision, |change| change.revision),
+            self.meta.revision,
+            "the last change of an entry has the revision of the store"
+        );
         applied.revision = self.meta.revision;
         if !Arc::ptr_eq(&settings, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));

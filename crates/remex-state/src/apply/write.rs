@@ -203,6 +203,17 @@ impl<E: Engine> RevisionWriter<'_, E> {
             }
             state.active.log = log;
         }
+        let lines = state.active.log.len() - first_line;
+        assert_eq!(
+            changes.len() - first_change,
+            lines,
+            "watchers and the change log get the same keys"
+        );
+        assert_eq!(
+            state.meta.revision == revision,
+            lines > 0,
+            "a command creates a revision exactly if it changes a key"
+        );
         if self.is_expiry {
             state.active.log[first_line..]
                 .iter_mut()
@@ -280,6 +291,13 @@ impl<E: Engine> RevisionWriter<'_, E> {
     /// Sets the revision of the store, which later reads of the same transaction return, and adds the size of
     /// the change to the history.
     fn finish_change(&mut self, key: &Bytes, effect: &Effect) {
+        let current = self.state.meta.revision;
+        let is_first = self.state.active.log.len() == self.first_line + 1 && !effect.is_repeated;
+        assert_eq!(
+            self.revision,
+            if is_first { current.next() } else { current },
+            "the first change of a command increases the revision by one"
+        );
         self.state.meta.revision = self.revision;
         if effect.is_repeated {
             self.has_repeated_key = true;

@@ -1,6 +1,7 @@
 //! Errors of the engine.
 
 use std::io;
+use std::path::Path;
 
 use thiserror::Error;
 
@@ -28,5 +29,19 @@ impl EngineError {
             }
             Self::Corrupt(_) => false,
         }
+    }
+}
+
+/// Creates the error for a file with wrong content.
+pub(crate) fn corrupt(path: &Path, what: &str) -> EngineError {
+    EngineError::Corrupt(format!("{}: {what}", path.display()))
+}
+
+/// Creates the error for a required file that cannot be read.
+pub(crate) fn read_error(path: &Path, error: io::Error) -> EngineError {
+    match error.kind() {
+        io::ErrorKind::NotFound => corrupt(path, "the file is missing"),
+        io::ErrorKind::UnexpectedEof => corrupt(path, "the file is too short"),
+        _ => error.into(),
     }
 }

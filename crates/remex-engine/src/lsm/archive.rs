@@ -17,8 +17,8 @@ use std::path::Path;
 use bytes::{Buf, Bytes};
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::damage::{corrupt, read_error};
 use crate::EngineError;
+use crate::error::{corrupt, read_error};
 
 const TRAILER_BYTES: u64 = 38;
 /// Maximum size of the section list at the end of a file of the engine, in bytes. Real lists have about ten short

@@ -4,7 +4,7 @@
 //! until the damage is found. This takes time only once, because the node replaces a damaged store.
 
 use std::fs::File;
-use std::io::{self, BufReader, ErrorKind, Read, Seek, SeekFrom};
+use std::io::{BufReader, ErrorKind, Read, Seek, SeekFrom};
 use std::path::Path;
 
 use lsm_tree::Table;
@@ -14,23 +14,10 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::archive::{self, Section};
 use crate::EngineError;
+use crate::error::{corrupt, read_error};
 
 /// A larger block is damaged, because the engine never writes one.
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
-
-/// Creates the error for a file with wrong content.
-pub(super) fn corrupt(path: &Path, what: &str) -> EngineError {
-    EngineError::Corrupt(format!("{}: {what}", path.display()))
-}
-
-/// Creates the error for a required file that cannot be read.
-pub(super) fn read_error(path: &Path, error: io::Error) -> EngineError {
-    match error.kind() {
-        ErrorKind::NotFound => corrupt(path, "the file is missing"),
-        ErrorKind::UnexpectedEof => corrupt(path, "the file is too short"),
-        _ => error.into(),
-    }
-}
 
 /// Converts an error of the library. Distinguishes damaged files from failed reads and writes.
 pub(super) fn convert_error(error: lsm_tree::Error) -> EngineError {

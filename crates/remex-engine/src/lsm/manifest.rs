@@ -22,8 +22,8 @@ use bytes::{Buf, Bytes};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::archive;
-use super::damage::{corrupt, read_error};
 use crate::EngineError;
+use crate::error::{corrupt, read_error};
 
 const CURRENT_BYTES: usize = 8 + 16 + 1;
 const TABLE_BYTES: usize = 8 + 1 + 16 + 8;

@@ -12,9 +12,10 @@ use std::sync::Arc;
 use lsm_tree::{AbstractTree, AnyTree, Table, TableId};
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::damage::{check_table, corrupt, read_error};
+use super::damage::check_table;
 use super::manifest::Manifest;
 use crate::EngineError;
+use crate::error::{corrupt, read_error};
 
 /// Number of bytes in one read.
 const SLICE_BYTES: usize = 1 << 20;

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{Item, Key, List, ListResponse, Record, Revision};
 
-use super::merge::{Bounds, Merge};
+use super::bounds::Bounds;
+use super::merge::Merge;
 use crate::error::ReadError;
 use crate::state::State;
 

@@ -4,6 +4,7 @@
 //! or none: the caller holds a reference to the state while the read copies data from the buffers,
 //! and the read of the engine uses a consistent view.
 
+mod bounds;
 mod changes;
 mod list;
 mod merge;

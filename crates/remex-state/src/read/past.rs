@@ -6,16 +6,20 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine, Row, Rows};
-use remex_model::Revision;
+use remex_model::{Record, Revision};
 
-use super::merge::{Bounds, Found};
+use super::bounds::Bounds;
 use crate::buffer::Lookup;
+use crate::error::Fatal;
 use crate::layers::read_history;
 use crate::rows;
 
 /// Number of `history` rows of one key that are read one by one. Then the iterator skips the
 /// remaining rows, which costs about as much as reading this number.
 const LINEAR_ROWS: usize = 16;
+
+/// A key in a write buffer or in the engine, with its record at the requested revision.
+pub(super) type Found = Result<(Bytes, Lookup<Record>), Fatal>;
 
 /// Reads the table `current`. Records that were written after the revision `at` are
 /// [`Lookup::Unknown`].

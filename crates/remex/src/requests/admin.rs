@@ -20,7 +20,7 @@ use crate::config::timeouts::millis;
 use crate::membership::changes::ChangedMember;
 use crate::peers::cluster::Cluster;
 use crate::peers::no_leader::no_leader;
-use crate::peers::protocol::enroll::CaRequest;
+use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::handshake::VERSION;
 use crate::peers::protocol::request::PeerResponse;
 use crate::replica::handle::ReplicaHandle;

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use super::ListenerContext;
 use crate::membership::service::MembershipService;
 use crate::peers::protocol::authenticate::{self, Authenticated, REFUSAL, check_name, is_sender};
-use crate::peers::protocol::enroll::CaRequest;
+use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, Refusal};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};

@@ -7,8 +7,8 @@ use remex_tls::{Authority, JoinToken, Subject, VALIDITY};
 use super::MembershipService;
 use crate::Security;
 use crate::peers::cluster::Cluster;
+use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::client::send_request;
-use crate::peers::protocol::enroll::CaRequest;
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 

@@ -25,7 +25,7 @@ use std::sync::atomic::Ordering;
 
 use remex_model::{ClusterId, Error, ErrorCode, Incarnation, Member, NodeId, VotingRole};
 
-use super::create::DiscoveryRound;
+use super::discovery::DiscoveryRound;
 use super::{MembershipService, RunningReplica, internal_error};
 use crate::OpenError;
 use crate::disk::identity::{Identity, Phase};

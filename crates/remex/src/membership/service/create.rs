@@ -23,16 +23,15 @@
 //!
 //! If a cluster exists and has not reserved an id for a new node, the node joins as a new member.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::io::ErrorKind;
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 use remex_model::{ClusterId, Member, NodeId};
 
 use super::claim::Claim;
+use super::discovery::{DiscoveryRound, Nodes, is_replaced};
 use super::join::JoinProgress;
-use super::{JoinedCluster, MembershipService, NodeDescription, pending_member, promise};
+use super::{JoinedCluster, MembershipService, promise};
 use crate::OpenError;
 use crate::disk::identity::Phase;
 use crate::disk::random;
@@ -40,73 +39,9 @@ use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::unpoisoned::lock;
 
-/// Pause between two attempts to create or join a cluster.
-pub(super) const PAUSE: Duration = Duration::from_millis(100);
-
 /// Number of attempts to join under the reserved node id that may fail because too few members respond. After
 /// them, the node joins as a new member.
 const UNPROVEN_MAX: usize = 30;
-
-/// The nodes that have responded, each with its relation to a cluster ([`Phase`]).
-type Nodes = BTreeMap<NodeId, (Member, Phase)>;
-
-/// The responses of all listed addresses in one attempt to create or join a cluster.
-#[derive(Debug)]
-pub(super) struct DiscoveryRound {
-    /// The nodes that have responded, and this node itself.
-    pub(super) nodes: Nodes,
-    /// The listed addresses. Each one has the id of the node that responded there, or `None`.
-    pub(super) nodes_by_address: BTreeMap<String, Option<NodeId>>,
-    /// Listed addresses where something else than a Remex node responded, by error message.
-    pub(super) wrong_addresses: BTreeMap<String, Vec<String>>,
-}
-
-impl DiscoveryRound {
-    /// Returns a voter that has not started yet for each listed address where none of `nodes` responded.
-    /// Returns `None` if one of these addresses may be the address of this node.
-    fn pending(&self, nodes: &[Member], local: NodeId) -> Result<Option<Vec<Member>>, OpenError> {
-        if !self.nodes_by_address.values().any(|node| *node == Some(local)) {
-            return Ok((nodes.len() >= self.nodes_by_address.len()).then(Vec::new));
-        }
-        let is_there = |id: &Option<NodeId>| nodes.iter().any(|node| Some(node.id) == *id);
-        let missing = self.nodes_by_address.iter().filter(|(_, id)| !is_there(id));
-        // The name of a node is unknown until it starts, so its address is used instead.
-        missing
-            .map(|(address, _)| pending_member(address, address, true))
-            .collect::<Result<_, _>>()
-            .map(Some)
-    }
-
-    /// Returns the initial members of a cluster if one of them has responded.
-    pub(super) fn initial_members(&self, cluster: ClusterId) -> &[Member] {
-        let initial_members = self.nodes.values().find_map(|(_, phase)| match phase {
-            Phase::Member { cluster: node_cluster, initial_members }
-                if *node_cluster == cluster && !initial_members.is_empty() =>
-            {
-                Some(&initial_members[..])
-            }
-            _ => None,
-        });
-        initial_members.unwrap_or_default()
-    }
-
-    /// Returns whether a node has responded at the address of this member. It may be another node.
-    pub(super) fn has_answered(&self, member: &Member) -> bool {
-        let is_there = |other: &Member| other.peer_address == member.peer_address;
-        self.nodes.contains_key(&member.id)
-            || matches!(self.nodes_by_address.get(&member.peer_address), Some(Some(_)))
-            || self.nodes.values().any(|(other, _)| is_there(other))
-    }
-
-    /// Returns the node id that the cluster has reserved for the address of this node.
-    fn reserved(&self, cluster: ClusterId, local: NodeId) -> Option<NodeId> {
-        let is_mine = |member: &&Member| {
-            member.is_pending()
-                && self.nodes_by_address.get(&member.peer_address) == Some(&Some(local))
-        };
-        self.initial_members(cluster).iter().find(is_mine).map(|member| member.id)
-    }
-}
 
 impl MembershipService {
     /// Contacts all listed nodes once, and then creates a cluster, joins one or waits.
@@ -176,35 +111,6 @@ impl MembershipService {
         let addresses: Vec<String> =
             members.map(|(member, _)| member.peer_address.clone()).collect();
         self.request_join(addresses.iter(), Some(cluster), &Phase::Fresh, progress).await
-    }
-
-    /// Asks all listed addresses for the node that runs there.
-    pub(super) async fn contact_listed_nodes(&self, addresses: &[String]) -> DiscoveryRound {
-        let local = self.local_member();
-        let mut nodes = Nodes::new();
-        nodes.insert(local.id, (local.clone(), self.phase()));
-        let (mut nodes_by_address, mut wrong_addresses) =
-            (BTreeMap::new(), BTreeMap::<_, Vec<String>>::new());
-        for address in addresses {
-            if *address == local.peer_address {
-                nodes_by_address.insert(address.clone(), Some(local.id));
-                continue;
-            }
-            let found = self.describe_node(address).await;
-            if let Err(RequestError { source, .. }) = &found
-                && source.kind() == ErrorKind::InvalidData
-            {
-                wrong_addresses.entry(source.to_string()).or_default().push(address.clone());
-            }
-            let found = found.ok();
-            nodes_by_address.insert(address.clone(), found.as_ref().map(|found| found.member.id));
-            if let Some(NodeDescription { member, phase, .. }) = found
-                && member.id != local.id
-            {
-                nodes.insert(member.id, (member, phase));
-            }
-        }
-        DiscoveryRound { nodes, nodes_by_address, wrong_addresses }
     }
 
     /// Carries out the next step to create a cluster from the nodes in the `--join` list.
@@ -348,15 +254,6 @@ fn created_cluster_with(nodes: &Nodes, local: NodeId) -> Option<JoinedCluster> {
     joined_cluster
         .into_iter()
         .find(|joined_cluster| joined_cluster.members.iter().any(|member| member.id == local))
-}
-
-/// Returns whether a node with another id responds at the address of this member. Then the member has lost
-/// its disk.
-pub(super) fn is_replaced(nodes: &Nodes, member: &Member) -> bool {
-    let is_there = |other: &Member| other.peer_address == member.peer_address;
-    !member.is_pending()
-        && !nodes.contains_key(&member.id)
-        && nodes.values().any(|(other, _)| is_there(other))
 }
 
 /// Returns an error if two new nodes have the same name.

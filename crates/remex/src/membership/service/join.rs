@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use remex_model::{ClusterId, Error, ErrorCode};
 
-use super::{JoinedCluster, MembershipService, REJOIN, create};
+use super::{JoinedCluster, MembershipService, REJOIN};
 use crate::OpenError;
 use crate::config::timeouts::{JOIN_RESPONSE_MAX, NAME_TAKEN_MAX, START_MAX};
 use crate::disk::identity::Phase;
@@ -14,6 +14,9 @@ use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
 /// Pause between two attempts to join a cluster.
 const PAUSE: Duration = Duration::from_millis(500);
+
+/// Pause between two attempts to create a cluster, or to join the one that the listed nodes have created.
+const CREATE_PAUSE: Duration = Duration::from_millis(100);
 
 /// Pause of a node that waits until a member adds it. The request of that member ends the pause.
 const FOREVER: Duration = Duration::from_secs(3600);
@@ -107,12 +110,12 @@ impl MembershipService {
                 Phase::Promised { .. } => {
                     let expect = expect.unwrap_or(usize::MAX);
                     self.try_create_or_join(addresses, expect, &mut progress).await?;
-                    create::PAUSE
+                    CREATE_PAUSE
                 }
                 Phase::Fresh => match expect {
                     Some(expect) => {
                         self.try_create_or_join(addresses, expect, &mut progress).await?;
-                        create::PAUSE
+                        CREATE_PAUSE
                     }
                     None if !addresses.is_empty() => {
                         self.request_join(addresses.iter(), None, &phase, &mut progress).await?;

@@ -8,6 +8,7 @@ mod certificates;
 mod claim;
 mod conflict;
 mod create;
+mod discovery;
 mod join;
 mod locate;
 mod pristine;

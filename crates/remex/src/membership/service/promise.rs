@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 
 use remex_model::{ClusterId, Error, ErrorCode, Member, NodeId};
 
-use super::create::{DiscoveryRound, is_replaced};
+use super::discovery::{DiscoveryRound, is_replaced};
 use super::{MembershipService, internal_error};
 use crate::disk::identity::Phase;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};

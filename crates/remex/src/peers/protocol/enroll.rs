@@ -4,59 +4,17 @@ use std::io;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use remex_model::{DecodeError, Decoder, Encoder, Error, ErrorCode};
+use remex_model::{Error, ErrorCode};
 use remex_tls::{Files, JoinToken, NewKey, Subject};
 use tokio::net::TcpStream;
 
 use super::authenticate::{self, JOIN_TOKEN};
+use super::ca_request::CaRequest;
 use super::frame;
 use super::request::{PeerRequest, PeerResponse};
 
 /// Time limit of one attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);
-
-/// A request that needs the private key of the CA.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum CaRequest {
-    CreateToken { ttl_s: u32 },
-    Sign { token: JoinToken, name: String, hosts: Vec<String>, public_key: Vec<u8> },
-}
-
-impl CaRequest {
-    pub(super) fn encode(&self, encoder: &mut Encoder<'_>) {
-        match self {
-            Self::CreateToken { ttl_s } => {
-                encoder.u8(0);
-                encoder.u32(*ttl_s);
-            }
-            Self::Sign { token, name, hosts, public_key } => {
-                encoder.u8(1);
-                encoder.bytes(token.reveal().as_bytes());
-                encoder.bytes(name.as_bytes());
-                encoder.count(hosts.len());
-                hosts.iter().for_each(|host| encoder.bytes(host.as_bytes()));
-                encoder.bytes(public_key);
-            }
-        }
-    }
-
-    pub(super) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
-        match decoder.u8("request to the CA")? {
-            0 => Ok(Self::CreateToken { ttl_s: decoder.u32("time to live")? }),
-            1 => Ok(Self::Sign {
-                token: decode_token(decoder)?,
-                name: decoder.text("name")?,
-                hosts: decoder.list(4, "number of hosts", |decoder| decoder.text("host"))?,
-                public_key: decoder.bytes("public key")?.to_vec(),
-            }),
-            other => Err(DecodeError::unknown("request to the CA", other)),
-        }
-    }
-}
-
-pub(super) fn decode_token(decoder: &mut Decoder) -> Result<JoinToken, DecodeError> {
-    decoder.text("join token")?.parse().ok().ok_or(DecodeError::Truncated("join token"))
-}
 
 /// Creates a private key, and requests its certificate from the member at a peer address. Writes the key, the
 /// certificate and the trusted CAs to `files`.

@@ -18,6 +18,7 @@
 //! messages have a maximum size, and all exchanges have a timeout.
 
 pub(crate) mod authenticate;
+pub(crate) mod ca_request;
 pub(crate) mod client;
 pub(crate) mod connect;
 pub(crate) mod enroll;

@@ -29,7 +29,7 @@ use remex_model::{
 };
 use remex_tls::JoinToken;
 
-use super::enroll::{CaRequest, decode_token};
+use super::ca_request::{CaRequest, decode_token};
 use super::error::{decode_error, decode_optional, encode_error, encode_optional};
 use crate::disk::identity::{Phase, decode_all, encode_all};
 

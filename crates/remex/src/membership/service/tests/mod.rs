@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use remex_consensus::{Mark, Marks, Role};
 use remex_model::{Incarnation, Membership, NodeId, Revision, Term};
 
-use super::create::DiscoveryRound;
+use super::discovery::DiscoveryRound;
 use super::*;
 use crate::shared::samples::member;
 

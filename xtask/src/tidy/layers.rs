@@ -3,108 +3,41 @@
 //! `ARCHITECTURE.md` lists the entries of the source directory from top to bottom, in a code block
 //! that is marked with the word `layers`. Each line starts with a folder or a file. Tests are exempt.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::imports::{Import, imports, modules};
 use super::{Finding, Tree, code_block};
 
 const DOCUMENT: &str = "ARCHITECTURE.md";
 const SOURCES: &str = "crates/remex/src/";
 
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
-    let Some(layers) = tree.text(DOCUMENT).and_then(listed_layers) else {
+    let Some(lines) = tree.text(DOCUMENT).and_then(|text| code_block(text, "layers")) else {
         return vec![format!("{DOCUMENT}: no fenced block with the info string `layers`")];
     };
-    let exported = exported(tree.text(&format!("{SOURCES}lib.rs")).unwrap_or_default());
+    let depths: BTreeMap<&str, usize> =
+        lines.filter_map(|line| line.split(['/', '.']).next()).zip(0..).collect();
+    let listed: BTreeSet<&str> = depths.keys().copied().collect();
+    let existing = modules(tree, SOURCES).filter_map(|(module, _)| module.first().copied());
+    let existing: BTreeSet<&str> = existing.collect();
+
     let mut findings = Vec::new();
-    for name in layers.keys() {
-        if !tree.exists(&format!("{SOURCES}{name}")) && !tree.exists(&format!("{SOURCES}{name}.rs"))
-        {
-            findings.push(format!("{DOCUMENT}: lists the layer {name}, which does not exist"));
-        }
+    for name in listed.difference(&existing) {
+        findings.push(format!("{DOCUMENT}: lists the layer {name}, which does not exist"));
     }
-    for (path, text) in tree.files_ending(".rs") {
-        let Some(module) = path.strip_prefix(SOURCES) else { continue };
-        let name = module.split('/').next().unwrap_or(module).trim_end_matches(".rs");
-        if name == "lib" || module.contains("/tests") {
-            continue;
-        }
-        let Some(own) = layers.get(name) else {
-            findings.push(format!("{DOCUMENT}: the list of layers lacks {name}"));
-            continue;
-        };
-        for (line, used) in imports(text) {
-            let used = exported.get(used).map_or(used, String::as_str);
-            if layers.get(used).is_some_and(|layer| layer < own) {
-                findings.push(format!(
-                    "{path}:{line}: {name} imports {used}, which is above it in {DOCUMENT}"
-                ));
-            }
+    for name in existing.difference(&listed) {
+        findings.push(format!("{DOCUMENT}: the list of layers lacks {name}"));
+    }
+    for Import { file, line, from, to } in imports(tree, SOURCES) {
+        if let (Some(from), Some(to)) = (from.first(), to.first())
+            && depths.get(to).zip(depths.get(from)).is_some_and(|(to, from)| to < from)
+        {
+            findings.push(format!(
+                "{file}:{line}: {from} imports {to}, which is above it in {DOCUMENT}"
+            ));
         }
     }
     findings
-}
-
-/// Returns the position of each layer in the list, by the name of its module.
-fn listed_layers(document: &str) -> Option<BTreeMap<&str, usize>> {
-    Some(code_block(document, "layers")?.map(first_name).zip(0..).collect())
-}
-
-/// Returns the names that `lib.rs` exports, and the module of each.
-fn exported(lib: &str) -> BTreeMap<&str, String> {
-    let exports = lib.split("pub use ").skip(1).filter_map(|rest| rest.split(';').next());
-    let mut names = BTreeMap::new();
-    for export in exports {
-        let module = export.split("::").next().unwrap_or_default();
-        let words = export.split(|sign: char| !sign.is_alphanumeric() && sign != '_');
-        let is_type = |word: &&str| word.starts_with(|sign: char| sign.is_uppercase());
-        names.extend(words.filter(is_type).map(|word| (word, module.to_owned())));
-    }
-    names
-}
-
-/// Returns the names after `crate::` in a file, with their line numbers. For `use crate::{a,
-/// b::c}`, these are `a` and `b`.
-fn imports(text: &str) -> Vec<(usize, &str)> {
-    let text = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or(text);
-    let mut found = Vec::new();
-    for (at, _) in text.match_indices("crate::") {
-        let line_start = text[..at].rfind('\n').map_or(0, |end| end + 1);
-        if text[line_start..at].contains("//") {
-            continue;
-        }
-        let line = text[..at].matches('\n').count() + 1;
-        let path = &text[at + "crate::".len()..];
-        match path.strip_prefix('{') {
-            Some(group) => found.extend(names_in(group).into_iter().map(|name| (line, name))),
-            None => found.push((line, first_name(path))),
-        }
-    }
-    found
-}
-
-/// Returns the first name of each path in a group of imports.
-fn names_in(group: &str) -> Vec<&str> {
-    let (mut names, mut depth, mut start) = (Vec::new(), 0, 0);
-    for (at, sign) in group.char_indices() {
-        match sign {
-            '{' => depth += 1,
-            ',' | '}' if depth == 0 => {
-                names.push(first_name(group[start..at].trim_start()));
-                start = at + 1;
-                if sign == '}' {
-                    break;
-                }
-            }
-            '}' => depth -= 1,
-            _ => {}
-        }
-    }
-    names.retain(|name| !name.is_empty());
-    names
-}
-
-fn first_name(path: &str) -> &str {
-    path.split(|sign: char| !sign.is_alphanumeric() && sign != '_').next().unwrap_or_default()
 }
 
 #[cfg(test)]
@@ -120,6 +53,7 @@ mod tests {
             (DOCUMENT, LIST),
             ("crates/remex/src/lib.rs", LIB),
             ("crates/remex/src/store/mod.rs", "use crate::{Config, Node, disk::{A, B}};"),
+            ("crates/remex/src/node/mod.rs", ""),
             ("crates/remex/src/node/start.rs", "use crate::disk::Files;\nuse crate::node::Stop;"),
             ("crates/remex/src/disk/mod.rs", "use crate::config::Config;"),
             ("crates/remex/src/config.rs", config),

@@ -2,6 +2,7 @@
 //!
 //! - `crates`: dependencies between crates match the list in `ARCHITECTURE.md`
 //! - `layers`: each folder of the crate `remex` imports only the folders below it
+//! - `cycles`: the files of the listed crates do not import each other in a cycle
 //! - `libraries`: only allowed crates use a library; every crate uses the lints of the workspace
 //! - `sizes`: a file has at most 500 lines, without tests
 //! - `exhaustive`: new public types can grow without breaking programs
@@ -15,9 +16,11 @@
 //! checks search lines of text and do not parse Rust.
 
 mod crates;
+mod cycles;
 mod dialects;
 mod documents;
 mod exhaustive;
+mod imports;
 mod layers;
 mod libraries;
 mod machine_paths;
@@ -38,6 +41,7 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
     let checks = [
         crates::check,
         layers::check,
+        cycles::check,
         libraries::check,
         sizes::check,
         exhaustive::check,

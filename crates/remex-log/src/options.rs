@@ -47,7 +47,8 @@ impl Options {
 
     /// Returns the rounded segment size.
     pub(crate) fn segment_size(&self) -> u64 {
-        self.segment_bytes.max(Self::SEGMENT_BYTES_MIN).next_multiple_of(BLOCK_BYTES)
+        let bytes = self.segment_bytes.clamp(Self::SEGMENT_BYTES_MIN, u64::MAX - BLOCK_BYTES);
+        bytes.next_multiple_of(BLOCK_BYTES)
     }
 
     /// Returns the maximum size of an entry. Three blocks of a segment are reserved: for its

@@ -25,8 +25,10 @@ pub use codec::{DecodeError, Decoder, Encoder};
 pub use command::admin_write::AdminWrite;
 pub use command::batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use command::condition::{Condition, Predicate};
+pub use command::extended::ExtendedCommand;
 pub use command::origin::Origin;
 pub use command::outcome::{Failure, Outcome, Refusal, WriteResult, Written};
+pub use command::setting_change::SettingChange;
 pub use command::transaction::{
     Comparison, Field, Operation, OperationResult, Relation, Transaction, TransactionResult,
 };
@@ -57,6 +59,9 @@ pub use ports::admin::{
 pub use ports::context::{Caller, Consistency, Context};
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::service::{ResultFuture, Service};
-pub use settings::cluster::{Setting, Settings, Unit};
+pub use settings::cluster::{Setting, Settings};
+pub use settings::definitions::SettingId;
 pub use settings::limits::Limits;
+pub use settings::stored::ClusterSettings;
+pub use settings::unit::Unit;
 pub use settings::{quota, units};

@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use remex_model::{
-    Caller, Command, Consistency, Context, Error, ErrorCode, Get, GetResponse, LeasePage, List,
-    ListResponse, Outcome, ReadLeases, Service, Settings, Watch, Watcher, Write, Written,
+    Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
+    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Service, Watch, Watcher,
+    Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -164,10 +165,10 @@ impl Call {
     /// Reads the settings of the cluster.
     ///
     /// # Errors
-    /// See [`Service::settings`].
-    pub async fn settings(&self) -> Result<Arc<Settings>, Error> {
+    /// See [`Service::cluster_settings`].
+    pub async fn settings(&self) -> Result<Arc<ClusterSettings>, Error> {
         let context = self.context();
-        within(context.deadline, self.service.settings(&context), || self.late_read()).await
+        within(context.deadline, self.service.cluster_settings(&context), || self.late_read()).await
     }
 
     /// Opens a watch. It reports every write that begins after this call, or begins at [`Watch::from`].
@@ -223,6 +224,17 @@ impl Call {
             || if is_read { self.late_read() } else { self.late_write() },
         )
         .await
+    }
+
+    /// Executes a command that may change any setting of the cluster.
+    ///
+    /// # Errors
+    /// See [`Service::write_extended`] and [`Call::check_writable`].
+    pub async fn write_extended(&self, command: ExtendedCommand) -> Result<Outcome, Error> {
+        self.check_writable()?;
+        let context = self.context();
+        let write = self.service.write_extended(&context, command);
+        within(context.deadline, write, || self.late_write()).await
     }
 
     /// Executes writes without conditions.

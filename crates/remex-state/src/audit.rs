@@ -7,7 +7,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine, EngineError, RowSink};
-use remex_model::Setting;
+use remex_model::SettingId;
 use remex_model::audit::{AuditPage, AuditRecord};
 
 use crate::buffer::Buffer;
@@ -15,9 +15,6 @@ use crate::error::Fatal;
 use crate::rows;
 use crate::state::State;
 
-/// Defaults of the settings. All nodes must keep the same records, so they are part of the log format.
-const AGE_MS: u64 = 90 * 24 * 3_600_000;
-const CLASS_BYTES: u64 = 64 << 20;
 /// A batch removes about this size from a class at most, in addition to the size that the batch has added.
 const STEP_BYTES: u64 = 128 << 10;
 /// A page ends after this size of encoded records.
@@ -196,8 +193,8 @@ impl<E: Engine> State<E> {
 
     /// Removes some records above the limits of age and size. `before` is the index before the current batch.
     pub(crate) fn trim_audit(&mut self, before: &AuditIndex) -> Result<(), Fatal> {
-        let age_ms = self.settings().get(Setting::AuditAge).unwrap_or(AGE_MS);
-        let bytes_max = self.settings().get(Setting::AuditBytes).unwrap_or(CLASS_BYTES);
+        let age_ms = self.settings().value(SettingId::AUDIT_AGE);
+        let bytes_max = self.settings().value(SettingId::AUDIT_BYTES);
         let oldest_ms = self.meta.time_ms.saturating_sub(age_ms);
         for (class, before) in before.classes.iter().enumerate() {
             let bytes_min = before.bytes.saturating_sub(STEP_BYTES);

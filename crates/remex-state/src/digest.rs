@@ -1,7 +1,7 @@
 //! The state hash.
 
 use bytes::Bytes;
-use remex_model::{Encoder, Membership, Record, Refusal, Revision, Setting};
+use remex_model::{Encoder, Membership, Record, Refusal, Revision, SettingId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 /// A rolling hash over all changes and refusals. All nodes have the same hash after the same entry.
@@ -48,7 +48,7 @@ impl Digest {
     }
 
     /// Adds a new value of a setting.
-    pub(crate) fn setting(&mut self, setting: Setting, prefix: &[u8], value: Option<u64>) {
+    pub(crate) fn setting(&mut self, setting: SettingId, prefix: &[u8], value: Option<u64>) {
         let (number, has_value) = (setting.number().into(), value.is_some().into());
         self.numbers([
             9,

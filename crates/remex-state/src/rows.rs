@@ -30,7 +30,7 @@
 //! Values are little-endian and start with a version byte, which is 1.
 
 use bytes::Bytes;
-use remex_model::{DecodeError, Decoder, Encoder, Record, Revision, Setting, Term, Value};
+use remex_model::{DecodeError, Decoder, Encoder, Record, Revision, SettingId, Term, Value};
 
 use crate::buffer::ChangeKind;
 use crate::error::Fatal;
@@ -177,14 +177,14 @@ pub(crate) fn decode_first_request(row: Bytes) -> Result<u64, Fatal> {
 }
 
 /// Encodes the key of a row in `settings`.
-pub(crate) fn setting_key(setting: Setting, prefix: &[u8]) -> Vec<u8> {
+pub(crate) fn setting_key(setting: SettingId, prefix: &[u8]) -> Vec<u8> {
     [&[SETTINGS, setting.number()], prefix].concat()
 }
 
 /// Decodes the key of a row in `settings`.
-pub(crate) fn parse_setting_key(row: &Bytes) -> Result<(Setting, Bytes), Fatal> {
+pub(crate) fn parse_setting_key(row: &Bytes) -> Result<(SettingId, Bytes), Fatal> {
     let number = *row.get(1).ok_or_else(|| bad_key("settings"))?;
-    let setting = Setting::from_number(number);
+    let setting = SettingId::from_number(number);
     let setting = setting.map_err(|source| Fatal::Row { table: "settings", source })?;
     Ok((setting, row.slice(2..)))
 }

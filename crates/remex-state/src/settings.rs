@@ -11,7 +11,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
-use remex_model::{Decoder, Error, ErrorCode, KeyRange, Revision, Setting, Settings};
+use remex_model::{
+    ClusterSettings, Decoder, Error, ErrorCode, KeyRange, Revision, Setting, SettingChange,
+    SettingId,
+};
 
 use crate::error::Fatal;
 use crate::history::{History, Retention};
@@ -32,13 +35,13 @@ pub(crate) fn oldest_of_key(limits: &PrefixLimits, key: &[u8]) -> Option<Revisio
 
 #[derive(Debug, Default)]
 pub(crate) struct StoredSettings {
-    pub(crate) settings: Arc<Settings>,
-    /// The result of [`Settings::audits_keys`], which every command needs.
+    pub(crate) settings: Arc<ClusterSettings>,
+    /// The result of [`remex_model::Settings::audits_keys`], which every command needs.
     pub(crate) audits_keys: bool,
     /// The history of each prefix with its own limits.
     prefixes: BTreeMap<Bytes, History>,
     /// Settings that have changed since the last flush.
-    unwritten: BTreeSet<(Bytes, Setting)>,
+    unwritten: BTreeSet<(Bytes, SettingId)>,
     /// Prefixes that have lost their limits since the last flush.
     removed: BTreeSet<Bytes>,
 }
@@ -46,11 +49,17 @@ pub(crate) struct StoredSettings {
 /// New values of rows in the engine. `None` deletes the row.
 #[derive(Debug, Default)]
 pub(crate) struct SettingRows {
-    pub(crate) values: Vec<((Bytes, Setting), Option<u64>)>,
+    pub(crate) values: Vec<((Bytes, SettingId), Option<u64>)>,
     pub(crate) prefixes: BTreeMap<Bytes, Option<History>>,
 }
 
 impl<E: Engine> State<E> {
+    /// Applies a change of a setting.
+    pub(crate) fn change_setting(&mut self, change: SettingChange) {
+        self.meta.digest.setting(change.setting, &change.prefix, change.value);
+        self.settings.set(change, &self.meta.history);
+    }
+
     /// Checks that a prefix can get its own history limits. The result can differ between nodes, so a node calls this
     /// method before it proposes the setting.
     ///
@@ -72,7 +81,7 @@ impl<E: Engine> State<E> {
 impl StoredSettings {
     /// Reads all settings when the store is opened.
     pub(crate) fn read(engine: &impl Engine) -> Result<Self, Fatal> {
-        let (mut settings, mut prefixes) = (Settings::default(), BTreeMap::new());
+        let (mut settings, mut prefixes) = (ClusterSettings::default(), BTreeMap::new());
         let (start, end) = ([rows::SETTINGS], [rows::PREFIXES + 1]);
         let (start, end) = (Bound::Included(&start[..]), Bound::Excluded(&end[..]));
         for row in engine.scan(start, end, Direction::Forward) {
@@ -84,7 +93,7 @@ impl StoredSettings {
                 let (setting, prefix) = rows::parse_setting_key(&key)?;
                 let read = |decoder: &mut Decoder| decoder.u64("setting");
                 let value = rows::decode_value("settings", value, read)?;
-                settings.values.insert((prefix, setting), value);
+                settings.set(setting, prefix, Some(value));
             }
         }
         let settings = Arc::new(settings);
@@ -93,20 +102,12 @@ impl StoredSettings {
 
     /// Changes a setting. `None` removes its value. `store` is the history of all keys. A new prefix starts
     /// with it, or with the history of a shorter prefix.
-    pub(crate) fn set(
-        &mut self,
-        setting: Setting,
-        prefix: Bytes,
-        value: Option<u64>,
-        store: &History,
-    ) {
+    fn set(&mut self, change: SettingChange, store: &History) {
+        let SettingChange { setting, prefix, value, .. } = change;
         let settings = Arc::make_mut(&mut self.settings);
         // The key is copied, because it stays in memory longer than its log entry.
         let id = (Bytes::copy_from_slice(&prefix), setting);
-        match value {
-            Some(value) => settings.values.insert(id.clone(), value),
-            None => settings.values.remove(&id),
-        };
+        settings.set(setting, id.0.clone(), value);
         self.unwritten.insert(id.clone());
         self.audits_keys = settings.audits_keys();
         let prefix = id.0;
@@ -123,9 +124,9 @@ impl StoredSettings {
     pub(crate) fn forget_prefixes(&mut self, oldest: Revision) {
         let Self { settings, prefixes, removed, .. } = self;
         prefixes.retain(|prefix, history| {
-            let is_limited = Setting::ALL
+            let is_limited = SettingId::ALL
                 .iter()
-                .any(|it| it.is_history() && settings.values.contains_key(&(prefix.clone(), *it)));
+                .any(|it| it.is_history() && settings.stored(*it, prefix).is_some());
             let is_kept = is_limited || history.oldest() > oldest;
             if !is_kept {
                 removed.insert(prefix.clone());
@@ -196,7 +197,7 @@ impl StoredSettings {
     pub(crate) fn take_unwritten(&mut self) -> SettingRows {
         let changed = std::mem::take(&mut self.unwritten).into_iter();
         let values = changed.map(|id| {
-            let value = self.settings.values.get(&id).copied();
+            let value = self.settings.stored(id.1, &id.0);
             (id, value)
         });
         let values = values.collect();

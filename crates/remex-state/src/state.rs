@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
 use remex_engine::{Direction, Engine};
-use remex_model::{Index, KeyRange, Membership, Revision, Settings, Term};
+use remex_model::{ClusterSettings, Index, KeyRange, Membership, Revision, Term};
 
 use crate::audit::AuditIndex;
 use crate::buffer::Buffer;
@@ -147,7 +147,7 @@ impl<E: Engine> State<E> {
         let droppable = Arc::new(Droppable::default());
         let mut settings = StoredSettings::read(&*engine)?;
         let ((quotas, usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
-        Arc::make_mut(&mut settings.settings).quotas = Arc::new(quotas);
+        Arc::make_mut(&mut settings.settings).set_quotas(Arc::new(quotas));
         droppable.raise(&meta, settings.limits(), audit);
         let filter = Arc::clone(&droppable);
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
@@ -218,7 +218,7 @@ impl<E: Engine> State<E> {
     }
 
     /// Returns the settings of the cluster.
-    pub fn settings(&self) -> &Arc<Settings> {
+    pub fn settings(&self) -> &Arc<ClusterSettings> {
         &self.settings.settings
     }
 

@@ -2,7 +2,7 @@
 
 use raft::StateRole;
 use raft::eraftpb::{self, MessageType};
-use remex_model::{BatchBuilder, Command, Index, NodeId, Proposal, Term};
+use remex_model::{BatchBuilder, ExtendedCommand, Index, NodeId, Proposal, Term};
 
 use super::Core;
 use super::validation::Validation;
@@ -148,7 +148,7 @@ impl Core {
         let outcome = self.received_forwards.outcome(term, session, batch).unwrap_or_else(|| {
             // All nodes must be able to decode the entries of the log, so invalid commands are
             // dropped here.
-            commands.retain(|proposed| Command::decode(proposed.command.clone()).is_ok());
+            commands.retain(|proposed| ExtendedCommand::decode(&proposed.command).is_ok());
             let outcome = match self.append(&commands) {
                 true => ForwardOutcome::Appended,
                 false => ForwardOutcome::Refused,

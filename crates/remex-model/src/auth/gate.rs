@@ -4,9 +4,12 @@
 
 use std::collections::BTreeSet;
 
+use bytes::Bytes;
+
 use super::{Name, Permission, RuleChange, Rules, User, Verb, describe_range};
 use crate::{
-    Caller, Command, Error, ErrorCode, Key, KeyRange, Operation, RequestKey, SESSION_ID_MIN, Write,
+    Caller, Command, Error, ErrorCode, Key, KeyRange, Operation, RequestKey, SESSION_ID_MIN,
+    SettingId, Write,
 };
 
 /// The access that a request needs.
@@ -61,6 +64,26 @@ pub enum LeaseUse {
     Attach,
     /// The command renews or revokes the lease, which affects all attached keys.
     Control,
+}
+
+/// What a change of a setting needs.
+#[derive(Debug)]
+pub struct SettingNeed {
+    /// The keys whose admin may make the change. `None` if only root may.
+    keys: Option<KeyRange>,
+}
+
+impl SettingNeed {
+    /// Returns the need for a change of the value for a prefix.
+    pub fn of(setting: SettingId, prefix: &Bytes) -> Self {
+        // The admin of a prefix must not be able to hide changes.
+        Self { keys: (!setting.is_audit()).then(|| KeyRange::prefix(prefix.clone())) }
+    }
+
+    /// Returns the argument for [`Rules::authorize`].
+    pub fn need(&self) -> Need<'_> {
+        self.keys.as_ref().map_or(Need::Root, |keys| Need::Range(Verb::Admin, keys))
+    }
 }
 
 impl Rules {
@@ -204,9 +227,9 @@ impl<'a> Check<'a> {
                     false => Err(self.lacks(Verb::Write, "any key")),
                 }
             }
-            // The admin of a prefix must not be able to hide changes.
-            Write::Set { setting, .. } if setting.is_audit() => self.need(Need::Root),
-            Write::Set { prefix, .. } => self.range(Verb::Admin, &KeyRange::prefix(prefix.clone())),
+            Write::Set { setting, prefix, .. } => {
+                self.need(SettingNeed::of(setting.id(), prefix).need())
+            }
             Write::Auth(change) if self.is_own(change) => Ok(()),
             Write::Admin(_) | Write::Auth(_) | Write::SetFirst { .. } => self.need(Need::Root),
         }

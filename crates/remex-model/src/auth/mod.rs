@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 pub use change::RuleChange;
 pub use credentials::{Name, PasswordHash, Secret, TokenHash};
-pub use gate::{Identity, LeaseUse, Need};
+pub use gate::{Identity, LeaseUse, Need, SettingNeed};
 pub use permission::{Permission, Verb, describe_range};
 pub use rules::{Rules, Token, User};
 

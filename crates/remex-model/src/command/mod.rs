@@ -24,8 +24,10 @@ pub(crate) mod admin_write;
 pub mod audit;
 pub(crate) mod batch;
 pub(crate) mod condition;
+pub(crate) mod extended;
 pub(crate) mod origin;
 pub(crate) mod outcome;
+pub(crate) mod setting_change;
 pub(crate) mod transaction;
 mod transaction_check;
 pub(crate) mod write;
@@ -145,8 +147,18 @@ impl Command {
     pub fn to_bytes(&self) -> Bytes {
         let mut out = Vec::with_capacity(self.encoded_bytes_max());
         let mut encoder = Encoder::new(&mut out);
-        self.origin.iter().for_each(|origin| origin.encode(&mut encoder));
-        encoder.u8(self.version());
+        self.encode_head(self.version(), &mut encoder);
+        encoder.count(self.writes.len());
+        for write in &self.writes {
+            write.encode(&mut encoder);
+        }
+        Bytes::from(out)
+    }
+
+    /// Encodes all fields before the writes.
+    fn encode_head(&self, version: u8, encoder: &mut Encoder<'_>) {
+        self.origin.iter().for_each(|origin| origin.encode(encoder));
+        encoder.u8(version);
         let request_key = match self.request_key {
             None => 0,
             Some(RequestKey::Text(_)) => FLAG_REQUEST_KEY,
@@ -164,19 +176,14 @@ impl Command {
             }
         }
         if let Some(step) = &self.delete_step {
-            step.range.encode(&mut encoder);
+            step.range.encode(encoder);
             encoder.u64(step.through.get());
             encoder.bool(step.is_last);
         }
         encoder.count(self.conditions.len());
         for condition in &self.conditions {
-            condition.encode(&mut encoder);
+            condition.encode(encoder);
         }
-        encoder.count(self.writes.len());
-        for write in &self.writes {
-            write.encode(&mut encoder);
-        }
-        Bytes::from(out)
     }
 
     /// Returns an upper bound for the encoded size of a command without transactions and administrative writes.
@@ -205,6 +212,16 @@ impl Command {
     /// # Errors
     /// Returns an error if the input is not exactly one command of a known version.
     pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
+        let (mut command, mut decoder) = Self::decode_head(input)?;
+        command.writes =
+            decoder.list(3, "number of writes", |decoder| Write::decode(decoder, 0))?;
+        decoder.finish()?;
+        Ok(command)
+    }
+
+    /// Decodes all fields before the writes. Returns the command without writes, and the rest of the input.
+    #[inline]
+    fn decode_head(input: Bytes) -> Result<(Self, Decoder), DecodeError> {
         let (origin, input) = Origin::split(input)?;
         let mut decoder = Decoder::new(input);
         let version = decoder.u8("command version")?;
@@ -234,9 +251,7 @@ impl Command {
             }),
         };
         let conditions = decoder.list(5, "number of conditions", Condition::decode)?;
-        let writes = decoder.list(3, "number of writes", |decoder| Write::decode(decoder, 0))?;
-        decoder.finish()?;
-        Ok(Self { request_key, conditions, writes, delete_step, origin })
+        Ok((Self { request_key, conditions, writes: Vec::new(), delete_step, origin }, decoder))
     }
 }
 

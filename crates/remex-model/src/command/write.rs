@@ -22,8 +22,8 @@ use bytes::Bytes;
 
 use crate::auth::RuleChange;
 use crate::{
-    AdminWrite, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Setting, Transaction,
-    Value,
+    AdminWrite, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Setting, SettingChange,
+    Transaction, Value,
 };
 
 /// One write of a command.
@@ -197,11 +197,7 @@ impl Write {
                 encoder.u64(*value);
             }
             Self::Set { setting, prefix, value } => {
-                encoder.u8(9);
-                encoder.u8(setting.number());
-                encoder.bytes(prefix);
-                encoder.bool(value.is_some());
-                value.iter().for_each(|value| encoder.u64(*value));
+                SettingChange::new(setting.id(), prefix.clone(), *value).encode(encoder);
             }
         }
     }
@@ -227,14 +223,10 @@ impl Write {
             }),
             7 => Ok(Self::RenewLease { lease: decoder.u64("lease")? }),
             8 => Ok(Self::RevokeLease { lease: decoder.u64("lease")? }),
-            9 => Ok(Self::Set {
-                setting: Setting::from_number(decoder.u8("setting")?)?,
-                prefix: decoder.bytes("prefix of the setting")?,
-                value: match decoder.bool("has value")? {
-                    true => Some(decoder.u64("value of the setting")?),
-                    false => None,
-                },
-            }),
+            SettingChange::KIND => {
+                let SettingChange { setting, prefix, value } = SettingChange::decode(decoder)?;
+                Ok(Self::Set { setting: Setting::from_number(setting.number())?, prefix, value })
+            }
             10 => Ok(Self::SetFirst {
                 setting: Setting::from_number(decoder.u8("setting")?)?,
                 value: decoder.u64("value of the setting")?,

@@ -12,6 +12,7 @@
 
 use std::fmt;
 
+use crate::settings::definitions;
 use crate::{DecodeError, Decoder, Encoder};
 
 /// A version of the peer protocol and of the replicated state.
@@ -24,6 +25,10 @@ impl ClusterVersion {
 
     /// The first version with leases.
     pub const LEASES: Self = Self(3);
+
+    const fn or_newer(self, other: u32) -> Self {
+        if other > self.0 { Self(other) } else { self }
+    }
 }
 
 impl Default for ClusterVersion {
@@ -48,8 +53,11 @@ pub struct SupportedVersions {
 }
 
 impl SupportedVersions {
-    /// The versions of the peer protocol that this program supports.
-    pub const OWN: Self = Self { oldest: ClusterVersion::FIRST, newest: ClusterVersion(3) };
+    /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
+    pub const OWN: Self = Self {
+        oldest: ClusterVersion::FIRST,
+        newest: ClusterVersion::LEASES.or_newer(definitions::NEWEST_VERSION),
+    };
 
     /// The versions of a program that does not send its supported versions.
     pub const FIRST: Self = Self { oldest: ClusterVersion::FIRST, newest: ClusterVersion::FIRST };

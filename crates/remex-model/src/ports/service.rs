@@ -6,8 +6,8 @@ use std::pin::Pin;
 use std::sync::Arc;
 
 use crate::{
-    Command, Context, Error, Get, GetResponse, LeasePage, Limits, List, ListResponse, Outcome,
-    ReadLeases, Settings, Watch, Watcher,
+    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Settings, Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -24,14 +24,14 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// Reads one page of a range of keys.
     ///
     /// # Errors
-    /// See [`ErrorCode`](crate::ErrorCode).
+    /// See [`ErrorCode`].
     fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse>;
 
     /// Waits until the store can accept another write. An API calls this method before it reads a long request body, so
     /// that a rejected request uses little memory and processor time.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`](crate::ErrorCode::Overloaded) if the store has too many requests for too long.
+    /// [`ErrorCode::Overloaded`] if the store has too many requests for too long.
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()>;
 
     /// Reads a page of all leases, or one lease with its keys.
@@ -52,6 +52,22 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     fn write<'a>(&'a self, context: &'a Context<'a>, command: Command)
     -> ResultFuture<'a, Outcome>;
 
+    /// Executes a command like [`Service::write`], which the default calls.
+    ///
+    /// # Errors
+    /// The default refuses a command that [`Command`] cannot express.
+    fn write_extended<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        command: ExtendedCommand,
+    ) -> ResultFuture<'a, Outcome> {
+        let Some(command) = command.to_released() else {
+            let error = Error::new(ErrorCode::BadRequest, "this store does not have the setting");
+            return Box::pin(std::future::ready(Err(error)));
+        };
+        self.write(context, command)
+    }
+
     /// Opens a watch. The deadline applies only until the watch is open.
     ///
     /// # Errors
@@ -65,8 +81,19 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// Returns the settings that the cluster has stored.
     ///
     /// # Errors
-    /// See [`ErrorCode`](crate::ErrorCode).
+    /// See [`ErrorCode`].
     fn settings<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>>;
+
+    /// Returns the stored values of all settings. The default has those of [`Service::settings`].
+    ///
+    /// # Errors
+    /// See [`ErrorCode`].
+    fn cluster_settings<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+    ) -> ResultFuture<'a, Arc<ClusterSettings>> {
+        Box::pin(async move { Ok(Arc::new(self.settings(context).await?.into())) })
+    }
 
     /// Returns the limits of this node. An API uses them to bound the request body that it reads.
     fn limits(&self) -> Arc<Limits>;

@@ -5,11 +5,14 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::definitions::SettingId;
+use super::unit::Unit;
 use crate::quota::Quotas;
-use crate::units;
-use crate::{DecodeError, Error, ErrorCode, Limits};
+use crate::{DecodeError, Error, Limits};
 
 /// A setting of the cluster. The limits are also options of `remex serve`, which give the first values.
+///
+/// This enum gets no further variants. [`SettingId`] has all settings, with their definitions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Setting {
     /// See [`Limits::key_chars_max`].
@@ -38,53 +41,6 @@ pub enum Setting {
     AuditBytes,
 }
 
-/// The unit of a [`Setting`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
-    /// A number.
-    Count,
-    /// A number of bytes.
-    Bytes,
-    /// A number of milliseconds.
-    Milliseconds,
-    /// 1 for `on`, 0 for `off`.
-    Switch,
-}
-
-impl Unit {
-    /// Parses a value.
-    ///
-    /// # Errors
-    /// Returns the reason why the text is not a value with this unit.
-    pub fn parse(self, text: &str) -> Result<u64, String> {
-        match self {
-            Self::Switch => match text {
-                "on" | "true" | "1" => Ok(1),
-                "off" | "false" | "0" => Ok(0),
-                _ => Err("it must be `on` or `off`".to_owned()),
-            },
-            Self::Count => text.parse().map_err(|_invalid| "it must be a number".to_owned()),
-            Self::Bytes => units::size(text).map(|bytes| bytes as u64),
-            Self::Milliseconds => {
-                let ms = units::duration(text)?.as_millis();
-                u64::try_from(ms).map_err(|_too_large| "the time is too long".to_owned())
-            }
-        }
-    }
-
-    /// Returns a value as text, with the largest unit that divides it.
-    pub fn format(self, value: u64) -> String {
-        let units: &[(u64, &str)] = match self {
-            Self::Switch => return if value == 0 { "off" } else { "on" }.to_owned(),
-            Self::Count => &[],
-            Self::Bytes => &[(1 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")],
-            Self::Milliseconds => &[(3_600_000, "h"), (60_000, "m"), (1000, "s"), (1, "ms")],
-        };
-        let unit = units.iter().find(|(size, _)| value > 0 && value.is_multiple_of(*size));
-        unit.map_or_else(|| value.to_string(), |(size, name)| format!("{}{name}", value / size))
-    }
-}
-
 impl Setting {
     /// All settings, in the order in which they are shown.
     pub const ALL: [Self; 12] = [
@@ -102,58 +58,44 @@ impl Setting {
         Self::AuditBytes,
     ];
 
-    /// Returns the number in the log format, the name, the unit and the largest value.
-    fn properties(self) -> (u8, &'static str, Unit, u64) {
-        use Unit::{Bytes, Count, Milliseconds, Switch};
-        let limit = |limit: usize| limit as u64;
-        match self {
-            Self::KeyChars => (0, "max-key-chars", Count, limit(Limits::KEY_CHARS_CEILING)),
-            Self::ValueBytes => (1, "max-value-bytes", Bytes, limit(Limits::VALUE_BYTES_CEILING)),
-            Self::RequestBytes => {
-                (2, "max-request-bytes", Bytes, limit(Limits::REQUEST_BYTES_CEILING))
-            }
-            Self::BatchWrites => (3, "max-batch-ops", Count, limit(Limits::BATCH_WRITES_CEILING)),
-            Self::TransactionOperations => {
-                (4, "max-txn-ops", Count, limit(Limits::BATCH_WRITES_CEILING))
-            }
-            Self::HistoryAge => (5, "history-age", Milliseconds, u64::MAX),
-            Self::HistoryBytes => (6, "history-bytes", Bytes, u64::MAX),
-            Self::HistoryRevisions => (7, "history-revisions", Count, u64::MAX),
-            Self::AuditKeys => (8, "audit-keys", Switch, 1),
-            Self::AuditValues => (9, "audit-values", Switch, 1),
-            Self::AuditAge => (10, "audit-age", Milliseconds, u64::MAX),
-            Self::AuditBytes => (11, "audit-bytes", Bytes, u64::MAX),
-        }
+    /// Returns the setting as one of all settings. The variants are in the order of their numbers.
+    pub const fn id(self) -> SettingId {
+        SettingId(self as u8)
+    }
+
+    /// Returns the variant for a setting, if it has one.
+    pub fn from_id(id: SettingId) -> Option<Self> {
+        Self::ALL.get(usize::from(id.number())).copied()
     }
 
     /// Returns the number of the setting in the log format.
     pub fn number(self) -> u8 {
-        self.properties().0
+        self.id().number()
     }
 
     /// Returns the name of the setting.
     pub fn name(self) -> &'static str {
-        self.properties().1
+        self.id().name()
     }
 
     /// Returns the unit of the value.
     pub fn unit(self) -> Unit {
-        self.properties().2
+        self.id().unit()
     }
 
     /// Returns whether the setting can have a value for a prefix.
     pub fn allows_prefix(self) -> bool {
-        self.is_history() || self.unit() == Unit::Switch
+        self.id().allows_prefix()
     }
 
     /// Returns whether the setting controls the audit log.
     pub fn is_audit(self) -> bool {
-        matches!(self, Self::AuditKeys | Self::AuditValues | Self::AuditAge | Self::AuditBytes)
+        self.id().is_audit()
     }
 
     /// Returns whether the setting limits the history.
     pub fn is_history(self) -> bool {
-        matches!(self, Self::HistoryAge | Self::HistoryBytes | Self::HistoryRevisions)
+        self.id().is_history()
     }
 
     /// Returns the setting with this number in the log format.
@@ -161,7 +103,7 @@ impl Setting {
     /// # Errors
     /// Returns an error if the number is unknown.
     pub fn from_number(number: u8) -> Result<Self, DecodeError> {
-        let found = Self::ALL.into_iter().find(|setting| setting.number() == number);
+        let found = Self::ALL.get(usize::from(number)).copied();
         found.ok_or_else(|| DecodeError::unknown("setting", number))
     }
 
@@ -170,11 +112,8 @@ impl Setting {
     /// # Errors
     /// The error lists all names.
     pub fn from_name(name: &str) -> Result<Self, Error> {
-        Self::ALL.into_iter().find(|setting| setting.name() == name).ok_or_else(|| {
-            let names = Self::ALL.map(Self::name).join(", ");
-            let detail = format!("the setting `{name}` does not exist");
-            Error::new(ErrorCode::NotFound, detail).hint(format!("the settings are: {names}"))
-        })
+        let id = SettingId::find(&Self::ALL.map(Self::id), name)?;
+        Ok(Self::ALL[usize::from(id.number())])
     }
 
     /// Checks a new value.
@@ -182,24 +121,20 @@ impl Setting {
     /// # Errors
     /// The error has the value and the allowed values.
     pub fn check(self, value: u64) -> Result<(), Error> {
-        let (_, name, _, max) = self.properties();
-        let min = match self {
-            // A number without its unit must not erase the audit log, including the record of this change.
-            Self::AuditBytes => 4096,
-            Self::AuditAge => 1000,
-            _ => u64::from(!self.is_history() && self.unit() != Unit::Switch),
-        };
-        if (min..=max).contains(&value) {
-            return Ok(());
-        }
-        let detail = format!("the value {value} of `{name}` is out of range");
-        Err(Error::new(ErrorCode::BadRequest, detail)
-            .hint(format!("use a value from {min} to {max}")))
+        self.id().check(value)
+    }
+}
+
+impl From<Setting> for SettingId {
+    fn from(setting: Setting) -> Self {
+        setting.id()
     }
 }
 
 /// The settings that the cluster has stored. For settings without a stored value, each node uses
 /// its own options.
+///
+/// [`ClusterSettings`](crate::ClusterSettings) also has the settings that are not a [`Setting`].
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Settings {
     /// The value of each setting for the keys with a prefix. The empty prefix stands for all keys.
@@ -269,14 +204,24 @@ mod tests {
     }
 
     #[test]
-    fn parse_returns_formatted_value() {
-        for unit in [Unit::Count, Unit::Bytes, Unit::Milliseconds] {
-            for value in [0, 1, 1000, 1024, 90_000, 3 << 20, 86_400_000] {
-                assert_eq!(unit.parse(&unit.format(value)), Ok(value), "{unit:?} {value}");
-            }
+    fn variants_keep_their_numbers_and_names() {
+        let released = [
+            (Setting::KeyChars, "max-key-chars"),
+            (Setting::ValueBytes, "max-value-bytes"),
+            (Setting::RequestBytes, "max-request-bytes"),
+            (Setting::BatchWrites, "max-batch-ops"),
+            (Setting::TransactionOperations, "max-txn-ops"),
+            (Setting::HistoryAge, "history-age"),
+            (Setting::HistoryBytes, "history-bytes"),
+            (Setting::HistoryRevisions, "history-revisions"),
+            (Setting::AuditKeys, "audit-keys"),
+            (Setting::AuditValues, "audit-values"),
+            (Setting::AuditAge, "audit-age"),
+            (Setting::AuditBytes, "audit-bytes"),
+        ];
+        for (number, (setting, name)) in (0..).zip(released) {
+            assert_eq!((setting.number(), setting.name()), (number, name));
         }
-        assert_eq!(Unit::Milliseconds.format(86_400_000), "24h");
-        assert_eq!(Unit::Bytes.format(16_384), "16KiB");
     }
 
     #[test]

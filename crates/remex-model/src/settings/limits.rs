@@ -1,9 +1,9 @@
 //! All limits on requests.
 
-use crate::{Command, Error, ErrorCode, Key, Predicate, RequestKey, Write};
-
-/// Maximum length of a prefix with its own settings. Every write is compared with these prefixes.
-const SETTING_PREFIX_BYTES_MAX: usize = 1024;
+use crate::{
+    Command, Error, ErrorCode, ExtendedCommand, Key, Predicate, RequestKey, SettingChange,
+    SettingId, Write,
+};
 
 /// Limits on requests. A node checks them when a request arrives, before it proposes anything. The
 /// limits may differ between nodes, because every node applies what another node has accepted.
@@ -25,14 +25,20 @@ pub struct Limits {
     pub request_key_bytes_max: usize,
 }
 
+/// Converts a bound or a default of a limit.
+#[expect(clippy::cast_possible_truncation, reason = "the ranges of the limits fit into 32 bits")]
+const fn to_usize(value: u64) -> usize {
+    value as usize
+}
+
 impl Default for Limits {
     fn default() -> Self {
         Self {
-            key_chars_max: 128,
-            value_bytes_max: 16 * 1024,
-            batch_writes_max: 1024,
-            transaction_operations_max: 128,
-            request_bytes_max: 2 * 1024 * 1024,
+            key_chars_max: to_usize(SettingId::KEY_CHARS.default_value()),
+            value_bytes_max: to_usize(SettingId::VALUE_BYTES.default_value()),
+            batch_writes_max: to_usize(SettingId::BATCH_WRITES.default_value()),
+            transaction_operations_max: to_usize(SettingId::TRANSACTION_OPERATIONS.default_value()),
+            request_bytes_max: to_usize(SettingId::REQUEST_BYTES.default_value()),
             list_keys_max: 10_000,
             request_key_bytes_max: 256,
         }
@@ -41,30 +47,35 @@ impl Default for Limits {
 
 impl Limits {
     /// Highest allowed setting of [`Limits::key_chars_max`].
-    pub const KEY_CHARS_CEILING: usize = 4096;
-    /// Highest allowed setting of [`Limits::value_bytes_max`]: 1.5 MiB, the request limit of etcd.
-    pub const VALUE_BYTES_CEILING: usize = 1_572_864;
-    /// Highest allowed setting of [`Limits::request_bytes_max`]. A request becomes one log entry and one
-    /// message to each peer.
-    pub const REQUEST_BYTES_CEILING: usize = 8 * 1024 * 1024;
+    pub const KEY_CHARS_CEILING: usize = to_usize(*SettingId::KEY_CHARS.range().end());
+    /// Highest allowed setting of [`Limits::value_bytes_max`].
+    pub const VALUE_BYTES_CEILING: usize = to_usize(*SettingId::VALUE_BYTES.range().end());
+    /// Highest allowed setting of [`Limits::request_bytes_max`].
+    pub const REQUEST_BYTES_CEILING: usize = to_usize(*SettingId::REQUEST_BYTES.range().end());
     /// Highest allowed setting of [`Limits::batch_writes_max`].
-    pub const BATCH_WRITES_CEILING: usize = 65_536;
+    pub const BATCH_WRITES_CEILING: usize = to_usize(*SettingId::BATCH_WRITES.range().end());
+
+    /// Returns the limits that are also settings of the cluster.
+    pub fn as_settings(&self) -> impl Iterator<Item = (SettingId, u64)> + use<> {
+        let limits = [
+            (SettingId::KEY_CHARS, self.key_chars_max),
+            (SettingId::VALUE_BYTES, self.value_bytes_max),
+            (SettingId::REQUEST_BYTES, self.request_bytes_max),
+            (SettingId::BATCH_WRITES, self.batch_writes_max),
+            (SettingId::TRANSACTION_OPERATIONS, self.transaction_operations_max),
+        ];
+        limits.into_iter().map(|(setting, value)| (setting, value as u64))
+    }
 
     /// Checks the settings when a node starts.
     ///
     /// # Errors
     /// The message has the setting, its value and the allowed values.
     pub fn check(&self) -> Result<(), String> {
-        let settings = [
-            ("--max-key-chars", self.key_chars_max, Self::KEY_CHARS_CEILING),
-            ("--max-value-bytes", self.value_bytes_max, Self::VALUE_BYTES_CEILING),
-            ("--max-request-bytes", self.request_bytes_max, Self::REQUEST_BYTES_CEILING),
-            ("--max-batch-ops", self.batch_writes_max, Self::BATCH_WRITES_CEILING),
-            ("--max-txn-ops", self.transaction_operations_max, Self::BATCH_WRITES_CEILING),
-        ];
-        for (name, value, ceiling) in settings {
-            if value == 0 || value > ceiling {
-                return Err(format!("{name} is {value}; it must be from 1 to {ceiling}"));
+        for (setting, value) in self.as_settings() {
+            let (name, (min, max)) = (setting.name(), setting.range().into_inner());
+            if !(min..=max).contains(&value) {
+                return Err(format!("--{name} is {value}; it must be from {min} to {max}"));
             }
         }
         if self.value_bytes_max > self.request_bytes_max {
@@ -100,14 +111,7 @@ impl Limits {
             return Err(Error::new(ErrorCode::RequestTooLarge, detail)
                 .hint("split the batch, or raise the cluster setting max-batch-ops"));
         }
-        if let Some(RequestKey::Text(key)) = &command.request_key {
-            let (length, max) = (key.len(), self.request_key_bytes_max);
-            if length == 0 || length > max {
-                let detail =
-                    format!("the idempotency key has {length} bytes; it must have 1 to {max}");
-                return Err(Error::new(ErrorCode::BadRequest, detail));
-            }
-        }
+        self.admit_request_key(command)?;
         for condition in &command.conditions {
             self.admit_key(&condition.key)?;
             if let Predicate::Value(value) = &condition.test {
@@ -136,6 +140,30 @@ impl Limits {
         Ok(())
     }
 
+    /// Checks a command that may change any setting.
+    ///
+    /// # Errors
+    /// See [`Limits::admit_command`].
+    pub fn admit_extended(&self, command: &ExtendedCommand) -> Result<(), Error> {
+        if command.settings().is_empty() {
+            return self.admit_command(command.command());
+        }
+        self.admit_request_key(command.command())?;
+        command.settings().iter().try_for_each(SettingChange::check)
+    }
+
+    fn admit_request_key(&self, command: &Command) -> Result<(), Error> {
+        if let Some(RequestKey::Text(key)) = &command.request_key {
+            let (length, max) = (key.len(), self.request_key_bytes_max);
+            if length == 0 || length > max {
+                let detail =
+                    format!("the idempotency key has {length} bytes; it must have 1 to {max}");
+                return Err(Error::new(ErrorCode::BadRequest, detail));
+            }
+        }
+        Ok(())
+    }
+
     pub(crate) fn admit_write(&self, write: &Write) -> Result<(), Error> {
         match write {
             Write::Put { key, value, .. } => {
@@ -152,20 +180,7 @@ impl Limits {
             | Write::RevokeLease { .. } => Ok(()),
             Write::SetFirst { setting, value } => setting.check(*value),
             Write::Set { setting, prefix, value } => {
-                if !prefix.is_empty() && !setting.allows_prefix() {
-                    let name = setting.name();
-                    let detail = format!("the setting `{name}` cannot have a value for a prefix");
-                    return Err(Error::new(ErrorCode::BadRequest, detail)
-                        .hint("omit the prefix to change the setting for all keys"));
-                }
-                let (bytes, max) = (prefix.len(), SETTING_PREFIX_BYTES_MAX);
-                if bytes > max {
-                    let detail = format!("the prefix has {bytes} bytes, the limit is {max}");
-                    return Err(
-                        Error::new(ErrorCode::KeyTooLong, detail).hint("shorten the prefix")
-                    );
-                }
-                value.map_or(Ok(()), |value| setting.check(value))
+                SettingChange::new(setting.id(), prefix.clone(), *value).check()
             }
         }
     }

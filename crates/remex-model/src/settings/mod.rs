@@ -1,6 +1,9 @@
 //! What an operator can set: the settings of a cluster, limits on requests, and quotas.
 
 pub(crate) mod cluster;
+pub(crate) mod definitions;
 pub(crate) mod limits;
 pub mod quota;
+pub(crate) mod stored;
+pub(crate) mod unit;
 pub mod units;

@@ -148,7 +148,7 @@ impl HistoryRetention {
 
     /// Checks the settings of a node, and the oldest revision that the node can read.
     pub(crate) fn check<E: Engine>(&self, node: NodeId, state: &State<E>) -> CheckResult {
-        let (settings, expected) = (&**state.settings(), self.settings_at(state.applied()));
+        let (settings, expected) = (&***state.settings(), self.settings_at(state.applied()));
         ensure!(settings == expected, NAME, "node {node} has {settings:?} instead of {expected:?}");
         let (oldest, limit) = (state.oldest_revision(), self.removable_in_store);
         ensure!(

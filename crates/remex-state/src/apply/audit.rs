@@ -3,7 +3,7 @@
 use remex_engine::Engine;
 use remex_model::audit::AuditRecord;
 use remex_model::auth::{Name, RuleChange};
-use remex_model::{AdminWrite, Command, Origin, Outcome, Setting, Write, Written};
+use remex_model::{AdminWrite, Command, Origin, Outcome, Setting, SettingChange, Write, Written};
 
 use super::Change;
 use crate::audit::Class;
@@ -14,17 +14,18 @@ impl<E: Engine> State<E> {
     pub(super) fn describe_command(
         &self,
         command: &Command,
+        settings: &[SettingChange],
         user: Option<Name>,
     ) -> Vec<(Class, AuditRecord)> {
         let Some(origin) = command.origin.as_deref() else { return Vec::new() };
-        let records =
-            command.writes.iter().filter(|write| write.is_administrative()).filter_map(|write| {
-                let (time_ms, revision) = (self.meta.time_ms, self.meta.revision);
-                describe(
-                    write,
-                    AuditRecord { time_ms, revision, ..AuditRecord::of(Some(origin), user) },
-                )
-            });
+        let (time_ms, revision) = (self.meta.time_ms, self.meta.revision);
+        let sender = || AuditRecord { time_ms, revision, ..AuditRecord::of(Some(origin), user) };
+        let writes = command.writes.iter().filter(|write| write.is_administrative());
+        let settings = settings.iter().map(|change| {
+            let (action, detail) = describe_setting(change);
+            sender().with_action(action, detail)
+        });
+        let records = writes.filter_map(|write| describe(write, sender())).chain(settings);
         let classify = |record: AuditRecord| {
             let user = record.user.and_then(|name| self.rules().users.get(&name));
             let is_restricted = self.rules().is_enabled && user.is_some_and(|user| !user.is_root());
@@ -87,18 +88,24 @@ fn describe(write: &Write, sender: AuditRecord) -> Option<AuditRecord> {
             AdminWrite::Audit(record) => return Some(record.clone()),
         },
         Write::Set { setting, prefix, value } => {
-            let keys = match prefix.is_empty() {
-                true => String::new(),
-                false => format!(" for the prefix `{}`", String::from_utf8_lossy(prefix)),
-            };
-            match value.map(|value| setting.unit().format(value)) {
-                Some(value) => ("setting.set", format!("set {} to {value}{keys}", setting.name())),
-                None => ("setting.unset", format!("unset {}{keys}", setting.name())),
-            }
+            describe_setting(&SettingChange::new(setting.id(), prefix.clone(), *value))
         }
         _ => return None,
     };
     Some(sender.with_action(action, detail))
+}
+
+/// Returns the action and the detail of the record for a change of a setting.
+fn describe_setting(change: &SettingChange) -> (&'static str, String) {
+    let SettingChange { setting, prefix, value, .. } = change;
+    let keys = match prefix.is_empty() {
+        true => String::new(),
+        false => format!(" for the prefix `{}`", String::from_utf8_lossy(prefix)),
+    };
+    match value.map(|value| setting.unit().format(value)) {
+        Some(value) => ("setting.set", format!("set {} to {value}{keys}", setting.name())),
+        None => ("setting.unset", format!("unset {}{keys}", setting.name())),
+    }
 }
 
 fn action_of(change: &RuleChange) -> &'static str {

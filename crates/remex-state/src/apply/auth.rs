@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::auth::{Identity, LeaseUse, Need, RuleChange, Rules, Verb};
+use remex_model::auth::{Identity, LeaseUse, Need, RuleChange, Rules, SettingNeed, Verb};
 use remex_model::{
-    Caller, Command, Error, Failure, Key, OperationResult, Outcome, RequestKey, WriteResult,
-    Written,
+    Caller, Command, Error, Failure, Key, OperationResult, Outcome, RequestKey, SettingChange,
+    WriteResult, Written,
 };
 
 use crate::error::Fatal;
@@ -20,7 +20,11 @@ impl<E: Engine> State<E> {
     }
 
     /// Returns the caller of an allowed command, or the reason for the denial.
-    pub(super) fn authorize(&self, command: &Command) -> Result<Result<Identity, Error>, Fatal> {
+    pub(super) fn authorize(
+        &self,
+        command: &Command,
+        settings: &[SettingChange],
+    ) -> Result<Result<Identity, Error>, Fatal> {
         let origin = command.origin.as_deref();
         let caller = origin.map_or(&Caller::Anonymous, |origin| &origin.caller);
         let wants_previous = origin.is_some_and(|origin| origin.wants_previous);
@@ -29,6 +33,11 @@ impl<E: Engine> State<E> {
             Ok(identity) if !identity.is_unrestricted => identity,
             decided => return Ok(decided),
         };
+        for SettingChange { setting, prefix, .. } in settings {
+            if let Err(error) = authorize(SettingNeed::of(*setting, prefix).need()) {
+                return Ok(Err(error));
+            }
+        }
         for (lease, usage) in command.lease_uses() {
             let Some(owner) = self.lease_owner(lease) else { continue };
             // Only its keys show who may use a lease without an owner.

@@ -23,8 +23,9 @@ use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::auth::{Identity, Rules};
 use remex_model::{
-    Batch, Command, DecodeError, DeleteStep, Failure, Index, Key, Origin, Outcome, Proposal,
-    ProposalId, Record, RequestKey, Revision, Settings, Term, Write, WriteResult, Written,
+    Batch, ClusterSettings, Command, DecodeError, DeleteStep, ExtendedCommand, Failure, Index, Key,
+    Origin, Outcome, Proposal, ProposalId, Record, RequestKey, Revision, SettingChange, Term,
+    Write, WriteResult, Written,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -53,7 +54,7 @@ pub struct Applied {
     /// The revision of the store after this entry.
     pub revision: Revision,
     /// The settings of the cluster, if this entry has changed them.
-    pub settings: Option<Arc<Settings>>,
+    pub settings: Option<Arc<ClusterSettings>>,
     /// The users, roles and tokens, if this entry has changed them.
     pub rules: Option<Arc<Rules>>,
 }
@@ -107,7 +108,7 @@ impl<E: Engine> State<E> {
             for proposals in batch.commands.chunks(PREFETCHED_COMMANDS) {
                 let decoded = proposals.iter().map(decode_command).collect::<Result<Vec<_>, _>>();
                 let decoded = decoded.map_err(entry)?;
-                self.prefetch_records(decoded.iter().map(|(command, _)| command));
+                self.prefetch_records(decoded.iter().map(|(command, _)| command.command()));
                 for (Proposal { id, .. }, (command, bytes)) in proposals.iter().zip(decoded) {
                     let is_own = self.options.session.is_none_or(|own| own == id.session);
                     let reads = if is_own { Reads::new() } else { Reads::skipped() };
@@ -186,16 +187,17 @@ impl<E: Engine> State<E> {
     /// Applies a command if the rules allow it. `bytes` is the encoded command without its origin.
     fn apply_command(
         &mut self,
-        mut command: Command,
+        command: ExtendedCommand,
         bytes: &[u8],
         reads: Reads,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
-        let identity = match self.authorize(&command)? {
+        let (mut command, settings) = command.into_parts();
+        let identity = match self.authorize(&command, &settings)? {
             Ok(identity) => identity,
             Err(error) => return Ok(self.reject(error)),
         };
-        let records = self.describe_command(&command, identity.user);
+        let records = self.describe_command(&command, &settings, identity.user);
         if let [Write::Auth(change)] = &command.writes[..] {
             let outcome = self.change_rules(change);
             self.audit_command(&records, &outcome);
@@ -204,7 +206,7 @@ impl<E: Engine> State<E> {
         let gets_previous =
             identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
         let (origin, first_change) = (command.origin.take(), changes.len());
-        let mut outcome = self.apply_once(command, &identity, bytes, reads, changes)?;
+        let mut outcome = self.apply_once(command, settings, &identity, bytes, reads, changes)?;
         self.audit_command(&records, &outcome);
         self.audit_keys(&changes[first_change..], origin.as_deref(), identity.user);
         if !gets_previous && let Outcome::Written(written) = &mut outcome {
@@ -217,6 +219,7 @@ impl<E: Engine> State<E> {
     fn apply_once(
         &mut self,
         command: Command,
+        settings: Vec<SettingChange>,
         identity: &Identity,
         bytes: &[u8],
         reads: Reads,
@@ -255,6 +258,7 @@ impl<E: Engine> State<E> {
                 self.meta.digest.refusal(&refusal);
                 Outcome::Refused(refusal)
             }
+            None if !settings.is_empty() => self.apply_settings(settings),
             None => {
                 self.apply_writes(writes, identity, fetched, reads, progress.as_mut(), changes)?
             }
@@ -303,6 +307,13 @@ impl<E: Engine> State<E> {
         }
     }
 
+    /// Applies the changes of a command that only changes settings. They create no revision.
+    fn apply_settings(&mut self, settings: Vec<SettingChange>) -> Outcome {
+        let results = vec![WriteResult::Set; settings.len()];
+        settings.into_iter().for_each(|change| self.change_setting(change));
+        Outcome::Written(Written { revision: self.meta.revision, results, repeated: false })
+    }
+
     /// Applies the writes of a command. A step of a range delete adds to its `progress`.
     fn apply_writes(
         &mut self,
@@ -348,9 +359,11 @@ impl<E: Engine> State<E> {
 }
 
 /// Returns the command of a proposal, and its encoded form without the origin.
-fn decode_command(proposal: &Proposal) -> Result<(Command, Bytes), DecodeError> {
+fn decode_command(proposal: &Proposal) -> Result<(ExtendedCommand, Bytes), DecodeError> {
     let (origin, bytes) = Origin::split(proposal.command.clone())?;
-    Ok((Command { origin, ..Command::decode(bytes.clone())? }, bytes))
+    let mut command = ExtendedCommand::decode(&bytes)?;
+    command.set_origin(origin);
+    Ok((command, bytes))
 }
 
 /// Returns the fingerprint of the request that a delete step belongs to. All steps of a request

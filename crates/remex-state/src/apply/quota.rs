@@ -56,7 +56,7 @@ impl<E: Engine> State<E> {
     fn set_quotas(&mut self, quotas: Quotas) {
         self.usage.set_prefixes(&quotas);
         self.meta.digest.quotas(&self.usage.to_row(&quotas).unwrap_or_default());
-        Arc::make_mut(&mut self.settings.settings).quotas = Arc::new(quotas);
+        Arc::make_mut(&mut self.settings.settings).set_quotas(Arc::new(quotas));
     }
 
     /// Checks that the writes increase no usage above its limit. `branches` are the selected branches.

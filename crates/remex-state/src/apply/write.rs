@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    Key, KeyRange, Operation, OperationResult, Record, Revision, TransactionResult, Value, Write,
-    WriteResult,
+    Key, KeyRange, Operation, OperationResult, Record, Revision, SettingChange, TransactionResult,
+    Value, Write, WriteResult,
 };
 
 use super::Change;
@@ -133,9 +133,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
                 self.write(Write::Set { setting, prefix: Bytes::new(), value }, branches)
             }
             Write::Set { setting, prefix, value } => {
-                self.state.meta.digest.setting(setting, &prefix, value);
-                let State { settings, meta, .. } = &mut *self.state;
-                settings.set(setting, prefix, value, &meta.history);
+                self.state.change_setting(SettingChange::new(setting.id(), prefix, value));
                 Ok(WriteResult::Set)
             }
             Write::Transaction(transaction) => {

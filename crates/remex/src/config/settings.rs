@@ -5,13 +5,9 @@ use std::path::PathBuf;
 
 use remex_consensus::Config as CoreConfig;
 use remex_log::{Options as LogOptions, Owner};
-use remex_model::{Limits, NodeId, majority};
+use remex_model::{Limits, NodeId, SettingId, majority};
 
 use crate::{OpenError, Security};
-
-/// Maximum of all settings that are timeouts: ten minutes, in milliseconds. A longer timeout is usually a
-/// wrong unit.
-const TIME_MAX_MS: u64 = 600_000;
 
 /// Settings of one node. [`Config::new`] returns the defaults for a cluster of one node on the loopback
 /// interface.
@@ -99,6 +95,10 @@ pub struct Config {
 }
 
 impl Config {
+    /// Maximum of the election timeout, the peer timeout and the pauses between connection attempts: ten minutes, in
+    /// milliseconds. A longer time is usually a wrong unit.
+    pub const TIME_MAX_MS: u64 = 600_000;
+
     /// Returns the settings of a cluster of one node that listens on a free port of the loopback interface.
     pub fn new(data_dir: impl Into<PathBuf>) -> Self {
         Self {
@@ -128,8 +128,8 @@ impl Config {
             segment_bytes: 64 * 1024 * 1024,
             log_keep_bytes: 64 * 1024 * 1024,
             buffer_bytes: 32 * 1024 * 1024,
-            history_bytes: 1024 * 1024 * 1024,
-            history_age_ms: 24 * 60 * 60 * 1000,
+            history_bytes: SettingId::HISTORY_BYTES.default_value(),
+            history_age_ms: SettingId::HISTORY_AGE.default_value(),
             pending_bytes_max: 256 * 1024 * 1024,
         }
     }
@@ -232,6 +232,7 @@ fn check_sizes(config: &Config) -> Result<(), String> {
 
 /// Checks the heartbeat interval and the election timeout.
 fn check_pace(config: &Config) -> Result<(), String> {
+    let max_ms = Config::TIME_MAX_MS;
     let (heartbeat_ms, election_timeout_ms) = (config.heartbeat_ms, config.election_timeout_ms);
     if heartbeat_ms == 0 {
         return Err(
@@ -245,10 +246,10 @@ fn check_pace(config: &Config) -> Result<(), String> {
              --election-timeout or lower --heartbeat"
         ));
     }
-    if election_timeout_ms > TIME_MAX_MS {
+    if election_timeout_ms > max_ms {
         return Err(format!(
             "with an election timeout of {election_timeout_ms} ms, the cluster can be without a \
-             leader for that long; use at most {TIME_MAX_MS} ms for --election-timeout"
+             leader for that long; use at most {max_ms} ms for --election-timeout"
         ));
     }
     Ok(())
@@ -256,6 +257,7 @@ fn check_pace(config: &Config) -> Result<(), String> {
 
 /// Checks the timeouts and retries for peers.
 fn check_peers(config: &Config) -> Result<(), String> {
+    let max_ms = Config::TIME_MAX_MS;
     let (peer_timeout_ms, heartbeat_ms) = (config.peer_timeout_ms, config.heartbeat_ms);
     if peer_timeout_ms <= heartbeat_ms {
         return Err(format!(
@@ -263,10 +265,10 @@ fn check_peers(config: &Config) -> Result<(), String> {
              ({heartbeat_ms} ms); raise --peer-timeout or lower --heartbeat"
         ));
     }
-    if peer_timeout_ms > TIME_MAX_MS {
+    if peer_timeout_ms > max_ms {
         return Err(format!(
             "a peer timeout of {peer_timeout_ms} ms is too long to detect a failed peer; use at \
-             most {TIME_MAX_MS} ms for --peer-timeout"
+             most {max_ms} ms for --peer-timeout"
         ));
     }
     if config.forward_timeout_ms == Some(0) {
@@ -297,10 +299,10 @@ fn check_peers(config: &Config) -> Result<(), String> {
              ms); lower --connect-pause or raise --connect-pause-max"
         ));
     }
-    if pause_max_ms > TIME_MAX_MS {
+    if pause_max_ms > max_ms {
         return Err(format!(
             "with a longest connect pause of {pause_max_ms} ms, a restarted peer would stay \
-             disconnected for too long; use at most {TIME_MAX_MS} ms for --connect-pause-max"
+             disconnected for too long; use at most {max_ms} ms for --connect-pause-max"
         ));
     }
     if config.single_port && config.peer_listen.port() == 0 && config.peer_advertise.is_none() {
@@ -424,13 +426,13 @@ mod tests {
         for change in [
             (|config| config.heartbeat_ms = 0) as fn(&mut Config),
             |config| config.heartbeat_ms = u64::MAX,
-            |config| config.election_timeout_ms = TIME_MAX_MS + 1,
+            |config| config.election_timeout_ms = Config::TIME_MAX_MS + 1,
             |config| config.peer_timeout_ms = 0,
-            |config| config.peer_timeout_ms = TIME_MAX_MS + 1,
+            |config| config.peer_timeout_ms = Config::TIME_MAX_MS + 1,
             |config| config.forward_timeout_ms = Some(0),
             |config| config.connect_retries = 0,
             |config| config.connect_pause_ms = 0,
-            |config| config.connect_pause_max_ms = TIME_MAX_MS + 1,
+            |config| config.connect_pause_max_ms = Config::TIME_MAX_MS + 1,
             |config| config.single_port = true,
         ] {
             refusal(change);

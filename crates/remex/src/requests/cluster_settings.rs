@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_model::{ClusterVersion, Command, Context, Limits, Setting, Write};
+use remex_model::{ClusterVersion, Command, Context, Setting, SettingId, Write};
 
 use crate::Config;
 use crate::requests::context::NodeContext;
@@ -28,7 +28,6 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         let Ok(replica) = requests.wait_readable(&context, None).await else { continue };
         let stored = Arc::clone(read(&replica.state).settings());
         let missing = first_values(&node_context.config)
-            .into_iter()
             .filter(|(setting, _)| stored.get(*setting).is_none());
         let set = |(setting, value)| Write::SetFirst { setting, value };
         let writes: Vec<Write> = missing.map(set).collect();
@@ -47,30 +46,20 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
     }
 }
 
-/// Returns the value of a setting in a cluster whose nodes have no options.
+/// Returns the default of a setting that is also in the configuration of a node.
 pub(crate) fn default_value(setting: Setting) -> Option<u64> {
-    let mut values = first_values(&Config::new("")).into_iter();
-    values.find(|(other, _)| *other == setting).map(|(_, value)| value)
+    let is_configured = first_values(&Config::new("")).any(|(other, _)| other == setting);
+    is_configured.then(|| setting.id().default_value())
 }
 
-fn first_values(config: &Config) -> [(Setting, u64); 7] {
-    let Limits {
-        key_chars_max,
-        value_bytes_max,
-        request_bytes_max,
-        batch_writes_max,
-        transaction_operations_max,
-        ..
-    } = config.limits;
-    [
-        (Setting::KeyChars, key_chars_max as u64),
-        (Setting::ValueBytes, value_bytes_max as u64),
-        (Setting::RequestBytes, request_bytes_max as u64),
-        (Setting::BatchWrites, batch_writes_max as u64),
-        (Setting::TransactionOperations, transaction_operations_max as u64),
-        (Setting::HistoryAge, config.history_age_ms),
-        (Setting::HistoryBytes, config.history_bytes),
-    ]
+/// Returns the settings that are also in the configuration of a node, with their values there.
+fn first_values(config: &Config) -> impl Iterator<Item = (Setting, u64)> + use<> {
+    let history = [
+        (SettingId::HISTORY_AGE, config.history_age_ms),
+        (SettingId::HISTORY_BYTES, config.history_bytes),
+    ];
+    let values = config.limits.as_settings().chain(history);
+    values.filter_map(|(id, value)| Some((Setting::from_id(id)?, value)))
 }
 
 /// Warns if an option of this node differs from the default and from the stored setting.
@@ -78,7 +67,7 @@ fn warn_about_ignored_options(node_context: &NodeContext) {
     let Some(replica) = node_context.requests.ready_replica() else { return };
     let settings = Arc::clone(read(&replica.state).settings());
     for (setting, value) in first_values(&node_context.config) {
-        if default_value(setting) != Some(value)
+        if setting.id().default_value() != value
             && settings.get(setting).is_some_and(|stored| stored != value)
         {
             let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());

@@ -9,7 +9,7 @@ use remex_engine::LsmEngine;
 use remex_model::auth::{Identity, Need};
 use remex_model::{
     Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
-    Failure, Origin, Outcome, Revision, Write,
+    ExtendedCommand, Failure, Origin, Outcome, Revision, Write,
 };
 use remex_state::State;
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
@@ -269,8 +269,9 @@ impl RequestHandler {
 
     /// Returns whether the log must contain the sender of a command. An origin needs cluster version 3, so a
     /// write of keys gets one only for users or for the audit log.
-    fn needs_origin(&self, context: &Context<'_>, command: &Command) -> bool {
-        command.writes.iter().any(Write::is_administrative)
+    fn needs_origin(&self, context: &Context<'_>, command: &ExtendedCommand) -> bool {
+        command.command().writes.iter().any(Write::is_administrative)
+            || !command.settings().is_empty()
             || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }
@@ -279,16 +280,17 @@ impl RequestHandler {
     pub(crate) fn commit(
         &self,
         context: &Context<'_>,
-        mut command: Command,
+        command: impl Into<ExtendedCommand>,
     ) -> impl Future<Output = Result<Outcome, Error>> {
+        let mut command = command.into();
         let has_origin = self.needs_origin(context, &command);
-        command.origin = has_origin.then(|| Box::new(Origin::of(context)));
+        command.set_origin(has_origin.then(|| Box::new(Origin::of(context))));
         let mut write = PendingWrite {
             command: command.to_bytes(),
             version: command.cluster_version(),
             has_origin,
-            needs_disk_space: command.writes.iter().any(Write::needs_disk_space),
-            is_repeatable: command.request_key.is_some(),
+            needs_disk_space: command.command().writes.iter().any(Write::needs_disk_space),
+            is_repeatable: command.command().request_key.is_some(),
             is_in_doubt: false,
         };
         async move {

@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use remex_model::auth::{Need, Verb};
+use bytes::Bytes;
+use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
-    Command, Context, Error, ErrorCode, Get, GetResponse, Key, LeasePage, Limits, List,
-    ListResponse, Outcome, ReadLeases, ResultFuture, Service, Settings, Watch,
-    Watcher as WatcherPort, Write,
+    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse, Key,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Service,
+    SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
 use crate::requests::cluster_settings::default_value;
@@ -16,6 +17,14 @@ use crate::shared::rules::authorize_now;
 use crate::unpoisoned::read;
 
 impl NodeContext {
+    /// Checks that the state has room for a value of a setting with this prefix.
+    fn admit_prefix(&self, setting: SettingId, prefix: &Bytes) -> Result<(), Error> {
+        match self.requests.ready_replica().filter(|_| setting.is_history()) {
+            Some(replica) => read(&replica.state).admit_history_prefix(prefix),
+            None => Ok(()),
+        }
+    }
+
     /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
     fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
         if error.code == ErrorCode::KeyTooLong
@@ -123,11 +132,8 @@ impl Service for NodeContext {
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;
             }
             for write in &command.writes {
-                if let Write::Set { setting, prefix, value: Some(_) } = write
-                    && setting.is_history()
-                    && let Some(replica) = requests.ready_replica()
-                {
-                    read(&replica.state).admit_history_prefix(prefix)?;
+                if let Write::Set { setting, prefix, value: Some(_) } = write {
+                    self.admit_prefix(setting.id(), prefix)?;
                 }
             }
             // The boxes keep the future of a put small, which is copied several times.
@@ -153,6 +159,29 @@ impl Service for NodeContext {
         })
     }
 
+    fn write_extended<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        command: ExtendedCommand,
+    ) -> ResultFuture<'a, Outcome> {
+        if let Some(command) = command.to_released() {
+            return self.write(context, command);
+        }
+        let requests = &self.requests;
+        Box::pin(async move {
+            requests.check_open()?;
+            // This check keeps forbidden commands out of the log. The check at apply time decides.
+            for SettingChange { setting, prefix, .. } in command.settings() {
+                requests.admit(context, SettingNeed::of(*setting, prefix).need()).await?;
+            }
+            requests.limits.get().admit_extended(&command)?;
+            for change in command.settings().iter().filter(|change| change.value.is_some()) {
+                self.admit_prefix(change.setting, &change.prefix)?;
+            }
+            requests.commit(context, command).await
+        })
+    }
+
     fn watch<'a>(
         &'a self,
         context: &'a Context<'a>,
@@ -165,6 +194,13 @@ impl Service for NodeContext {
     }
 
     fn settings<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {
+        Box::pin(async move { Ok(self.cluster_settings(context).await?.released()) })
+    }
+
+    fn cluster_settings<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+    ) -> ResultFuture<'a, Arc<ClusterSettings>> {
         let requests = &self.requests;
         Box::pin(async move {
             requests.check_open()?;

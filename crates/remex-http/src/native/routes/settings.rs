@@ -8,7 +8,7 @@ use axum::extract::Path;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
-use remex_model::{Command, Error, ErrorCode, Setting, Settings, Write};
+use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
 use remex_ops::Call;
 use serde_json::{Map, Value};
 
@@ -27,15 +27,16 @@ const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerResult {
     let settings = call.settings().await?;
     let of_prefix = |prefix: &Bytes| {
-        let values = settings.values.iter().filter(|((other, _), _)| other == prefix);
-        let value = |((_, setting), value): (&(Bytes, Setting), &u64)| {
-            (setting.name().to_owned(), value_json(*setting, *value))
-        };
+        let values = settings.all().filter(|(other, ..)| *other == prefix);
+        let value =
+            |(_, it, value): (_, SettingId, _)| (it.name().to_owned(), value_json(it, value));
         Value::Object(values.map(value).collect())
     };
-    let prefixes: Map<String, Value> = settings
-        .prefixes()
-        .map(|prefix: &Bytes| (String::from_utf8_lossy(prefix).into_owned(), of_prefix(prefix)))
+    let prefixes: BTreeSet<&Bytes> = settings.all().map(|(prefix, ..)| prefix).collect();
+    let prefixes: Map<String, Value> = prefixes
+        .into_iter()
+        .filter(|prefix| !prefix.is_empty())
+        .map(|prefix| (String::from_utf8_lossy(prefix).into_owned(), of_prefix(prefix)))
         .collect();
     let settings = of_prefix(&Bytes::new());
     response::info(&uri, &BTreeMap::from([("settings", settings), ("prefixes", prefixes.into())]))
@@ -57,22 +58,22 @@ pub(crate) async fn change(
             .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)
     })?;
     let settings = call.settings().await?;
-    let mut writes = Vec::new();
+    let mut changes = Vec::new();
     for (name, json) in &mut values {
-        let setting = Setting::from_name(name).map_err(|mut error| {
+        let setting = SettingId::from_name(name).map_err(|mut error| {
             error.code = ErrorCode::BadRequest;
             error
         })?;
         let value = parse_value(setting, json.to_string().trim_matches('"'))?;
         *json = value_json(setting, value);
-        writes.push(Write::Set { setting, prefix: prefix.clone(), value: Some(value) });
+        changes.push(SettingChange::new(setting, prefix.clone(), Some(value)));
         check_prefixes(&settings, setting, &prefix)?;
     }
-    set(&call, &parts, writes).await?;
+    set(&call, &parts, changes).await?;
     Ok(response::json(StatusCode::OK, &values, is_pretty))
 }
 
-fn parse_value(setting: Setting, text: &str) -> Result<u64, Error> {
+fn parse_value(setting: SettingId, text: &str) -> Result<u64, Error> {
     setting.unit().parse(text).map_err(|reason| {
         let detail = format!("`{text}` is not a valid value for `{}`: {reason}", setting.name());
         Error::new(ErrorCode::BadRequest, detail).hint(VALUE_HINT)
@@ -86,7 +87,7 @@ pub(crate) async fn one(
     parts: Parts,
     body: Body,
 ) -> HandlerResult {
-    let setting = Setting::from_name(&name)?;
+    let setting = SettingId::from_name(&name)?;
     let query = Query::parse(parts.uri.query(), &["prefix", "pretty"])?;
     let (prefix, is_pretty) = (query.text("prefix").unwrap_or_default(), query.flag("pretty")?);
     let prefix = Bytes::copy_from_slice(prefix.as_bytes());
@@ -96,7 +97,7 @@ pub(crate) async fn one(
             stored(&settings, setting, &prefix)?
         }
         Method::DELETE => {
-            set(&call, &parts, vec![Write::Set { setting, prefix, value: None }]).await?;
+            set(&call, &parts, vec![SettingChange::new(setting, prefix, None)]).await?;
             return Ok(response::empty(StatusCode::NO_CONTENT));
         }
         Method::PUT => {
@@ -105,7 +106,7 @@ pub(crate) async fn one(
             let value = parse_value(setting, text)?;
             let settings = call.settings().await?;
             check_prefixes(&settings, setting, &prefix)?;
-            set(&call, &parts, vec![Write::Set { setting, prefix, value: Some(value) }]).await?;
+            set(&call, &parts, vec![SettingChange::new(setting, prefix, Some(value))]).await?;
             value
         }
         _ => return response::other_method(&parts.method, "GET, HEAD, PUT, DELETE, OPTIONS"),
@@ -115,9 +116,13 @@ pub(crate) async fn one(
 }
 
 /// Checks the number of prefixes with their own settings. The audit has its own limit, which only root can use.
-fn check_prefixes(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<(), Error> {
-    let alike = settings.values.keys().filter(|(_, other)| other.is_audit() == setting.is_audit());
-    let known: BTreeSet<_> = alike.map(|(known, _)| known).filter(|it| !it.is_empty()).collect();
+fn check_prefixes(
+    settings: &ClusterSettings,
+    setting: SettingId,
+    prefix: &Bytes,
+) -> Result<(), Error> {
+    let alike = settings.all().filter(|(_, other, _)| other.is_audit() == setting.is_audit());
+    let known: BTreeSet<_> = alike.map(|(known, ..)| known).filter(|it| !it.is_empty()).collect();
     if prefix.is_empty() || known.contains(prefix) || known.len() < PREFIXES_MAX {
         return Ok(());
     }
@@ -127,8 +132,8 @@ fn check_prefixes(settings: &Settings, setting: Setting, prefix: &Bytes) -> Resu
         .hint("remove the settings of another prefix: DELETE /v1/settings/{name}?prefix=P"))
 }
 
-fn stored(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<u64, Error> {
-    settings.values.get(&(prefix.clone(), setting)).copied().ok_or_else(|| {
+fn stored(settings: &ClusterSettings, setting: SettingId, prefix: &Bytes) -> Result<u64, Error> {
+    settings.stored(setting, prefix).ok_or_else(|| {
         let detail = match prefix.is_empty() {
             true => format!("`{}` has no value in this cluster", setting.name()),
             false => format!("`{}` has no value for this prefix", setting.name()),
@@ -138,14 +143,14 @@ fn stored(settings: &Settings, setting: Setting, prefix: &Bytes) -> Result<u64, 
     })
 }
 
-async fn set(call: &Call, parts: &Parts, writes: Vec<Write>) -> Result<(), Problem> {
+async fn set(call: &Call, parts: &Parts, changes: Vec<SettingChange>) -> Result<(), Problem> {
     let request_key = idempotency::request_key(&parts.headers)?;
-    let command = Command { request_key, writes, ..Command::default() };
-    convert::written(call.write(command).await?, &[]).map(drop)
+    let command = ExtendedCommand::change_settings(changes, request_key);
+    convert::written(call.write_extended(command).await?, &[]).map(drop)
 }
 
 /// Returns a number, or text with a unit.
-fn value_json(setting: Setting, value: u64) -> Value {
+fn value_json(setting: SettingId, value: u64) -> Value {
     let text = setting.unit().format(value);
     text.parse::<u64>().map_or(Value::String(text), Value::from)
 }

@@ -9,8 +9,8 @@ use super::{Finding, Tree};
 
 /// Packaging files. They may use only existing settings of `remex`.
 const PACKAGES: &[&str] = &["deploy/", "Dockerfile", "compose.yaml"];
-/// The source file that lists all settings of `remex serve`.
-const TABLE: &str = "crates/remex-cli/src/server/settings/table.rs";
+/// The page with the generated table of all settings of `remex serve`.
+const REFERENCE: &str = "docs/reference/cli.md";
 /// Environment variables of the program that are not settings of the server.
 const OTHER_VARIABLES: &[&str] = &["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT"];
 /// Texts that the version of the program must follow in the packaging files.
@@ -62,17 +62,12 @@ fn check_versions(tree: &Tree, findings: &mut Vec<Finding>) {
     }
 }
 
-/// Returns the names of all settings of `remex serve`, from the source code that defines them.
+/// Returns the names of all settings of `remex serve`, from the first column of their table.
 fn settings(tree: &Tree) -> Vec<&str> {
-    let lines = tree.text(TABLE).unwrap_or_default().lines().map(str::trim_start);
-    let entries = lines.filter_map(|line| {
-        line.strip_prefix("setting(").or_else(|| line.strip_prefix("list(")).filter(|rest| {
-            // Calls of `setting` and `list` contain the name of a setting as a string. The
-            // definitions of these functions contain no string.
-            rest.contains('"')
-        })
-    });
-    entries.filter_map(|entry| entry.split('"').nth(1)).collect()
+    let lines = tree.text(REFERENCE).unwrap_or_default().lines();
+    let table = lines.skip_while(|line| !line.starts_with("| setting |"));
+    let rows = table.take_while(|line| line.starts_with('|'));
+    rows.filter_map(|row| Some(row.strip_prefix("| `")?.split_once('`')?.0)).collect()
 }
 
 /// Returns the words of a line that start with `REMEX_`.
@@ -104,8 +99,8 @@ mod tests {
     use super::*;
 
     const LIST: (&str, &str) = (
-        TABLE,
-        "const fn setting(\n  setting(NODE, \"data-dir\", \"DIR\", None, \"Where\"),\n list(C, \"join\", \"A\", \"x\"),",
+        REFERENCE,
+        "| `lissten` |\n\n| setting | default |\n|---|---|\n| `data-dir` | `.` |\n| `join` | |\n\n| `datadir` |",
     );
 
     fn found(path: &str, text: &str) -> Vec<Finding> {

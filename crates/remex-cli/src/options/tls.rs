@@ -8,7 +8,8 @@ use remex_tls::ClientTls;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 
-// Clap would print a doc comment as the description of the program. The ids are those of `Setting::id`.
+// Clap would print a doc comment as the description of the program. The options of `remex serve` with the
+// same names have the same ids.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TlsOptions {
     /// File with the trusted CAs

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use remex_client::{Call, SettingAction};
-use remex_model::Setting;
+use remex_model::SettingId;
 use serde_json::Value;
 
 use crate::options::Globals;
@@ -12,31 +12,7 @@ use crate::terminal::output::{self, Format};
 
 /// Show or change settings that are equal on all nodes
 #[derive(Debug, Args)]
-#[command(after_help = "\
-Without a value, prints the settings. A new value applies to all nodes at once, without a restart.
-The cluster stores the limits of its leader, usually when it is created. After that, nodes ignore
-options such as --max-value-bytes.
-
-  max-key-chars, max-value-bytes, max-request-bytes, max-batch-ops, max-txn-ops
-                      limits for requests
-  history-age         how long previous values stay readable, such as 24h
-  history-bytes       maximum size of all previous values, such as 1GiB
-  history-revisions   number of readable revisions
-  audit-keys          on: remex audit records changes of keys; also with --prefix
-  audit-values        on: these records contain the new values; also with --prefix
-  audit-age           how long audit records are kept; 90 days by default
-  audit-bytes         maximum size of each class of audit records; 64MiB by default
-
-With --prefix, a history setting applies to the keys with this prefix. It can only make their
-history shorter than the history of the store.
-
-Output formats: table (default on a terminal), json.
-
-Examples:
-  remex settings
-  remex settings max-value-bytes 1MiB
-  remex settings history-age 1h --prefix log/
-  remex settings history-age --prefix log/ --unset")]
+#[command(after_help = help())]
 pub(crate) struct Settings {
     /// Name of a setting
     name: Option<String>,
@@ -71,7 +47,7 @@ impl Settings {
         let call = Call::setting(&name, self.prefix.as_deref(), action);
         let response = session.send(&call).await.map_err(|error| {
             // The node checks the name, because a newer node can have more settings than this program.
-            let is_unknown = error.status == Some(404) && Setting::from_name(&name).is_err();
+            let is_unknown = error.status == Some(404) && SettingId::from_name(&name).is_err();
             match is_unknown || error.status == Some(400) {
                 true => Failure { exit: Exit::Usage, ..error.into() },
                 false => error.into(),
@@ -83,6 +59,42 @@ impl Settings {
             _ => output::line(&text(&response.json::<Value>()?["value"])),
         }
     }
+}
+
+fn help() -> String {
+    format!(
+        "\
+Without a value, prints the settings. A new value applies to all nodes at once, without a restart.
+The cluster stores the limits of its leader, usually when it is created. After that, nodes ignore
+options such as --max-value-bytes.
+
+{}
+With --prefix, a history setting applies to the keys with this prefix. It can only make their
+history shorter than the history of the store.
+
+Output formats: table (default on a terminal), json.
+
+Examples:
+  remex settings
+  remex settings max-value-bytes 1MiB
+  remex settings history-age 1h --prefix log/
+  remex settings history-age --prefix log/ --unset",
+        help_of_settings()
+    )
+}
+
+/// Lists the settings. Neighbors with the same help share an entry.
+fn help_of_settings() -> String {
+    const NAME_CHARS: usize = 19;
+    let entry = |settings: &[SettingId]| {
+        let names: Vec<&str> = settings.iter().map(|setting| setting.name()).collect();
+        let (names, help) = (names.join(", "), settings[0].help());
+        match names.len() < NAME_CHARS {
+            true => format!("  {names:NAME_CHARS$} {help}\n"),
+            false => format!("  {names}\n  {:NAME_CHARS$} {help}\n", ""),
+        }
+    };
+    SettingId::ALL.chunk_by(|a, b| a.help() == b.help()).map(entry).collect()
 }
 
 fn table(all: &Value) -> String {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use remex_model::check_node_name;
 use serde::{Deserialize, Serialize};
 
-use super::readers::host_and_port;
+use super::texts::host_and_port;
 
 /// One node in the cluster file, with its name and addresses. `http://` before an address is optional.
 #[derive(Debug, Serialize, Deserialize)]

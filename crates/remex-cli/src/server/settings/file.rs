@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use toml::{Table, Value};
 
-use super::TABLE;
+use super::definitions::{ALL, find};
+use super::setting::Setting;
 use crate::terminal::suggest::closest;
 
 /// Parses a settings file. Returns each value as the text that the option would have.
@@ -21,9 +22,11 @@ pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
 }
 
 fn setting(key: String, value: Value) -> Result<(String, String), String> {
-    let Some(setting) = TABLE.iter().find(|setting| setting.name == key) else {
+    let Some(setting) = find(&key) else {
         return Err(match similar(&key) {
-            Some(name) => format!("unknown setting '{key}'; did you mean '{name}'?"),
+            Some(Setting { name, .. }) => {
+                format!("unknown setting '{key}'; did you mean '{name}'?")
+            }
             None => format!("unknown setting '{key}'"),
         });
     };
@@ -52,8 +55,8 @@ fn setting(key: String, value: Value) -> Result<(String, String), String> {
 }
 
 /// Returns the setting with the most similar name.
-pub(crate) fn similar(text: &str) -> Option<&'static str> {
-    closest(text, TABLE.iter().map(|setting| (setting.name, setting.name)))
+pub(crate) fn similar(text: &str) -> Option<&'static Setting> {
+    closest(text, ALL.iter().map(|setting| (setting.name, setting.name))).and_then(find)
 }
 
 #[cfg(test)]

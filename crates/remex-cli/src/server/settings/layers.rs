@@ -1,13 +1,17 @@
 //! Finds the text of each setting: in the options, the environment variables, the settings file, the cluster file, or
-//! the table of defaults.
+//! the default.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::{env, fs};
 
-use super::readers::switch;
-use super::table::Setting;
-use super::{Flags, TABLE, cluster_file, file};
+use super::definitions::{
+    ALL, CLUSTER_FILE, EXPECT, FIRST_START, JOIN, NAME, PEER_LISTEN, SINGLE_PORT, WAIT, find,
+};
+use super::flags::Flags;
+use super::parsers::{Parser, Switch};
+use super::setting::Setting;
+use super::{cluster_file, file};
 use crate::terminal::exit::Failure;
 
 /// The variable that contains a join token. A token is never an argument, because other users can read arguments.
@@ -57,9 +61,8 @@ impl Layers {
 
     /// Reads the settings of this node from the cluster file, if one is given.
     fn read_cluster_file(&mut self) -> Result<(), Failure> {
-        let Some((path, origin)) = self.text("cluster-file") else { return Ok(()) };
-        let path = path.to_owned();
-        let Some((name, _)) = self.text("name") else {
+        let Some((path, origin)) = self.text(&CLUSTER_FILE) else { return Ok(()) };
+        let Some((name, _)) = self.text(&NAME) else {
             return Err(Failure::usage(format!(
                 "{origin}: {path} lists several nodes, and --name does not select one of them"
             ))
@@ -69,20 +72,20 @@ impl Layers {
             Failure::usage(format!("{origin}: cannot read {path}: {error}"))
                 .remedy("use a file that you can read")
         })?;
-        let mut cluster = cluster_file::read(&text, name)
+        let mut cluster = cluster_file::read(&text, &name)
             .map_err(|error| Failure::usage(format!("{origin}: {path}: {error}")))?;
         // `expect` is the number of nodes in the `join` list. If the user gives another list, the number from the
         // cluster file does not apply.
-        if ["join", "wait"].iter().any(|name| self.is_given(name)) {
-            cluster.retain(|name, _| !["join", "expect"].contains(name));
+        if self.is_given(JOIN.name) || self.is_given(WAIT.name) {
+            cluster.retain(|name, _| ![JOIN.name, EXPECT.name].contains(name));
         }
         // With `--first-start`, a majority of the nodes can create the cluster. The setting `expect` of the cluster
         // file would require all nodes.
-        if self.optional("first-start", switch)?.unwrap_or(false) {
-            cluster.remove("expect");
+        if self.is_on(&FIRST_START)? {
+            cluster.remove(EXPECT.name);
         }
-        if self.is_given("peer-listen") {
-            cluster.remove("single-port");
+        if self.is_given(PEER_LISTEN.name) {
+            cluster.remove(SINGLE_PORT.name);
         }
         (self.cluster, self.cluster_path) = (cluster, path);
         Ok(())
@@ -100,13 +103,13 @@ impl Layers {
         let is_known = |name: &str| {
             OTHER_VARIABLES.contains(&name)
                 || name == JOIN_TOKEN_VARIABLE
-                || TABLE.iter().any(|setting| setting.variable() == name)
+                || ALL.iter().any(|setting| setting.variable() == name)
         };
         let unknown = self.variables.keys().filter(|name| !is_known(name));
         unknown
             .map(|name| match file::similar(name.trim_start_matches("REMEX_")) {
                 Some(similar) => {
-                    let similar = setting(similar).variable();
+                    let similar = similar.variable();
                     format!("the variable {name} is not a setting; did you mean {similar}?")
                 }
                 None => format!("the variable {name} is not a setting and has no effect"),
@@ -116,11 +119,12 @@ impl Layers {
 
     /// Returns the value of a setting as the user has written it, and its source for error messages. An empty
     /// environment variable counts as not set, which is usual in scripts and containers.
-    fn given(&self, name: &'static str) -> Option<(&str, String)> {
+    fn given(&self, setting: &Setting) -> Option<(&str, String)> {
+        let name = setting.name;
         if let Some((_, text)) = self.flags.0.iter().find(|(flag, _)| *flag == name) {
             return Some((text, format!("--{name}")));
         }
-        let variable = setting(name).variable();
+        let variable = setting.variable();
         if let Some(text) = self.variables.get(&variable).filter(|text| !text.is_empty()) {
             return Some((text, variable));
         }
@@ -132,12 +136,13 @@ impl Layers {
     }
 
     /// Returns whether the user has given this setting, as an option, as an environment variable, or in a file.
-    pub(crate) fn is_given(&self, name: &'static str) -> bool {
-        self.given(name).is_some()
+    pub(crate) fn is_given(&self, name: &str) -> bool {
+        find(name).is_some_and(|setting| self.given(setting).is_some())
     }
 
-    pub(super) fn is_from_variable(&self, name: &'static str) -> bool {
-        self.given(name).is_some_and(|(_, origin)| origin == setting(name).variable())
+    pub(super) fn is_from_variable(&self, name: &str) -> bool {
+        find(name)
+            .is_some_and(|it| self.given(it).is_some_and(|(_, origin)| origin == it.variable()))
     }
 
     pub(super) fn has_variable(&self, variable: &str) -> bool {
@@ -145,44 +150,54 @@ impl Layers {
     }
 
     /// Returns the value of a setting or its default as text, and the source of the value for error messages.
-    fn text(&self, name: &'static str) -> Option<(&str, String)> {
-        let default = || Some((setting(name).default?, format!("--{name} (default value)")));
-        self.given(name).or_else(default)
+    fn text(&self, setting: &Setting) -> Option<(String, String)> {
+        let default =
+            || Some((setting.default_text()?, format!("--{} (default value)", setting.name)));
+        self.given(setting).map(|(text, origin)| (text.to_owned(), origin)).or_else(default)
+    }
+
+    /// Like [`Layers::optional`], for a setting whose syntax depends on another setting.
+    pub(super) fn parse_with<T>(
+        &self,
+        setting: &Setting,
+        parse: impl FnOnce(&str) -> Result<T, String>,
+    ) -> Result<Option<T>, Failure> {
+        let Some((text, origin)) = self.text(setting) else { return Ok(None) };
+        let invalid = |why| Failure::usage(format!("{origin}: '{text}' is invalid: {why}"));
+        parse(&text).map(Some).map_err(invalid)
     }
 
     /// Parses a setting. Returns `None` if the user has not given it and there is no default.
-    pub(crate) fn optional<T>(
+    pub(super) fn optional<P: Parser + 'static>(
         &self,
-        name: &'static str,
-        parse: impl FnOnce(&str) -> Result<T, String>,
-    ) -> Result<Option<T>, Failure> {
-        let Some((text, origin)) = self.text(name) else { return Ok(None) };
-        let value = parse(text);
-        value
-            .map(Some)
-            .map_err(|why| Failure::usage(format!("{origin}: '{text}' is invalid: {why}")))
+        setting: &Setting<P>,
+    ) -> Result<Option<P::Value>, Failure> {
+        self.parse_with(setting, |text| setting.parser.parse(text))
     }
 
     /// Parses a setting that has a default.
-    pub(crate) fn value<T>(
+    pub(super) fn value<P: Parser + 'static>(
         &self,
-        name: &'static str,
-        parse: impl FnOnce(&str) -> Result<T, String>,
-    ) -> Result<T, Failure> {
-        Ok(self.optional(name, parse)?.expect("the setting has a default in the table"))
+        setting: &Setting<P>,
+    ) -> Result<P::Value, Failure> {
+        Ok(self.optional(setting)?.expect("the definition of the setting has a default"))
     }
-}
 
-fn setting(name: &str) -> &'static Setting {
-    TABLE.iter().find(|setting| setting.name == name).expect("the setting is in the table")
+    /// Checks every setting, also one that the other settings make unnecessary.
+    pub(super) fn check_all(&self) -> Result<(), Failure> {
+        ALL.iter().try_for_each(|it| self.parse_with(it, |text| it.parser.check(text)).map(drop))
+    }
+
+    pub(super) fn is_on(&self, setting: &Setting<Switch>) -> Result<bool, Failure> {
+        Ok(self.optional(setting)?.unwrap_or(false))
+    }
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::definitions::{LISTEN, REQUEST_TIMEOUT};
     use super::*;
     use crate::terminal::exit::Exit;
-    use remex_model::units;
-
     fn layers(flags: &[(&'static str, &str)], variables: &[(&str, &str)], file: &str) -> Layers {
         let flags = flags.iter().map(|&(name, text)| (name, text.to_owned())).collect();
         let variables = variables.iter().map(|&(name, text)| (name.to_owned(), text.to_owned()));
@@ -196,12 +211,12 @@ mod tests {
     fn text_prefers_options_to_variables_to_file_to_default() {
         let (flags, variables) = ([("listen", "a:1")], [("REMEX_LISTEN", "b:1")]);
         let file = "listen = 'c:1'";
-        let text = |layers: &Layers| layers.text("listen").unwrap().0.to_owned();
+        let text = |layers: &Layers| layers.text(&LISTEN).unwrap().0;
         assert_eq!(text(&layers(&flags, &variables, file)), "a:1");
         assert_eq!(text(&layers(&[], &variables, file)), "b:1");
         assert_eq!(text(&layers(&[], &[("REMEX_LISTEN", "")], file)), "c:1");
         assert_eq!(text(&layers(&[], &[], "")), "127.0.0.1:7480");
-        assert_eq!(layers(&[], &[], "").text("join"), None);
+        assert_eq!(layers(&[], &[], "").text(&JOIN), None);
     }
 
     #[test]
@@ -223,7 +238,7 @@ mod tests {
             let mut layers = layers(&flags, &[], "");
             layers.read_cluster_file().map(|()| layers)
         };
-        let text = |layers: &Layers, name| layers.text(name).map(|(text, _)| text.to_owned());
+        let text = |layers: &Layers, name| layers.text(find(name).unwrap()).map(|(text, _)| text);
 
         let n2 = read(&[("name", "n2"), ("listen", "0.0.0.0:1")]).unwrap();
         assert_eq!(text(&n2, "listen").unwrap(), "0.0.0.0:1", "the flag wins");
@@ -231,7 +246,7 @@ mod tests {
         assert_eq!(text(&n2, "expect").unwrap(), "3");
         let first = read(&[("name", "n2"), ("first-start", "true")]).unwrap();
         assert_eq!(text(&first, "expect"), None, "first-start replaces expect");
-        let (_, origin) = n2.text("peer-listen").unwrap();
+        let (_, origin) = n2.text(&PEER_LISTEN).unwrap();
         assert_eq!(origin, format!("peer-listen in {path}"));
 
         let waiting = read(&[("name", "n2"), ("wait", "true")]).unwrap();
@@ -271,7 +286,7 @@ mod tests {
 
     #[test]
     fn value_error_names_place_and_text() {
-        let read = |layers: &Layers| layers.value("request-timeout", units::duration).unwrap_err();
+        let read = |layers: &Layers| layers.value(&REQUEST_TIMEOUT).unwrap_err();
         let failure = read(&layers(&[("request-timeout", "5")], &[], ""));
         assert_eq!(failure.exit, Exit::Usage);
         assert!(

@@ -1,6 +1,6 @@
-//! Settings of a server.
+//! Settings of a node.
 //!
-//! Each setting in [`TABLE`] can be given in five places. The first one in this list wins:
+//! Each setting can be given in five places. The first one in this list wins:
 //!
 //! 1. an option of `remex serve` (`--max-value-bytes`)
 //! 2. an environment variable (`REMEX_MAX_VALUE_BYTES`)
@@ -8,19 +8,43 @@
 //! 4. the cluster file (`--cluster-file`), which has the addresses of all nodes
 //! 5. the default
 //!
-//! All sources have the value as text, and the same function parses it. An error message names the
+//! All sources have the value as text, and the same parser reads it. An error message names the
 //! source of the invalid value.
+//!
+//! # Adding a setting
+//!
+//! Add one definition to [`definitions`]:
+//!
+//! ```text
+//! IDLE_TIMEOUT: Time = Setting::new(
+//!     Group::Tuning, "idle-timeout", Time(1_000..=3_600_000),
+//!     "Time after which an idle connection is closed; at most {max}",
+//! )
+//! .default("2m");
+//! ```
+//!
+//! The option, the variable, the key of the settings file and the help follow from it, also for `remex dev` and
+//! `remex as`. [`Server::from_layers`] reads the value with `layers.value(&setting::IDLE_TIMEOUT)?`.
+//! `cargo golden` updates the table in `docs/reference/cli.md`.
+//!
+//! A value that must be equal on all nodes is a setting of the cluster instead: see [`remex_model::SettingId`].
 
 pub(crate) mod cluster_file;
+mod definitions;
 mod file;
+mod flags;
 mod layers;
+mod parsers;
 mod ports;
-mod readers;
+#[cfg(test)]
+mod reference;
 mod security;
 mod server;
-mod table;
+mod setting;
+mod texts;
 
+pub(crate) use definitions::{ALL, find};
+pub(crate) use flags::Flags;
 pub(crate) use layers::{JOIN_TOKEN_VARIABLE, Layers};
 pub(crate) use security::{Certificates, TokenSource};
 pub(crate) use server::Server;
-pub(crate) use table::{Flags, TABLE};

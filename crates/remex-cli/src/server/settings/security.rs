@@ -5,8 +5,10 @@ use std::path::PathBuf;
 use remex_http::TlsClients;
 use remex_tls::Files;
 
+use super::definitions::{
+    CACERT, CERT, KEY, PEER_SECRET_FILE, REQUIRE_CLIENT_CERT, SECURITY_TRANSITION, TLS, TOKEN_FILE,
+};
 use super::layers::{JOIN_TOKEN_VARIABLE, Layers};
-use super::readers::{path, switch};
 use crate::terminal::exit::Failure;
 
 /// Where the certificates of a node are.
@@ -35,9 +37,8 @@ pub(crate) struct SecuritySettings {
 
 impl SecuritySettings {
     pub(super) fn from_layers(layers: &Layers) -> Result<Self, Failure> {
-        let is_on = |name| Ok::<_, Failure>(layers.optional(name, switch)?.unwrap_or(false));
-        let transition = is_on("security-transition")?;
-        let clients = match (transition, is_on("require-client-cert")?) {
+        let transition = layers.is_on(&SECURITY_TRANSITION)?;
+        let clients = match (transition, layers.is_on(&REQUIRE_CLIENT_CERT)?) {
             (false, false) => TlsClients::Encrypted,
             (false, true) => TlsClients::WithCertificate,
             (true, false) => TlsClients::AlsoPlain,
@@ -46,8 +47,10 @@ impl SecuritySettings {
                     .remedy("add --require-client-cert when you remove --security-transition"));
             }
         };
-        let join_token = match layers.optional("token-file", path)? {
-            Some(file) if !layers.is_from_variable("token-file") => Some(TokenSource::File(file)),
+        let join_token = match layers.optional(&TOKEN_FILE)? {
+            Some(file) if !layers.is_from_variable(TOKEN_FILE.name) => {
+                Some(TokenSource::File(file))
+            }
             _ if layers.has_variable(JOIN_TOKEN_VARIABLE) => Some(TokenSource::Variable),
             // Client commands read the token of a user from `REMEX_TOKEN_FILE`.
             file => {
@@ -56,7 +59,7 @@ impl SecuritySettings {
         };
         Ok(Self {
             certificates: certificates(layers, join_token.is_some())?,
-            peer_secret_file: layers.optional("peer-secret-file", path)?,
+            peer_secret_file: layers.optional(&PEER_SECRET_FILE)?,
             join_token,
             transition,
             clients,
@@ -65,14 +68,12 @@ impl SecuritySettings {
 }
 
 fn certificates(layers: &Layers, has_join_token: bool) -> Result<Option<Certificates>, Failure> {
-    let names = ["cert", "key", "cacert"];
-    let directory = layers.optional("tls", path)?;
+    let files = [&CERT, &KEY, &CACERT];
+    let directory = layers.optional(&TLS)?;
     if directory.is_some() || has_join_token {
         // The variables may be set for client commands.
-        return match names
-            .iter()
-            .find(|name| layers.is_given(name) && !layers.is_from_variable(name))
-        {
+        let mut given = files.into_iter().filter(|file| layers.is_given(file.name));
+        return match given.find(|file| !layers.is_from_variable(file.name)).map(|file| file.name) {
             Some(name) => Err(Failure::usage(format!(
                 "--{name} cannot be combined with --tls or a join token"
             ))
@@ -80,12 +81,14 @@ fn certificates(layers: &Layers, has_join_token: bool) -> Result<Option<Certific
             None => Ok(directory.map(Certificates::Directory)),
         };
     }
-    let [cert, key, cacert] = names.map(|name| layers.optional(name, path));
+    let [cert, key, cacert] = files.map(|file| layers.optional(file));
     match (cert?, key?, cacert?) {
         (Some(cert), Some(key), Some(cacert)) => {
             Ok(Some(Certificates::Files(Files { cert, key, cacert, ca_key: None })))
         }
-        (None, None, cacert) if cacert.is_none() || layers.is_from_variable("cacert") => Ok(None),
+        (None, None, cacert) if cacert.is_none() || layers.is_from_variable(CACERT.name) => {
+            Ok(None)
+        }
         _ => Err(Failure::usage("a node needs all of --cert, --key and --cacert")
             .remedy("add the missing options, or use --tls DIR")),
     }

@@ -6,19 +6,13 @@ use std::path::PathBuf;
 use remex::Config;
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
-use remex_model::{Limits, units};
+use remex_model::Limits;
 
-use super::readers::{
-    address, dialect_names, dialects, host_and_port, hosts, log_format, milliseconds, name, nodes,
-    number, path, size, switch, url,
-};
+use super::layers::Layers;
 use super::security::SecuritySettings;
-use super::{Layers, ports};
+use super::{definitions as setting, ports, texts};
 use crate::server::logs::{LogFilter, LogFormat};
 use crate::terminal::exit::Failure;
-
-/// Minimum size of a log segment and of the write buffer, in bytes.
-const SIZE_MIN: u64 = 64 * 1024;
 
 /// The settings of a server.
 #[derive(Debug)]
@@ -51,59 +45,60 @@ pub(crate) struct Server {
 impl Server {
     /// Parses and checks every setting.
     pub(crate) fn from_layers(layers: &Layers) -> Result<Self, Failure> {
-        let is_on = |name| Ok::<_, Failure>(layers.optional(name, switch)?.unwrap_or(false));
-        let listen = layers.value("listen", address)?;
-        let mut node = Config::new(layers.value("data-dir", path)?);
-        node.name = layers.optional("name", name)?;
-        node.log_dir = layers.optional("log-dir", path)?;
-        node.engine_dir = layers.optional("engine-dir", path)?;
-        node.snapshot_dir = layers.optional("snapshot-dir", path)?;
-        node.single_port = is_on("single-port")?;
+        let listen = layers.value(&setting::LISTEN)?;
+        let mut node = Config::new(layers.value(&setting::DATA_DIR)?);
+        node.name = layers.optional(&setting::NAME)?;
+        node.log_dir = layers.optional(&setting::LOG_DIR)?;
+        node.engine_dir = layers.optional(&setting::ENGINE_DIR)?;
+        node.snapshot_dir = layers.optional(&setting::SNAPSHOT_DIR)?;
+        node.single_port = layers.is_on(&setting::SINGLE_PORT)?;
         node.peer_listen = peer_listen(layers, node.single_port, listen)?;
-        node.peer_advertise = layers.optional("peer-advertise", host_and_port)?;
+        node.peer_advertise = layers.optional(&setting::PEER_ADVERTISE)?;
         let (dialects, client_port_dialects) =
-            layers.optional("dialect", dialects)?.unwrap_or_default();
+            layers.optional(&setting::DIALECT)?.unwrap_or_default();
         let security = SecuritySettings::from_layers(layers)?;
-        let nodes = |text: &str| nodes(text, security.join_token.is_some());
-        let (join, join_urls) = layers.optional("join", nodes)?.unwrap_or_default();
+        let nodes = match security.join_token {
+            Some(_) => layers.optional(&setting::JOIN)?,
+            None => layers.parse_with(&setting::JOIN, |text| texts::nodes(text, false))?,
+        };
+        let (join, join_urls) = nodes.unwrap_or_default();
         node.join = join;
-        node.expect = layers.optional("expect", |text| number(text, 1, 99))?;
-        node.first_start = is_on("first-start")?;
-        node.wait = is_on("wait")?;
-        node.wait_after_removal = is_on("wait-after-removal")?;
-        node.log_keep_bytes = layers.value("log-keep-bytes", |text| size(text, 0))?;
-        node.segment_bytes = layers.value("segment-bytes", |text| size(text, SIZE_MIN))?;
-        let buffer_bytes = layers.value("buffer-bytes", |text| size(text, SIZE_MIN))?;
-        node.buffer_bytes = usize::try_from(buffer_bytes).unwrap_or(usize::MAX);
-        node.heartbeat_ms = layers.value("heartbeat", milliseconds)?;
-        node.election_timeout_ms = layers.value("election-timeout", milliseconds)?;
+        node.expect = layers.optional(&setting::EXPECT)?;
+        node.first_start = layers.is_on(&setting::FIRST_START)?;
+        node.wait = layers.is_on(&setting::WAIT)?;
+        node.wait_after_removal = layers.is_on(&setting::WAIT_AFTER_REMOVAL)?;
+        node.log_keep_bytes = layers.value(&setting::LOG_KEEP_BYTES)? as u64;
+        node.segment_bytes = layers.value(&setting::SEGMENT_BYTES)? as u64;
+        node.buffer_bytes = layers.value(&setting::BUFFER_BYTES)?;
+        node.heartbeat_ms = layers.value(&setting::HEARTBEAT)?;
+        node.election_timeout_ms = layers.value(&setting::ELECTION_TIMEOUT)?;
         node.limits = limits(layers)?;
-        node.peer_timeout_ms = layers.value("peer-timeout", milliseconds)?;
-        node.forward_timeout_ms = layers.optional("forward-timeout", milliseconds)?;
-        let retries = layers.value("connect-retries", |text| number(text, 1, 1_000_000))?;
+        node.peer_timeout_ms = layers.value(&setting::PEER_TIMEOUT)?;
+        node.forward_timeout_ms = layers.optional(&setting::FORWARD_TIMEOUT)?;
+        let retries = layers.value(&setting::CONNECT_RETRIES)?;
         node.connect_retries = u32::try_from(retries).unwrap_or(u32::MAX);
-        node.connect_pause_ms = layers.value("connect-pause", milliseconds)?;
-        node.connect_pause_max_ms = layers.value("connect-pause-max", milliseconds)?;
+        node.connect_pause_ms = layers.value(&setting::CONNECT_PAUSE)?;
+        node.connect_pause_max_ms = layers.value(&setting::CONNECT_PAUSE_MAX)?;
         check_ports(listen, &node, &dialects)?;
         check(&node, &join_urls)?;
-        Ok(Self {
+        let server = Self {
             listen,
-            advertise: layers.optional("advertise", url)?,
+            advertise: layers.optional(&setting::ADVERTISE)?,
             dialects,
             client_port_dialects,
-            allow_get_writes: layers
-                .optional("allow-get-writes", dialect_names)?
-                .unwrap_or_default(),
-            allow_hosts: layers.optional("allow-host", hosts)?.unwrap_or_default(),
+            allow_get_writes: layers.optional(&setting::ALLOW_GET_WRITES)?.unwrap_or_default(),
+            allow_hosts: layers.optional(&setting::ALLOW_HOST)?.unwrap_or_default(),
             node,
             join_urls,
             security,
-            audit_file: layers.optional("audit-file", path)?,
-            request_timeout_ms: layers.value("request-timeout", milliseconds)?,
-            log_format: layers.value("log-format", log_format)?,
-            log_level: layers.value("log-level", str::parse)?,
-            worker_threads: layers.optional("worker-threads", |text| number(text, 1, 1024))?,
-        })
+            audit_file: layers.optional(&setting::AUDIT_FILE)?,
+            request_timeout_ms: layers.value(&setting::REQUEST_TIMEOUT)?,
+            log_format: layers.value(&setting::LOG_FORMAT)?,
+            log_level: layers.value(&setting::LOG_LEVEL)?,
+            worker_threads: layers.optional(&setting::WORKER_THREADS)?,
+        };
+        layers.check_all()?;
+        Ok(server)
     }
 }
 
@@ -113,11 +108,11 @@ fn peer_listen(
     single_port: bool,
     listen: SocketAddr,
 ) -> Result<SocketAddr, Failure> {
-    let peer_listen = layers.value("peer-listen", address)?;
+    let peer_listen = layers.value(&setting::PEER_LISTEN)?;
     if !single_port {
         return Ok(peer_listen);
     }
-    if layers.is_given("peer-listen") && peer_listen != listen {
+    if layers.is_given(setting::PEER_LISTEN.name) && peer_listen != listen {
         let message = format!(
             "--peer-listen is {peer_listen}, but with --single-port the other nodes connect to {listen}"
         );
@@ -160,21 +155,13 @@ fn check(node: &Config, join_urls: &[Endpoint]) -> Result<(), Failure> {
 }
 
 fn limits(layers: &Layers) -> Result<Limits, Failure> {
-    let size = |text: &str, max: usize| match units::size(text)? {
-        0 => Err("the size must be at least 1 byte".to_owned()),
-        bytes if bytes > max => Err(format!("the size must be at most {max} bytes")),
-        bytes => Ok(bytes),
-    };
     Ok(Limits {
-        key_chars_max: layers
-            .value("max-key-chars", |text| number(text, 1, Limits::KEY_CHARS_CEILING))?,
-        value_bytes_max: layers
-            .value("max-value-bytes", |text| size(text, Limits::VALUE_BYTES_CEILING))?,
-        batch_writes_max: layers.value("max-batch-ops", |text| number(text, 1, 1_000_000))?,
-        transaction_operations_max: layers
-            .value("max-txn-ops", |text| number(text, 1, Limits::BATCH_WRITES_CEILING))?,
-        request_bytes_max: layers.value("max-request-bytes", |text| size(text, 1 << 30))?,
-        list_keys_max: layers.value("max-list-keys", |text| number(text, 1, 1_000_000))?,
+        key_chars_max: layers.value(&setting::MAX_KEY_CHARS)?,
+        value_bytes_max: layers.value(&setting::MAX_VALUE_BYTES)?,
+        batch_writes_max: layers.value(&setting::MAX_BATCH_OPS)?,
+        transaction_operations_max: layers.value(&setting::MAX_TXN_OPS)?,
+        request_bytes_max: layers.value(&setting::MAX_REQUEST_BYTES)?,
+        list_keys_max: layers.value(&setting::MAX_LIST_KEYS)?,
         ..Limits::default()
     })
 }
@@ -206,6 +193,64 @@ mod tests {
         assert_eq!(server.node.buffer_bytes, config.buffer_bytes);
         assert_eq!(server.request_timeout_ms, 5000);
         assert_eq!(server.node.data_dir, config.data_dir);
+    }
+
+    /// A range in the help, in the reference or in a message must be the range with which a node starts.
+    #[test]
+    fn node_accepts_exactly_the_range_of_each_setting() {
+        // These values leave room for both ends of the range of any one setting.
+        let others = [
+            ("max-value-bytes", "1"),
+            ("heartbeat", "1ms"),
+            ("election-timeout", "10m"),
+            ("peer-timeout", "10m"),
+            ("connect-pause", "1ms"),
+            ("connect-pause-max", "10m"),
+        ];
+        for setting in setting::ALL {
+            let (name, Some(range)) = (setting.name, setting.parser.range()) else { continue };
+            let read = |number: u64| {
+                let text = setting.parser.format(number);
+                let nodes: Vec<String> = (0..number.min(200)).map(|n| format!("n{n}:1")).collect();
+                let nodes = nodes.join(",");
+                let mut flags = vec![(name, text.as_str())];
+                flags.extend(others);
+                if name == "expect" {
+                    flags.extend([("join", nodes.as_str()), ("peer-advertise", "n0:1")]);
+                }
+                read(&flags).map(drop).map_err(|failure| failure.message)
+            };
+            // The range of this hidden setting has no bounds, because they depend on the limits.
+            if name != "segment-bytes" {
+                assert_eq!(read(*range.start()), Ok(()), "{name}");
+            }
+            assert_eq!(read(*range.end()), Ok(()), "{name}");
+            for outside in
+                range.start().checked_sub(1).into_iter().chain(range.end().checked_add(1))
+            {
+                assert!(read(outside).is_err_and(|why| why.contains(name)), "{name}: {outside}");
+            }
+        }
+    }
+
+    #[test]
+    fn message_for_a_value_far_out_of_range_names_the_enforced_bound() {
+        for (name, text, want) in [
+            ("max-batch-ops", "2000000", "from 1 to 65536"),
+            ("max-request-bytes", "2GiB", "at most 8388608 bytes"),
+            ("election-timeout", "2d", "at most 600000 ms"),
+            ("election-timeout", "0", "at least 3ms"),
+            ("peer-timeout", "2d", "at most 600000 ms"),
+            ("peer-timeout", "0", "at least 2ms"),
+            ("connect-pause-max", "2d", "at most 600000 ms"),
+            ("connect-pause", "2d", "longer than --connect-pause-max"),
+            ("heartbeat", "2d", "three heartbeats"),
+            ("segment-bytes", "1", "raise --segment-bytes"),
+            ("request-timeout", "2d", "at most 1d"),
+        ] {
+            let message = read(&[(name, text)]).unwrap_err().message;
+            assert!(message.contains(want), "{name}: {message}");
+        }
     }
 
     #[test]

@@ -6,7 +6,7 @@ use remex_dialects::Dialect;
 
 use super::directory::Directory;
 use super::layout::{Layout, Member, local};
-use crate::server::settings::{JOIN_TOKEN_VARIABLE, TABLE};
+use crate::server::settings::{self, JOIN_TOKEN_VARIABLE};
 
 /// The data that `remex dev` needs to start the nodes of a cluster.
 pub(super) struct Cluster {
@@ -91,13 +91,13 @@ fn raft_options(member: &Member, directory: &Directory) -> Vec<(&'static str, St
 /// Returns the environment variables that the nodes must not inherit, because each node needs another
 /// value.
 pub(super) fn variables_per_node() -> impl Iterator<Item = String> {
-    let settings = TABLE.iter().filter(|setting| setting.is_per_node());
+    let settings = settings::ALL.iter().filter(|setting| setting.is_per_node);
     settings.map(|setting| setting.variable()).chain([JOIN_TOKEN_VARIABLE.to_owned()])
 }
 
 /// Returns the environment variables that apply to every node, as `NAME=VALUE`.
 pub(super) fn variables_of_all_nodes() -> Vec<String> {
-    let settings = TABLE.iter().filter(|setting| !setting.is_per_node());
+    let settings = settings::ALL.iter().filter(|setting| !setting.is_per_node);
     let variables = settings.filter_map(|setting| {
         let name = setting.variable();
         let value = std::env::var(&name).ok().filter(|value| !value.is_empty())?;

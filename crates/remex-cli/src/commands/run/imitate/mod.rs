@@ -24,7 +24,7 @@ use remex_dialects::{CommandLine, IMITATED_STORES, ImitatedStore, UsageError};
 use self::machine::ThisMachine;
 use self::serve_options::ServeOptions;
 use crate::options::Globals;
-use crate::server::settings::TABLE;
+use crate::server::settings;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -105,7 +105,7 @@ fn run(system: &ImitatedStore, words: Vec<String>, globals: &Globals) -> Result<
     })?;
     native::check_cluster_options(&plan, &options.flags, has_option)?;
     native::check_ports(&plan, &options)?;
-    let is_list = |name: &str| TABLE.iter().any(|setting| setting.name == name && setting.is_list);
+    let is_list = |name: &str| settings::find(name).is_some_and(|setting| setting.is_list());
     plan.add_options(&options.flags.0, is_list, &ThisMachine);
     if !command_line.has_limits {
         native::raise_limits(&mut plan, options.config.as_deref());

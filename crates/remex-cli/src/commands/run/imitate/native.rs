@@ -8,7 +8,7 @@ use remex_dialects::{JoinRequest, Plan, RunMode};
 use remex_model::Limits;
 
 use super::serve_options::ServeOptions;
-use crate::server::settings::{Flags, Layers, TABLE, cluster_file};
+use crate::server::settings::{self, Flags, Layers, cluster_file};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 
@@ -84,8 +84,7 @@ pub(super) fn raise_limits(plan: &mut Plan, config: Option<&Path>) {
 
 /// Returns the options of `remex serve` that are equivalent to a command line of another store, quoted for a shell.
 fn arguments(plan: &Plan) -> String {
-    let is_switch =
-        |name: &str| TABLE.iter().any(|setting| setting.name == name && setting.is_switch());
+    let is_switch = |name: &str| settings::find(name).is_some_and(|setting| setting.is_switch());
     let argument = |(name, text): &(&'static str, String)| match shell::quoted(text) {
         _ if is_switch(name) => format!("--{name}"),
         text if text.starts_with('-') => format!("--{name}={text}"),

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 use clap::{CommandFactory, Parser};
 
 use crate::options::Globals;
-use crate::server::settings::{Flags, TABLE};
+use crate::server::settings::{self, Flags};
 use crate::terminal::exit::Failure;
 
 /// The options of `remex serve`.
@@ -72,7 +72,7 @@ pub(super) fn help(is_theirs: impl Fn(&str) -> bool) -> String {
     let mut text = "All options of remex serve can follow, for example --max-value-bytes 64KiB or \
                     --log-format json.\nTo list them: remex serve --help\n"
         .to_owned();
-    let names = TABLE.iter().map(|setting| setting.name).filter(|name| is_theirs(name));
+    let names = settings::ALL.iter().map(|setting| setting.name).filter(|name| is_theirs(name));
     let names: Vec<String> = names.map(|name| format!("--{name}")).collect();
     if !names.is_empty() {
         let names = names.join(", ");

@@ -1,12 +1,11 @@
-//! Functions that parse the texts of settings. Each error message continues a sentence that begins with the text, as
-//! in `'abc' is not a duration`.
+//! Functions that parse paths, addresses, names and lists of them. An error says why the text is invalid.
 
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
-use remex_model::{check_node_name, units};
+use remex_model::check_node_name;
 
 use crate::server::logs::LogFormat;
 
@@ -20,35 +19,6 @@ pub(super) fn path(text: &str) -> Result<PathBuf, String> {
 
 pub(super) fn name(text: &str) -> Result<String, String> {
     check_node_name(text).map(|()| text.to_owned())
-}
-
-pub(super) fn switch(text: &str) -> Result<bool, String> {
-    match text {
-        "true" | "1" | "yes" => Ok(true),
-        "false" | "0" | "no" => Ok(false),
-        _ => Err("the value must be true or false".to_owned()),
-    }
-}
-
-/// Parses a size without an upper limit.
-pub(super) fn size(text: &str, min: u64) -> Result<u64, String> {
-    match units::size(text)? as u64 {
-        bytes if bytes < min => Err(format!("the size must be at least {min} bytes")),
-        bytes => Ok(bytes),
-    }
-}
-
-pub(super) fn number(text: &str, min: usize, max: usize) -> Result<usize, String> {
-    let number = text.parse().ok().filter(|number| (min..=max).contains(number));
-    number.ok_or_else(|| format!("the value must be a number from {min} to {max}"))
-}
-
-pub(super) fn milliseconds(text: &str) -> Result<u64, String> {
-    match u64::try_from(units::duration(text)?.as_millis()) {
-        Ok(0) => Err("the time must be at least 1ms".to_owned()),
-        Ok(ms) if ms <= 86_400_000 => Ok(ms),
-        _ => Err("the time must be at most 1d".to_owned()),
-    }
 }
 
 /// Parses an address to listen on. Host names are resolved.
@@ -66,9 +36,11 @@ pub(super) fn host_and_port(text: &str) -> Result<String, String> {
     }
 }
 
-/// Parses a list of nodes. Returns the peer addresses and the URLs for clients. With `allows_host`, a host
-/// without a port has the default port for peers.
-pub(super) fn nodes(text: &str, allows_host: bool) -> Result<(Vec<String>, Vec<Endpoint>), String> {
+/// Nodes: first those with a peer address, then those with a URL for clients.
+pub(super) type Nodes = (Vec<String>, Vec<Endpoint>);
+
+/// Parses a list of nodes. With `allows_host`, a host without a port has the default port for peers.
+pub(super) fn nodes(text: &str, allows_host: bool) -> Result<Nodes, String> {
     let (mut peers, mut urls) = (Vec::new(), Vec::new());
     for part in parts(text) {
         if part.contains("://") {
@@ -118,7 +90,7 @@ fn invalid_part(part: &str, why: &str) -> String {
 }
 
 /// APIs of other stores (dialects): first those with their own address, then those on the client port.
-type Dialects = (Vec<(Dialect, SocketAddr)>, Vec<Dialect>);
+pub(super) type Dialects = (Vec<(Dialect, SocketAddr)>, Vec<Dialect>);
 
 /// Parses a list of `NAME=ADDR` and `NAME`.
 pub(super) fn dialects(text: &str) -> Result<Dialects, String> {

@@ -1,0 +1,230 @@
+//! The kinds of values that a setting can have. A parser owns the range of its setting, so that the check, the
+//! error message, the help and the reference name the same bounds.
+
+use std::ops::RangeInclusive;
+
+use remex_model::{Unit, units};
+
+const DAY_MS: u64 = 86_400_000;
+
+/// What options, help and reference need to know about a value of any type.
+pub(crate) trait Syntax {
+    /// Returns the placeholder of the value in the help, or `None` for a switch.
+    fn placeholder(&self) -> Option<&'static str>;
+
+    fn is_list(&self) -> bool {
+        false
+    }
+
+    /// Returns the allowed counts, bytes or milliseconds.
+    fn range(&self) -> Option<&RangeInclusive<u64>> {
+        None
+    }
+
+    /// Returns a number in the unit of the range as a user would write it.
+    fn format(&self, number: u64) -> String {
+        number.to_string()
+    }
+}
+
+/// Turns the text of a setting into its value.
+pub(crate) trait Parser: Syntax {
+    type Value;
+
+    /// Returns the value, or the reason why the text is invalid.
+    fn parse(&self, text: &str) -> Result<Self::Value, String>;
+}
+
+/// A [`Parser`] whose type of value does not matter.
+pub(crate) trait AnyParser: Syntax {
+    fn check(&self, text: &str) -> Result<(), String>;
+}
+
+impl<P: Parser> AnyParser for P {
+    fn check(&self, text: &str) -> Result<(), String> {
+        self.parse(text).map(drop)
+    }
+}
+
+/// An option without a value. Variables and files have `true` or `false`.
+pub(crate) struct Switch;
+
+impl Syntax for Switch {
+    fn placeholder(&self) -> Option<&'static str> {
+        None
+    }
+}
+
+impl Parser for Switch {
+    type Value = bool;
+
+    fn parse(&self, text: &str) -> Result<bool, String> {
+        match text {
+            "true" | "1" | "yes" => Ok(true),
+            "false" | "0" | "no" => Ok(false),
+            _ => Err("the value must be true or false".to_owned()),
+        }
+    }
+}
+
+/// A value with its placeholder and the function that parses it.
+pub(crate) struct Text<T>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, String>);
+
+impl<T> Syntax for Text<T> {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some(self.0)
+    }
+}
+
+impl<T> Parser for Text<T> {
+    type Value = T;
+
+    fn parse(&self, text: &str) -> Result<T, String> {
+        self.1(text)
+    }
+}
+
+/// Like [`Text`], for an option that can be repeated. The function gets all values, separated by commas.
+pub(crate) struct List<T>(pub(super) &'static str, pub(super) fn(&str) -> Result<T, String>);
+
+impl<T> Syntax for List<T> {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some(self.0)
+    }
+
+    fn is_list(&self) -> bool {
+        true
+    }
+}
+
+impl<T> Parser for List<T> {
+    type Value = T;
+
+    fn parse(&self, text: &str) -> Result<T, String> {
+        self.1(text)
+    }
+}
+
+/// A number without a unit.
+pub(crate) struct Count(pub(super) RangeInclusive<u64>);
+
+impl Syntax for Count {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some("N")
+    }
+
+    fn range(&self) -> Option<&RangeInclusive<u64>> {
+        Some(&self.0)
+    }
+}
+
+impl Parser for Count {
+    type Value = usize;
+
+    fn parse(&self, text: &str) -> Result<usize, String> {
+        let (min, max) = (self.0.start(), self.0.end());
+        let count = text.parse().ok().filter(|count| self.0.contains(&(*count as u64)));
+        count.ok_or_else(|| format!("the value must be a number from {min} to {max}"))
+    }
+}
+
+/// A size such as `16KiB`, in bytes.
+pub(crate) struct Size(pub(super) RangeInclusive<u64>);
+
+impl Syntax for Size {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some("SIZE")
+    }
+
+    fn range(&self) -> Option<&RangeInclusive<u64>> {
+        Some(&self.0)
+    }
+
+    fn format(&self, bytes: u64) -> String {
+        Unit::Bytes.format(bytes)
+    }
+}
+
+impl Parser for Size {
+    type Value = usize;
+
+    fn parse(&self, text: &str) -> Result<usize, String> {
+        let bytes = units::size(text)?;
+        match (*self.0.start(), *self.0.end()) {
+            (1, _) if bytes == 0 => Err("the size must be at least 1 byte".to_owned()),
+            (min, _) if (bytes as u64) < min => {
+                Err(format!("the size must be at least {min} bytes"))
+            }
+            (_, max) if bytes as u64 > max => Err(format!("the size must be at most {max} bytes")),
+            _ => Ok(bytes),
+        }
+    }
+}
+
+/// A time such as `1h30m`, in milliseconds.
+pub(crate) struct Time(pub(super) RangeInclusive<u64>);
+
+impl Time {
+    pub(super) const UP_TO_A_DAY: Self = Self(1..=DAY_MS);
+}
+
+impl Syntax for Time {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some("TIME")
+    }
+
+    fn range(&self) -> Option<&RangeInclusive<u64>> {
+        Some(&self.0)
+    }
+
+    fn format(&self, ms: u64) -> String {
+        format_time(ms)
+    }
+}
+
+impl Parser for Time {
+    type Value = u64;
+
+    fn parse(&self, text: &str) -> Result<u64, String> {
+        let ms = u64::try_from(units::duration(text)?.as_millis()).unwrap_or(u64::MAX);
+        match (*self.0.start(), *self.0.end()) {
+            (min, _) if ms < min => Err(format!("the time must be at least {}", format_time(min))),
+            (_, max) if ms > max => Err(format!("the time must be at most {}", format_time(max))),
+            _ => Ok(ms),
+        }
+    }
+}
+
+/// A [`Time`] that [`remex::Config::check`] compares with the other times of the node. That check also refuses a
+/// time above the range, because its message explains the consequence.
+pub(crate) struct RelatedTime(pub(super) RangeInclusive<u64>);
+
+impl Syntax for RelatedTime {
+    fn placeholder(&self) -> Option<&'static str> {
+        Some("TIME")
+    }
+
+    fn range(&self) -> Option<&RangeInclusive<u64>> {
+        Some(&self.0)
+    }
+
+    fn format(&self, ms: u64) -> String {
+        format_time(ms)
+    }
+}
+
+impl Parser for RelatedTime {
+    type Value = u64;
+
+    fn parse(&self, text: &str) -> Result<u64, String> {
+        Time(*self.0.start()..=u64::MAX).parse(text)
+    }
+}
+
+/// Returns a time with the largest unit that divides it.
+pub(super) fn format_time(ms: u64) -> String {
+    match ms > 0 && ms.is_multiple_of(DAY_MS) {
+        true => format!("{}d", ms / DAY_MS),
+        false => Unit::Milliseconds.format(ms),
+    }
+}

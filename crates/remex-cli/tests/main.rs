@@ -12,3 +12,4 @@ mod dialects;
 // The faults are injected through the dynamic linker and the file systems of Linux.
 #[cfg(target_os = "linux")]
 mod fault_injection;
+mod releases;

@@ -20,3 +20,9 @@ pub mod linearizability;
 pub mod recorded;
 pub mod script;
 pub mod shim;
+
+/// Returns random letters and digits, which the storage engine cannot compress. Tests need many megabytes of them, and
+/// this crate is optimized also in the dev profile.
+pub fn random_text(random: &mut fastrand::Rng, bytes: usize) -> String {
+    std::iter::repeat_with(|| random.alphanumeric()).take(bytes).collect()
+}

@@ -9,8 +9,15 @@ use super::imports::{Import, Module, imports};
 use super::{Finding, Tree};
 
 /// The crates that have no cycle and must stay so.
-const CRATES: &[&str] =
-    &["remex-cli", "remex-consensus", "remex-dialects", "remex-engine", "remex-ops"];
+const CRATES: &[&str] = &[
+    "remex-cli",
+    "remex-consensus",
+    "remex-dialects",
+    "remex-engine",
+    "remex-http",
+    "remex-ops",
+    "remex-server",
+];
 
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     CRATES.iter().filter_map(|name| check_crate(tree, name)).collect()

@@ -121,83 +121,99 @@ fn wait_reported(node: &mut Node, full: bool) {
 
 #[test]
 #[ignore = "needs root to mount a file system"]
-fn full_disk_refuses_only_puts_until_space_is_free() {
-    for kind in [Kind::Tmpfs, Kind::Ext4] {
-        let mut cluster = prepare(1);
-        let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = Mount::make(kind, DISK_MIB, &data, cluster.directory());
-        let context = Context(format!("one node on a full {kind:?}"));
-        let ballast = Ballast::create(&data);
-        let node = cluster.node(0);
-        node.start().unwrap();
-        node.wait_ready().unwrap();
-        let mut writers = [Writer::new(0)];
-        let successful_puts = fill(node, &mut writers[0]);
-        wait_reported(node, true);
-        verify_present(node, &mut writers);
-        delete(node, &mut writers[0], DELETES);
-        delete_in_session(node);
+fn full_tmpfs_refuses_only_puts_until_space_is_free() {
+    fill_disk_of_one_node(Kind::Tmpfs);
+}
 
-        node.kill().unwrap();
-        node.start().unwrap();
-        node.wait_ready().unwrap();
-        verify_present(node, &mut writers);
-        delete(node, &mut writers[0], 20);
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn full_ext4_refuses_only_puts_until_space_is_free() {
+    fill_disk_of_one_node(Kind::Ext4);
+}
 
-        fill(node, &mut writers[0]);
-        ballast.remove();
-        let waited = wait_for_space(node, &mut writers[0]);
-        wait_reported(node, false);
-        verify_present(node, &mut writers);
-        let more = fill(node, &mut writers[0]);
-        verify_present(node, &mut writers);
-        // A full disk does not prevent a graceful stop.
-        node.terminate().unwrap();
-        assert!(node.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", node.logs().tail());
-        node.start().unwrap();
-        node.wait_ready().unwrap();
-        verify_present(node, &mut writers);
-        print(&format!(
-            "{kind:?} of {DISK_MIB} MiB: full after {successful_puts} puts of {VALUE_BYTES} bytes; {waited:.1?} \
+fn fill_disk_of_one_node(kind: Kind) {
+    let mut cluster = prepare(1);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(kind, DISK_MIB, &data, cluster.directory());
+    let context = Context(format!("one node on a full {kind:?}"));
+    let ballast = Ballast::create(&data);
+    let node = cluster.node(0);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let mut writers = [Writer::new(0)];
+    let successful_puts = fill(node, &mut writers[0]);
+    wait_reported(node, true);
+    verify_present(node, &mut writers);
+    delete(node, &mut writers[0], DELETES);
+    delete_in_session(node);
+
+    node.kill().unwrap();
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    verify_present(node, &mut writers);
+    delete(node, &mut writers[0], 20);
+
+    fill(node, &mut writers[0]);
+    ballast.remove();
+    let waited = wait_for_space(node, &mut writers[0]);
+    wait_reported(node, false);
+    verify_present(node, &mut writers);
+    let more = fill(node, &mut writers[0]);
+    verify_present(node, &mut writers);
+    // A full disk does not prevent a graceful stop.
+    node.terminate().unwrap();
+    assert!(node.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", node.logs().tail());
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    verify_present(node, &mut writers);
+    print(&format!(
+        "{kind:?} of {DISK_MIB} MiB: full after {successful_puts} puts of {VALUE_BYTES} bytes; {waited:.1?} \
              after {BALLAST_MIB} MiB were given back puts went on, {more} more"
-        ));
-        drop(cluster);
-        drop(mount);
-        drop(context);
-    }
+    ));
+    drop(cluster);
+    drop(mount);
+    drop(context);
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn deletes_on_full_disk_free_space_for_puts() {
+    delete_on_full_disk("in order", 1);
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn scattered_deletes_on_full_disk_free_space_for_puts() {
+    delete_on_full_disk("scattered", 7_919);
 }
 
 /// The error about a full disk advises to delete keys. So deletes must free disk space, although a node keeps old
 /// revisions for some time. The test then writes the same keys again.
-#[test]
-#[ignore = "needs root to mount a file system"]
-fn deletes_on_full_disk_free_space_for_puts() {
-    for (order, factor) in [("in order", 1), ("scattered", 7_919)] {
-        let key = |number| number * factor % 100_003;
-        let mut cluster = prepare(1);
-        let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
-        let context = Context(format!("one node on a full disk, keys {order} are deleted"));
-        let node = cluster.node(0);
-        node.start().unwrap();
-        node.wait_ready().unwrap();
-        let mut writers = [Writer::new(0)];
-        for round in 1..=2 {
-            let successful_puts = fill_keys(node, &mut writers[0], key);
-            wait_reported(node, true);
-            let deletes = writers[0].key_count() / 2;
-            delete(node, &mut writers[0], deletes);
-            let waited = wait_for_space(node, &mut writers[0]);
-            verify_present(node, &mut writers);
-            print(&format!(
-                "keys {order}, round {round}: {successful_puts} puts, {deletes} deletes, {waited:.1?} until \
+fn delete_on_full_disk(order: &str, factor: usize) {
+    let key = |number| number * factor % 100_003;
+    let mut cluster = prepare(1);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
+    let context = Context(format!("one node on a full disk, keys {order} are deleted"));
+    let node = cluster.node(0);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let mut writers = [Writer::new(0)];
+    for round in 1..=2 {
+        let successful_puts = fill_keys(node, &mut writers[0], key);
+        wait_reported(node, true);
+        let deletes = writers[0].key_count() / 2;
+        delete(node, &mut writers[0], deletes);
+        let waited = wait_for_space(node, &mut writers[0]);
+        verify_present(node, &mut writers);
+        print(&format!(
+            "keys {order}, round {round}: {successful_puts} puts, {deletes} deletes, {waited:.1?} until \
                  puts went on"
-            ));
-        }
-        drop(cluster);
-        drop(mount);
-        drop(context);
+        ));
     }
+    drop(cluster);
+    drop(mount);
+    drop(context);
 }
 
 /// A snapshot needs as much disk space as the data. If this space is not free, the node refuses to create a snapshot, and
@@ -340,54 +356,62 @@ fn put_keys(node: &Node, writer: &mut Writer, numbers: std::ops::Range<usize>) {
     }
 }
 
-/// The other two nodes have free disk space, so one of them leads. The full node forwards puts to it.
 #[test]
 #[ignore = "needs root to mount a file system"]
-fn one_full_disk_of_three_does_not_stop_puts() {
-    for leader_is_full in [true, false] {
-        let mut cluster = prepare(3);
-        let data = cluster.nodes()[0].data_directory().to_owned();
-        let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
-        let context = Context(format!("three nodes, the leader's disk is full: {leader_is_full}"));
-        let ballast = Ballast::create(&data);
-        for node in cluster.nodes_mut() {
-            node.start().unwrap();
-        }
-        cluster.wait_ready().unwrap();
-        transfer_leadership(&cluster, usize::from(!leader_is_full));
-        let mut writers = [Writer::new(0)];
-        let first_puts = fill_until_reported(&cluster.nodes()[0], &mut writers[0]);
-        let mut next = first_puts;
-        for node in [0, 1, 2, 0] {
-            put_keys(&cluster.nodes()[node], &mut writers[0], next..next + FULL_PUTS);
-            next += FULL_PUTS;
-        }
-        assert_ne!(cluster.wait_leader().unwrap(), 0, "the node with the full disk leads");
-        cluster.node(0).wait_ready().unwrap();
-        delete(&cluster.nodes()[1], &mut writers[0], DELETES);
-        verify_present(&cluster.nodes()[1], &mut writers);
+fn full_disk_of_leader_does_not_stop_puts() {
+    fill_one_disk_of_three(true);
+}
 
-        // At some time, the full node refuses puts. The other nodes fill its disk completely.
-        let more_puts = fill(cluster.node(0), &mut writers[0]);
-        put_keys(&cluster.nodes()[1], &mut writers[0], 0..LAST_PUTS);
-        cluster.node(0).kill().unwrap();
-        delete(&cluster.nodes()[1], &mut writers[0], 20);
-        cluster.node(0).start().unwrap();
-        put_keys(&cluster.nodes()[1], &mut writers[0], 0..FULL_PUTS);
-        ballast.remove();
-        let waited = wait_for_space(&cluster.nodes()[0], &mut writers[0]);
-        cluster.wait_ready().unwrap();
-        for node in cluster.nodes() {
-            verify_present(node, &mut writers);
-        }
-        print(&format!(
-            "three nodes, one with {DISK_MIB} MiB, leader {leader_is_full}: full after {first_puts} puts, \
-             {more_puts} more through the full node, {waited:.1?} until it accepted puts again"
-        ));
-        drop(cluster);
-        drop(mount);
-        drop(context);
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn full_disk_of_follower_does_not_stop_puts() {
+    fill_one_disk_of_three(false);
+}
+
+/// The other two nodes have free disk space, so one of them leads. The full node forwards puts to it.
+fn fill_one_disk_of_three(leader_is_full: bool) {
+    let mut cluster = prepare(3);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
+    let context = Context(format!("three nodes, the leader's disk is full: {leader_is_full}"));
+    let ballast = Ballast::create(&data);
+    for node in cluster.nodes_mut() {
+        node.start().unwrap();
     }
+    cluster.wait_ready().unwrap();
+    transfer_leadership(&cluster, usize::from(!leader_is_full));
+    let mut writers = [Writer::new(0)];
+    let first_puts = fill_until_reported(&cluster.nodes()[0], &mut writers[0]);
+    let mut next = first_puts;
+    for node in [0, 1, 2, 0] {
+        put_keys(&cluster.nodes()[node], &mut writers[0], next..next + FULL_PUTS);
+        next += FULL_PUTS;
+    }
+    assert_ne!(cluster.wait_leader().unwrap(), 0, "the node with the full disk leads");
+    cluster.node(0).wait_ready().unwrap();
+    delete(&cluster.nodes()[1], &mut writers[0], DELETES);
+    verify_present(&cluster.nodes()[1], &mut writers);
+
+    // At some time, the full node refuses puts. The other nodes fill its disk completely.
+    let more_puts = fill(cluster.node(0), &mut writers[0]);
+    put_keys(&cluster.nodes()[1], &mut writers[0], 0..LAST_PUTS);
+    cluster.node(0).kill().unwrap();
+    delete(&cluster.nodes()[1], &mut writers[0], 20);
+    cluster.node(0).start().unwrap();
+    put_keys(&cluster.nodes()[1], &mut writers[0], 0..FULL_PUTS);
+    ballast.remove();
+    let waited = wait_for_space(&cluster.nodes()[0], &mut writers[0]);
+    cluster.wait_ready().unwrap();
+    for node in cluster.nodes() {
+        verify_present(node, &mut writers);
+    }
+    print(&format!(
+        "three nodes, one with {DISK_MIB} MiB, leader {leader_is_full}: full after {first_puts} puts, \
+             {more_puts} more through the full node, {waited:.1?} until it accepted puts again"
+    ));
+    drop(cluster);
+    drop(mount);
+    drop(context);
 }
 
 /// Number of puts through each node while one node has a full disk.

@@ -7,13 +7,13 @@
 //! - `unsynced`: the power fails during or after a command, and unsynced data is lost
 //! - `sync_order`: commands sync and rename their files in the expected order
 //! - `full`: the disk of a node becomes full
-//! - `overwrites`: overwrites keys for some minutes and measures the disk usage
+//! - `overwrites`: overwrites keys many times and measures the disk usage
 //!
 //! After each fault, the node restarts normally. All acknowledged writes must exist with their revisions and versions, and
 //! no refused write may exist.
 //!
-//! `cargo test` runs a sample that takes about 1 min. `cargo xtask crash` runs more. A test that needs root or another
-//! missing program is skipped and prints the reason.
+//! `cargo test` runs a sample of the faults, and `cargo xtask crash` runs more. Tests that need root are ignored
+//! by default.
 
 mod disks;
 mod faults;

@@ -36,7 +36,8 @@ const VALUE_BYTES: u64 = 16 * 1024;
 fn overwrites_do_not_fill_the_disk() {
     let minutes = number("REMEX_RIG_MINUTES", 0);
     let is_small = minutes == 0;
-    let arguments = if is_small { SMALL_LIMITS.map(str::to_owned).to_vec() } else { Vec::new() };
+    let limits: &[&str] = if is_small { &SMALL_LIMITS } else { &["--segment-bytes=64MiB"] };
+    let arguments = limits.iter().map(|limit| (*limit).to_owned()).collect();
     let cluster = Cluster::start(&Plan { binary: binary(), nodes: 1, arguments }).unwrap();
     let node = &cluster.nodes()[0];
     let (mut peak_mib, limit_mib) = (0, if is_small { SMALL_MIB_MAX } else { DEFAULT_MIB_MAX });

@@ -8,6 +8,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use remex_testkit::http::{Failure, HttpClient, Reply};
+use remex_testkit::random_text;
 use serde_json::Value;
 
 /// Time limit of one request.
@@ -135,9 +136,7 @@ impl Writer {
 
     /// Returns a unique random text of about this size.
     fn value(&mut self, bytes: usize) -> String {
-        let mut text = format!("v{}-{}-", self.id, self.written);
-        text.extend(std::iter::repeat_with(|| self.random.alphanumeric()).take(bytes));
-        text
+        format!("v{}-{}-{}", self.id, self.written, random_text(&mut self.random, bytes))
     }
 
     fn write(&mut self, changes: impl FnOnce(&mut Self) -> Vec<(String, Option<String>)>) -> Write {

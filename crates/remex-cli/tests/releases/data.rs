@@ -1,11 +1,6 @@
 //! Starts a node on the data directory and on the snapshot of each release, and repeats the
 //! requests whose responses the release has recorded.
 
-#![expect(
-    clippy::unwrap_used,
-    reason = "clippy allows unwrap in test functions, but not in their helper functions"
-)]
-
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};

@@ -16,6 +16,9 @@ const POLL_PAUSE: Duration = Duration::from_millis(10);
 /// Number of bytes of each log that an error message contains.
 const LOG_BYTES_SHOWN: usize = 8 * 1024;
 
+/// A node fills two log segments with zeros when it starts. With the default size, tests would mostly wait for the disk.
+const SEGMENT_BYTES: (&str, &str) = ("REMEX_SEGMENT_BYTES", "4MiB");
+
 /// A child process and its log files. Dropping it kills the process.
 #[derive(Debug)]
 pub struct Process {
@@ -46,12 +49,15 @@ impl Process {
     }
 
     /// Starts a command. Removes all `REMEX_*` variables that the command does not set. The process does not inherit
-    /// ignored signals from the test run.
+    /// ignored signals from the test run, and a node gets small log segments unless the command chooses their size.
     ///
     /// # Errors
     /// See [`Process::start`].
     pub fn launch(mut command: Command, logs: &Logs) -> anyhow::Result<Self> {
         super::signals::stop_inheritance();
+        if command.get_envs().all(|(name, _)| name != SEGMENT_BYTES.0) {
+            command.env(SEGMENT_BYTES.0, SEGMENT_BYTES.1);
+        }
         for (name, _) in std::env::vars_os() {
             let is_set = command.get_envs().any(|(other, _)| other == name);
             if !is_set && name.to_string_lossy().starts_with("REMEX_") {

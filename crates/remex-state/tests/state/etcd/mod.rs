@@ -21,11 +21,11 @@ use remex::Remex;
 /// again.
 const ATTEMPTS_MAX: usize = 20;
 
-/// Number of operations, also those in transactions.
-const OPERATIONS: u64 = 100_000;
+/// Number of operations, also those in transactions. `cargo xtask nightly` runs more.
+const OPERATIONS: u64 = 8_000;
 
 #[test]
-#[ignore = "needs etcd; run `cargo xtask acceptance`"]
+#[ignore = "needs etcd"]
 fn random_programs_have_the_same_results_as_in_etcd() {
     let first = setting("REMEX_ETCD_SEED").unwrap_or(0);
     let operations_min = setting("REMEX_ETCD_OPERATIONS").unwrap_or(OPERATIONS);

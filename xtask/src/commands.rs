@@ -91,62 +91,6 @@ pub(crate) fn build() -> anyhow::Result<PathBuf> {
     Ok(target.join("release").join("remex"))
 }
 
-/// Runs the fault injection tests with more faults than `cargo test`. The arguments are the name of
-/// a test and options with their values.
-///
-/// # Errors
-/// Fails if a test fails, or an argument is unknown.
-pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
-    let options = [
-        ("--points", "REMEX_RIG_POINTS"),
-        ("--power-cuts", "REMEX_RIG_CUTS"),
-        ("--minutes", "REMEX_RIG_MINUTES"),
-        ("--binary", "REMEX_RIG_BINARY"),
-    ];
-    let (filter, variables) = parse_options(arguments, &options)?;
-    let test = ["test", "--locked", "--package", "remex-cli", "--test", "fault_injection", "--"];
-    let quietly = ["--nocapture", "--test-threads", "1"];
-    cargo("crash", &[&test, filter.as_slice(), &quietly].concat(), &variables)
-}
-
-/// Runs the tests that need other programs: etcd, openssl, sslyze, curl and Python.
-///
-/// # Errors
-/// Fails if a test fails, a program is not installed, or an argument is unknown.
-pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
-    let options = [("--seed", "REMEX_ETCD_SEED"), ("--operations", "REMEX_ETCD_OPERATIONS")];
-    let (filter, variables) = parse_options(arguments, &options)?;
-    let test = ["test", "--locked", "--package", "remex-state", "--test", "state", "--"];
-    let ignored = ["--ignored", "--nocapture"];
-    cargo("acceptance", &[&test, filter.as_slice(), &ignored].concat(), &variables)?;
-    let test = ["test", "--locked", "--package", "remex-cli", "--test", "dialects", "--"];
-    cargo("browser", &[&test[..], &["browser::"], &ignored].concat(), &[])?;
-    let test = ["test", "--locked", "--package", "remex-cli", "--test", "cluster", "--"];
-    cargo("documents", &[&test[..], &["documents::", "tls_tools::"], &ignored].concat(), &[])
-}
-
-/// Builds an earlier commit, and upgrades a cluster from it to the current program while clients
-/// send requests. Then downgrades the cluster and upgrades it again.
-///
-/// # Errors
-/// Fails if the earlier commit cannot be built, or if a client request fails during an upgrade or
-/// downgrade.
-pub fn upgrade(commit: &str) -> anyhow::Result<()> {
-    let folder = root().join("target").join("upgrade");
-    let (source, target) = (folder.join("source"), folder.join("target"));
-    let manifest = source.join("Cargo.toml").display().to_string();
-    let (source, built) = (source.display().to_string(), target.display().to_string());
-    run("git", &["worktree", "add", "--force", "--detach", &source, commit], &[])?;
-    let build = ["build", "--locked", "--package", "remex-cli", "--manifest-path", &manifest];
-    let building = cargo("earlier program", &[&build[..], &["--target-dir", &built]].concat(), &[]);
-    run("git", &["worktree", "remove", "--force", &source], &[])?;
-    building?;
-    let program = target.join("debug").join("remex").display().to_string();
-    let test = ["test", "--locked", "--package", "remex-cli", "--test", "cluster", "--"];
-    let filter = ["--ignored", "upgrade_and_downgrade_fail_no_request"];
-    cargo("upgrade", &[&test[..], &filter].concat(), &[("REMEX_PREVIOUS", &program)])
-}
-
 /// Tests the files in `deploy/kubernetes`. Builds `remex` unless `program` is set.
 ///
 /// # Errors
@@ -189,29 +133,6 @@ pub fn tidy() -> anyhow::Result<()> {
     bail!("{} findings:{list}", findings.len())
 }
 
-/// Names of tests, and environment variables with their values.
-type TestArguments<'a> = (Vec<&'a str>, Vec<(&'static str, &'a str)>);
-
-/// Separates names of tests from options. Each option sets an environment variable of the tests.
-fn parse_options<'a>(
-    arguments: &[&'a str],
-    options: &[(&str, &'static str)],
-) -> anyhow::Result<TestArguments<'a>> {
-    let (mut filter, mut variables) = (Vec::new(), Vec::new());
-    let mut rest = arguments.iter();
-    while let Some(argument) = rest.next() {
-        if !argument.starts_with('-') {
-            filter.push(*argument);
-            continue;
-        }
-        let option = options.iter().find(|(option, _)| option == argument);
-        let Some((_, variable)) = option else { bail!("unknown option {argument}") };
-        let value = rest.next().with_context(|| format!("{argument} needs a value"))?;
-        variables.push((*variable, *value));
-    }
-    Ok((filter, variables))
-}
-
 /// Prints a heading and runs cargo in the root directory of the repository.
 pub(crate) fn cargo(
     heading: &str,
@@ -223,7 +144,11 @@ pub(crate) fn cargo(
     run(&cargo, arguments, variables).with_context(|| format!("{heading} failed"))
 }
 
-fn run(program: &str, arguments: &[&str], variables: &[(&str, &str)]) -> anyhow::Result<()> {
+pub(crate) fn run(
+    program: &str,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> anyhow::Result<()> {
     let mut command = Command::new(program);
     command.args(arguments).envs(variables.iter().copied()).current_dir(root());
     let status = command.status().with_context(|| format!("starting {program}"))?;

@@ -1,18 +1,19 @@
-//! Commands for developers and CI: `cargo xtask COMMAND`. Only `acceptance` needs other programs than
-//! Rust and a C compiler.
+//! Commands for developers and CI: `cargo xtask COMMAND`. Most of them need only Rust and a C compiler.
 //!
-//! - [`commands`]: one function for each command
+//! - [`commands`]: checks, fixes and benchmarks
+//! - [`long_tests`]: long repetitions, and tests that need other programs
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
 //! - [`freeze`]: records the API, the programs and the data of a release
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
 //!
-//! Only two of these commands change files of the working tree: `fix-all` applies automatic fixes,
-//! and `golden` rewrites the expected output of tests.
+//! Only three of these commands change files of the working tree: `fix-all` applies automatic fixes,
+//! `golden` rewrites the expected output of tests, and `freeze` adds the files of a release.
 
 pub mod commands;
 pub mod freeze;
+pub mod long_tests;
 pub mod mutations;
 pub mod packages;
 pub mod rehearse;

@@ -1,9 +1,10 @@
 //! Command line of `cargo xtask`.
 
 use std::env;
+use std::io::{self, Write};
 
 use anyhow::bail;
-use xtask::{commands, freeze, packages};
+use xtask::{commands, freeze, long_tests, packages};
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
@@ -14,9 +15,11 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   throughput [ARGS]     measure rates, latencies, gaps and thread switches, also of etcd if it is installed (--etcd PATH)
   failover [ARGS]       measure failover and restart times, also of etcd if it is installed (--etcd PATH)
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
+  nightly               run all long repetitions: simulator, fault injection, comparison with etcd, upgrade
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
-  acceptance [ARGS]     compare with a real etcd (--seed N, --operations N); run the examples of the documents
+  acceptance [ARGS]     run the tests that need root or other programs, such as etcd (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
+  build-commit COMMIT   build the program of a commit, and print its path
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
@@ -34,9 +37,13 @@ fn main() -> anyhow::Result<()> {
         ["sim", rest @ ..] if !rest.is_empty() => commands::sim(rest),
         ["throughput" | "failover", ..] => commands::example("comparison", &arguments),
         ["range-delete", rest @ ..] => commands::example("range_delete", rest),
-        ["crash", rest @ ..] => commands::crash(rest),
-        ["acceptance", rest @ ..] => commands::acceptance(rest),
-        ["upgrade", commit] => commands::upgrade(commit),
+        ["crash", rest @ ..] => long_tests::crash(rest),
+        ["acceptance", rest @ ..] => long_tests::acceptance(rest),
+        ["upgrade", commit] => long_tests::upgrade(commit),
+        ["build-commit", commit] => {
+            Ok(writeln!(io::stdout(), "{}", long_tests::build_commit(commit)?.display())?)
+        }
+        ["nightly"] => long_tests::nightly(),
         ["freeze", part, release] => freeze::run(part, release, None),
         ["freeze", part, release, from] => freeze::run(part, release, Some(from)),
         ["mutations"] => commands::mutations("100", "2000"),

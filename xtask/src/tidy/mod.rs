@@ -64,6 +64,15 @@ fn code_block<'a>(document: &'a str, name: &str) -> Option<impl Iterator<Item = 
     Some(lines.take_while(|line| !line.starts_with("```")))
 }
 
+/// Returns whether a line has a phrase that is not part of a longer word.
+fn has_phrase(line: &str, phrase: &str) -> bool {
+    line.match_indices(phrase).any(|(start, _)| {
+        let before = line[..start].chars().next_back();
+        let after = line[start + phrase.len()..].chars().next();
+        [before, after].into_iter().flatten().all(|neighbor| !neighbor.is_alphanumeric())
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

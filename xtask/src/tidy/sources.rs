@@ -3,7 +3,7 @@
 
 use std::path::Path;
 
-use super::{Finding, Tree};
+use super::{Finding, Tree, has_phrase};
 
 /// Markers of unfinished work. They are split so that this file does not contain them.
 const LEFTOVERS: &[&str] = &[concat!("FIX", "ME"), concat!("XX", "X")];
@@ -37,15 +37,6 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
-}
-
-/// Returns whether a line has a phrase that is not part of a longer word.
-fn has_phrase(line: &str, phrase: &str) -> bool {
-    line.match_indices(phrase).any(|(start, _)| {
-        let before = line[..start].chars().next_back();
-        let after = line[start + phrase.len()..].chars().next();
-        [before, after].into_iter().flatten().all(|neighbor| !neighbor.is_alphanumeric())
-    })
 }
 
 fn is_front_page(path: &str) -> bool {

@@ -3,7 +3,7 @@
 //! A later sync of the same directory often hides a missing sync from the tests with power failures. But the earlier sync
 //! still decides in which order two changes reach the disk. These tests fail if any sync is removed or moved.
 //!
-//! `cargo golden -p remex-cli --test fault_injection sync_order` rewrites `sync_order.txt`. Review the diff.
+//! `cargo golden -p remex-cli sync_order` rewrites `sync_order.txt`. Review the diff.
 
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;

@@ -1,0 +1,134 @@
+//! Commands that run tests for longer than `cargo test`, or with other programs.
+//!
+//! They need root and the programs that `.ci/install-tools` installs.
+
+use std::path::PathBuf;
+use std::time::SystemTime;
+use std::{env, fs};
+
+use anyhow::{Context, bail, ensure};
+
+use crate::commands::{self, cargo, print, root, run};
+
+/// The release from which [`nightly`] upgrades. `.ci/run` upgrades from the newest release.
+const OLDEST_RELEASE: &str = "e368541c";
+
+/// Number of simulator seeds in one run of [`nightly`].
+const NIGHTLY_SEEDS: u64 = 50_000;
+
+/// The test that needs the program of an earlier commit.
+const UPGRADE_TEST: &str = "upgrade_and_downgrade_fail_no_request";
+
+/// Runs all long repetitions. This takes hours.
+///
+/// # Errors
+/// Fails if a step fails. The later steps still run, and the error names all failed steps.
+pub fn nightly() -> anyhow::Result<()> {
+    let day = SystemTime::UNIX_EPOCH.elapsed()?.as_secs() / (24 * 60 * 60);
+    let (first, seeds) = ((day * NIGHTLY_SEEDS).to_string(), NIGHTLY_SEEDS.to_string());
+    print(&format!("the seeds of today start at {first}"))?;
+    let steps = [
+        commands::sim(&["--first", &first, "--seeds", &seeds, "--keep-going"]),
+        crash(&["--points", "all", "--power-cuts", "100", "--minutes", "10"]),
+        acceptance(&["--seed", &first, "--operations", "100000"]),
+        test("false frames", &["false_frames::"], &[("REMEX_FUZZ_SEEDS", "200")]),
+        upgrade(OLDEST_RELEASE),
+    ];
+    let errors = steps.into_iter().filter_map(Result::err);
+    let failed: String = errors.map(|error| format!("\n  {error:#}")).collect();
+    ensure!(failed.is_empty(), "these steps failed:{failed}");
+    Ok(())
+}
+
+/// Runs the fault injection tests with more faults than `cargo test`. The arguments are the name of
+/// a test and options with their values.
+///
+/// # Errors
+/// Fails if a test fails, or an argument is unknown.
+pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
+    let options = [
+        ("--points", "REMEX_RIG_POINTS"),
+        ("--power-cuts", "REMEX_RIG_CUTS"),
+        ("--minutes", "REMEX_RIG_MINUTES"),
+        ("--binary", "REMEX_RIG_BINARY"),
+    ];
+    let (mut filter, variables) = parse_options(arguments, &options)?;
+    if filter.is_empty() {
+        filter.push("fault_injection::");
+    }
+    filter.extend(["--include-ignored", "--nocapture", "--test-threads", "1"]);
+    test("crash", &filter, &variables)
+}
+
+/// Runs the tests that need root or other programs, except for the test of [`upgrade`].
+///
+/// # Errors
+/// Fails if a test fails, a program is not installed, or an argument is unknown.
+pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
+    let options = [("--seed", "REMEX_ETCD_SEED"), ("--operations", "REMEX_ETCD_OPERATIONS")];
+    let (mut filter, variables) = parse_options(arguments, &options)?;
+    filter.extend(["--ignored", "--skip", UPGRADE_TEST]);
+    test("acceptance", &filter, &variables)
+}
+
+/// Builds an earlier commit, and upgrades a cluster from it to the current program while clients
+/// send requests. Then downgrades the cluster and upgrades it again.
+///
+/// # Errors
+/// Fails if the earlier commit cannot be built, or if a client request fails during an upgrade or
+/// downgrade.
+pub fn upgrade(commit: &str) -> anyhow::Result<()> {
+    let program = build_commit(commit)?.display().to_string();
+    test("upgrade", &["--ignored", UPGRADE_TEST], &[("REMEX_PREVIOUS", &program)])
+}
+
+/// Builds `remex` of a commit without optimization, and returns the path of the program.
+///
+/// # Errors
+/// Fails if the commit does not exist or cannot be built.
+pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
+    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    let target = root().join(target).join("earlier");
+    fs::create_dir_all(&target)?;
+    let source = tempfile::tempdir()?;
+    let [archive, manifest, folder] = ["source.tar", "Cargo.toml", "."]
+        .map(|name| source.path().join(name).display().to_string());
+    run("git", &["archive", "--output", &archive, commit], &[])?;
+    // With the times of the commit, cargo would take the build of another commit as up to date.
+    run("tar", &["-xmf", &archive, "-C", &folder], &[])?;
+    let build = ["build", "--locked", "--package", "remex-cli", "--manifest-path", &manifest];
+    let built = target.display().to_string();
+    let variables = [("CARGO_TARGET_DIR", built.as_str()), ("CARGO_PROFILE_DEV_OPT_LEVEL", "0")];
+    cargo("earlier program", &build, &variables)?;
+    Ok(target.join("debug").join("remex"))
+}
+
+/// Runs `cargo test` with arguments for the test executables. Selecting single packages would
+/// change the features of dependencies, and build them again.
+fn test(heading: &str, arguments: &[&str], variables: &[(&str, &str)]) -> anyhow::Result<()> {
+    let test = ["test", "--workspace", "--locked", "--tests", "--no-fail-fast", "--quiet", "--"];
+    cargo(heading, &[&test, arguments].concat(), variables)
+}
+
+/// Names of tests, and environment variables with their values.
+type TestArguments<'a> = (Vec<&'a str>, Vec<(&'static str, &'a str)>);
+
+/// Separates names of tests from options. Each option sets an environment variable of the tests.
+fn parse_options<'a>(
+    arguments: &[&'a str],
+    options: &[(&str, &'static str)],
+) -> anyhow::Result<TestArguments<'a>> {
+    let (mut filter, mut variables) = (Vec::new(), Vec::new());
+    let mut rest = arguments.iter();
+    while let Some(argument) = rest.next() {
+        if !argument.starts_with('-') {
+            filter.push(*argument);
+            continue;
+        }
+        let option = options.iter().find(|(option, _)| option == argument);
+        let Some((_, variable)) = option else { bail!("unknown option {argument}") };
+        let value = rest.next().with_context(|| format!("{argument} needs a value"))?;
+        variables.push((*variable, *value));
+    }
+    Ok((filter, variables))
+}

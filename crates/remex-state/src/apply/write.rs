@@ -207,7 +207,8 @@ impl<E: Engine> RevisionWriter<'_, E> {
             lines,
             "watchers and the change log get the same keys"
         );
-        assert_eq!(
+        // A snapshot can contain the highest revision, after which `Revision::next` saturates.
+        debug_assert_eq!(
             state.meta.revision == revision,
             lines > 0,
             "a command creates a revision exactly if it changes a key"

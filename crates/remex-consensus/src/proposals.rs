@@ -246,6 +246,15 @@ mod tests {
     }
 
     #[test]
+    fn proposal_that_a_faulty_leader_commits_in_a_later_term_is_not_sent_again() {
+        let mut proposals = with(&[1, 2]);
+        let (_, forwarded) = forward(&mut proposals, 4, 0);
+        proposals.start_term(Term(5));
+        proposals.resolve(forwarded[0].id);
+        assert_eq!(sequences(&proposals.take_for_append(Term(5), usize::MAX)), [2]);
+    }
+
+    #[test]
     fn proposals_of_the_new_leader_do_not_wait_again() {
         let mut proposals = with(&[1]);
         proposals.take_for_forward(Term(5), 0, usize::MAX);

@@ -8,6 +8,23 @@ const THREADS: usize = 2;
 /// Number of seeds in which the simulator must find a known bug.
 const SEEDS_MAX: u64 = 1_000;
 
+/// Seeds that reveal the bugs that few seeds reveal. They only shorten the search: if a change of the simulator outdates
+/// one, `cargo sim --plant NAME --seeds 1000` prints another.
+const REVEALING_SEEDS: &[(&str, u64)] = &[
+    ("read-without-quorum", 24),
+    ("old-disk-admitted", 74),
+    ("removed-not-told", 22),
+    ("sessions-left-out", 42),
+    ("snapshot-fills-disk", 39),
+    ("unused-snapshot-kept", 106),
+    ("engine-removed-too-early", 27),
+    ("false-ack-believed", 51),
+    ("lagging-forgotten", 112),
+    ("snapshot-outrun", 43),
+    ("full-leader-stays", 64),
+    ("leases-use-wall-clock", 26),
+];
+
 fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
     Campaign { seeds: first..first + seeds, threads: THREADS, bug, keep_going: false }
         .run(|_, _| {})
@@ -56,7 +73,11 @@ fn trace_output_does_not_change_run() {
 
 #[test]
 fn every_planted_bug_is_found() {
-    let is_missed = |bug: &PlantedBug| run_seeds(0, SEEDS_MAX, Some(*bug)).failed.is_none();
+    let is_missed = |bug: &PlantedBug| {
+        let known = REVEALING_SEEDS.iter().filter(|(name, _)| *name == bug.to_string());
+        let mut searches = known.map(|&(_, seed)| (seed, 1)).chain([(0, SEEDS_MAX)]);
+        searches.all(|(first, seeds)| run_seeds(first, seeds, Some(*bug)).failed.is_none())
+    };
     let missed: Vec<_> = PlantedBug::all().filter(is_missed).collect();
     assert_eq!(missed, [], "these bugs were not found in {SEEDS_MAX} seeds");
 }

@@ -8,7 +8,7 @@ use remex_testkit::cluster::ports::free_address;
 
 use crate::dialects::across::AllDialects;
 use crate::dialects::dialect_node::DialectNode;
-use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
+use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, own_ip, send, send_with};
 
 const SET: &str = "/tailfeather/key-val/set?key=k&val=1";
 const READ: &str = "/tailfeather/key-val/read?key=k";

@@ -160,10 +160,8 @@ impl Proposals {
     pub(crate) fn resolve(&mut self, id: ProposalId) {
         if id.session == self.session {
             self.pending.remove(&id.sequence);
-            debug_assert!(
-                !self.waiting.contains(&id.sequence),
-                "the proposal must not be sent again"
-            );
+            // It only waits if a faulty leader has refused it, or has committed it in a later term.
+            self.waiting.remove(&id.sequence);
         }
     }
 

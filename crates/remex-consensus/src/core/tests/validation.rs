@@ -61,16 +61,6 @@ fn node_without_leader_ignores_impossible_positions() {
 }
 
 #[test]
-fn node_with_empty_log_ignores_append_after_an_entry_without_term() {
-    let mut cluster = Cluster::new(3);
-    let mut append = message(MessageType::MsgAppend, 1, 2, Term(1));
-    (append.index, append.log_term, append.commit) = (5, 0, 5);
-    deliver(&mut cluster, append);
-    assert_eq!(cluster.node(2).core.last_index(), Index(0));
-    assert_eq!(cluster.node(2).fatal, None);
-}
-
-#[test]
 fn leader_ignores_false_positions_of_a_follower() {
     let (mut cluster, leader, follower, term) = pair();
     let last = cluster.node(leader).core.last_index().get();

@@ -1,5 +1,6 @@
 //! [`Call`]: the service, the caller and the deadline of a request.
 
+use std::fmt::Debug;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -16,6 +17,15 @@ use crate::deadline::{Deadline, now, within};
 /// Maximum time for a range delete. Deleting a million keys takes less than a minute.
 const RANGE_DELETE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
+/// Decides whether a request may write. The result can change while the request waits.
+pub trait WriteCheck: Debug + Send + Sync {
+    /// Checks that a write is allowed now.
+    ///
+    /// # Errors
+    /// Returns the refusal for the client.
+    fn check(&self) -> Result<(), Error>;
+}
+
 /// The access of one request to the store: the service, the caller and the deadline.
 ///
 /// A call owns its parts, so it can move into a task or into the body of a stream. A step that follows a wait
@@ -30,7 +40,7 @@ pub struct Call {
     address: Option<SocketAddr>,
     request_id: Bytes,
     is_follow_up: bool,
-    write_refusal: Option<Arc<Error>>,
+    write_check: Option<Arc<dyn WriteCheck>>,
 }
 
 impl Call {
@@ -43,7 +53,7 @@ impl Call {
             address: None,
             request_id: Bytes::new(),
             is_follow_up: false,
-            write_refusal: None,
+            write_check: None,
         }
     }
 
@@ -73,10 +83,10 @@ impl Call {
         Self { is_follow_up, ..self }
     }
 
-    /// Returns a call whose writes fail with `refusal`, for a request that must change nothing.
+    /// Returns a call that runs `check` before each write.
     #[must_use]
-    pub fn read_only(self, refusal: Arc<Error>) -> Self {
-        Self { write_refusal: Some(refusal), ..self }
+    pub fn with_write_check(self, check: Arc<dyn WriteCheck>) -> Self {
+        Self { write_check: Some(check), ..self }
     }
 
     /// Returns the call for the steps after a wait: each has the full timeout, and the client's deadline no longer
@@ -126,9 +136,9 @@ impl Call {
     /// Checks that the request may change something. The writes of a call do this themselves.
     ///
     /// # Errors
-    /// Returns the refusal of [`Call::read_only`].
+    /// Returns the refusal of [`Call::with_write_check`].
     pub fn check_writable(&self) -> Result<(), Error> {
-        self.write_refusal.as_deref().map_or(Ok(()), |refusal| Err(refusal.clone()))
+        self.write_check.as_deref().map_or(Ok(()), WriteCheck::check)
     }
 
     /// Reads one key.
@@ -280,6 +290,8 @@ fn late_range_delete(limit: Duration) -> Error {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::OnceLock;
+
     use remex_model::{Effect, KeyRange, Retry};
 
     use super::*;
@@ -325,12 +337,20 @@ mod tests {
         }
     }
 
+    impl WriteCheck for OnceLock<Error> {
+        fn check(&self) -> Result<(), Error> {
+            self.get().cloned().map_or(Ok(()), Err)
+        }
+    }
+
     #[tokio::test]
-    async fn read_only_call_writes_nothing() {
-        let ((fake, call), refusal) = (Fake::new(), Error::new(ErrorCode::Denied, "read only"));
-        let call = call.read_only(Arc::new(refusal.clone())).restarted();
+    async fn refusal_that_begins_during_a_call_stops_its_writes() {
+        let ((fake, call), refusal) = (Fake::new(), Arc::new(OnceLock::new()));
+        let call = call.with_write_check(refusal.clone()).restarted();
+        assert_eq!(call.check_writable(), Ok(()));
+        let refusal = refusal.get_or_init(|| Error::new(ErrorCode::Denied, "read only"));
         let put = Write::Put { key: "a".into(), value: "1".into(), lease: 0 };
-        assert_eq!(call.write_all(vec![put]).await, Err(refusal));
+        assert_eq!(call.write_all(vec![put]).await, Err(refusal.clone()));
         assert!(fake.state().keys.is_empty());
     }
 }

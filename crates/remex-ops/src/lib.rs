@@ -17,5 +17,5 @@ mod fake;
 pub mod lease;
 pub mod lock;
 
-pub use call::Call;
+pub use call::{Call, WriteCheck};
 pub use deadline::within;

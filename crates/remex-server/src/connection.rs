@@ -33,6 +33,9 @@ use crate::transport::request_lines::RequestLines;
 /// Maximum size of a request head. The longest allowed key, fully percent-encoded, has 48 KiB.
 const HEAD_BYTES_MAX: usize = 128 * 1024;
 
+// HTTP/1.1 has one limit for the buffers of both directions.
+const _: () = assert!(HEAD_BYTES_MAX == WRITE_BYTES_MAX);
+
 /// Number of bytes that [`NonHttpProtocol::matches`] gets at most.
 const FIRST_BYTES: usize = 32;
 

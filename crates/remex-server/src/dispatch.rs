@@ -108,7 +108,7 @@ impl Dispatch {
     }
 
     fn conventions(&self, protocol: usize) -> &dyn Conventions {
-        self.protocols.get(protocol).protocol.conventions()
+        self.protocols.get(protocol).conventions()
     }
 
     /// Reserves memory for the head of an HTTP/2 request. A health check must not fail because of other clients.
@@ -198,7 +198,7 @@ impl Dispatch {
         connection: &Arc<Activity>,
     ) -> Handler {
         if plan.class.has_fast_path {
-            return self.protocols.get(plan.protocol).protocol.fast_path(head, body, call);
+            return self.protocols.get(plan.protocol).fast_path(head, body, call);
         }
         head.extensions.insert(Arc::clone(connection));
         head.extensions.insert(call);

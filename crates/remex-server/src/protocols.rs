@@ -4,22 +4,14 @@ use std::sync::Arc;
 
 use axum::Router;
 use http::request::Parts;
-use remex_model::{Error, ErrorCode, Limits};
+use remex_model::Limits;
 
 use crate::class::Class;
 use crate::protocol::{Conventions, Protocol};
 
 /// The protocols of one listener. A request belongs to the first protocol that classifies it.
 #[derive(Clone, Debug)]
-pub struct Protocols(Vec<Mounted>);
-
-/// A protocol of a listener.
-#[derive(Clone, Debug)]
-pub(crate) struct Mounted {
-    pub(crate) protocol: Arc<dyn Protocol>,
-    /// The error for a write in a GET request. It is created once, because every GET request refers to it.
-    pub(crate) write_refusal: Arc<Error>,
-}
+pub struct Protocols(Vec<Arc<dyn Protocol>>);
 
 impl Protocols {
     /// Begins with the default protocol, whose conventions also apply to the requests that no protocol classifies.
@@ -30,13 +22,7 @@ impl Protocols {
     /// Adds a protocol. Its routes must differ from those of the others, and only one of them may have a fallback.
     #[must_use]
     pub fn and(mut self, protocol: Arc<dyn Protocol>) -> Self {
-        let name = protocol.name();
-        let refusal =
-            Error::new(ErrorCode::Denied, "GET requests cannot write while users are enabled")
-                .hint(format!(
-                    "start the node with REMEX_ALLOW_GET_WRITES={name} in the environment"
-                ));
-        self.0.push(Mounted { protocol, write_refusal: Arc::new(refusal) });
+        self.0.push(protocol);
         self
     }
 
@@ -49,12 +35,12 @@ impl Protocols {
     }
 
     /// Returns the protocol at a position from [`Self::classify`].
-    pub(crate) fn get(&self, position: usize) -> &Mounted {
-        &self.0[position]
+    pub(crate) fn get(&self, position: usize) -> &dyn Protocol {
+        &*self.0[position]
     }
 
     pub(crate) fn default_conventions(&self) -> &dyn Conventions {
-        self.get(0).protocol.conventions()
+        self.get(0).conventions()
     }
 
     /// Returns the routes of all protocols.
@@ -68,6 +54,6 @@ impl Protocols {
     }
 
     fn iter(&self) -> impl Iterator<Item = &dyn Protocol> {
-        self.0.iter().map(|mounted| &*mounted.protocol)
+        self.0.iter().map(Arc::as_ref)
     }
 }

@@ -32,11 +32,11 @@ async fn respond(
     let (server, protocols) = &*state;
     let (mut head, body) = request.into_parts();
     let (position, class) = protocols.classify(&head, &server.service.limits());
-    let mounted = protocols.get(position);
-    let conventions = mounted.protocol.conventions();
+    let protocol = protocols.get(position);
+    let conventions = protocol.conventions();
     let exchange = Exchange::new(server, Arrival::now(class.label, &head.method), &head);
     let client = Client { over_loopback: true, ..Client::default() };
-    let response = match exchange.check(server, mounted, &client, &head, class.is_public) {
+    let response = match exchange.check(server, protocol, &client, &head, class.is_public) {
         Ok(CheckedRequest { call, needs_user }) => {
             if needs_user && let Err(error) = server.authorize(&call, Need::User).await {
                 discard_refused(&head, body, call.deadline()).await;

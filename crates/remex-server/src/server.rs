@@ -22,7 +22,7 @@ use crate::transport::tls::ServerTls;
 #[derive(Debug)]
 pub struct Server {
     pub(crate) service: Arc<dyn Service>,
-    admin: Arc<dyn Admin>,
+    pub(crate) admin: Arc<dyn Admin>,
     tls: Option<ServerTls>,
     pub(crate) options: Options,
     pub(crate) traffic: Traffic,
@@ -32,6 +32,10 @@ pub struct Server {
     pub(crate) node_headers: NodeHeaders,
     is_draining: AtomicBool,
     drain: Notify,
+}
+
+pub(crate) fn has_users(admin: &dyn Admin) -> bool {
+    admin.users().is_some_and(|users| users.is_enabled())
 }
 
 impl Server {
@@ -92,7 +96,7 @@ impl Server {
 
     /// Returns whether requests need credentials.
     pub(crate) fn has_users(&self) -> bool {
-        self.admin.users().is_some_and(|users| users.is_enabled())
+        has_users(&*self.admin)
     }
 
     /// Opens a stream: a response without an idle timeout. `request` are the extensions of the request. Use a

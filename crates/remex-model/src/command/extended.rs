@@ -106,7 +106,9 @@ impl From<Command> for ExtendedCommand {
             let Write::Set { setting, prefix, value } = write else { return None };
             Some(SettingChange::new(setting.id(), prefix.clone(), *value))
         };
-        let Some(settings) = command.writes.iter().map(change).collect() else {
+        let settings: Option<Vec<_>> = command.writes.iter().map(change).collect();
+        // The step of a range delete has its own outcome, whatever its writes are.
+        let Some(settings) = settings.filter(|_| command.delete_step.is_none()) else {
             return Self { command, settings: Vec::new() };
         };
         command.writes.clear();
@@ -155,6 +157,15 @@ mod tests {
         command.writes.push(Write::Delete { key: "a".into() });
         let decoded = ExtendedCommand::decode(&command.to_bytes()).unwrap();
         assert_eq!(decoded.into_parts(), (command, Vec::new()));
+    }
+
+    #[test]
+    fn step_of_range_delete_stays_whole() {
+        let mut command = change(SettingId::HISTORY_AGE).to_released().unwrap();
+        let range = crate::KeyRange::prefix("a");
+        command.delete_step =
+            Some(crate::DeleteStep { range, through: crate::Revision(1), is_last: true });
+        assert_eq!(ExtendedCommand::from(command.clone()).into_parts(), (command, Vec::new()));
     }
 
     #[test]

@@ -217,7 +217,7 @@ impl Attempt {
     async fn remove(&self) {
         let end = now() + REMOVE_MAX;
         while let Err(error) = self.try_remove().await {
-            if now() >= end {
+            if error.code == ErrorCode::Draining || now() >= end {
                 let code = error.code.as_str();
                 tracing::info!(
                     code,

@@ -7,16 +7,15 @@ use http::header::CONTENT_LENGTH;
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use http_body::Body;
-use remex_model::{Error, ErrorCode};
-use remex_ops::Call;
+use remex_model::{Admin, Error, ErrorCode};
+use remex_ops::{Call, WriteCheck};
 
 use super::access::{check_access, check_browser_host};
 use super::credentials::Client;
 use crate::log_target::RESPONSE;
-use crate::protocol::Conventions;
-use crate::protocols::Mounted;
+use crate::protocol::{Conventions, Protocol};
 use crate::request_id::{REQUEST_ID, RequestId};
-use crate::server::Server;
+use crate::server::{Server, has_users};
 use crate::traffic::Arrival;
 
 /// The properties of a request that its response needs.
@@ -35,6 +34,24 @@ pub(crate) struct CheckedRequest {
     pub(crate) needs_user: bool,
 }
 
+/// Refuses the writes of a GET request while users are enabled. A request can wait until after they were enabled.
+#[derive(Debug)]
+struct GetWrites {
+    admin: Arc<dyn Admin>,
+    protocol: &'static str,
+}
+
+impl WriteCheck for GetWrites {
+    fn check(&self) -> Result<(), Error> {
+        if !has_users(&*self.admin) {
+            return Ok(());
+        }
+        let name = self.protocol;
+        Err(Error::new(ErrorCode::Denied, "GET requests cannot write while users are enabled")
+            .hint(format!("start the node with REMEX_ALLOW_GET_WRITES={name} in the environment")))
+    }
+}
+
 impl Exchange {
     pub(crate) fn new(server: &Server, arrival: Arrival, head: &Parts) -> Self {
         let request_id = server.request_ids.of(&head.headers);
@@ -45,7 +62,7 @@ impl Exchange {
     pub(crate) fn check(
         &self,
         server: &Server,
-        Mounted { protocol, write_refusal }: &Mounted,
+        protocol: &dyn Protocol,
         client: &Client,
         head: &Parts,
         is_public: bool,
@@ -62,11 +79,9 @@ impl Exchange {
             .call(client.caller(conventions.token(&head.headers), &head.headers))
             .with_client(client.address, self.request_id.to_bytes())
             .with_arrival(arrival, timeout.and_then(|timeout| arrival.checked_add(timeout)));
-        if has_users
-            && head.method.is_safe()
-            && !server.options.allow_get_writes.contains(&protocol.name())
-        {
-            call = call.read_only(Arc::clone(write_refusal));
+        if head.method.is_safe() && !server.options.allow_get_writes.contains(&protocol.name()) {
+            let check = GetWrites { admin: Arc::clone(&server.admin), protocol: protocol.name() };
+            call = call.with_write_check(Arc::new(check));
         }
         Ok(CheckedRequest { call, needs_user: has_users && !is_public })
     }

@@ -4,6 +4,9 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::terminal::exit::{Exit, Failure};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands";
+
 /// Runs a command until it returns or the user presses Ctrl-C.
 pub(crate) fn interruptible(
     work: impl Future<Output = Result<(), Failure>>,
@@ -37,6 +40,6 @@ pub(crate) fn raise_open_files_limit() {
     use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
     let maximum = getrlimit(Resource::Nofile).maximum;
     if let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum }) {
-        tracing::debug!(%error, "cannot raise the limit for open files");
+        tracing::debug!(target: LOG_TARGET, %error, "cannot raise the limit for open files");
     }
 }

@@ -14,6 +14,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::terminal::{output, shell};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::announce";
+
 /// After this time, a node that does not serve yet prints what it waits for.
 const START_MAX: Duration = Duration::from_secs(1);
 /// Interval of checks whether the node serves requests, until [`START_MAX`].
@@ -126,6 +129,7 @@ pub(super) fn client_url(address: SocketAddr) -> String {
     if address.ip().is_unspecified() {
         let port = address.port();
         tracing::warn!(
+            target: LOG_TARGET,
             "this node does not know a URL for clients on other machines; add --advertise \
              http://HOST:{port}"
         );

@@ -15,6 +15,9 @@ use tokio::task::{JoinSet, spawn_blocking};
 
 use crate::terminal::exit::Failure;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::audit_file";
+
 /// Size at which the file is renamed to `FILE.1`.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 const PAUSE: Duration = Duration::from_millis(200);
@@ -39,7 +42,10 @@ pub(super) fn start(path: Option<&Path>, admin: Arc<dyn Admin>) -> Result<JoinSe
 async fn write_forever(path: Arc<Path>, admin: Arc<dyn Admin>) {
     loop {
         if let Err(error) = write_cluster(&path, &*admin).await {
-            tracing::warn!(file = %path.display(), %error, "cannot write the audit file, still retrying");
+            tracing::warn!(
+                target: LOG_TARGET,
+                file = %path.display(), %error, "cannot write the audit file, still retrying"
+            );
             tokio::time::sleep(RETRY_PAUSE).await;
         }
         tokio::time::sleep(PAUSE).await;

@@ -9,6 +9,9 @@ use tokio::time::sleep;
 
 use crate::session::peer_address;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::join";
+
 /// Time limit of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 /// Pause before the nodes are contacted again.
@@ -25,18 +28,22 @@ pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<
             match peer_address(&url.clone().with_optional_tls(tls.clone()), REQUEST_TIMEOUT).await {
                 Ok(peer) => config.join.push(peer),
                 Err(failure) => {
-                    tracing::info!(node = %url, error = failure.message, "node in the --join list does not respond")
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        node = %url, error = failure.message, "node in the --join list does not respond"
+                    )
                 }
             }
         }
         if is_member || !config.join.is_empty() {
             break;
         }
-        tracing::info!("no node in the --join list responds, still retrying");
+        tracing::info!(target: LOG_TARGET, "no node in the --join list responds, still retrying");
         sleep(RETRY_PAUSE).await;
     }
     if let Some((address, peer)) = unreachable_for(config) {
         tracing::warn!(
+            target: LOG_TARGET,
             %address, %peer,
             "nodes on other machines cannot connect to the address of this node; add --peer-listen \
              or --peer-advertise with a reachable address"

@@ -14,6 +14,9 @@ use sd_notify::NotifyState;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::notify";
+
 /// Interval of the status messages to the service manager.
 const STATUS_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -59,7 +62,7 @@ async fn send_updates(admin: Arc<dyn Admin>, mut sent: String) {
 
 fn send(states: &[NotifyState<'_>]) {
     if let Err(error) = sd_notify::notify(states) {
-        tracing::warn!(%error, "cannot send the state of this node to systemd");
+        tracing::warn!(target: LOG_TARGET, %error, "cannot send the state of this node to systemd");
     }
 }
 

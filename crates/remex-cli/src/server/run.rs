@@ -28,6 +28,9 @@ use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::serve";
+
 /// Time limit for requests in progress after a request to stop: the default limit of a request.
 const DRAIN_MAX_MS: u64 = 5_000;
 /// Time limit of the whole shutdown.
@@ -84,11 +87,11 @@ fn run_server(
     for line in &options.notes {
         match format {
             LogFormat::Text => output::note(line),
-            LogFormat::Json => tracing::info!("{line}"),
+            LogFormat::Json => tracing::info!(target: LOG_TARGET, "{line}"),
         }
     }
     for warning in layers.unknown_variables() {
-        tracing::warn!("{warning}");
+        tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     foreign_files::check(&server.node.data_dir, &layers.files())
         .map_err(|failure| logged(failure, format))?;
@@ -120,7 +123,7 @@ fn logged(failure: Failure, format: LogFormat) -> Failure {
         return failure;
     }
     if !failure.message.is_empty() {
-        tracing::error!(exit_code = failure.exit.code(), "{}", failure.message);
+        tracing::error!(target: LOG_TARGET, exit_code = failure.exit.code(), "{}", failure.message);
     }
     Failure::silent(failure.exit)
 }
@@ -166,7 +169,7 @@ async fn serve(
         ended = &mut http => return Err(not_served(ended.map_err(io::Error::other).flatten())),
         Err(failure) = background => Err(failure),
     };
-    tracing::info!("stopping the node");
+    tracing::info!(target: LOG_TARGET, "stopping the node");
     announcing.abort_all();
     notifier.stopping();
     node.drain();
@@ -174,7 +177,7 @@ async fn serve(
     tokio::select! {
         stopped = timeout(STOP_MAX, finish(node, http)) => match stopped {
             Ok(stopped) => {
-                tracing::info!("stopped the node");
+                tracing::info!(target: LOG_TARGET, "stopped the node");
                 stopped.map_err(failed).and(ended)
             }
             Err(_) => Err(Failure::new(Exit::Failure, "the node did not stop in time")
@@ -210,7 +213,7 @@ fn not_served(ended: io::Result<()>) -> Failure {
 /// Waits for the requests in progress, and shuts the node down.
 async fn finish(node: Node, http: JoinHandle<io::Result<()>>) -> Result<(), Fatal> {
     if let Err(error) = http.await.map_err(io::Error::other).flatten() {
-        tracing::warn!(%error, "the HTTP server stopped with an error");
+        tracing::warn!(target: LOG_TARGET, %error, "the HTTP server stopped with an error");
     }
     node.shutdown().await
 }

@@ -14,6 +14,9 @@ use super::settings::{Certificates, JOIN_TOKEN_VARIABLE, Server, TokenSource};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::secure";
+
 /// Pause between two requests for a certificate.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -73,8 +76,12 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
     let quoted = shell::quoted(&directory.display().to_string());
     let command = format!("remex cert issue {quoted} --node {name}={hosts}");
     match Authority::open(directory).and_then(|ca| ca.issue(directory, &subject, VALIDITY)) {
-        Ok(_) => tracing::info!(%file, %hosts, "issued a certificate for this node"),
+        Ok(_) => tracing::info!(
+            target: LOG_TARGET,
+            %file, %hosts, "issued a certificate for this node"
+        ),
         Err(_) if exists => tracing::warn!(
+            target: LOG_TARGET,
             %file,
             "certificate lacks an address of this node, so clients may refuse it; on the machine with ca.key, run: {command}"
         ),
@@ -131,14 +138,20 @@ async fn enroll(
     while !token.has_expired() {
         for (address, logged) in config.join.iter().zip(&mut logged) {
             let Err(error) = remex::enroll(address, &token, subject, files).await else {
-                tracing::info!(file = %files.cert.display(), "received the certificate of this node");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    file = %files.cert.display(), "received the certificate of this node"
+                );
                 return Ok(());
             };
             let message = format!("cannot get a certificate from {address}: {}", error.detail);
             match error.code {
                 ErrorCode::NotReady if *logged == message => {}
                 ErrorCode::NotReady => {
-                    tracing::info!(%address, reason = %error.detail, "cannot get a certificate yet, still retrying");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        %address, reason = %error.detail, "cannot get a certificate yet, still retrying"
+                    );
                     *logged = message;
                 }
                 ErrorCode::Internal => return Err(Failure::new(Exit::Failure, message)),
@@ -158,6 +171,7 @@ pub(super) fn warn_if_open(server: &Server, config: &Config) {
     let Security { tls, peer_secret, transition } = &config.security;
     if *transition {
         tracing::warn!(
+            target: LOG_TARGET,
             "this node still accepts unprotected connections; once all nodes and clients have changed, \
              restart it without --security-transition"
         );
@@ -171,6 +185,7 @@ pub(super) fn warn_if_open(server: &Server, config: &Config) {
         |address: &SocketAddr| tls.is_none() && !address.ip().to_canonical().is_loopback();
     if let Some(address) = addresses.find(is_open) {
         tracing::warn!(
+            target: LOG_TARGET,
             %address,
             "other machines can reach this node without TLS, so they may read and change its data; run \
              `remex cert init`, and start the node with --tls remex-tls"

@@ -17,6 +17,9 @@ use crate::Call;
 use crate::deadline::now;
 use crate::lease::Renewal;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex_http::native::lock::acquire";
+
 /// Time in which a node tries to remove the key of a client that no longer waits.
 const REMOVE_MAX: Duration = Duration::from_secs(60);
 
@@ -220,6 +223,7 @@ impl Attempt {
             if error.code == ErrorCode::Draining || now() >= end {
                 let code = error.code.as_str();
                 tracing::info!(
+                    target: LOG_TARGET,
                     code,
                     "could not remove the key of a client that no longer waits for a lock; the key \
                      remains until its lease ends"

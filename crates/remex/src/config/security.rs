@@ -5,6 +5,9 @@ use std::time::Duration;
 
 use remex_tls::{EXPIRY_WARNING_DAYS, NodeTls, PeerSecret, days_until};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::security";
+
 /// Interval in which a node reads its certificate files.
 const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -33,6 +36,7 @@ pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
             let files = tls.files();
             let file = if expiry.ca_s < expiry.node_s { &files.cacert } else { &files.cert };
             tracing::warn!(
+                target: LOG_TARGET,
                 file = %file.display(), days_left,
                 "certificate expires soon, and then connections to this node fail; to replace it, see: \
                  remex cert rotate --help"
@@ -46,7 +50,10 @@ pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
         };
         failed_reads = failed_reads.saturating_add(1);
         if failed_reads == FAILED_READS_MAX {
-            tracing::warn!(%reason, "cannot load the new certificates; the old ones stay in use");
+            tracing::warn!(
+                target: LOG_TARGET,
+                %reason, "cannot load the new certificates; the old ones stay in use"
+            );
         }
     }
 }

@@ -26,6 +26,9 @@ use crate::disk::folder_lock::FolderLock;
 use crate::disk::identity::Identity;
 use crate::disk::placement::{DataDirs, DataPart, ParentDirs, PriorUse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::directory";
+
 /// Name of the file that a node locks in its data directory.
 const LOCK: &str = "lock";
 
@@ -71,7 +74,10 @@ impl Directory {
     /// Releases the locks. The node must not write to the directory afterwards.
     pub(crate) fn unlock(&self) {
         if let Err(error) = self.data_dirs.unlock().and_then(|()| self.lock.release()) {
-            tracing::warn!(reason = %error, "cannot release the lock of the data directory; it stays locked until this process exits");
+            tracing::warn!(
+                target: LOG_TARGET,
+                reason = %error, "cannot release the lock of the data directory; it stays locked until this process exits"
+            );
         }
     }
 
@@ -140,6 +146,7 @@ impl Directory {
                 .and_then(|home| home.sync_all())
                 .map_err(at)?;
             tracing::info!(
+                target: LOG_TARGET,
                 folder = %quarantine_dir.display(),
                 "moved the old data of this node to a quarantine folder; delete this folder once \
                  the node works again"

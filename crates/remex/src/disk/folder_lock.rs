@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use rustix::io::Errno;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::folder_lock";
+
 /// [`File::try_lock`] for writing or [`File::try_lock_shared`] for reading.
 pub(crate) type TryLock = fn(&File) -> Result<(), TryLockError>;
 
@@ -30,6 +33,7 @@ impl FolderLock {
         match try_lock(&folder) {
             Err(TryLockError::Error(error)) if cannot_lock_folders(&error) => {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     file = %path.join(file_name).display(), %error,
                     "file system cannot lock directories; do not delete the lock file"
                 );

@@ -18,6 +18,9 @@ use remex_model::{Decoder, Encoder, Membership, NodeId};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{add_checksum, read_file, remove_file, verify_checksum};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::peer_marks";
+
 const MAGIC: &[u8; 8] = b"RMXMEMB1";
 
 /// Minimum interval between two writes of the file `members` if only log positions have changed.
@@ -101,7 +104,10 @@ impl PeerMarksFile {
             Ok(()) => *self = Self { known, at: Instant::now(), has_failed: false },
             Err(error) => {
                 if !std::mem::replace(&mut self.has_failed, true) {
-                    tracing::warn!(reason = %error, "cannot save the list of members, still retrying");
+                    tracing::warn!(
+                        target: LOG_TARGET,
+                        reason = %error, "cannot save the list of members, still retrying"
+                    );
                 }
             }
         }

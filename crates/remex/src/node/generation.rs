@@ -33,6 +33,9 @@ use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::unpoisoned::read;
 use crate::{Config, Fatal, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::generation";
+
 /// Interval at which the node checks whether the file `members` is outdated.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -304,7 +307,10 @@ async fn save_peer_marks(node_context: Arc<NodeContext>, cluster: Arc<Cluster>) 
             match saving.await {
                 Ok(after) => saved = after,
                 Err(error) => {
-                    tracing::error!(reason = %error, "cannot save the list of members; after a loss of data, this node may not find the other members");
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        reason = %error, "cannot save the list of members; after a loss of data, this node may not find the other members"
+                    );
                     return;
                 }
             }

@@ -30,6 +30,9 @@ use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
 use crate::{Config, Fatal, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::node";
+
 /// Longest time that a stopping leader waits until another node is the leader.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -97,7 +100,10 @@ impl Node {
         if is_single {
             check_ca_has_no_cluster(&node_context.config)?;
             let created = node_context.membership_service.create_single_node_cluster()?;
-            tracing::info!(cluster = %created.cluster, "created a cluster of one node");
+            tracing::info!(
+                target: LOG_TARGET,
+                cluster = %created.cluster, "created a cluster of one node"
+            );
         }
         let started = match node_context.membership_service.joined_cluster() {
             Some(joined) => supervisor::open_first(&node_context, &slot, &joined)?,
@@ -179,6 +185,7 @@ impl Node {
                 if transferred.is_err() {
                     // If all nodes of a cluster stop at the same time, no node can take over leadership.
                     tracing::info!(
+                        target: LOG_TARGET,
                         "no other node became the leader in time; stopping without a transfer of \
                          leadership"
                     );
@@ -187,6 +194,7 @@ impl Node {
             let finished = tokio::time::timeout(FINISH_TIMEOUT, status.nothing_pending()).await;
             if finished.is_err() && node_context.requests.has_waiting_callers() {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     "stopping before all requests are complete; their clients get an error"
                 );
             }
@@ -251,6 +259,7 @@ fn unlock(node_context: &NodeContext, stopped: bool) {
         node_context.directory.unlock();
     } else {
         tracing::info!(
+            target: LOG_TARGET,
             "background disk work is still running; the data directory stays locked until that \
              work ends"
         );

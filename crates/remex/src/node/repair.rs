@@ -29,6 +29,9 @@ use crate::requests::context::NodeContext;
 use crate::shared::status::Stage;
 use crate::{Fatal, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::repair";
+
 /// Pause before each attempt to repair the data of this node. During the first pause, the other members
 /// notice that this node is disconnected.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -69,6 +72,7 @@ fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, Op
     node_context.status.set_stage(Stage::Repairing);
     node_context.measurements.repairs(damage.part).add();
     tracing::error!(
+        target: LOG_TARGET,
         cause = damage.part.as_str(), damage = %damage,
         "data of this node is damaged; repairing the data from the other members"
     );
@@ -85,6 +89,7 @@ fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, Op
     })?;
     if damage.part == Damaged::Engine && step == Step::Rejoin {
         tracing::error!(
+            target: LOG_TARGET,
             "data and Raft log of this node are both damaged; the node will rejoin the cluster under a new \
              node id"
         );
@@ -109,24 +114,28 @@ async fn fetch_engine(
         for address in &addresses {
             let target = (directory, snapshot_dir);
             let security = &membership_service.security;
-            let error = match snapshots::fetch(
-                security, address, None, &handshake, at_least, target,
-            )
-            .await
-            {
-                Ok(index) => {
-                    tracing::info!(%address, %index, "fetched a copy of the data from another member");
-                    // The damaged engine is deleted, because the next recovery could take it for newer than
-                    // the snapshot.
-                    return directory.remove_engine().map(|()| step.next());
-                }
-                Err(error) => error,
-            };
+            let error =
+                match snapshots::fetch(security, address, None, &handshake, at_least, target).await
+                {
+                    Ok(index) => {
+                        tracing::info!(
+                            target: LOG_TARGET,
+                            %address, %index, "fetched a copy of the data from another member"
+                        );
+                        // The damaged engine is deleted, because the next recovery could take it for newer than
+                        // the snapshot.
+                        return directory.remove_engine().map(|()| step.next());
+                    }
+                    Err(error) => error,
+                };
             let refusal = error.get_ref().and_then(|error| error.downcast_ref::<Refusal>());
             match refusal.map(|refusal| refusal.code) {
                 Some(RefusalCode::Removed) => return Ok(Step::Leave(error.to_string())),
                 Some(RefusalCode::RolledBack(mark)) if mark.is_reachable_from(position) => {
-                    tracing::error!(reason = %error, "Raft log of this node has lost entries; the node will rejoin the cluster under a new node id");
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        reason = %error, "Raft log of this node has lost entries; the node will rejoin the cluster under a new node id"
+                    );
                     return Ok(Step::Rejoin);
                 }
                 _ => log_if_new(&mut logged, &format!("{address}: {error}")),
@@ -177,7 +186,10 @@ async fn rejoin(node_context: &NodeContext, step: &Step) -> Result<Step, OpenErr
 /// Logs why the node cannot repair its data yet, if the reason has changed.
 fn log_if_new(before: &mut String, text: &str) {
     if text != before {
-        tracing::warn!(reason = %text, "cannot repair the data of this node yet, still retrying");
+        tracing::warn!(
+            target: LOG_TARGET,
+            reason = %text, "cannot repair the data of this node yet, still retrying"
+        );
         text.clone_into(before);
     }
 }

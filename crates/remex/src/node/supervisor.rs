@@ -17,6 +17,9 @@ use crate::shared::status::Stage;
 use crate::unpoisoned::lock;
 use crate::{Fatal, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::supervisor";
+
 /// Pause before the next attempt to open the data on a full disk.
 const FULL_PAUSE: Duration = Duration::from_secs(1);
 
@@ -116,7 +119,10 @@ pub(crate) async fn run(
             Ok(started) => started,
             Err(fatal) => {
                 if let Fatal::Failed(reason) = &fatal {
-                    tracing::error!(%reason, "node has failed and serves no more requests");
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        %reason, "node has failed and serves no more requests"
+                    );
                 }
                 node_context.status.fail(fatal);
                 return;
@@ -148,6 +154,7 @@ fn leave(node_context: &NodeContext, reason: &str) -> Result<Step, Fatal> {
     reset.map_err(|error| Fatal::Failed(error.to_string()))?;
     node_context.status.set_stage(Stage::Waiting);
     tracing::info!(
+        target: LOG_TARGET,
         "this node was removed from its cluster; it waits for an invitation under a new node id"
     );
     Ok(Step::Join)
@@ -185,7 +192,10 @@ async fn open(
             Ok(Err(RecoveryFailure::Ended(ending))) => return Ok(Err(ending.into())),
             Ok(Err(RecoveryFailure::Error(OpenError::Full(reason)))) => {
                 if !std::mem::replace(&mut is_logged, true) {
-                    tracing::error!(%reason, "disk is full; the node starts once disk space is free");
+                    tracing::error!(
+                        target: LOG_TARGET,
+                        %reason, "disk is full; the node starts once disk space is free"
+                    );
                 }
                 tokio::time::sleep(FULL_PAUSE).await;
             }

@@ -18,6 +18,9 @@ use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::status::PublishedStatus;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::background";
+
 /// Pause between two steps while there is more to do.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -144,7 +147,10 @@ fn lower_priority(nice: i32) {
     if cfg!(target_os = "linux")
         && let Err(error) = rustix::process::setpriority_process(None, nice)
     {
-        tracing::debug!(reason = %error, "cannot lower the priority of a background thread");
+        tracing::debug!(
+            target: LOG_TARGET,
+            reason = %error, "cannot lower the priority of a background thread"
+        );
     }
 }
 
@@ -163,7 +169,10 @@ fn compact(
         Ok(false) => Ok(IDLE_PAUSE),
         // The disk is full. During the pause, other writes can use the disk space that compaction has freed.
         Err(error) if error.is_full() => {
-            tracing::debug!("compaction of the storage engine waits for free disk space");
+            tracing::debug!(
+                target: LOG_TARGET,
+                "compaction of the storage engine waits for free disk space"
+            );
             Ok(IDLE_PAUSE)
         }
         Err(error) => Err(Ending::of_state("compaction failed", &error.into())),
@@ -193,7 +202,10 @@ fn verify_checksums(engine: &LsmEngine, scrub: &mut Option<Scrub>) -> Result<Dur
                 ));
             }
             Some(Err(error)) => {
-                tracing::warn!(reason = %error, "cannot read a file of the storage engine to verify its checksum, still retrying");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    reason = %error, "cannot read a file of the storage engine to verify its checksum, still retrying"
+                );
                 break;
             }
             None => {

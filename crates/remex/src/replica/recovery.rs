@@ -21,6 +21,9 @@ use crate::disk::data_directory::Directory;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir, capacity};
 use crate::{Config, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::recovery";
+
 /// Minimum size of the write buffer, in bytes. Smaller buffers would create too many small tables in the
 /// engine.
 const BUFFER_BYTES_MIN: u64 = 1024 * 1024;
@@ -134,6 +137,7 @@ pub(crate) fn open(
         },
     )?;
     tracing::info!(
+        target: LOG_TARGET,
         applied = %state.applied(), last = log.last_index(), revision = %state.revision(),
         "loaded the data of this node from disk"
     );
@@ -174,17 +178,27 @@ fn log_recovery(recovery: &Recovery<NodeStorage>) {
     match &recovery.installation {
         Installation::None => {}
         Installation::Done(header) => {
-            tracing::info!(index = %header.index, revision = %header.revision, "installed a snapshot from another node");
+            tracing::info!(
+                target: LOG_TARGET,
+                index = %header.index, revision = %header.revision, "installed a snapshot from another node"
+            );
         }
         Installation::Superseded(index) => {
-            tracing::info!(%index, "deleted a snapshot from another node, because the data of this node is newer");
+            tracing::info!(
+                target: LOG_TARGET,
+                %index, "deleted a snapshot from another node, because the data of this node is newer"
+            );
         }
         Installation::Damaged(damage) => {
-            tracing::error!(%damage, "deleted a damaged snapshot from another node; this node fetches another snapshot if necessary");
+            tracing::error!(
+                target: LOG_TARGET,
+                %damage, "deleted a damaged snapshot from another node; this node fetches another snapshot if necessary"
+            );
         }
     }
     if let Some(tail) = &recovery.log_end.truncated_tail {
         tracing::warn!(
+            target: LOG_TARGET,
             file = %tail.file, offset = tail.offset, reason = %tail.reason,
             "truncated an incomplete last write of the log"
         );

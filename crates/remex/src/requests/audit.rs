@@ -16,6 +16,9 @@ use crate::requests::context::NodeContext;
 use crate::shared::rules::wall_ms;
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::node_audit";
+
 /// Longest time for which a record delays its action.
 const TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
@@ -48,6 +51,7 @@ impl NodeContext {
         let timeout = TIMEOUT.min(context.deadline.saturating_duration_since(Instant::now()) / 2);
         if !Box::pin(self.store_audit(command, timeout)).await {
             tracing::info!(
+                target: LOG_TARGET,
                 action,
                 detail,
                 user = user.map(tracing::field::display),

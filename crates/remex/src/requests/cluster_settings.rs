@@ -9,6 +9,9 @@ use crate::Config;
 use crate::requests::context::NodeContext;
 use crate::unpoisoned::read;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::cluster_settings";
+
 /// Interval at which the leader checks whether the settings have values.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -40,7 +43,10 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         if leads && (is_new || is_supported) {
             let command = Command { writes, ..Command::default() };
             if let Err(error) = requests.commit(&context, command).await {
-                tracing::debug!(%error, "cannot store the first settings of the cluster, still retrying");
+                tracing::debug!(
+                    target: LOG_TARGET,
+                    %error, "cannot store the first settings of the cluster, still retrying"
+                );
             }
         }
     }
@@ -72,6 +78,7 @@ fn warn_about_ignored_options(node_context: &NodeContext) {
         {
             let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());
             tracing::warn!(
+                target: LOG_TARGET,
                 option = %name, value, stored,
                 "ignored an option, because the cluster has stored another value; to change it, \
                  run: remex settings {name} VALUE"

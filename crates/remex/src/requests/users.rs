@@ -12,6 +12,9 @@ use tokio::sync::Semaphore;
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::node_users";
+
 const PASSWORD_BYTES: std::ops::RangeInclusive<usize> = 8..=1024;
 
 impl NodeContext {
@@ -142,6 +145,7 @@ impl Users for NodeContext {
                     .hint("on the machine of a node, run: remex auth recover --data-dir DIR -e URL_OF_THAT_NODE"));
             }
             tracing::warn!(
+                target: LOG_TARGET,
                 request_id = context.request_id,
                 "accepted a recovery file; creating a token for root"
             );

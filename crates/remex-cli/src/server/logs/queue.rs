@@ -11,6 +11,9 @@ use std::time::Duration;
 
 use tracing_subscriber::fmt::MakeWriter;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::log_queue";
+
 /// Maximum size of the lines that wait to be written.
 const QUEUE_BYTES_MAX: usize = 256 * 1024;
 
@@ -56,6 +59,7 @@ impl LogQueue {
             drop(output.write_all(&text));
             if dropped_lines > 0 {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     lines = dropped_lines,
                     "dropped log lines, because standard error was blocked"
                 );

@@ -39,6 +39,9 @@ use crate::disk::folder_lock::{FolderLock, TryLock};
 use crate::disk::random;
 use crate::{Config, OpenError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::data_dirs";
+
 /// The parts of a node's data that can have a separate parent directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum DataPart {
@@ -305,7 +308,10 @@ fn apply_moves(
                 create_durably(parent_dir).map_err(|error| at(parent_dir, error))?;
                 claim_dir(data_dir, &before, parent_dir)?;
             }
-            tracing::info!(part = part.folder(), from = %old.display(), to = %new.display(), "moved files of this node to another directory");
+            tracing::info!(
+                target: LOG_TARGET,
+                part = part.folder(), from = %old.display(), to = %new.display(), "moved files of this node to another directory"
+            );
             *from = to;
         }
     }

@@ -14,6 +14,9 @@ use super::{ChangedMember, PAUSE};
 use crate::membership::service::{MembershipService, NodeDescription};
 use crate::peers::protocol::client::{self, InviteError, RequestError};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes::add";
+
 /// Longest time to wait until a removed node has learned of its removal.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -104,13 +107,19 @@ impl MembershipService {
             // If a new node refuses to join, the leader removes it from the membership again. A node that has
             // replaced an old member stays in the membership.
             Err(InviteError::Denied(error)) if is_final(&error) && !replaces => {
-                tracing::warn!(member = %member.name, reason = %error, "node refused to join the cluster; removing the node from the membership");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    member = %member.name, reason = %error, "node refused to join the cluster; removing the node from the membership"
+                );
                 proposer.propose(vec![MemberChange::Remove(member.id)]).await?;
                 return Err(error.into());
             }
             Err(error) => {
                 let reason = error.to_string();
-                tracing::warn!(member = %member.name, %reason, "new member has not joined yet, still retrying to connect it to the cluster");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    member = %member.name, %reason, "new member has not joined yet, still retrying to connect it to the cluster"
+                );
             }
         }
         Ok((member, MemberRole::Learner))

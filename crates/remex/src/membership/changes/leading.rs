@@ -15,6 +15,9 @@ use crate::membership::service::{MembershipService, RunningReplica};
 use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
 use crate::shared::driver_inbox::Input;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes::leading";
+
 /// Longest time for one attempt to transfer leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -30,7 +33,10 @@ impl MembershipService {
         match request {
             LeaderRequest::ChangeMembership { action, force } => {
                 let (caller, request_id) = (&context.caller, context.request_id);
-                tracing::info!(?action, force, %caller, request_id, "changing the membership");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    ?action, force, %caller, request_id, "changing the membership"
+                );
                 let (member, role) =
                     self.change_membership(&Proposer { force, ..proposer }, action).await?;
                 Ok(PeerResponse::MembershipChanged { member, role })
@@ -129,7 +135,10 @@ async fn give_up_leadership(
     if id != local || !part.is_voter() || !others {
         return Ok(());
     }
-    tracing::info!("transferring leadership before this node is removed or demoted");
+    tracing::info!(
+        target: LOG_TARGET,
+        "transferring leadership before this node is removed or demoted"
+    );
     transfer_leadership(proposer, None).await?;
     Err(LeaderError::LeaderChanged { may_be_applied: false })
 }

@@ -11,6 +11,9 @@ use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
 use crate::config::timeouts::GONE;
 use crate::membership::service::{MembershipService, RunningReplica};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes::maintenance";
+
 /// Interval at which the leader checks all members.
 const PAUSE: Duration = Duration::from_secs(1);
 
@@ -33,12 +36,16 @@ impl MembershipService {
             if let Err(LeaderError::Error(error)) = done {
                 let text = error.to_string();
                 if text != reason {
-                    tracing::warn!(reason = %text, "cannot update or replace a member, still retrying");
+                    tracing::warn!(
+                        target: LOG_TARGET,
+                        reason = %text, "cannot update or replace a member, still retrying"
+                    );
                     reason = text;
                 }
             }
             if self.add_started_members(&replica, &mut logged_reasons).await.is_err() {
                 tracing::debug!(
+                    target: LOG_TARGET,
                     "stopped checking whether added nodes have started, because another node is \
                      the leader now"
                 );
@@ -68,6 +75,7 @@ impl MembershipService {
             let is_it = found.member.name == member.name && found.member.id != member.id;
             if is_it && found.is_without_data(cluster.id) {
                 tracing::warn!(
+                    target: LOG_TARGET,
                     member = %member.name, %address,
                     "member has lost its data; the node rejoins the cluster under a new node id"
                 );
@@ -90,7 +98,10 @@ async fn update_member(replica: &RunningReplica, member: Member) -> Result<(), L
     let name = member.name.clone();
     let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
     proposer.propose(vec![MemberChange::Update(member)]).await?;
-    tracing::info!(member = %name, "stored the new name or addresses of a member");
+    tracing::info!(
+        target: LOG_TARGET,
+        member = %name, "stored the new name or addresses of a member"
+    );
     Ok(())
 }
 

@@ -40,6 +40,9 @@ use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::{LeaderRequest, PeerRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes";
+
 /// While the cluster has no leader, a request to the leader is repeated after this pause.
 const PAUSE: Duration = Duration::from_millis(50);
 
@@ -174,7 +177,10 @@ impl MembershipService {
             Ok((_, PeerResponse::Error(error))) => Err(error.into()),
             Ok((_, answer)) => Ok(answer),
             Err(error) => {
-                tracing::debug!(reason = %error, "leader did not respond to a request for a membership change");
+                tracing::debug!(
+                    target: LOG_TARGET,
+                    reason = %error, "leader did not respond to a request for a membership change"
+                );
                 Err(LeaderError::LeaderChanged { may_be_applied: error.sent })
             }
         }

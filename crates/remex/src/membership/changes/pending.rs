@@ -21,6 +21,9 @@ use crate::membership::service::{
     MembershipService, NodeDescription, RunningReplica, internal_error, pending_member,
 };
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes::pending";
+
 /// For each member that was added before its node started: the last logged reason why the node could not
 /// join. The same reason is logged only once.
 pub(super) type LoggedReasons = BTreeMap<NodeId, String>;
@@ -38,7 +41,10 @@ pub(super) async fn add_pending_member(
         plan_pending_member(&proposer.replica.cluster.membership(), wanted)?;
     if let Some(change) = change {
         proposer.propose(vec![change]).await?;
-        tracing::info!(member = %member.name, %address, "added a member whose node has not started yet");
+        tracing::info!(
+            target: LOG_TARGET,
+            member = %member.name, %address, "added a member whose node has not started yet"
+        );
     }
     Ok((member, role(part)))
 }
@@ -120,7 +126,10 @@ impl MembershipService {
             let reason = match found {
                 Ok(found) => match self.add_started_member(replica, &member, found).await {
                     Ok(member) => {
-                        tracing::info!(member = %member.name, "node of a member that was added earlier has started now");
+                        tracing::info!(
+                            target: LOG_TARGET,
+                            member = %member.name, "node of a member that was added earlier has started now"
+                        );
                         continue;
                     }
                     Err(LeaderError::Error(error)) => error.to_string(),
@@ -132,6 +141,7 @@ impl MembershipService {
             if logged_reasons.get(&member.id) != Some(&reason) {
                 let (name, address) = (&member.name, &member.peer_address);
                 tracing::warn!(
+                    target: LOG_TARGET,
                     member = %name, %address, reason = %reason,
                     "node of a member that was added earlier has started, but cannot join yet; \
                      still retrying"

@@ -10,6 +10,9 @@ use crate::membership::service::MembershipService;
 use crate::peers::cluster::Cluster;
 use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_changes::version";
+
 impl MembershipService {
     /// Waits until the cluster version is at least `version`.
     ///
@@ -46,7 +49,10 @@ pub(super) async fn raise_version(
     if membership.version() < version {
         check_support(cluster, &membership, version)?;
         proposer.propose(vec![MemberChange::RaiseVersion(version)]).await?;
-        tracing::info!(%version, "raised the cluster version; older versions of Remex can no longer join");
+        tracing::info!(
+            target: LOG_TARGET,
+            %version, "raised the cluster version; older versions of Remex can no longer join"
+        );
     }
     Ok(())
 }

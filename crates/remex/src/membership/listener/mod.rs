@@ -33,6 +33,9 @@ use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::listener";
+
 /// Maximum number of connections without a complete handshake. A further connection closes the oldest one from the
 /// address that has the most, so that strangers cannot keep members out.
 const HANDSHAKES_MAX: usize = 64;
@@ -73,14 +76,23 @@ impl ListenerContext {
         match logged_refusals.get_mut(&reason) {
             Some((since, warned)) if !*warned && since.elapsed() >= START_MAX => {
                 *warned = true;
-                tracing::warn!(%address, %reason, "refused a connection from another node, which keeps retrying");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    %address, %reason, "refused a connection from another node, which keeps retrying"
+                );
             }
             None if !is_full && self.membership_service.running_replica().is_some() => {
-                tracing::info!(%address, %reason, "refused a connection from another node");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %address, %reason, "refused a connection from another node"
+                );
                 logged_refusals.insert(reason, (Instant::now(), false));
             }
             Some(_) | None => {
-                tracing::debug!(%address, %reason, "refused a connection from another node")
+                tracing::debug!(
+                    target: LOG_TARGET,
+                    %address, %reason, "refused a connection from another node"
+                )
             }
         }
     }
@@ -137,7 +149,10 @@ pub(crate) async fn run(
             Err(error) => {
                 // Accepting a connection usually fails because this process has too many open files. A later
                 // attempt succeeds after other connections have ended.
-                tracing::warn!(reason = %error, "cannot accept connections from other nodes, still retrying");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    reason = %error, "cannot accept connections from other nodes, still retrying"
+                );
                 tokio::time::sleep(Duration::from_millis(100)).await;
             }
         }
@@ -196,13 +211,19 @@ async fn handle_connection(
         Ok(Ok(Some((accepted, certificate)))) => tokio::select! {
             () = serve(accepted, address, &context) => {}
             () = Verified::distrusted(certificate) => {
-                tracing::info!(%address, "closed the connection of a node whose certificate is no longer trusted");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %address, "closed the connection of a node whose certificate is no longer trusted"
+                );
             }
         },
         Ok(Ok(None)) => {}
         // The other node closes the connection early if it finds an unexpected node at this address.
         Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-            tracing::debug!(%address, "another node closed its connection before it sent a request");
+            tracing::debug!(
+                target: LOG_TARGET,
+                %address, "another node closed its connection before it sent a request"
+            );
         }
         Ok(Err(error)) => context.log_refusal(address, error.to_string()),
         Err(_elapsed) => {
@@ -218,16 +239,25 @@ async fn serve(accepted: Accepted, address: SocketAddr, context: &ListenerContex
             let peer = connection.cluster.name(connection.peer.id);
             let silence_max = context.membership_service.timeouts.silence;
             let ended = receive_on_driver_thread(stream, connection, silence_max).await;
-            tracing::debug!(%peer, reason = %ended, "connection from a peer has ended");
+            tracing::debug!(
+                target: LOG_TARGET,
+                %peer, reason = %ended, "connection from a peer has ended"
+            );
         }
         Accepted::Fetch { mut stream, mut buffer, snapshot_server } => {
             if let Err(error) = snapshot_server.serve(&mut stream, &mut buffer).await {
-                tracing::info!(%address, reason = %error, "sending a snapshot to a member was interrupted; the member retries");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %address, reason = %error, "sending a snapshot to a member was interrupted; the member retries"
+                );
             }
         }
         Accepted::Request { stream, from, request } => {
             if let Err(error) = send_response(stream, context, &from, request).await {
-                tracing::debug!(%address, reason = %error, "cannot send a response to another node");
+                tracing::debug!(
+                    target: LOG_TARGET,
+                    %address, reason = %error, "cannot send a response to another node"
+                );
             }
         }
     }

@@ -16,6 +16,9 @@ use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, Refusal};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::listener::strangers";
+
 /// Maximum number of bytes that are read from an HTTP client before the connection is closed.
 const HTTP_BYTES_MAX: u64 = 2 * 1024 * 1024;
 
@@ -37,7 +40,7 @@ pub(super) async fn open(
             return error;
         }
         // The log reports each different reason, so a stranger must not choose the reason.
-        tracing::debug!(reason = %error, "cannot authenticate another node");
+        tracing::debug!(target: LOG_TARGET, reason = %error, "cannot authenticate another node");
         io::Error::other(REFUSAL)
     })
 }

@@ -12,6 +12,9 @@ use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service::certificates";
+
 impl MembershipService {
     /// Carries out a request on this node, or on another member that has the key of the CA.
     pub(crate) async fn request_ca(&self, request: CaRequest) -> Result<PeerResponse, Error> {
@@ -44,7 +47,10 @@ impl MembershipService {
                 Ok((_, PeerResponse::Error(error))) => return Err(error),
                 Ok((_, response)) => return Ok(response),
                 Err(reason) => {
-                    tracing::debug!(member = %member.name, %reason, "member did not respond to a request for the CA")
+                    tracing::debug!(
+                        target: LOG_TARGET,
+                        member = %member.name, %reason, "member did not respond to a request for the CA"
+                    )
                 }
             }
         }
@@ -83,7 +89,7 @@ impl MembershipService {
                     .hint("complete the replacement of the CA: remex cert rotate drop-ca"));
             }
             CaRequest::CreateToken { ttl_s } => {
-                tracing::info!(ttl_s, "created a join token");
+                tracing::info!(target: LOG_TARGET, ttl_s, "created a join token");
                 return Ok(PeerResponse::JoinToken(JoinToken::create(authority, scope, ttl_s)));
             }
             CaRequest::Sign { token, name, hosts, public_key } => (token, name, hosts, public_key),
@@ -109,11 +115,17 @@ impl MembershipService {
         let subject = Subject::node(&name, hosts);
         let certificate = authority.sign(&subject, &public_key, VALIDITY);
         let certificate = certificate.map_err(|error| invalid(error.to_string()))?;
-        tracing::info!(node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token");
+        tracing::info!(
+            target: LOG_TARGET,
+            node = %name, hosts = %subject.hosts.join(","), "issued a certificate for a join token"
+        );
         if let Some(tls) = &self.security.tls
             && let Err(error) = tls.files().record_joined(&name, &certificate)
         {
-            tracing::warn!(%error, "cannot record the new node beside the CA; `remex cert rotate` will omit this node");
+            tracing::warn!(
+                target: LOG_TARGET,
+                %error, "cannot record the new node beside the CA; `remex cert rotate` will omit this node"
+            );
         }
         Ok(PeerResponse::Certificate(certificate))
     }

@@ -36,6 +36,9 @@ use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service::claim";
+
 /// The result when a node asks to join under the id that the cluster has reserved for it.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Claim {
@@ -89,6 +92,7 @@ impl MembershipService {
                 Ok((_, PeerResponse::Joined { .. })) => has_voucher = true,
                 Ok((_, PeerResponse::Error(error))) if error.code == ErrorCode::Conflict => {
                     tracing::info!(
+                        target: LOG_TARGET,
                         member = %member.name, reason = %error.detail,
                         "another member refused the node id that the cluster had reserved for this \
                          node; joining under a new node id"
@@ -96,11 +100,17 @@ impl MembershipService {
                     return self.reset_claim(&local).map(|()| Claim::Refused);
                 }
                 Ok((_, reply)) => {
-                    tracing::debug!(member = %member.name, ?reply, "a member has not yet confirmed the node id that the cluster reserved for this node; retrying");
+                    tracing::debug!(
+                        target: LOG_TARGET,
+                        member = %member.name, ?reply, "a member has not yet confirmed the node id that the cluster reserved for this node; retrying"
+                    );
                     return Ok(Claim::Undecided);
                 }
                 Err(error) => {
-                    tracing::debug!(member = %member.name, reason = %error, "a member did not respond to the request for the node id that the cluster reserved for this node; retrying");
+                    tracing::debug!(
+                        target: LOG_TARGET,
+                        member = %member.name, reason = %error, "a member did not respond to the request for the node id that the cluster reserved for this node; retrying"
+                    );
                     return Ok(Claim::Undecided);
                 }
             }
@@ -117,7 +127,10 @@ impl MembershipService {
         let phase = Phase::Member { cluster, initial_members: initial_members.to_vec() };
         let next = Identity { id, has_log: false, phase, claims: Vec::new(), ..identity.clone() };
         self.write(&mut identity, next)?;
-        tracing::info!(%cluster, node = %id, "joined the cluster under the node id that the cluster had reserved for this node");
+        tracing::info!(
+            target: LOG_TARGET,
+            %cluster, node = %id, "joined the cluster under the node id that the cluster had reserved for this node"
+        );
         Ok(Claim::Accepted)
     }
 

@@ -25,6 +25,9 @@ use crate::peers::protocol::handshake::Handshake;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service::conflict";
+
 /// Interval of the search for other clusters.
 const PAUSE: Duration = Duration::from_secs(2);
 
@@ -83,6 +86,7 @@ impl MembershipService {
             return;
         }
         tracing::info!(
+            target: LOG_TARGET,
             cluster = %node_cluster, node = %found.member.name,
             "this node is alone in its cluster and has no data; joining the cluster of another \
              node in the --join list"

@@ -39,6 +39,9 @@ use crate::peers::protocol::client::{RequestError, send_request};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service::create";
+
 /// Number of attempts to join under the reserved node id that may fail because too few members respond. After
 /// them, the node joins as a new member.
 const UNPROVEN_MAX: usize = 30;
@@ -76,7 +79,7 @@ impl MembershipService {
     fn publish_join_problem(&self, text: String, progress: &mut JoinProgress) {
         self.set_join_problem(&text);
         if text != progress.logged_reason {
-            tracing::info!("{text}");
+            tracing::info!(target: LOG_TARGET, "{text}");
             progress.logged_reason = text;
         }
     }
@@ -138,14 +141,20 @@ impl MembershipService {
             Phase::Member { .. } | Phase::Removed { .. } | Phase::Rejoining { .. } => Ok(()),
             Phase::Promised { cluster, creator, members } if creator == local => {
                 if let Some(replaced) = members.iter().find(|member| is_replaced(nodes, member)) {
-                    tracing::info!(member = %replaced.name, "one of the listed nodes was replaced by a new node; trying again to create the cluster");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        member = %replaced.name, "one of the listed nodes was replaced by a new node; trying again to create the cluster"
+                    );
                     return self.cancel_creation(cluster, &members).await;
                 }
                 self.request_promises(cluster, members, expect).await
             }
             Phase::Promised { cluster, creator, members } => {
                 if promise::has_ended(round, cluster, creator, &members) {
-                    tracing::info!(%cluster, "another node tried to create the cluster, but failed; trying again");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        %cluster, "another node tried to create the cluster, but failed; trying again"
+                    );
                     return self.set_phase_if(phase, Phase::Fresh).map(|_| ());
                 }
                 Ok(())
@@ -163,6 +172,7 @@ impl MembershipService {
                 }
                 let Some(pending) = round.pending(&new_nodes, local)? else {
                     tracing::debug!(
+                        target: LOG_TARGET,
                         "this node did not respond at any address in the --join list; waiting until \
                          another node creates the cluster"
                     );
@@ -200,7 +210,10 @@ impl MembershipService {
                 Err(error) if running.len() > expect => error.to_string(),
                 Ok(_) | Err(_) => return Ok(()),
             };
-            tracing::info!(member = %member.name, %reason, "cannot create the cluster yet, still retrying");
+            tracing::info!(
+                target: LOG_TARGET,
+                member = %member.name, %reason, "cannot create the cluster yet, still retrying"
+            );
             return self.cancel_creation(cluster, &members).await;
         }
         let phase = Phase::Member { cluster, initial_members: members.clone() };
@@ -211,7 +224,10 @@ impl MembershipService {
         let pending: Vec<&str> = pending.iter().map(|member| member.name.as_str()).collect();
         let not_started =
             (!pending.is_empty()).then(|| tracing::field::display(pending.join(", ")));
-        tracing::info!(%cluster, voters = members.len(), not_started, "created the cluster");
+        tracing::info!(
+            target: LOG_TARGET,
+            %cluster, voters = members.len(), not_started, "created the cluster"
+        );
         for member in others() {
             let request = PeerRequest::Created { cluster, members: members.clone() };
             // A node that misses the message `Created` finds out by itself that the cluster exists.

@@ -12,6 +12,9 @@ use crate::disk::identity::Phase;
 use crate::peers::protocol::client::{RequestError, send_request_to_leader};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service::join";
+
 /// Pause between two attempts to join a cluster.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -146,7 +149,10 @@ impl MembershipService {
                 Ok(cluster) => {
                     let member = Phase::Member { cluster, initial_members: Vec::new() };
                     if self.set_phase_if(phase, member)? {
-                        tracing::info!(%cluster, through = %address, "joined the cluster");
+                        tracing::info!(
+                            target: LOG_TARGET,
+                            %cluster, through = %address, "joined the cluster"
+                        );
                     }
                     return Ok(());
                 }
@@ -160,7 +166,10 @@ impl MembershipService {
         let text = self.describe_refusals(&refusals, &reasons.join("; "), only, phase).await;
         self.set_join_problem(&text);
         if text != progress.logged_reason {
-            tracing::info!(reason = %text, "cannot join a cluster yet, still retrying");
+            tracing::info!(
+                target: LOG_TARGET,
+                reason = %text, "cannot join a cluster yet, still retrying"
+            );
             progress.logged_reason = text;
         }
         if progress.since.get_or_insert_with(Instant::now).elapsed() >= START_MAX
@@ -168,7 +177,10 @@ impl MembershipService {
         {
             progress.warned = true;
             let reason = &progress.logged_reason;
-            tracing::warn!(%reason, "cannot join a cluster, still retrying; this node serves no requests until it has joined");
+            tracing::warn!(
+                target: LOG_TARGET,
+                %reason, "cannot join a cluster, still retrying; this node serves no requests until it has joined"
+            );
         }
         if *phase != Phase::Fresh {
             return Ok(());

@@ -41,6 +41,9 @@ use crate::shared::status::PublishedStatus;
 use crate::unpoisoned::lock;
 use crate::{Config, Fatal, OpenError, Security};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::membership_service";
+
 /// The cluster of this node. `members` are its initial members. The list is empty if the node joined later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct JoinedCluster {
@@ -359,7 +362,10 @@ impl MembershipService {
         let mut is_accepted = {
             let mut invited = lock(&self.invited);
             let invited = invited.get_or_insert_with(|| {
-                tracing::info!(%cluster, by = %from.node.name, "this node is alone in its cluster; joining the cluster of another node");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %cluster, by = %from.node.name, "this node is alone in its cluster; joining the cluster of another node"
+                );
                 replica.inbox.end(Step::Join);
                 Invitation::new(Some(cluster), Arc::clone(&replica.cluster.status))
             });

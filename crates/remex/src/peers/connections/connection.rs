@@ -19,6 +19,9 @@ use crate::peers::protocol::connect::{ConnectError, Connection, connect};
 use crate::peers::protocol::handshake::{Refusal, RefusalCode};
 use crate::shared::driver_inbox::{DriverInbox, Input};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::peer_connections::connection";
+
 /// A connection that lasted this long was stable. If it breaks, the node reconnects without a pause.
 const STABLE_AFTER: Duration = Duration::from_secs(1);
 
@@ -120,8 +123,11 @@ pub(crate) async fn run(
             Ok(mut connected) => {
                 let name = cluster.name(peer.id);
                 match std::mem::take(&mut failure_log).unreachable {
-                    true => tracing::info!(peer = %name, "peer is reachable again"),
-                    false => tracing::info!(peer = %name, "connected to peer"),
+                    true => tracing::info!(
+                        target: LOG_TARGET,
+                        peer = %name, "peer is reachable again"
+                    ),
+                    false => tracing::info!(target: LOG_TARGET, peer = %name, "connected to peer"),
                 }
                 let begun = Instant::now();
                 cluster.vitals_due.notify_one();
@@ -133,8 +139,14 @@ pub(crate) async fn run(
                 drop(connected);
                 peer.sender.record_failure();
                 match ended {
-                    Ok(()) => tracing::debug!(peer = %name, "closed the connection to a peer"),
-                    Err(reason) => tracing::info!(peer = %name, reason, "peer disconnected"),
+                    Ok(()) => tracing::debug!(
+                        target: LOG_TARGET,
+                        peer = %name, "closed the connection to a peer"
+                    ),
+                    Err(reason) => tracing::info!(
+                        target: LOG_TARGET,
+                        peer = %name, reason, "peer disconnected"
+                    ),
                 }
                 if begun.elapsed() >= STABLE_AFTER {
                     pause = timeouts.pause_min;
@@ -154,7 +166,10 @@ pub(crate) async fn run(
                     handle_refusal(&cluster, &peer, &inbox, refusal, timeouts).await;
                 }
                 if let Some(address) = find_new_address(&cluster, &peer, timeouts.request).await {
-                    tracing::info!(peer = %cluster.name(peer.id), %address, "member has a new address");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        peer = %cluster.name(peer.id), %address, "member has a new address"
+                    );
                     peer.set_peer_address(address);
                 }
             }
@@ -175,15 +190,20 @@ fn log_report(cluster: &Cluster, peer: &Peer, error: &ConnectError, report: Repo
     let (name, address) = (cluster.name(peer.id), peer.info().member.peer_address);
     match report {
         Report::None => {
-            tracing::debug!(peer = %name, %address, reason = %error, "cannot connect to a peer, still retrying")
+            tracing::debug!(
+                target: LOG_TARGET,
+                peer = %name, %address, reason = %error, "cannot connect to a peer, still retrying"
+            )
         }
         Report::Unreachable => tracing::warn!(
+            target: LOG_TARGET,
             peer = %name, %address, reason = %error,
             "member is unreachable, still retrying; until it responds, the cluster tolerates one \
              failure less"
         ),
         Report::LastingRefusal => {
             tracing::warn!(
+                target: LOG_TARGET,
                 peer = %name, %address, reason = %error,
                 "cannot connect to a member, still retrying; the member takes no part in the \
                  cluster"
@@ -225,10 +245,16 @@ async fn handle_refusal(
             .await
             {
                 Ok(()) => {
-                    tracing::info!(member = %member.name, "told a member again that it belongs to this cluster")
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        member = %member.name, "told a member again that it belongs to this cluster"
+                    )
                 }
                 Err(error) => {
-                    tracing::debug!(member = %member.name, reason = %error, "node refused to join the cluster");
+                    tracing::debug!(
+                        target: LOG_TARGET,
+                        member = %member.name, reason = %error, "node refused to join the cluster"
+                    );
                 }
             }
         }

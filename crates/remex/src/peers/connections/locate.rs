@@ -10,6 +10,9 @@ use crate::peers::cluster::{Cluster, Peer};
 use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::peer_connections::locate";
+
 /// Asks the members that are connected to a peer for its address. Returns `None` if this node already knows
 /// the address, or if no member responds.
 pub(super) async fn find_new_address(
@@ -35,7 +38,10 @@ pub(super) async fn find_new_address(
             Ok((_, PeerResponse::Address { address })) if address != known => return Some(address),
             Ok(_) => {}
             Err(error) => {
-                tracing::debug!(member = %other.name, reason = %error, "member did not respond to a question about the address of an unreachable member");
+                tracing::debug!(
+                    target: LOG_TARGET,
+                    member = %other.name, reason = %error, "member did not respond to a question about the address of an unreachable member"
+                );
             }
         }
     }

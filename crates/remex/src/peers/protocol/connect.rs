@@ -13,6 +13,9 @@ use super::frame;
 use super::handshake::{Format, Handshake, HandshakeReply, Refusal, RefusalCode};
 use crate::Security;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::peer_protocol::connect";
+
 /// A connection after a successful handshake.
 #[derive(Debug)]
 pub(crate) struct Connection {
@@ -138,7 +141,10 @@ async fn exchange(
 fn limit_unacknowledged(stream: &TcpStream, limit: Duration) {
     let limit_ms = u32::try_from(limit.as_millis()).unwrap_or(u32::MAX);
     if let Err(error) = rustix::net::sockopt::set_tcp_user_timeout(stream, limit_ms) {
-        tracing::debug!(reason = %error, "cannot set the TCP timeout; broken connections are detected later");
+        tracing::debug!(
+            target: LOG_TARGET,
+            reason = %error, "cannot set the TCP timeout; broken connections are detected later"
+        );
     }
 }
 

@@ -9,6 +9,9 @@ use tokio::sync::mpsc;
 use super::frame::{HANDSHAKE_BYTES_MAX, HEADER_BYTES};
 use super::handshake::MAGIC;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::peer_protocol::port";
+
 /// Maximum number of connections that wait until the node accepts them.
 const WAITING_MAX: usize = 64;
 
@@ -48,7 +51,10 @@ impl PeerPort {
     /// closed if the node has stopped or too many connections wait. The peer then retries.
     pub fn accept(&self, stream: TcpStream) {
         if let Err(error) = self.waiting.try_send(stream) {
-            tracing::debug!(reason = %error, "rejected a connection from another node, which retries");
+            tracing::debug!(
+                target: LOG_TARGET,
+                reason = %error, "rejected a connection from another node, which retries"
+            );
         }
     }
 }

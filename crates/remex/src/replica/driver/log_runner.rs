@@ -17,6 +17,9 @@ use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::measurements::Measurements;
 use crate::unpoisoned::lock;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::driver::log_runner";
+
 /// If syncs take longer than this on average, a separate thread writes the log, so that the driver thread
 /// does not wait for the disk.
 const SLOW_SYNC: Duration = Duration::from_millis(1);
@@ -144,12 +147,14 @@ impl TimedWriter {
             match is_slow {
                 true => {
                     tracing::debug!(
+                        target: LOG_TARGET,
                         average_us,
                         "disk syncs are slow; a separate thread syncs the Raft log now"
                     )
                 }
                 false => {
                     tracing::debug!(
+                        target: LOG_TARGET,
                         average_us,
                         "disk syncs are fast; the main thread of the node syncs the Raft log now"
                     )

@@ -27,6 +27,9 @@ use crate::shared::rules::NodeRules;
 use crate::shared::status::{PublishedStatus, StatusValues};
 use crate::shared::watch_hub::Hub;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::driver::outputs";
+
 /// Memory that the buffer for the messages to one peer keeps after sending. Larger buffers are freed.
 const BUFFER_BYTES_KEPT: usize = 256 * 1024;
 
@@ -108,10 +111,14 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                     let members: Vec<String> = members
                         .map(|(member, role)| format!("{} ({role:?})", member.name))
                         .collect();
-                    tracing::info!(members = %members.join(", "), "membership changed");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        members = %members.join(", "), "membership changed"
+                    );
                 }
                 if membership.was_removed(self.cluster.local_member.id) {
                     tracing::warn!(
+                        target: LOG_TARGET,
                         "this node was removed from the cluster; it stops serving requests"
                     );
                 }
@@ -161,12 +168,16 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
             let free_bytes = space.disk.free_bytes;
             match space.drops_history {
                 true => tracing::warn!(
+                    target: LOG_TARGET,
                     free_bytes,
                     "disk is nearly full; this node keeps no history, and accepts puts only if \
                      the leader has disk space"
                 ),
                 false => {
-                    tracing::info!(free_bytes, "disk space is free again; this node accepts puts");
+                    tracing::info!(
+                        target: LOG_TARGET,
+                        free_bytes, "disk space is free again; this node accepts puts"
+                    );
                 }
             }
         }
@@ -188,7 +199,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         self.measurements.state_mismatches.add();
         if let Difference::Theirs { index, member } = difference {
             let member = self.cluster.name(*member);
-            tracing::error!(%member, %index, "data of a member differs from the data of this node after the same log entry; please report this defect");
+            tracing::error!(
+                target: LOG_TARGET,
+                %member, %index, "data of a member differs from the data of this node after the same log entry; please report this defect"
+            );
         }
     }
 }
@@ -234,16 +248,28 @@ impl OutputHandler {
             self.measurements.leader_changes.add();
         }
         match (role, leader) {
-            (Role::Leader, _) => tracing::info!(%term, "this node is the leader"),
+            (Role::Leader, _) => tracing::info!(
+                target: LOG_TARGET,
+                %term, "this node is the leader"
+            ),
             // A candidate starts a pre-vote without a new term, and then the real election. Only the first of
             // them causes a log line.
             (Role::Candidate, _) if before.role == Role::Candidate => {}
-            (Role::Candidate, _) => tracing::info!(%term, "starting an election"),
+            (Role::Candidate, _) => tracing::info!(
+                target: LOG_TARGET,
+                %term, "starting an election"
+            ),
             (Role::Follower, Some(leader)) => {
-                tracing::info!(%term, leader = %self.cluster.name(leader), "following the leader");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %term, leader = %self.cluster.name(leader), "following the leader"
+                );
             }
             (Role::Follower, None) if before.leader.is_some() => {
-                tracing::info!(%term, "lost the leader, waiting for an election");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %term, "lost the leader, waiting for an election"
+                );
             }
             (Role::Follower, None) => {}
         }

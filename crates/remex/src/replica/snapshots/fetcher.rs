@@ -26,6 +26,9 @@ use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::{Handshake, Purpose};
 use crate::shared::driver_inbox::{DriverInbox, Input};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::snapshots::fetcher";
+
 /// Pause after a failed attempt to fetch a snapshot.
 const PAUSE: Duration = Duration::from_millis(500);
 
@@ -88,12 +91,15 @@ impl SnapshotFetcher {
             let (handshake, name) =
                 (Handshake { purpose: Purpose::Fetch, ..cluster.handshake() }, cluster.name(from));
             if failure_log.since.is_none() {
-                tracing::info!(from = %name, %index, "this node lags too far behind the leader, fetching a snapshot");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    from = %name, %index, "this node lags too far behind the leader, fetching a snapshot"
+                );
             }
             let target = (&directory, &snapshot_dir);
             match fetch(&cluster.security, &address, Some(&name), &handshake, index, target).await {
                 Ok(index) => {
-                    tracing::info!(from = %name, %index, "fetched a snapshot");
+                    tracing::info!(target: LOG_TARGET, from = %name, %index, "fetched a snapshot");
                     failure_log = FailureLog::default();
                     self.requested.send_replace(None);
                     inbox.push(Input::SnapshotFetched { index });
@@ -106,10 +112,16 @@ impl SnapshotFetcher {
                     match failure_log.record(&reason, Instant::now()) {
                         Report::None => {}
                         Report::Interruption => {
-                            tracing::info!(%reason, "fetching a snapshot was interrupted, still retrying");
+                            tracing::info!(
+                                target: LOG_TARGET,
+                                %reason, "fetching a snapshot was interrupted, still retrying"
+                            );
                         }
                         Report::Warning => {
-                            tracing::warn!(%reason, "cannot fetch a snapshot, still retrying");
+                            tracing::warn!(
+                                target: LOG_TARGET,
+                                %reason, "cannot fetch a snapshot, still retrying"
+                            );
                         }
                     }
                     tokio::time::sleep(PAUSE).await;
@@ -195,6 +207,7 @@ pub(crate) async fn fetch(
     fits?;
     if continues {
         tracing::info!(
+            target: LOG_TARGET,
             offset = part.bytes,
             bytes,
             "continuing an interrupted download of a snapshot"

@@ -28,6 +28,9 @@ use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::measurements::Measurements;
 use crate::unpoisoned::{lock, read};
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::snapshots::server";
+
 /// Longest time to wait until the engine contains the requested log entry. Writing the state to the engine
 /// takes that long only if the disk is full.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
@@ -46,7 +49,10 @@ pub(crate) struct SnapshotFile {
 impl Drop for SnapshotFile {
     fn drop(&mut self) {
         if let Err(error) = remove_file(&self.path) {
-            tracing::warn!(reason = %error, "cannot delete a snapshot file; the next start deletes it");
+            tracing::warn!(
+                target: LOG_TARGET,
+                reason = %error, "cannot delete a snapshot file; the next start deletes it"
+            );
         }
     }
 }
@@ -259,7 +265,10 @@ impl SnapshotServer {
         })?;
         let built = SnapshotFile { path, summary, bytes, sha256 };
         let took_ms = millis(begun.elapsed());
-        tracing::info!(index = %built.index(), bytes, took_ms, "created a snapshot");
+        tracing::info!(
+            target: LOG_TARGET,
+            index = %built.index(), bytes, took_ms, "created a snapshot"
+        );
         Ok(built)
     }
 

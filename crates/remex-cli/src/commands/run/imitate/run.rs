@@ -21,6 +21,9 @@ use crate::stop::Input;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
+/// Log filters of users contain this name, so it does not follow the module.
+const LOG_TARGET: &str = "remex::commands::imitate::run";
+
 /// Time limit of one request to join a cluster: the same as for a membership change.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(35);
 /// Interval of checks whether the node has become a member.
@@ -108,9 +111,15 @@ async fn join(request: JoinRequest, data_dir: PathBuf) -> Result<(), Failure> {
                 return Err(Failure::new(Exit::Protected, problem));
             }
             if problem != logged && is_member {
-                tracing::info!(%node, problem, "this node already belongs to a cluster, but the other node did not confirm that it is the same one, still retrying");
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %node, problem, "this node already belongs to a cluster, but the other node did not confirm that it is the same one, still retrying"
+                );
             } else if problem != logged {
-                tracing::warn!(%node, problem, "request to join the cluster failed, still retrying");
+                tracing::warn!(
+                    target: LOG_TARGET,
+                    %node, problem, "request to join the cluster failed, still retrying"
+                );
             }
             logged = problem;
         }

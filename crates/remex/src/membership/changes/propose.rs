@@ -57,6 +57,10 @@ impl<'a> Proposer<'a> {
     ) -> Result<Arc<Membership>, LeaderError> {
         let Self { replica, deadline, force } = *self;
         let retry_until = deadline.min(Instant::now() + IN_PROGRESS_WAIT);
+        // A joint membership accepts no change, and usually ends within milliseconds.
+        let mut memberships = replica.cluster.status.watch_membership();
+        let settled = memberships.wait_for(|now| !now.is_joint());
+        drop(tokio::time::timeout_at(retry_until.into(), settled).await);
         if !force {
             let reachable = |id| replica.cluster.is_reachable(id);
             check_reachable(&replica.cluster.membership(), &changes, reachable)

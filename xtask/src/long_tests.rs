@@ -83,10 +83,7 @@ pub fn upgrade(commit: &str) -> anyhow::Result<()> {
 }
 
 /// Builds `remex` of a commit without optimization, and returns the path of the program.
-///
-/// # Errors
-/// Fails if the commit does not exist or cannot be built.
-pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
+fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
     let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
     let target = root().join(target).join("earlier");
     fs::create_dir_all(&target)?;

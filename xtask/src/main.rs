@@ -1,7 +1,6 @@
 //! Command line of `cargo xtask`.
 
 use std::env;
-use std::io::{self, Write};
 
 use anyhow::bail;
 use xtask::{commands, freeze, long_tests, packages};
@@ -19,7 +18,6 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
   acceptance [ARGS]     run the tests that need root or other programs, such as etcd (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
-  build-commit COMMIT   build the program of a commit, and print its path
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
@@ -40,9 +38,6 @@ fn main() -> anyhow::Result<()> {
         ["crash", rest @ ..] => long_tests::crash(rest),
         ["acceptance", rest @ ..] => long_tests::acceptance(rest),
         ["upgrade", commit] => long_tests::upgrade(commit),
-        ["build-commit", commit] => {
-            Ok(writeln!(io::stdout(), "{}", long_tests::build_commit(commit)?.display())?)
-        }
         ["nightly"] => long_tests::nightly(),
         ["freeze", part, release] => freeze::run(part, release, None),
         ["freeze", part, release, from] => freeze::run(part, release, Some(from)),

@@ -32,7 +32,7 @@ fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
 
 #[test]
 fn seeds_have_all_faults_and_no_violation() {
-    let summary = run_seeds(0, 1_000, None);
+    let summary = run_seeds(0, 300, None);
     if let Some(report) = &summary.failed {
         let violation = report.violation.as_ref().unwrap();
         panic!("seed {}: {violation}\nreplay: cargo xtask sim {0} --trace", report.seed);

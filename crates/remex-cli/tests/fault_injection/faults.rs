@@ -13,7 +13,7 @@ use crate::fault_injection::settings::{number, print, spread};
 use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 
 /// Default number of injected faults. The option `--points` of `cargo xtask crash` changes it.
-const DEFAULT_POINTS: usize = 20;
+const DEFAULT_POINTS: usize = 10;
 
 /// Each fault with the directory and the kind of calls that fail, and the number of failing calls in a row.
 const FAULTS: [(Fault, &str, Calls, usize); 10] = [

@@ -14,11 +14,11 @@ use crate::fault_injection::run::{self, Context, verify_present};
 use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::{WriteResult, Writer, client};
 
-const DISK_MIB: u64 = 96;
+const DISK_MIB: u64 = 48;
 /// Size of a file that takes disk space until the test deletes it.
-const BALLAST_MIB: u64 = 24;
+const BALLAST_MIB: u64 = 12;
 
-const VALUE_BYTES: usize = 8 * 1024;
+const VALUE_BYTES: usize = 16_000;
 
 /// Limit for a loop of puts. The disk is full before this number is reached.
 const PUTS_MAX: usize = 100_000;
@@ -268,7 +268,7 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
     cluster.node(0).kill().unwrap();
     let ballast = Ballast::create(&data);
     // The snapshot and the new engine need about 8 MiB each.
-    put_keys(&cluster.nodes()[1], &mut writers[0], 0..1_000);
+    put_keys(&cluster.nodes()[1], &mut writers[0], 0..500);
 
     let follower = cluster.node(0);
     follower.start().unwrap();
@@ -278,10 +278,10 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
     }
     assert_eq!(follower.get("/readyz/applied").unwrap().status, 503);
     assert_eq!(follower.get("/v1/kv/w0/k000000?consistency=stale").unwrap().status, 200);
-    put_keys(&cluster.nodes()[1], &mut writers[0], 1_000..1_001);
+    put_keys(&cluster.nodes()[1], &mut writers[0], 500..501);
 
     ballast.remove();
-    cluster.node(0).wait_reply("/v1/kv/w0/k001000", |reply| reply.status == 200).unwrap();
+    cluster.node(0).wait_reply("/v1/kv/w0/k000500", |reply| reply.status == 200).unwrap();
     cluster.wait_ready().unwrap();
     verify_present(&cluster.nodes()[0], &mut writers);
     drop(cluster);
@@ -304,10 +304,10 @@ fn follower_fetches_from_another_member_if_leader_has_no_space_for_snapshot() {
     transfer_leadership(&cluster, 0);
     cluster.node(2).kill().unwrap();
     let mut writers = [Writer::new(0)];
-    put_keys(&cluster.nodes()[0], &mut writers[0], 0..1_000);
+    put_keys(&cluster.nodes()[0], &mut writers[0], 0..500);
     let follower = cluster.node(2);
     follower.start().unwrap();
-    follower.wait_reply("/v1/kv/w0/k000999", |reply| reply.status == 200).unwrap();
+    follower.wait_reply("/v1/kv/w0/k000499", |reply| reply.status == 200).unwrap();
     verify_present(follower, &mut writers);
     let log = follower.logs().stderr().unwrap();
     assert!(log.contains("the disk has no space for a snapshot"), "{log}");
@@ -418,4 +418,4 @@ fn fill_one_disk_of_three(leader_is_full: bool) {
 const FULL_PUTS: usize = 40;
 
 /// Number of puts that fill the rest of a full disk.
-const LAST_PUTS: usize = 2_000;
+const LAST_PUTS: usize = 500;

@@ -19,14 +19,10 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(50);
 /// segments of 64 MiB.
 const DEFAULT_MIB_MAX: u64 = 2 * 1024 + 4 * 64;
 
-const SMALL_LIMITS: [&str; 4] = [
-    "--history-bytes=4MiB",
-    "--segment-bytes=4MiB",
-    "--log-keep-bytes=4MiB",
-    "--buffer-bytes=2MiB",
-];
+const SMALL_LIMITS: [&str; 3] =
+    ["--segment-bytes=4MiB", "--log-keep-bytes=4MiB", "--buffer-bytes=2MiB"];
 
-/// Maximum disk usage with [`SMALL_LIMITS`].
+/// Maximum disk usage with [`SMALL_LIMITS`] and 4 MiB of history.
 const SMALL_MIB_MAX: u64 = 64;
 
 /// Size of the values with [`SMALL_LIMITS`].
@@ -42,6 +38,8 @@ fn overwrites_do_not_fill_the_disk() {
     let node = &cluster.nodes()[0];
     let (mut peak_mib, limit_mib) = (0, if is_small { SMALL_MIB_MAX } else { DEFAULT_MIB_MAX });
     if is_small {
+        let reply = node.client().request("PUT", "/v1/settings/history-bytes", &[], b"4MiB");
+        assert_eq!(reply.unwrap().status, 200);
         let options = format!("--keys=100 --value-bytes={VALUE_BYTES} --warmup=0s --duration=1s");
         while revision(node) * VALUE_BYTES < (3 * limit_mib) << 20 {
             peak_mib = peak_mib.max(overwrite(&cluster, &options));

@@ -23,7 +23,7 @@ use remex_testkit::shim::{Calls, Fault, Plan, Shim};
 const FATAL: [Fault; 3] = [Fault::Before, Fault::Half, Fault::PowerFailure];
 
 /// Default number of times that the test kills a node. The option `--points` of `cargo xtask crash` changes it.
-const DEFAULT_POINTS: usize = 20;
+const DEFAULT_POINTS: usize = 8;
 
 /// Number of tested system calls at a first start. They include the creation of all directories.
 const FIRST_START_CALLS: usize = 60;

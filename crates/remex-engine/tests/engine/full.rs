@@ -239,13 +239,20 @@ fn reclaim_in_rounds(disk: &TinyDisk, key: impl Fn(&mut Rng, u32) -> u32) {
 
 #[test]
 #[ignore = "needs root to mount a file system"]
-fn reclaim_frees_space_after_any_write_order() {
-    let orders: [fn(&mut Rng, u32) -> u32; 3] =
-        [|_, number| number, |rng, _| rng.u32(..), |rng, _| rng.u32(..20_000)];
-    for order in orders {
-        let disk = TinyDisk::mount(20 << 20);
-        reclaim_in_rounds(&disk, order);
-    }
+fn reclaim_frees_space_after_ascending_writes() {
+    reclaim_in_rounds(&TinyDisk::mount(20 << 20), |_, number| number);
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn reclaim_frees_space_after_random_writes() {
+    reclaim_in_rounds(&TinyDisk::mount(20 << 20), |rng, _| rng.u32(..));
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn reclaim_frees_space_after_overwrites() {
+    reclaim_in_rounds(&TinyDisk::mount(20 << 20), |rng, _| rng.u32(..20_000));
 }
 
 #[test]

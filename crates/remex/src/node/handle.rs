@@ -347,7 +347,6 @@ fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenErro
 
 #[cfg(test)]
 mod tests {
-
     use super::*;
     use crate::unpoisoned::read;
 
@@ -361,6 +360,10 @@ mod tests {
         let node = runtime.block_on(Node::open(config)).expect("the node opens");
         let node_context = Arc::clone(&node.node_context);
         let replica = node_context.requests.replica().expect("it runs");
+        // Without a change in memory, the shutdown would not need the state.
+        let put = remex_model::Command::put("a".into(), "1".into());
+        let context = remex_model::Context::of_node(Instant::now() + Duration::from_secs(60));
+        runtime.block_on(node.service().write(&context, put)).expect("the write succeeds");
         let reading = read(&replica.state);
         drop(runtime.spawn(node.shutdown()));
         // The reader holds a lock on the state, so the node cannot write the state to disk and cannot finish

@@ -16,9 +16,6 @@ use tracing_subscriber::{Layer, Registry, fmt, registry};
 pub(crate) use self::filter::LogFilter;
 use self::queue::LogQueue;
 
-/// Log filters of users contain this name, so it does not follow the module.
-const LOG_TARGET: &str = "remex::logs";
-
 /// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LogFormat {
@@ -107,10 +104,10 @@ mod tests {
     #[test]
     fn json_log_has_one_object_per_line() {
         let text = logged("debug", LogFormat::Json, |_| {
-            tracing::info!(target: LOG_TARGET, name = "a\n\"b\"\u{1b}[0m", count = 3, "two\nlines");
+            tracing::info!(name = "a\n\"b\"\u{1b}[0m", count = 3, "two\nlines");
             let span = tracing::info_span!("span", part = "x");
             let _inside = span.enter();
-            tracing::warn!(target: LOG_TARGET, error = %io::Error::other("a\nb"), "in a span");
+            tracing::warn!(error = %io::Error::other("a\nb"), "in a span");
         });
         let lines: Vec<serde_json::Value> =
             text.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
@@ -123,15 +120,15 @@ mod tests {
     #[test]
     fn set_filter_takes_effect_at_once() {
         let text = logged("info", LogFormat::Text, |logs| {
-            tracing::debug!(target: LOG_TARGET, "too early");
+            tracing::debug!("too early");
             logs.set_filter("warn,remex=debug").unwrap();
             assert_eq!(logs.filter(), "warn,remex=debug");
-            tracing::debug!(target: LOG_TARGET, "heard");
+            tracing::debug!("heard");
             let refused = logs.set_filter("loud").unwrap_err();
             assert!(refused.starts_with("the log level must be error"), "{refused}");
             assert_eq!(logs.filter(), "warn,remex=debug");
             logs.set_filter("off").unwrap();
-            tracing::error!(target: LOG_TARGET, "too late");
+            tracing::error!("too late");
         });
         assert!(text.contains("heard") && !text.contains("too"), "{text}");
     }

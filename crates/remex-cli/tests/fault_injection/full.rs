@@ -122,19 +122,20 @@ fn wait_reported(node: &mut Node, full: bool) {
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn full_tmpfs_refuses_only_puts_until_space_is_free() {
-    fill_disk_of_one_node(Kind::Tmpfs);
+    fill_disk_of_one_node(Kind::Tmpfs, DISK_MIB);
 }
 
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn full_ext4_refuses_only_puts_until_space_is_free() {
-    fill_disk_of_one_node(Kind::Ext4);
+    // The journal and the tables of ext4 need space too.
+    fill_disk_of_one_node(Kind::Ext4, DISK_MIB + 16);
 }
 
-fn fill_disk_of_one_node(kind: Kind) {
+fn fill_disk_of_one_node(kind: Kind, disk_mib: u64) {
     let mut cluster = prepare(1);
     let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = Mount::make(kind, DISK_MIB, &data, cluster.directory());
+    let mount = Mount::make(kind, disk_mib, &data, cluster.directory());
     let context = Context(format!("one node on a full {kind:?}"));
     let ballast = Ballast::create(&data);
     let node = cluster.node(0);
@@ -167,7 +168,7 @@ fn fill_disk_of_one_node(kind: Kind) {
     node.wait_ready().unwrap();
     verify_present(node, &mut writers);
     print(&format!(
-        "{kind:?} of {DISK_MIB} MiB: full after {successful_puts} puts of {VALUE_BYTES} bytes; {waited:.1?} \
+        "{kind:?} of {disk_mib} MiB: full after {successful_puts} puts of {VALUE_BYTES} bytes; {waited:.1?} \
              after {BALLAST_MIB} MiB were given back puts went on, {more} more"
     ));
     drop(cluster);

@@ -37,6 +37,7 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
             ));
         }
     }
+    findings.dedup();
     findings
 }
 

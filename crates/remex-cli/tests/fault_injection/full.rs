@@ -222,9 +222,11 @@ fn delete_on_full_disk(order: &str, factor: usize) {
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn snapshot_does_not_fill_disk() {
+    // On a smaller disk, the log takes so much of the used half that the snapshot would fit.
+    let disk_mib = 2 * DISK_MIB;
     let mut cluster = prepare(1);
     let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = Mount::make(Kind::Tmpfs, DISK_MIB, &data, cluster.directory());
+    let mount = Mount::make(Kind::Tmpfs, disk_mib, &data, cluster.directory());
     let node = cluster.node(0);
     node.start().unwrap();
     node.wait_ready().unwrap();
@@ -234,7 +236,7 @@ fn snapshot_does_not_fill_disk() {
     node.wait_reply("/v1/status", is_measured).unwrap();
     let (mut writer, mut http) = (Writer::new(0), client(node.address()));
     let mut number = 0;
-    while free_mib(node) > DISK_MIB / 2 {
+    while free_mib(node) > disk_mib / 2 {
         for _ in 0..BETWEEN_CHECKS {
             assert_eq!(writer.put(&mut http, number, VALUE_BYTES), WriteResult::Acknowledged);
             number += 1;

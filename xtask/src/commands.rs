@@ -151,6 +151,12 @@ pub(crate) fn run(
 ) -> anyhow::Result<()> {
     let mut command = Command::new(program);
     command.args(arguments).envs(variables.iter().copied()).current_dir(root());
+    // `cargo run` has set these for xtask. The build script of `ring` watches them, so an inner cargo would build again.
+    let is_of_xtask =
+        |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in env::vars_os().filter(|(name, _)| is_of_xtask(&name.to_string_lossy())) {
+        command.env_remove(name);
+    }
     let status = command.status().with_context(|| format!("starting {program}"))?;
     ensure!(status.success(), "{program} {}: {status}", arguments.join(" "));
     Ok(())

@@ -1,4 +1,4 @@
-//! Counters and histograms that a node updates while it works. [`crate::requests::metrics`] exports them.
+//! Counters and histograms that a node updates while it works. `requests::metrics` exports them.
 
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};

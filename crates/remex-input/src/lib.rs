@@ -1,0 +1,11 @@
+//! Reads input as people save and type it. Every other crate uses these functions, so that a file or a value has
+//! the same meaning everywhere.
+//!
+//! Invariants:
+//! - Input with two possible meanings is an error, and every error names the cause and the fix.
+//! - No input causes a panic or an overflow, and every read has a limit.
+//! - No error contains the content of a file, which may be a secret.
+//!
+//! Stored values are not input in this sense: they keep their bytes.
+
+pub mod text;

@@ -125,12 +125,16 @@ impl LockGuard {
     pub async fn wait_for_loss(&self, margin: Duration) -> Loss {
         let overtaken = async {
             loop {
-                match self.client.poll_lock(&self.name, self.revision, POLL_MAX).await {
-                    Ok(state)
-                        if state.holder.as_ref().is_none_or(|holder| holder.key != self.key) =>
-                    {
-                        return;
+                let state = match self.client.poll_lock(&self.name, self.revision, POLL_MAX).await {
+                    // A restore has rolled the revision back.
+                    Err(error) if error.code == "compacted" => {
+                        self.client.lock_state(&self.name).await
                     }
+                    state => state,
+                };
+                let is_own = |it: &LockKey| it.key == self.key && it.revision == self.revision;
+                match state {
+                    Ok(state) if !state.holder.as_ref().is_some_and(is_own) => return,
                     Ok(_) => {}
                     // An error cannot show that the lock is lost.
                     Err(_) => sleep(PAUSE).await,
@@ -277,11 +281,12 @@ impl Client {
     }
 
     /// Waits until a lock has a holder whose revision is greater than `after`, without a time limit. To follow an election,
-    /// start with 0, and continue with the revision of the last result.
+    /// start with 0, and continue with the revision of the last result. If a restore has rolled that revision back, returns
+    /// the current holder.
     ///
     /// # Errors
     /// See [`Client::send`]. A temporary error is not returned: the client repeats the request.
-    pub async fn next_holder(&self, name: &str, after: u64) -> Result<LockKey, Error> {
+    pub async fn next_holder(&self, name: &str, mut after: u64) -> Result<LockKey, Error> {
         loop {
             match self.poll_lock(name, after, POLL_MAX).await {
                 Ok(state) => {
@@ -289,6 +294,7 @@ impl Client {
                         return Ok(holder);
                     }
                 }
+                Err(error) if error.code == "compacted" && after > 0 => after = 0,
                 Err(error) if retry::is_transient(&error) => sleep(PAUSE).await,
                 Err(error) => return Err(error),
             }

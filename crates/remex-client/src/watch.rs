@@ -262,7 +262,8 @@ impl WatchStream {
     /// # Errors
     /// After a temporary error ([`Error::is_transient`]), call `next` again to continue the watch. The most important errors:
     /// - [`Code::UNREACHABLE`] and others: no endpoint could continue the watch within the timeout of the client.
-    /// - `compacted`: the next changes are no longer stored. Open a new watch with [`Watch::initial`].
+    /// - `compacted`: the next changes are no longer stored, or a restore has rolled back the last changes. Call
+    ///   [`WatchStream::reload`].
     pub async fn next(&mut self) -> Result<WatchEvent, Error> {
         loop {
             let Some(connection) = &mut self.connection else {
@@ -291,6 +292,13 @@ impl WatchStream {
                 return Ok(WatchEvent { is_initial, ..event });
             }
         }
+    }
+
+    /// Begins again like a new watch with [`Watch::initial`], so the next event contains the existing keys. Call it after
+    /// the error `compacted`.
+    pub fn reload(&mut self) {
+        (self.watch.initial, self.watch.from) = (true, None);
+        (self.position, self.connection) = (None, None);
     }
 
     /// Returns the results of [`WatchStream::next`] as a [`Stream`]. The stream continues after a temporary error, and ends

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
-    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Service, Watch, Watcher,
-    Write, Written,
+    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Revision, Service, Watch,
+    Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -179,6 +179,14 @@ impl Call {
     pub async fn settings(&self) -> Result<Arc<ClusterSettings>, Error> {
         let context = self.context();
         within(context.deadline, self.service.cluster_settings(&context), || self.late_read()).await
+    }
+
+    /// Checks that a client which has seen this revision can wait for later changes.
+    ///
+    /// # Errors
+    /// See [`Service::check_position`].
+    pub fn check_position(&self, position: Revision) -> Result<(), Error> {
+        self.service.check_position(position)
     }
 
     /// Opens a watch. It reports every write that begins after this call, or begins at [`Watch::from`].

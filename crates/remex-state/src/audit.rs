@@ -93,6 +93,11 @@ impl AuditIndex {
         })
     }
 
+    /// Makes the numbers of new records greater than `number`.
+    pub(crate) fn skip_to(&mut self, number: u64) {
+        self.newest = self.newest.max(number);
+    }
+
     /// Returns whether a row is a record that retention has removed.
     pub(crate) fn drops(&self, key: &[u8]) -> bool {
         parse_key(key).is_some_and(|(class, number)| number < self.classes[class].first)

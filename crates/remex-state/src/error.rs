@@ -83,6 +83,17 @@ pub enum ReadError {
         /// The oldest available revision.
         oldest: Revision,
     },
+    /// The requested revision belongs to a former cluster.
+    #[error(
+        "revision {revision} does not exist in this cluster, which was restored or recovered from \
+         older data"
+    )]
+    RolledBack {
+        /// The requested revision.
+        revision: Revision,
+        /// A revision of this cluster to continue with.
+        next: Revision,
+    },
     /// The requested revision does not exist yet.
     #[error("the requested revision does not exist yet; the newest revision is {current}")]
     Future {

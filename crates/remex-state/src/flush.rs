@@ -100,9 +100,25 @@ impl<E: Engine> State<E> {
     pub fn freeze(&mut self) -> Option<FrozenBuffer<E>> {
         assert!(self.durable <= self.meta.applied, "the engine contains only applied entries");
         let is_written = self.meta.applied == self.durable && !self.drops_history;
-        if self.lower.frozen.is_some() || is_written {
-            return None;
-        }
+        (self.lower.frozen.is_none() && !is_written).then(|| self.freeze_active())
+    }
+
+    /// Writes the whole state to the engine, also if no entry was applied since the last flush.
+    ///
+    /// # Errors
+    /// See [`FrozenBuffer::write`].
+    ///
+    /// # Panics
+    /// Panics if another flush is running.
+    pub fn flush(&mut self) -> Result<(), Fatal> {
+        assert!(self.lower.frozen.is_none(), "only one flush runs at a time");
+        let frozen = self.freeze_active();
+        frozen.write()?;
+        drop(self.finish_flush(frozen));
+        Ok(())
+    }
+
+    fn freeze_active(&mut self) -> FrozenBuffer<E> {
         if self.drops_history {
             // Also drop the history of the changes since the last call of `drop_history`.
             self.meta.drop_history();
@@ -131,7 +147,7 @@ impl<E: Engine> State<E> {
         let (engine, droppable) = (Arc::clone(&self.lower.engine), Arc::clone(&self.droppable));
         let drops_history = std::mem::take(&mut self.drops_history);
         let written = AtomicBool::new(false);
-        Some(FrozenBuffer { engine, buffer, meta, tables, droppable, drops_history, written })
+        FrozenBuffer { engine, buffer, meta, tables, droppable, drops_history, written }
     }
 
     /// Removes a written buffer from memory, and increases [`State::durable`].

@@ -12,6 +12,9 @@
 //! The times in the log come from the clocks of the leaders, and a clock can jump by days. So one
 //! log entry increases the age of the history by at most a small part of the limit ([`AGE_STEPS`]).
 //! For the rest of a clock jump, the stored times of older revisions are moved too.
+//!
+//! Two marks with the same revision end a [gap](crate::gaps), which begins after the previous mark. So gaps
+//! expire with the history around them, and releases that know no gaps read and keep them.
 
 use std::collections::VecDeque;
 
@@ -86,6 +89,8 @@ pub(crate) struct History {
     bytes: u64,
     oldest: Mark,
     marks: VecDeque<Mark>,
+    /// The revisions before and after each gap, oldest first. They follow from the marks.
+    gaps: Vec<(Revision, Revision)>,
 }
 
 impl History {
@@ -101,12 +106,49 @@ impl History {
             bytes: 0,
             oldest: empty(&self.oldest),
             marks: self.marks.iter().map(empty).collect(),
+            gaps: self.gaps.clone(),
         }
     }
 
     /// Returns the oldest readable revision.
     pub(crate) fn oldest(&self) -> Revision {
         self.oldest.revision
+    }
+
+    /// Adds a gap between the newest revision `last` and the revision `next`.
+    pub(crate) fn skip(&mut self, last: Revision, next: Revision, time_ms: u64) {
+        let mark = |revision| Mark { revision, time_ms, bytes: self.bytes };
+        if self.marks.back().unwrap_or(&self.oldest).revision < last {
+            self.marks.push_back(mark(last));
+        }
+        self.marks.extend([mark(next); 2]);
+        self.gaps.push((last, next));
+    }
+
+    pub(crate) fn has_gaps(&self) -> bool {
+        !self.gaps.is_empty()
+    }
+
+    /// Returns the first revision after the gap that contains a revision.
+    pub(crate) fn end_of_gap(&self, revision: Revision) -> Option<Revision> {
+        let gap = self.gaps.iter().find(|(last, next)| *last < revision && revision < *next);
+        gap.map(|(_, next)| *next)
+    }
+
+    /// Returns the revision that is `writes` writes before the newest revision. A gap contains no write.
+    pub(crate) fn before(&self, mut newest: Revision, mut writes: u64) -> Revision {
+        for &(last, next) in self.gaps.iter().rev() {
+            let after_gap = newest.get().saturating_sub(next.get());
+            let Some(remaining) = writes.checked_sub(after_gap) else { break };
+            (newest, writes) = (last, remaining);
+        }
+        Revision(newest.get().saturating_sub(writes))
+    }
+
+    /// Returns whether this can be the history of a store with this revision.
+    pub(crate) fn fits(&self, revision: Revision) -> bool {
+        let mut marks = self.marks.iter().chain([&self.oldest]);
+        marks.all(|mark| mark.revision <= revision && mark.bytes <= self.bytes)
     }
 
     /// Adds the size of a change to the size of the history.
@@ -142,7 +184,7 @@ impl History {
         if revision > last.revision && due {
             self.marks.push_back(Mark { revision, time_ms: now_ms, bytes: self.bytes });
         }
-        let first = Revision(revision.next().get().saturating_sub(retention.revisions_max.max(1)));
+        let first = self.before(revision, retention.revisions_max.saturating_sub(1));
         while let Some(&mark) = self.marks.front() {
             let large = self.bytes - self.oldest.bytes > retention.history_bytes_max;
             let old = now_ms.saturating_sub(mark.time_ms) >= retention.history_age_ms;
@@ -155,12 +197,14 @@ impl History {
         }
         // Marks from before a change of the limit can be far apart, so this limit must not depend on them.
         self.oldest.revision = self.oldest.revision.max(first);
+        self.gaps.retain(|(_, next)| *next > self.oldest.revision);
     }
 
     /// Makes the current revision the oldest readable one.
     pub(crate) fn drop_all(&mut self, revision: Revision, now_ms: u64) {
         self.oldest = Mark { revision, time_ms: now_ms, bytes: self.bytes };
         self.marks.clear();
+        self.gaps.clear();
     }
 
     /// Encodes the history as `u64 total size, oldest mark, u32 number of marks, marks`. A mark
@@ -178,8 +222,11 @@ impl History {
     pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         let bytes = decoder.u64("history bytes")?;
         let oldest = Mark::decode(decoder)?;
-        let marks = decoder.list(24, "number of marks", Mark::decode)?;
-        Ok(Self { bytes, oldest, marks })
+        let marks: VecDeque<Mark> = decoder.list(24, "number of marks", Mark::decode)?;
+        let revisions: Vec<_> = [&oldest].into_iter().chain(&marks).map(|it| it.revision).collect();
+        let gaps =
+            revisions.windows(3).filter(|it| it[1] == it[2]).map(|it| (it[0], it[1])).collect();
+        Ok(Self { bytes, oldest, marks, gaps })
     }
 }
 
@@ -222,6 +269,44 @@ mod tests {
         let retention = Retention { revisions_max: 1000, ..Retention::default() };
         history.advance(Revision(2000), 0, &retention);
         assert_eq!(history.oldest(), Revision(1001));
+    }
+
+    /// Returns a history with the revisions 1 to 10, 1000 to 1002, 5000, and 9000.
+    fn with_gaps() -> History {
+        let mut history = History::new(Revision(1));
+        for (last, next) in [(10, 1000), (1002, 5000), (5000, 9000)] {
+            history.skip(Revision(last), Revision(next), 0);
+        }
+        history
+    }
+
+    #[test]
+    fn gaps_do_not_count_as_revisions_and_survive_encoding() {
+        let mut history = with_gaps();
+        let retention = Retention { revisions_max: 5, ..Retention::UNLIMITED };
+        for (revision, oldest) in (9000..).zip([8, 9, 10, 1001, 1002, 9001]) {
+            history.advance(Revision(revision), 0, &retention);
+            assert_eq!(history.oldest(), Revision(oldest), "at {revision}");
+            let mut row = Vec::new();
+            history.encode(&mut Encoder::new(&mut row));
+            assert_eq!(History::decode(&mut Decoder::new(row.into())).unwrap(), history);
+        }
+        assert!(!history.has_gaps());
+    }
+
+    #[test]
+    fn history_before_a_gap_expires_with_its_age() {
+        let mut history = with_gaps();
+        let retention = Retention { history_age_ms: 100, ..Retention::UNLIMITED };
+        history.advance(Revision(9001), 99, &retention);
+        assert_eq!(history.oldest(), Revision(1));
+        let ends = [10, 11, 999, 1000, 5001].map(|it| history.end_of_gap(Revision(it)));
+        assert_eq!(
+            ends,
+            [None, Some(1000), Some(1000), None, Some(9000)].map(|it| it.map(Revision))
+        );
+        history.advance(Revision(9002), 100, &retention);
+        assert_eq!((history.oldest(), history.has_gaps()), (Revision(9000), false));
     }
 
     const DAY_MS: u64 = 24 * 60 * 60 * 1000;

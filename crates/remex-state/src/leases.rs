@@ -304,7 +304,7 @@ impl<E: Engine> State<E> {
                 None => (Vec::new(), false),
             },
         };
-        Ok(LeasePage { revision: self.revision(), leases, more })
+        Ok(LeasePage { revision: self.written_revision(), leases, more })
     }
 
     /// Returns whether the leader must make a batch now: a lease has ended, the last batch is too old, or keys

@@ -22,7 +22,8 @@
 //!
 //! The rules are those of etcd. Each command that changes a key creates a revision. A key has a
 //! create revision, a mod revision and a version. Old revisions stay readable until retention
-//! removes them.
+//! removes them. A store that was restored from a snapshot has a gap in its revisions
+//! ([`State::skip_revisions`]).
 //!
 //! # Invariants
 //!
@@ -46,6 +47,7 @@ mod buffer;
 mod digest;
 mod error;
 mod flush;
+mod gaps;
 mod history;
 mod layers;
 mod leases;

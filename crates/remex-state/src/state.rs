@@ -206,6 +206,11 @@ impl<E: Engine> State<E> {
         self.meta.revision
     }
 
+    /// Returns the time of the last batch, in milliseconds since 1970.
+    pub fn time_ms(&self) -> u64 {
+        self.meta.time_ms
+    }
+
     /// Returns the oldest readable revision. Changes after this revision are available, but its own
     /// changes may not be.
     pub fn oldest_revision(&self) -> Revision {

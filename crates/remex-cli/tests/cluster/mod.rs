@@ -24,6 +24,7 @@ mod members;
 mod monitoring;
 mod partitions;
 mod recovery;
+mod restore;
 mod rolling_restart;
 mod sessions;
 mod settings;

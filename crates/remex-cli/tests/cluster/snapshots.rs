@@ -206,7 +206,7 @@ fn restored_backup_starts_new_cluster_that_others_join() {
     assert_eq!(cluster_id(&cluster.nodes()[0]), new_id);
     assert_eq!(get(&cluster.nodes()[0], "color"), "green");
     let now = cluster.nodes()[0].metric("remex_revision", "").unwrap();
-    assert_eq!(now, Some(revision), "the restored cluster has another revision");
+    assert!(now > Some(revision + 1.0), "the restored cluster uses a revision again: {now:?}");
     // A node of the old cluster can join after its data is deleted.
     data_directory = cluster.nodes()[1].data_directory().to_owned();
     fs::remove_dir_all(&data_directory).unwrap();

@@ -102,7 +102,9 @@ impl Error {
             Cause::Directory => "name a file in the directory",
             Cause::Empty | Cause::EmptyLine => "check the command that has written it",
             Cause::TooLarge { .. } | Cause::Binary => "check that this is the right file",
-            Cause::Compressed { program, .. } => return format!("unpack it first with `{program}`"),
+            Cause::Compressed { program, .. } => {
+                return format!("unpack it first with `{program}`");
+            }
             Cause::NotUtf8 { .. } => {
                 "save it as UTF-8, or convert it with `iconv -f WINDOWS-1252 -t UTF-8`"
             }

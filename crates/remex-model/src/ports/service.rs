@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Settings, Watch, Watcher,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Revision, Settings, Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -77,6 +77,15 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         context: &'a Context<'a>,
         watch: Watch,
     ) -> ResultFuture<'a, Box<dyn Watcher>>;
+
+    /// Checks that a client which has seen this revision can wait for later changes. Call it after a read. The default
+    /// accepts every revision.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Compacted`] if a restore or a recovery has rolled the revision back.
+    fn check_position(&self, _position: Revision) -> Result<(), Error> {
+        Ok(())
+    }
 
     /// Returns the settings that the cluster has stored.
     ///

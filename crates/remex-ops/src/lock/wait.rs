@@ -85,6 +85,7 @@ pub(super) async fn wait_for_turn(
         if is_held || queue.lacks_key || now() >= end {
             return Ok(queue);
         }
+        call.check_position(place.after)?;
         let Queue { revision, previous, first, .. } = queue;
         // The memory of a waiting client must not depend on the length of the queue.
         drop(first);

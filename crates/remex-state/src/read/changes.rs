@@ -78,6 +78,7 @@ impl<E: Engine> State<E> {
         if after < oldest {
             return Err(ReadError::Compacted { oldest });
         }
+        self.check_changes_after(after)?;
         let mut lines = self.stored_lines(after, changes_max)?;
         for buffer in [self.lower.frozen.as_deref(), Some(&self.active)].into_iter().flatten() {
             let start = buffer.log.partition_point(|line| line.revision <= after);

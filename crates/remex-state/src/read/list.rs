@@ -36,6 +36,17 @@ impl<E: Engine> State<E> {
     pub fn list(&self, request: &List) -> Result<ListResponse, ReadError> {
         list(|| self, request, || true)
     }
+
+    /// Returns the revision that a listing uses, like [`State::readable`], but prefers [`State::written_revision`].
+    fn listed_revision(&self, request: &List) -> Result<(Revision, Option<Revision>), ReadError> {
+        let oldest = || self.oldest_in(&request.range);
+        let written = self.written_revision();
+        let is_exact = request.options.at.is_some() || request.options.min_revision > Some(written);
+        if written < self.revision() && !is_exact && written >= oldest() {
+            return Ok((written, None));
+        }
+        self.readable(request.options.at, oldest)
+    }
 }
 
 /// Lists a page of a range at one revision, and counts the keys of the range if requested.
@@ -76,8 +87,7 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
     let (limit, count_max) = (request.limit.max(1), request.count_max);
     let (mut cursor, whole) = {
         let access = state();
-        let (revision, at) =
-            access.readable(request.options.at, || access.oldest_in(&request.range))?;
+        let (revision, at) = access.listed_revision(request)?;
         let begin = |after| {
             let bounds = Bounds::of(&request.range).after(after, request.order);
             let merge = access.merge(bounds, request.order, at, buffered_max);

@@ -59,6 +59,7 @@ impl<E: Engine> State<E> {
         if at < oldest {
             return Err(ReadError::Compacted { oldest });
         }
+        self.check_not_skipped(at)?;
         match at.cmp(&current) {
             Ordering::Less => Ok((at, Some(at))),
             Ordering::Equal => Ok((current, None)),

@@ -15,6 +15,9 @@ use crate::{audit, rows, rules};
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
 
+/// Revisions, indexes and terms are below this number, so they are exact in JSON and never overflow.
+const COUNTER_LIMIT: u64 = 1 << 53;
+
 /// Checks the rows of one snapshot in order.
 #[derive(Debug, Default)]
 pub(super) struct RowCheck {
@@ -73,8 +76,19 @@ fn meta(header: &Header, key: &Bytes, value: &Bytes) -> Result<(u64, u64), Damag
         && (meta.time_ms, meta.digest.0) == (header.time_ms, header.hash)
         && *meta.membership == header.membership
         && meta.requests.0 <= meta.requests.1
-        && meta.history.oldest() <= meta.revision;
-    if same { Ok(meta.requests) } else { Err(Damage::Meta) }
+        && meta.history.fits(meta.revision);
+    if !same {
+        return Err(Damage::Meta);
+    }
+    let counters = [
+        ("revision", meta.revision.get()),
+        ("index", meta.applied.get()),
+        ("term", meta.term.get()),
+    ];
+    match counters.into_iter().find(|(_, value)| *value >= COUNTER_LIMIT) {
+        Some((name, _)) => Err(Damage::TooLarge(name)),
+        None => Ok(meta.requests),
+    }
 }
 
 /// Checks a row of the snapshot, except the first one. Returns the number of the idempotency key if
@@ -122,7 +136,9 @@ fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>,
         }
         Some(&rows::PREFIXES) => {
             let history = rows::decode_value("prefixes", value.clone(), History::decode);
-            known("prefixes", history.map_err(undecodable)?.oldest())?;
+            if !history.map_err(undecodable)?.fits(current) {
+                return Err(Damage::Future("prefixes"));
+            }
         }
         Some(&rows::RULES) => {
             rules::read_row(&mut Rules::default(), key, value.clone()).map_err(undecodable)?;

@@ -130,6 +130,9 @@ pub enum Damage {
     /// The first row of the snapshot is not the row `meta`, or differs from the header.
     #[error("the row `meta` is missing or does not match the header")]
     Meta,
+    /// A counter has a value that no store reaches.
+    #[error("the {0} of the snapshot is not below 2^53")]
+    TooLarge(&'static str),
     /// A row has a later revision than the state.
     #[error("a row of the table `{0}` has a later revision than the state")]
     Future(&'static str),

@@ -93,6 +93,24 @@ fn damage(bytes: &[u8]) -> Damage {
 }
 
 #[test]
+fn counters_that_no_store_reaches_are_damage() {
+    let damage_of = |meta: Meta| {
+        let mut out = Vec::new();
+        let mut writer = Writer::new(&mut out, header(&meta), SALT).unwrap();
+        writer.put(&[rows::META], &row(&meta)).unwrap();
+        writer.finish().unwrap();
+        damage(&out)
+    };
+    for revision in [1 << 53, u64::MAX].map(Revision) {
+        assert_eq!(damage_of(Meta { revision, ..meta() }), Damage::TooLarge("revision"));
+    }
+    assert_eq!(damage_of(Meta { applied: Index(u64::MAX), ..meta() }), Damage::TooLarge("index"));
+    let mut marked = meta();
+    marked.history.skip(Revision(5), Revision(9), 0);
+    assert_eq!(damage_of(marked), Damage::Meta);
+}
+
+#[test]
 fn valid_rows_are_accepted() {
     let rows = [(current(b"a"), record(4)), (current(b"b"), record(5))];
     let bytes = with_meta(rows);

@@ -7,6 +7,7 @@ mod auth;
 mod etcd;
 mod faults;
 mod format;
+mod gaps;
 mod generate;
 mod listing;
 mod membership;

@@ -5,6 +5,7 @@
 //! identity    id, name and cluster of the node (docs/reference/data-format.md)
 //! places      separate parent directories of log, engine and snapshots
 //! owner       random number of the node, which all its parent directories contain
+//! restored    marks a restored node that other nodes have not joined yet
 //! log/        the log
 //! engine/     the storage engine
 //! snapshots/  snapshots that are created, downloaded or about to be installed
@@ -19,8 +20,8 @@ use remex_model::Decoder;
 
 use crate::OpenError;
 use crate::disk::file_ops::{
-    add_checksum, create_durably, holds_anything, if_exists, open_file, read_file, remove_folder,
-    replace, verify_checksum,
+    add_checksum, create_durably, holds_anything, if_exists, open_file, read_file, remove_file,
+    remove_folder, replace, verify_checksum,
 };
 use crate::disk::folder_lock::FolderLock;
 use crate::disk::identity::Identity;
@@ -31,6 +32,9 @@ const LOG_TARGET: &str = "remex::directory";
 
 /// Name of the file that a node locks in its data directory.
 const LOCK: &str = "lock";
+
+/// Name of the empty file that marks a restored node.
+pub(crate) const RESTORED: &str = "restored";
 
 /// Start of an identity file of version 1.
 const MAGIC: &[u8; 8] = b"remexid\x01";
@@ -174,6 +178,20 @@ impl Directory {
 
     pub(crate) fn engine(&self) -> PathBuf {
         self.data_dirs.folder(DataPart::Engine)
+    }
+
+    /// Returns whether the node was restored from a snapshot, and has not accepted a write since.
+    pub(crate) fn is_restored(&self) -> bool {
+        self.path.join(RESTORED).exists()
+    }
+
+    pub(crate) fn mark_restored(&self) -> Result<(), OpenError> {
+        replace(&self.path, RESTORED, &[])
+            .map_err(|source| OpenError::DataDir { path: self.path.join(RESTORED), source })
+    }
+
+    pub(crate) fn unmark_restored(&self) -> io::Result<()> {
+        remove_file(&self.path.join(RESTORED))
     }
 
     /// Reads the identity of the node. Returns `None` in a new directory.

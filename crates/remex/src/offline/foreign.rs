@@ -6,19 +6,21 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use super::{RECOVERING, RECOVERY_SNAPSHOT};
+use crate::disk::data_directory::RESTORED;
 use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
 
 /// Start of an identity file of any version.
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 14] = [
+const OWN: [&str; 15] = [
     "lock",
     "identity",
     RECOVERING,
     "places",
     "owner",
     "members",
+    RESTORED,
     "log",
     "engine",
     "snapshots",

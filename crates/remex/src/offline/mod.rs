@@ -7,6 +7,7 @@
 mod contact;
 mod foreign;
 mod recover;
+mod revisions;
 mod survivor;
 mod workspace;
 
@@ -23,6 +24,7 @@ use remex_state::{Options, State};
 pub use self::contact::{RespondingMember, contact_members};
 pub use self::foreign::foreign_files;
 pub use self::recover::recover;
+use self::revisions::skip_used_revisions;
 pub use self::survivor::{Survivor, inspect};
 use crate::disk::data_directory::{Directory, read_identity};
 use crate::disk::file_ops::{create_durably, holds_files, if_exists, remove_files, remove_folder};
@@ -75,7 +77,7 @@ pub struct NewCluster {
     pub node: NodeId,
     /// Name of the member.
     pub name: String,
-    /// Revision of the store.
+    /// Revision of the store. It is higher than all revisions of the former cluster.
     pub revision: Revision,
     /// The last log entry that the state contains.
     pub index: Index,
@@ -85,7 +87,11 @@ pub struct NewCluster {
 #[deprecated(note = "use `NewCluster`")]
 pub type Founded = NewCluster;
 
-/// Creates a cluster of one node from a snapshot, with a new cluster id. Other nodes can join it.
+/// Creates a cluster of one node from a snapshot, with a new cluster id. Other nodes can join it. The cluster
+/// skips all revisions that the former cluster may have used.
+///
+/// Restore a snapshot on one node only. If the settings of that node name other nodes, it accepts writes once a
+/// majority of them belong to its cluster.
 ///
 /// # Errors
 /// Returns an error if the snapshot is damaged, or if the directory contains anything except `lost+found`.
@@ -111,7 +117,11 @@ pub fn restore(
         )));
     }
     let name = name.unwrap_or_else(crate::config::settings::default_name);
-    fill_empty_dir(data_dir, |directory| create_cluster(directory, snapshot, name)).map_err(|error| match error {
+    let create = |directory: &Directory| {
+        directory.mark_restored()?;
+        create_cluster(directory, snapshot, name)
+    };
+    fill_empty_dir(data_dir, create).map_err(|error| match error {
         error if error.is_full() => OpenError::Full(format!(
             "the disk of {} is full: the snapshot was not restored, and its files were removed; \
              free space, or choose another --data-dir",
@@ -183,8 +193,9 @@ fn create_cluster(
     replica_storage::replace_engine(directory, (reader, bytes), Some(membership))?;
     let path = directory.engine();
     let engine = LsmEngine::open(&path, LsmOptions::default()).map_err(SnapshotError::from)?;
-    let state =
+    let mut state =
         State::open(engine.into(), Options::default(), None).map_err(SnapshotError::State)?;
+    skip_used_revisions(&mut state)?;
     let (index, term, revision) = (state.applied(), state.applied_term(), state.revision());
     begin_log(directory, cluster, identity.id, index, term)?;
     directory.write_identity(&identity)?;

@@ -4,6 +4,7 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use super::revisions::skip_used_revisions;
 use super::survivor::{Replayed, not_a_node, replay};
 use super::workspace::Workspace;
 use super::{
@@ -16,7 +17,8 @@ use crate::disk::replica_storage::SnapshotDir;
 use crate::replica::snapshots::export_to;
 
 /// Creates a cluster of one node, with a new cluster id, from the data directory of a stopped node. Applies
-/// all entries of the node's log. The old engine and log move to the folder `set-aside`.
+/// all entries of the node's log, and skips all revisions that the former cluster may have used. The old engine and
+/// log move to the folder `set-aside`.
 ///
 /// An interrupted recovery can be repeated. No node starts in the directory before it is complete.
 ///
@@ -79,11 +81,10 @@ fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(),
     // space for a second engine anyway, to install the snapshot.
     let workspace = Workspace::create(directory.engine_parent().join("engine.new"))
         .map_err(|error| failed(&error))?;
-    let Replayed { survivor, mut state, engine } = replay(directory, identity, &workspace)?;
-    while let Some(frozen) = state.freeze() {
-        frozen.write().map_err(|error| failed(&error))?;
-        drop(state.finish_flush(frozen));
-    }
+    // Another leader may have replaced unconfirmed entries, and used their revisions for other writes.
+    let Replayed { survivor, mut state, engine } =
+        replay(directory, identity, &workspace, skip_used_revisions)?;
+    state.flush().map_err(|error| failed(&error))?;
     drop(state);
     let part = snapshot.with_extension("part");
     let never = AtomicBool::new(false);

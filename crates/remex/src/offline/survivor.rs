@@ -7,6 +7,7 @@ use remex_engine::LsmEngine;
 use remex_log::{FileDisk, ReadOnlyLog};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term};
 use remex_replica::{LogFit, entry_from_log};
+use remex_state::snapshot::SnapshotError;
 use remex_state::{Fatal, Options, State};
 
 use super::is_recovering;
@@ -71,7 +72,7 @@ pub fn inspect(data_dir: &Path) -> Result<Option<Survivor>, OpenError> {
     let directory = Directory::open_read_only(data_dir)?;
     let identity = directory.read_identity()?.ok_or_else(|| not_a_node(data_dir))?;
     let workspace = Workspace::temporary(data_dir)?;
-    replay(&directory, identity, &workspace).map(|replayed| Some(replayed.survivor))
+    replay(&directory, identity, &workspace, |_| Ok(())).map(|replayed| Some(replayed.survivor))
 }
 
 pub(super) fn not_a_node(data_dir: &Path) -> OpenError {
@@ -89,11 +90,13 @@ pub(super) struct Replayed {
     pub(super) engine: Arc<LsmEngine>,
 }
 
-/// Opens the state of a stopped node and applies its whole log. Changes no file of the directory.
+/// Opens the state of a stopped node and applies its whole log. Changes no file of the directory. Calls
+/// `before_unconfirmed` before the first entry that the cluster may not have committed.
 pub(super) fn replay(
     directory: &Directory,
     identity: Identity,
     workspace: &Workspace,
+    before_unconfirmed: impl FnOnce(&mut State<LsmEngine>) -> Result<(), SnapshotError>,
 ) -> Result<Replayed, OpenError> {
     let Identity { id, name, has_log, phase, .. } = identity;
     let Phase::Member { cluster, initial_members } = phase else {
@@ -112,7 +115,8 @@ pub(super) fn replay(
         Ok(Some(log)) => {
             let damage = match LogFit::of(&log, &state, installed) {
                 Ok(LogFit::Continues) => {
-                    apply_rest(&mut state, &log).map_err(|error| unreadable(directory, &error))?;
+                    apply_log(&mut state, &log, id, before_unconfirmed)
+                        .map_err(|error| unreadable(directory, &error))?;
                     None
                 }
                 Ok(LogFit::Superseded) => None,
@@ -210,11 +214,35 @@ fn open_log(
 }
 
 /// Applies all entries of the log that the state does not contain yet.
-fn apply_rest(
+fn apply_log(
     state: &mut State<LsmEngine>,
     log: &ReadOnlyLog<FileDisk>,
+    node: NodeId,
+    before_unconfirmed: impl FnOnce(&mut State<LsmEngine>) -> Result<(), SnapshotError>,
 ) -> Result<(), Box<dyn std::error::Error>> {
-    let last = log.last_index();
+    apply_through(state, log, log.hard_state().commit.min(log.last_index()))?;
+    if state.applied().get() < log.last_index() && !is_on_quorum(log, &state.membership(), node) {
+        before_unconfirmed(state)?;
+    }
+    apply_through(state, log, log.last_index())
+}
+
+/// Returns whether a quorum has the whole log of a node, so that no leader can have replaced an entry. The stored commit
+/// index does not show this for the last entry.
+fn is_on_quorum(log: &ReadOnlyLog<FileDisk>, membership: &Membership, node: NodeId) -> bool {
+    let is_quorum = |other| !membership.quorum(|id| id == node || id == other).is_lost();
+    // A node that has not voted for itself got the entries of its term from another voter, which has its whole log.
+    let remex_log::HardState { term, vote, .. } = log.hard_state();
+    let is_follower = vote != node.get() && log.term(log.last_index()) == Some(term);
+    let mut others = membership.members().filter(|(it, role)| role.is_voter() && it.id != node);
+    is_quorum(node) || (is_follower && others.all(|(leader, _)| is_quorum(leader.id)))
+}
+
+fn apply_through(
+    state: &mut State<LsmEngine>,
+    log: &ReadOnlyLog<FileDisk>,
+    last: u64,
+) -> Result<(), Box<dyn std::error::Error>> {
     while state.applied().get() < last {
         let next = state.applied().get() + 1;
         for entry in log.read(next, last + 1, READ_BYTES)? {

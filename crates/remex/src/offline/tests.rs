@@ -9,7 +9,8 @@ use bytes::Bytes;
 use remex_consensus::EntryKind;
 use remex_log::{HardState, LogEntry, Position};
 use remex_model::{
-    BatchBuilder, BatchTime, ClusterVersion, Command, Key, Member, Proposal, ProposalId, Value,
+    BatchBuilder, BatchTime, ClusterVersion, Command, Key, List, Member, Proposal, ProposalId,
+    Value,
 };
 
 use super::*;
@@ -64,10 +65,11 @@ fn make_engine(path: &Path, terms: Terms) -> Arc<LsmEngine> {
     engine
 }
 
-/// Returns hash and revision of the state in an engine.
-fn state_of(engine: Arc<LsmEngine>) -> (u64, Revision) {
+/// Returns the keys with their values, and the revision of the state in an engine.
+fn state_of(engine: Arc<LsmEngine>) -> (Vec<(Key, Value)>, Revision) {
     let state = State::open(engine, Options::default(), None).unwrap();
-    (state.hash(), state.revision())
+    let items = state.list(&List { limit: 100, ..List::default() }).unwrap().items;
+    (items.into_iter().map(|item| (item.key, item.record.value)).collect(), state.revision())
 }
 
 fn make_log(path: &Path, (terms, trimmed): (Terms, u64), hard_state: Option<HardState>) {
@@ -167,16 +169,17 @@ impl TestDirectory {
         let dir = Self::new(content);
         let survivor = dir.inspect().unwrap();
         let reference = make_engine(&dir.folder.path().join("reference"), expected);
-        let (hash, revision) = state_of(reference);
+        let (keys, revision) = state_of(reference);
         let last = (1 + expected.len() as u64, *expected.last().unwrap());
         assert_eq!((survivor.last.get(), survivor.last_term.get()), last);
         assert_eq!((survivor.revision, survivor.damage), (revision, None));
         assert_eq!(Self::new(content).start_node(), last, "a normal start has another result");
 
         let founded = recover(&dir.data()).unwrap();
-        assert_eq!((founded.index.get(), founded.revision), (last.0, revision));
+        assert_eq!(founded.index.get(), last.0);
+        assert!(founded.revision.get() > revision.get() + (1 << 40));
         let engine = LsmEngine::open(&dir.data().join("engine"), LsmOptions::default()).unwrap();
-        assert_eq!(state_of(Arc::new(engine)), (hash, revision));
+        assert_eq!(state_of(Arc::new(engine)), (keys, founded.revision));
     }
 }
 
@@ -236,6 +239,29 @@ fn commit_index_includes_applied_entries() {
     make_log(&dir.data().join("log"), (&[1, 1, 2, 2], 0), None);
     let survivor = dir.inspect().unwrap();
     assert_eq!((survivor.term, survivor.commit, survivor.last), (Term(2), Index(4), Index(5)));
+}
+
+#[test]
+fn only_entries_that_another_leader_may_have_replaced_get_new_revisions() {
+    let revisions = |term, vote| {
+        let log: (Terms, u64) = (&[1, 2, 2], 0);
+        let dir = TestDirectory::new(Content { engine: None, log, snapshot: None });
+        fs::remove_dir_all(dir.data().join("log")).unwrap();
+        make_log(&dir.data().join("log"), log, Some(HardState { term, vote, commit: 3 }));
+        recover(&dir.data()).unwrap();
+        let engine = LsmEngine::open(&dir.data().join("engine"), LsmOptions::default()).unwrap();
+        let state = State::open(Arc::new(engine), Options::default(), None).unwrap();
+        let record = |key: &str| state.get(&key.into(), None).unwrap().record.unwrap();
+        let is_readable = state.get(&"k4".into(), Some(Revision(4))).is_ok();
+        (record("k3").mod_revision, record("k4").mod_revision == Revision(4), is_readable)
+    };
+    assert_eq!(
+        revisions(2, 2),
+        (Revision(3), true, true),
+        "a follower and its leader are a quorum"
+    );
+    assert_eq!(revisions(2, 1), (Revision(3), false, false), "a leader may have been alone");
+    assert_eq!(revisions(3, 2), (Revision(3), false, false), "a later term has begun");
 }
 
 #[test]

@@ -53,6 +53,8 @@ pub(crate) struct ReplicaHandle {
 pub(crate) enum ChangesError {
     /// The changes are no longer stored. The stored history starts after this revision.
     Compacted { oldest: Revision },
+    /// The position of the watch belongs to a former cluster.
+    RolledBack(Error),
     /// The replica has stopped or is stopping.
     GenerationEnded,
 }
@@ -97,6 +99,7 @@ impl ReplicaHandle {
         }
         read.map_err(|error| match error {
             ReadError::Compacted { oldest } => ChangesError::Compacted { oldest },
+            ReadError::RolledBack { .. } => ChangesError::RolledBack(self.cannot_read(&error)),
             error @ (ReadError::Future { .. } | ReadError::Stopped | ReadError::Fatal(_)) => {
                 drop(self.cannot_read(&error));
                 ChangesError::GenerationEnded
@@ -233,6 +236,11 @@ impl ReplicaHandle {
             ReadError::Compacted { oldest } => Error::new(ErrorCode::Compacted, error.to_string())
                 .hint(format!("read at revision {oldest} or later, or without a revision"))
                 .at_revision(*oldest),
+            ReadError::RolledBack { next, .. } => {
+                Error::new(ErrorCode::Compacted, error.to_string())
+                    .hint("read the keys again without a revision, and continue from that read")
+                    .at_revision(*next)
+            }
             ReadError::Future { current } => {
                 Error::new(ErrorCode::FutureRevision, error.to_string())
                     .hint("to wait for this revision, use min_revision")

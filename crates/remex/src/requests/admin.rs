@@ -212,7 +212,12 @@ impl Admin for NodeContext {
             false => format!("{behind} committed entries are not applied yet"),
         };
         vec![
-            check("cluster", true, format!("cluster {}", cluster.id)),
+            match self.membership_service.check_restored(&cluster.membership()) {
+                Ok(()) => check("cluster", true, format!("cluster {}", cluster.id)),
+                Err(Error { detail, hint, .. }) => {
+                    check("cluster", false, format!("{detail}; {}", hint.unwrap_or_default()))
+                }
+            },
             check("leader", leader.is_some(), leader_state),
             check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
             hung_disk_check(self, &snapshot).unwrap_or_else(|| disk_check(cluster, &snapshot)),

@@ -308,6 +308,9 @@ impl RequestHandler {
         let _active = self.enter_queue(context, write.command.len()).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
+            if self.membership_service.is_newly_restored() {
+                Box::pin(self.wait_for_voters(context, &replica)).await?;
+            }
             if write.version > ClusterVersion::FIRST {
                 Box::pin(self.membership_service.require_version(write.version, context.deadline))
                     .await?;
@@ -357,6 +360,22 @@ impl RequestHandler {
                     return Err(unanswered.error(Effect::Unknown));
                 }
             }
+        }
+    }
+
+    /// Waits until enough nodes have joined a node that was restored from a snapshot.
+    async fn wait_for_voters(
+        &self,
+        context: &Context<'_>,
+        replica: &ReplicaHandle,
+    ) -> Result<(), Error> {
+        let mut memberships = replica.cluster.status.watch_membership();
+        loop {
+            let membership = Arc::clone(&memberships.borrow_and_update());
+            let Err(error) = self.membership_service.check_restored(&membership) else {
+                return Ok(());
+            };
+            self.wait(context, memberships.changed(), || error).await?.ok();
         }
     }
 

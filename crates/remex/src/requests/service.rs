@@ -6,7 +6,7 @@ use bytes::Bytes;
 use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse, Key,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Service,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Revision, Service,
     SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
@@ -62,6 +62,7 @@ impl NodeContext {
         if watcher.position() < oldest {
             return Err(compacted(watcher.position(), oldest));
         }
+        self.check_position(watcher.position())?;
         Ok(watcher)
     }
 }
@@ -191,6 +192,12 @@ impl Service for NodeContext {
             let watcher = self.open_watch(context, watch).await?;
             Ok(Box::new(watcher) as Box<dyn WatcherPort>)
         })
+    }
+
+    fn check_position(&self, position: Revision) -> Result<(), Error> {
+        let Some(replica) = self.requests.ready_replica() else { return Ok(()) };
+        let checked = read(&replica.state).check_position(position);
+        checked.or_else(|error| replica.check_running(Err(error)))
     }
 
     fn settings<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {

@@ -137,6 +137,7 @@ impl Watcher {
                 return Err(Error::new(ErrorCode::Overloaded, detail).hint(hint).retry_after(1000));
             }
             Err(ChangesError::Compacted { oldest }) => return Err(compacted(after, oldest)),
+            Err(ChangesError::RolledBack(error)) => return Err(error),
             Ok(Accepted::NoProgress) | Err(ChangesError::GenerationEnded) => {}
         }
         // The node is replacing its state. For a moment, the new state may be older than the position of the

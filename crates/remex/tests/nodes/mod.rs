@@ -14,6 +14,7 @@ mod pending_members;
 mod range_delete;
 mod repair;
 mod requests;
+mod restore;
 mod shared_port;
 mod watch;
 

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use remex::offline;
-use remex_model::{MemberRole, Revision};
+use remex_model::MemberRole;
 
 use super::cluster::TestCluster;
 use super::{TIMEOUT, context, put, value};
@@ -211,7 +211,7 @@ async fn restored_snapshot_creates_cluster_that_nodes_can_join() {
     // A new file system contains the directory `lost+found`.
     fs::create_dir_all(cluster.directory("n1").join("lost+found")).unwrap();
     let founded = offline::restore(&file, &cluster.directory("n1"), name.clone()).unwrap();
-    assert_eq!(founded.revision, revision);
+    assert!(founded.revision > revision);
     assert!(offline::restore(&file, &cluster.directory("n1"), name).is_err(), "not empty any more");
     cluster.start_with(alone(&cluster)).await;
     assert_ne!(cluster.view("n1").id, old);
@@ -243,14 +243,14 @@ async fn survivor_of_lost_quorum_is_recovered_as_new_cluster() {
     assert!(names.len() == 3 && names.contains(&&"n1".to_owned()), "{names:?}");
     assert!(survivor.revision >= revision);
     let founded = offline::recover(&directory).unwrap();
-    assert_eq!((founded.name.as_str(), founded.revision), ("n3", survivor.revision));
+    assert_eq!(founded.name, "n3");
     cluster.start("n3").await;
     until_equal(&cluster, "n3", "key", "1").await;
     put(&cluster.service("n3"), "after", "2").await;
     let view = cluster.view("n3");
     assert!(view.id != old && view.members.len() == 1, "{view:?}");
     assert_eq!(view.members[0].role, MemberRole::Voter);
-    assert!(founded.revision > Revision(1));
+    assert!(founded.revision > survivor.revision);
 }
 
 /// Waits until the metric `remex_repairs_total` shows a repair with this cause.

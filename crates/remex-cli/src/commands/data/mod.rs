@@ -3,6 +3,7 @@
 pub(super) mod del;
 pub(super) mod elect;
 pub(super) mod get;
+mod known_keys;
 pub(super) mod lease;
 pub(super) mod lock;
 pub(super) mod ls;

@@ -9,6 +9,7 @@ use remex_client::{Change, ChangeKind, Watch as WatchOptions, WatchEvent, WatchS
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 
+use super::known_keys::KnownKeys;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -54,7 +55,7 @@ pub(crate) struct Watch {
     /// Start with the changes of this revision instead of the next change
     #[arg(long, value_name = "R", value_parser = crate::options::revision)]
     from: Option<u64>,
-    /// Start with the existing keys
+    /// Start with the existing keys, and load them again if changes are missing, as after a restore
     #[arg(long, conflicts_with = "from")]
     initial: bool,
     /// Run this shell command for each change
@@ -74,6 +75,7 @@ impl Watch {
             )));
         }
         let session = Session::open(globals)?;
+        let mut known = KnownKeys::new(&self.types).filter(|_| self.initial);
         let watch = WatchOptions {
             keys: self.key,
             prefixes: self.prefix,
@@ -86,7 +88,10 @@ impl Watch {
         session.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
         let mut stream = session.client.watch(watch).await.map_err(failure)?;
-        while let Some(event) = next(&mut stream, end, globals).await? {
+        while let Some(mut event) = next(&mut stream, self.initial, end, globals).await? {
+            if let Some(known) = &mut known {
+                known.update(&mut event);
+            }
             match &self.exec {
                 Some(command) => execute(command, &event).await?,
                 None => print(&event, format)?,
@@ -102,8 +107,10 @@ fn change_kind(text: &str) -> Result<ChangeKind, &'static str> {
 }
 
 /// Waits for the next event. Returns `None` at `end`. While no node can continue the watch, prints the reason and retries.
+/// If changes are missing, a watch that `reloads` continues with the existing keys.
 async fn next(
     stream: &mut WatchStream,
+    reloads: bool,
     end: Option<Instant>,
     globals: &Globals,
 ) -> Result<Option<WatchEvent>, Failure> {
@@ -118,6 +125,10 @@ async fn next(
                 globals
                     .note(&format!("the watch is interrupted, retrying: {}", error.problem.detail));
                 last_error = Some(error);
+            }
+            Ok(Err(error)) if reloads && error.code == "compacted" => {
+                globals.note(&format!("loading the existing keys again: {}", error.problem.detail));
+                stream.reload();
             }
             Ok(Err(error)) => return Err(failure(error)),
             Err(_elapsed) => {

@@ -59,6 +59,7 @@ async fn wait_for_change(
         // The key may have been deleted after this revision.
         None => after.next(),
     };
+    call.check_position(after)?;
     let follow_up = call.clone().with_follow_up(true);
     let mut watcher = match follow_up.watch(Watch { ranges, from: Some(from) }).await {
         Err(error) if error.code == ErrorCode::Compacted => return Ok(()),

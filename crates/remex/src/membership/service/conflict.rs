@@ -18,6 +18,7 @@ use std::time::Duration;
 use remex_model::{ClusterId, Error, ErrorCode, Member};
 use remex_replica::{Fatal, Step};
 
+use super::restored::RESTORE_ON_ONE_NODE;
 use super::{Invitation, MembershipService, NodeDescription, Pristine, RunningReplica};
 use crate::disk::identity::Phase;
 use crate::peers::protocol::client::send_request;
@@ -148,6 +149,15 @@ impl MembershipService {
         other: &Member,
         node_cluster: ClusterId,
     ) -> String {
+        if self.is_newly_restored() {
+            return format!(
+                "this node ({}) was restored from a snapshot as cluster {own_cluster}, but {} at {} \
+                 in its --join list has data of cluster {node_cluster}; {RESTORE_ON_ONE_NODE}",
+                self.local_member().name,
+                other.name,
+                other.peer_address
+            );
+        }
         format!(
             "two nodes with the same --join list have data of different clusters: this node ({}) \
              of cluster {own_cluster}, and {} at {} of cluster {node_cluster}; keep the data of \

@@ -13,6 +13,7 @@ mod join;
 mod locate;
 mod pristine;
 mod promise;
+mod restored;
 
 use std::io;
 use std::sync::atomic::AtomicBool;
@@ -26,6 +27,7 @@ use tokio::sync::watch;
 
 pub(crate) use self::join::removed_error;
 use self::pristine::Pristine;
+use self::restored::Restored;
 use crate::config::timeouts::PeerTimeouts;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
@@ -101,6 +103,7 @@ pub(crate) struct MembershipService {
     client_url: String,
     /// Peer addresses of the nodes with which this node forms a cluster.
     join: Vec<String>,
+    restored: Restored,
     pub(crate) timeouts: PeerTimeouts,
     pub(crate) security: Security,
     pub(crate) rules: Arc<NodeRules>,
@@ -141,6 +144,7 @@ impl MembershipService {
         config: &Config,
     ) -> Self {
         Self {
+            restored: Restored::new(&directory, config, &peer_address),
             directory,
             identity: Mutex::new(identity),
             peer_address,

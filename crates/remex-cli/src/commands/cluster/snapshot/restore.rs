@@ -18,6 +18,9 @@ use crate::terminal::shell;
 Creates a data directory with the data of the snapshot, for a new cluster with a new id. Start a
 node with this directory, then add other nodes with empty directories. No server is needed.
 
+Restore the snapshot on one node only: the other nodes copy the data when they join. The new cluster
+skips all revisions that the former cluster may have used.
+
 Exit code 8 if the snapshot is damaged, 9 if the directory is not empty.
 Output formats: value (default): the id of the new cluster; json.
 
@@ -78,5 +81,7 @@ pub(crate) fn print_created(
     ));
     globals.note(&format!("To start {name}: remex serve --name {name} --data-dir {data_dir}"));
     globals.note("To add another node, with an empty data directory: remex serve --join ADDR");
+    globals
+        .note("Do not repeat this command for the other nodes: they copy the data when they join.");
     Ok(())
 }

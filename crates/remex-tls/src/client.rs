@@ -1,24 +1,28 @@
 //! TLS for clients of the HTTP API.
 
-use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
-use std::{env, fmt, io};
+use std::path::Path;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::{fmt, io};
 
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 
-use crate::files::{self, Chain};
+use crate::client_files::{Certificates, ClientFiles, system_authorities};
+use crate::files::Chain;
 use crate::verifier::{client_builder, roots};
-use crate::{Error, Stream, failed};
-
-/// The files with the public CAs on Debian, Red Hat, and macOS or Alpine.
-const SYSTEM_FILES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/cert.pem"];
+use crate::{Error, Stream};
 
 /// The CAs that a client trusts, and its own certificate. The default trusts the CAs of the operating system.
 #[derive(Clone)]
-pub struct ClientTls(pub(crate) Arc<ClientConfig>);
+pub struct ClientTls(Arc<Shared>);
+
+struct Shared {
+    /// The files that are read again for each connection.
+    files: Option<ClientFiles>,
+    /// The last valid content of the files, and its configuration.
+    loaded: Mutex<(Certificates, Arc<ClientConfig>)>,
+}
 
 impl fmt::Debug for ClientTls {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -45,22 +49,27 @@ impl ClientTls {
     /// Reads the trusted CAs, and a client certificate with its key. Without `cacert`, the client trusts the CAs of
     /// the operating system.
     ///
+    /// Each new connection reads the files again, so they can be replaced while the program runs. While the files are
+    /// missing or do not belong together, their last valid content stays in use.
+    ///
     /// # Errors
     /// Fails if a file is invalid, or the key does not belong to the certificate.
     pub fn load(cacert: Option<&Path>, identity: Option<(&Path, &Path)>) -> Result<Self, Error> {
-        let trusted = cacert.map_or_else(|| Ok(system_authorities()), files::read_chain)?;
-        let Some((cert, key)) = identity else { return Ok(Self::trusting(&trusted)) };
-        let config = client_builder()
-            .with_root_certificates(roots(&trusted))
-            .with_client_auth_cert(files::read_chain(cert)?, files::read_key(key)?)
-            .map_err(failed(format!("cannot use {} with {}", cert.display(), key.display())))?;
-        Ok(Self(Arc::new(config)))
+        let identity = identity.map(|(cert, key)| (cert.to_owned(), key.to_owned()));
+        let files = ClientFiles { cacert: cacert.map(Path::to_owned), identity };
+        let certificates = files.read()?;
+        let config = Arc::new(files.configure(&certificates)?);
+        let loaded = Mutex::new((certificates, config));
+        Ok(Self(Arc::new(Shared { files: files.for_later_reads(), loaded })))
     }
 
     pub(crate) fn trusting(trusted: &Chain) -> Self {
-        Self(Arc::new(
-            client_builder().with_root_certificates(roots(trusted)).with_no_client_auth(),
-        ))
+        Self::fixed(client_builder().with_root_certificates(roots(trusted)).with_no_client_auth())
+    }
+
+    pub(crate) fn fixed(config: ClientConfig) -> Self {
+        let loaded = Mutex::new((Certificates::default(), Arc::new(config)));
+        Self(Arc::new(Shared { files: None, loaded }))
     }
 
     /// Starts TLS on a connection to `host`.
@@ -69,14 +78,30 @@ impl ClientTls {
     /// Fails if the connection breaks, or the certificate of the server is not valid for `host`.
     pub async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
         let host = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
-        Stream::connect(Arc::clone(&self.0), host, socket).await
+        if self.0.files.is_some() {
+            let shared = Arc::clone(&self.0);
+            // An error means that a replacement of the files is incomplete.
+            tokio::task::spawn_blocking(move || shared.reload()).await.ok();
+        }
+        let config = Arc::clone(&self.0.lock().1);
+        Stream::connect(config, host, socket).await
     }
 }
 
-fn system_authorities() -> Chain {
-    let chosen = env::var_os("SSL_CERT_FILE").map(PathBuf::from);
-    let mut paths = chosen.into_iter().chain(SYSTEM_FILES.map(PathBuf::from));
-    paths.find_map(|path| files::read_chain(&path).ok()).unwrap_or_default()
+impl Shared {
+    fn reload(&self) -> Result<(), Error> {
+        let Some(files) = &self.files else { return Ok(()) };
+        let certificates = files.read()?;
+        if certificates != self.lock().0 {
+            let config = Arc::new(files.configure(&certificates)?);
+            *self.lock() = (certificates, config);
+        }
+        Ok(())
+    }
+
+    fn lock(&self) -> MutexGuard<'_, (Certificates, Arc<ClientConfig>)> {
+        self.loaded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
 }
 
 /// Explains an error that shows a failed TLS handshake, so that the server has read no request. Returns `None` for

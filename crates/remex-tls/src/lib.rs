@@ -1,4 +1,4 @@
-//! Certificates, TLS connections, join tokens and the peer secret. The only crate that uses the TLS library.
+//! Certificates, TCP and TLS connections, join tokens and the peer secret. The only crate that uses the TLS library.
 //!
 //! Invariants:
 //! - A certificate belongs to a node if its subject has `OU=remex-node`. Its common name is then the name of the node.
@@ -11,11 +11,13 @@
 mod authority;
 mod certificate;
 mod client;
+mod client_files;
 mod files;
 mod join_token;
 mod node;
 mod secret;
 mod stream;
+mod tcp;
 #[cfg(test)]
 mod tests;
 mod verifier;
@@ -28,6 +30,7 @@ pub use join_token::JoinToken;
 pub use node::{Expiry, NodeTls, Verified};
 pub use secret::{NONCE_BYTES, PeerSecret, Side, nonce};
 pub use stream::{Encryptor, Stream};
+pub use tcp::connect_tcp;
 
 /// Why a certificate, a key or a token cannot be used. The message is one line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -253,7 +253,7 @@ impl Loaded {
             for_peers: server_config(&key, Arc::clone(&verifier), &[]),
             for_new_nodes: server_config(&key, WebPkiClientVerifier::no_client_auth(), &[]),
             to_peers: Arc::new(to_peers),
-            to_client_ports: ClientTls(Arc::new(to_client_ports)),
+            to_client_ports: ClientTls::fixed(to_client_ports),
             chain,
             trusted,
             subject,

@@ -66,6 +66,33 @@ async fn peer_needs_node_certificate_of_trusted_ca() {
 }
 
 #[tokio::test]
+async fn client_follows_its_files_and_ignores_incomplete_replacements() {
+    let (directory, ca, files) = cluster();
+    let (node, ada) = (NodeTls::load(files).unwrap(), Subject::client("ada"));
+    let user = ca.issue(directory.path(), &ada, VALIDITY).unwrap();
+    let client = ClientTls::load(Some(&user.cacert), Some((&user.cert, &user.key))).unwrap();
+    let connect = async || {
+        let (near, far) = sockets().await;
+        let connecting = async { drop(client.connect("localhost", near).await.unwrap()) };
+        tokio::join!(node.accept_client(far, true), connecting).0.unwrap();
+    };
+    let old_key = fs::read(&user.key).unwrap();
+    let new = Authority::add(directory.path()).unwrap();
+    new.issue(directory.path(), &ada, VALIDITY).unwrap();
+    let new_key = fs::read(&user.key).unwrap();
+    // The node does not trust the new CA yet, so only the old certificate works.
+    for key in [old_key, Vec::new()] {
+        fs::write(&user.key, key).unwrap();
+        connect().await;
+    }
+    fs::write(&user.key, new_key).unwrap();
+    new.issue(directory.path(), &node.subject(), VALIDITY).unwrap();
+    new.drop_others(directory.path()).unwrap();
+    node.reload().unwrap();
+    connect().await;
+}
+
+#[tokio::test]
 async fn open_connection_is_distrusted_when_its_ca_is_dropped() {
     let (directory, _, files) = cluster();
     let tls = NodeTls::load(files).unwrap();

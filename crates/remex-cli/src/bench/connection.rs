@@ -9,7 +9,6 @@ use httparse::{EMPTY_HEADER, Response, Status};
 use remex_client::Endpoint;
 use remex_tls::Stream;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 
 /// Maximum size of the status line and headers, in bytes.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
@@ -25,7 +24,7 @@ pub(crate) struct Connection {
 
 impl Connection {
     pub(crate) async fn open(endpoint: &Endpoint) -> io::Result<Self> {
-        let stream = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
+        let stream = remex_tls::connect_tcp((endpoint.host(), endpoint.port())).await?;
         let stream = endpoint.start(stream).await?;
         Ok(Self { stream, buffer: Vec::with_capacity(4096) })
     }

@@ -5,7 +5,6 @@ use std::io;
 use remex_client::Endpoint;
 use remex_tls::Stream;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
 
 /// Size of the read buffer of a watcher. A longer line is read in several parts.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -20,7 +19,7 @@ pub(super) struct Watcher {
 impl Watcher {
     /// Opens a watch of a prefix. The watch reports all writes that begin after this call.
     pub(super) async fn open(endpoint: &Endpoint, prefix: &str) -> io::Result<Self> {
-        let socket = TcpStream::connect((endpoint.host(), endpoint.port())).await?;
+        let socket = remex_tls::connect_tcp((endpoint.host(), endpoint.port())).await?;
         let mut stream = endpoint.start(socket).await?;
         let request = format!(
             "GET /v1/watch?prefix={prefix} HTTP/1.1\r\n{}connection: close\r\n\

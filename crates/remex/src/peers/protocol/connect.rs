@@ -101,7 +101,7 @@ async fn open(
     is_open: &mut bool,
 ) -> Result<(Stream, Option<Verified>), ConnectError> {
     for method in security.methods() {
-        let socket = TcpStream::connect(address).await?;
+        let socket = remex_tls::connect_tcp(address).await?;
         *is_open = true;
         socket.set_nodelay(true)?;
         limit_unacknowledged(&socket, limit);

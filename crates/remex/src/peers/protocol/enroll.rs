@@ -6,7 +6,6 @@ use std::time::Duration;
 use bytes::BytesMut;
 use remex_model::{Error, ErrorCode};
 use remex_tls::{Files, JoinToken, NewKey, Subject};
-use tokio::net::TcpStream;
 
 use super::authenticate::{self, JOIN_TOKEN};
 use super::ca_request::CaRequest;
@@ -34,7 +33,7 @@ pub async fn enroll(
     let request =
         CaRequest::Sign { token: token.clone(), name, hosts, public_key: key.public_key() };
     let exchange = async {
-        let mut socket = TcpStream::connect(address).await?;
+        let mut socket = remex_tls::connect_tcp(address).await?;
         let accepted = authenticate::request(&mut socket, JOIN_TOKEN).await?;
         accepted.ok_or_else(|| io::Error::other("the node runs without TLS"))?;
         let mut stream = token.connect(socket).await?;

@@ -80,6 +80,11 @@ impl Call {
         self.kind == Kind::DataWrite
     }
 
+    /// Returns whether a cluster with users checks the credentials of the call.
+    pub(crate) fn needs_credentials(&self) -> bool {
+        self.path.starts_with("/v1/") && !["/v1/node", "/v1/auth/login"].contains(&&*self.path)
+    }
+
     /// Returns the path `/v1/kv/{key}`.
     ///
     /// # Errors

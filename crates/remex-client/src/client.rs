@@ -1,30 +1,20 @@
 //! The client. It sends calls to its endpoints, and retries where a retry is safe.
 
-use std::io;
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use bytes::Bytes;
-use http::{Request, StatusCode};
-use http_body_util::Full;
-use tokio::time::{Instant, sleep, timeout_at};
+use tokio::time::{Instant, sleep};
 
+use crate::access::Access;
 use crate::call::Call;
-use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
-use crate::response::check_status;
+use crate::pool::Pool;
 use crate::session::Sessions;
 use crate::{Code, Endpoint, Error, Outcome, Response, Token, retry};
 
-/// The node must respond before the client's timeout. This is the maximum difference between the two limits.
-const RESPONSE_TIME: Duration = Duration::from_millis(500);
-
 /// Minimum time between two searches for the endpoint of the leader.
 const LEADER_SEARCH_PAUSE: Duration = Duration::from_secs(2);
-
-// Rust programs and the command line show this hint, so it must not name a command line option.
-const PORT_HINT: &str =
-    "check the port: a node has one port for clients (7480 by default) and one for other nodes";
 
 /// Options of a [`Client`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,6 +55,7 @@ struct Shared {
     preferred: AtomicUsize,
     last_leader_search: Mutex<Option<Instant>>,
     sessions: Sessions,
+    access: Access,
     options: Options,
 }
 
@@ -94,6 +85,7 @@ impl Client {
             preferred: AtomicUsize::new(0),
             last_leader_search: Mutex::default(),
             sessions: Sessions::default(),
+            access: Access::default(),
             options,
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -111,7 +103,19 @@ impl Client {
     /// # Errors
     /// See [`Token::new`].
     pub fn with_token(&self, token: &str) -> Result<Self, Error> {
-        let token = Token::new(token)?;
+        self.authenticated(&Token::new(token)?)
+    }
+
+    /// Like [`Client::with_token`], with the token in the first line of a file. If a node refuses the token, the client
+    /// reads the file again, so the token can be rotated while the program runs.
+    ///
+    /// # Errors
+    /// See [`Token::from_file`].
+    pub fn with_token_file(&self, path: impl AsRef<Path>) -> Result<Self, Error> {
+        self.authenticated(&Token::from_file(path)?)
+    }
+
+    fn authenticated(&self, token: &Token) -> Result<Self, Error> {
         Self::new(
             self.endpoints().map(|it| it.clone().with_token(token.clone())).collect(),
             *self.options(),
@@ -153,6 +157,16 @@ impl Client {
         self.send_until(call, deadline).await
     }
 
+    /// Returns whether a task that runs for a long time should continue after this error. This holds for temporary errors
+    /// ([`Error::is_transient`]). Once a call of this client has succeeded, it also holds if another program responds instead of
+    /// a node: a proxy without a running node may send status 404, a redirect or a maintenance page.
+    #[must_use]
+    pub fn is_interruption(&self, error: &Error) -> bool {
+        let is_foreign =
+            error.code == Code::BAD_RESPONSE && !matches!(error.status, Some(401 | 403));
+        error.is_transient() || (is_foreign && self.shared.access.was_accepted())
+    }
+
     /// If a follower has sent this response, searches for the endpoint of the leader in the background. Later calls then need no
     /// forwarding. The client uses only its own endpoints, because the advertised address of the leader may be unreachable.
     fn search_leader(&self, response: &Response) {
@@ -183,13 +197,19 @@ impl Client {
         }
     }
 
-    /// Lets the next calls try all other endpoints before this endpoint.
+    /// Lets the next calls try all other endpoints before this endpoint, and use new connections to it.
     pub(crate) fn try_last(&self, endpoint: &str) {
         let pools = &self.shared.pools;
         if let Some(position) = pools.iter().position(|pool| pool.endpoint.to_string() == endpoint)
         {
+            pools[position].close_idle();
             self.shared.preferred.store((position + 1) % pools.len(), Ordering::Relaxed);
         }
+    }
+
+    /// Lets the next calls use new connections.
+    pub(crate) fn close_idle_connections(&self) {
+        self.shared.pools.iter().for_each(Pool::close_idle);
     }
 
     /// Sends a call unchanged, with retries until the deadline.
@@ -263,7 +283,7 @@ impl Client {
         F: Future<Output = Result<T, Error>>,
     {
         let mut errors = Vec::new();
-        let mut others = self.shared.pools.len();
+        let (access, mut others) = (&self.shared.access, self.shared.pools.len());
         for (position, pool) in self.pools() {
             others -= 1;
             let now = Instant::now();
@@ -274,8 +294,11 @@ impl Client {
             } else {
                 deadline
             };
-            let error = match attempt(pool, attempt_deadline).await {
+            let token = pool.endpoint.token().filter(|token| token.has_source());
+            let header = token.map(Token::current);
+            let mut error = match attempt(pool, attempt_deadline).await {
                 Ok(response) => {
+                    access.record_success(call);
                     if !errors.is_empty() {
                         self.shared.preferred.store(position, Ordering::Relaxed);
                     }
@@ -283,6 +306,8 @@ impl Client {
                 }
                 Err(error) => error,
             };
+            let sent = token.zip(header.as_deref());
+            error.problem.retryable |= access.is_temporary_refusal(&error, sent, deadline).await;
             *may_be_applied |= error.outcome == Outcome::Unknown;
             if !retry::should_try_next_endpoint(&error) || !call.may_repeat(error.outcome) {
                 return Err(error);
@@ -295,15 +320,6 @@ impl Client {
         Err(Error::combine(errors))
     }
 
-    pub(crate) async fn attempt(
-        &self,
-        pool: &Pool,
-        call: &Call,
-        deadline: Instant,
-    ) -> Result<Response, Error> {
-        check_status(call, self.exchange(pool, call, deadline).await?)
-    }
-
     /// Sends a call once, to the first endpoint, and returns the response with any status. Use this for requests
     /// to other APIs than the native API of Remex.
     ///
@@ -312,72 +328,6 @@ impl Client {
     pub async fn once(&self, call: &Call) -> Result<Response, Error> {
         let deadline = Instant::now() + self.options().timeout;
         self.exchange(&self.shared.pools[0], call, deadline).await
-    }
-
-    async fn exchange(
-        &self,
-        pool: &Pool,
-        call: &Call,
-        deadline: Instant,
-    ) -> Result<Response, Error> {
-        let request = request(&pool.endpoint, call, deadline)?;
-        let mut response = self.until(deadline, pool, call, pool.exchange(request)).await?;
-        response.outcome_if_invalid = call.outcome_after_sending();
-        Ok(response)
-    }
-
-    /// Returns the head of a response with status 200. Reads the whole response if it has another status, and converts it to
-    /// an [`Error`].
-    pub(crate) async fn check_head(
-        &self,
-        head: ResponseHead,
-        pool: &Pool,
-        call: &Call,
-        deadline: Instant,
-    ) -> Result<ResponseHead, Error> {
-        if head.response.status() == StatusCode::OK {
-            return Ok(head);
-        }
-        let response = self.until(deadline, pool, call, pool.finish(head)).await?;
-        let response = check_status(call, response)?;
-        Err(response.not_understood("the response must have the status 200"))
-    }
-
-    /// Waits for an exchange with a server until the deadline. Converts its failure to an [`Error`].
-    pub(crate) async fn until<T>(
-        &self,
-        deadline: Instant,
-        pool: &Pool,
-        call: &Call,
-        work: impl Future<Output = Result<T, Failure>>,
-    ) -> Result<T, Error> {
-        let start = Instant::now();
-        let endpoint = &pool.endpoint;
-        let mut error = match timeout_at(deadline, work).await {
-            Ok(Ok(done)) => return Ok(done),
-            Ok(Err(Failure::NotSent(cause) | Failure::Lost(cause)))
-                if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
-            {
-                let detail = format!("cannot use TLS with {endpoint}: {reason}");
-                Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
-                    .hint("check the trusted CAs and the client certificate")
-                    .caused_by(cause)
-            }
-            Ok(Err(Failure::NotSent(cause))) => not_sent(endpoint, cause),
-            Ok(Err(Failure::Lost(cause))) => lost(endpoint, cause, call.outcome_after_sending()),
-            Err(_elapsed) => {
-                let waited_ms = start.elapsed().as_millis();
-                let detail = format!("no response from {endpoint} within {waited_ms} ms");
-                Error::new(Code::TIMEOUT, call.outcome_after_sending(), detail)
-                    .hint("the node may be overloaded: use another endpoint, or a longer timeout")
-            }
-        };
-        if error.outcome == Outcome::Unknown {
-            error =
-                error.hint("the write may have been applied: read the key before you repeat it");
-        }
-        error.problem.endpoint = endpoint.to_string();
-        Err(error)
     }
 
     pub(crate) fn sessions(&self) -> &Sessions {
@@ -393,60 +343,4 @@ impl Client {
         let first = self.shared.preferred.load(Ordering::Relaxed);
         self.shared.pools.iter().enumerate().cycle().skip(first).take(self.shared.pools.len())
     }
-}
-
-fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
-    let hint = if cause.is::<hyper::Error>() {
-        // The server accepted the connection, but closed it before the client sent the request. A port for peers does
-        // this.
-        PORT_HINT
-    } else if cause
-        .downcast_ref::<io::Error>()
-        .is_some_and(|it| it.kind() == io::ErrorKind::InvalidData)
-    {
-        "if the node runs without TLS, use http:// and no certificates"
-    } else if cause.is::<UnknownHost>() {
-        "check the host name of the endpoint"
-    } else {
-        "start the node, or use another endpoint"
-    };
-    let detail = format!("cannot reach {endpoint}: {cause}");
-    Error::new(Code::UNREACHABLE, Outcome::NotApplied, detail).hint(hint).caused_by(cause)
-}
-
-fn lost(endpoint: &Endpoint, cause: Cause, outcome: Outcome) -> Error {
-    let is_http = !cause.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse);
-    let (detail, outcome) = if is_http {
-        let detail =
-            format!("{endpoint} closed the connection before the response was complete: {cause}");
-        (detail, outcome)
-    } else {
-        (format!("the response of {endpoint} is not HTTP: {cause}"), Outcome::NotApplied)
-    };
-    Error::new(Code::CONNECTION_LOST, outcome, detail).hint(PORT_HINT).caused_by(cause)
-}
-
-/// Creates the HTTP request for an attempt that ends at `deadline`.
-pub(crate) fn request(
-    endpoint: &Endpoint,
-    call: &Call,
-    deadline: Instant,
-) -> Result<Request<Full<Bytes>>, Error> {
-    let left = deadline.saturating_duration_since(Instant::now());
-    let timeout_ms = left.saturating_sub((left / 5).min(RESPONSE_TIME)).as_millis();
-    let mut builder = Request::builder()
-        .method(call.method.clone())
-        .uri(&call.path)
-        .header("host", endpoint.authority())
-        .header("user-agent", concat!("remex-client/", env!("CARGO_PKG_VERSION")))
-        .header("remex-timeout-ms", timeout_ms.min(u32::MAX.into()).to_string());
-    if let Some(token) = endpoint.token() {
-        builder = builder.header("authorization", token.authorization());
-    }
-    for (name, value) in &call.headers {
-        builder = builder.header(*name, value);
-    }
-    builder.body(Full::new(call.body.clone())).map_err(|error| {
-        Error::bad_request(format!("the request is invalid: {error}")).caused_by(error)
-    })
 }

@@ -6,6 +6,9 @@ use std::fmt;
 use serde::Deserialize;
 use thiserror::Error as ThisError;
 
+pub(crate) const UNKNOWN_OUTCOME_HINT: &str =
+    "the write may have been applied: read the key before you repeat it";
+
 /// Whether a failed request may have been applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -91,7 +94,7 @@ pub struct Problem {
     pub text: Option<String>,
     /// Advice for the user.
     pub hint: Option<String>,
-    /// Whether a retry can succeed, according to the server.
+    /// Whether a retry can succeed, according to the server, or because credentials may be in the middle of a rotation.
     pub retryable: bool,
     /// Pause before a retry that the server asks for, in seconds (`Retry-After`).
     pub retry_after_s: Option<u64>,

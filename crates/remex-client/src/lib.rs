@@ -49,8 +49,10 @@
 //!
 //! With [`Client::cache`], an application can start from its last known values while the cluster is unreachable.
 //!
-//! For a cluster with TLS, see [`Endpoint::with_tls`].
+//! For a cluster with TLS, see [`Endpoint::with_tls`]. For a token that is rotated, see [`Client::with_token_file`].
 
+mod access;
+mod attempt;
 mod batch;
 mod cache;
 mod call;

@@ -1,12 +1,13 @@
 //! Locks and elections: at most one client at a time holds a lock.
 
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
 use tokio::time::{Instant, sleep};
 
-use crate::{Call, Client, Code, Error, KeptLease, KeyLease, Outcome, Put, retry};
+use crate::{Call, Client, Code, Error, KeptLease, KeyLease, Outcome, Put};
 
 /// Maximum time for which one request waits. Then the client repeats the request, on another node if necessary.
 const POLL_MAX: Duration = Duration::from_secs(10);
@@ -115,6 +116,12 @@ impl LockGuard {
         self.lease.ttl()
     }
 
+    /// Returns why the last renewal of the lock failed. `None` if it was confirmed.
+    #[must_use]
+    pub fn problem(&self) -> Option<Arc<Error>> {
+        self.lease.problem()
+    }
+
     /// Waits until the lock is lost, or could be lost within `margin`, because no node confirms its renewal. Use `margin` to
     /// stop your work before another client can get the lock.
     pub async fn lost(&self, margin: Duration) {
@@ -163,6 +170,9 @@ impl Client {
     /// If the future is dropped, the client keeps its place in the queue until [`Lock::ttl`] has passed. To leave the queue
     /// at once, use [`Client::lock_until`].
     ///
+    /// The wait continues through an outage of any length. If the lease has expired meanwhile, the client joins the queue
+    /// again at its end.
+    ///
     /// # Errors
     /// [`Code::LOCK_HELD`] if another client still holds the lock. For other errors, see [`Client::send`].
     pub async fn lock(&self, name: &str, lock: &Lock) -> Result<LockGuard, Error> {
@@ -187,12 +197,12 @@ impl Client {
         }
         let end = Instant::now().checked_add(lock.wait);
         let mut stop = pin!(stop);
-        let lease = tokio::select! {
+        let mut lease = tokio::select! {
             lease = self.lock_lease(lock.ttl, end) => lease?,
             () = &mut stop => return Ok(None),
         };
         let taken = tokio::select! {
-            taken = self.take(name, lock, &lease, end) => taken.map(Some),
+            taken = self.wait_in_queue(name, lock, &mut lease, end) => taken.map(Some),
             () = &mut stop => Ok(None),
         };
         match taken {
@@ -212,13 +222,41 @@ impl Client {
     /// Grants the lease of a lock. Waits for a quorum until `end`.
     async fn lock_lease(&self, ttl: Duration, end: Option<Instant>) -> Result<KeptLease, Error> {
         loop {
-            let start = Instant::now();
             match self.keep_lease(ttl).await {
-                Err(error) if should_retry(&error, end) => sleep(PAUSE).await,
-                // The wait for the quorum has used most of the time to live. The unused lease expires.
-                Ok(lease) if start.elapsed() > lease.ttl() / 2 && has_time(end) => {}
+                // If no node is reachable at the start, the endpoints may be wrong.
+                Err(error) if error.code != Code::UNREACHABLE && self.may_wait(&error, end) => {
+                    sleep(PAUSE).await;
+                }
                 lease => return lease,
             }
+        }
+    }
+
+    /// Takes the lock like [`Client::take`], and starts again whenever the lease was not renewed in time.
+    async fn wait_in_queue(
+        &self,
+        name: &str,
+        lock: &Lock,
+        lease: &mut KeptLease,
+        end: Option<Instant>,
+    ) -> Result<(String, u64), Error> {
+        let mut is_last = false;
+        loop {
+            let result = tokio::select! {
+                biased;
+                () = lease.lost() => Err(deleted(&key_of(name, lease))),
+                taken = self.take(name, lock, lease, end) => taken,
+            };
+            if lease.loss() != Some(Loss::NotRenewed) {
+                return result;
+            }
+            if is_last {
+                let detail = format!("no node has renewed the lease for the lock `{name}` in time");
+                return Err(Error::new(Code::TIMEOUT, Outcome::NotApplied, detail)
+                    .hint("the cluster may be overloaded: use a longer time to live"));
+            }
+            is_last = end.is_some_and(|end| end <= Instant::now());
+            *lease = self.repeat(end, || lease.resume()).await?;
         }
     }
 
@@ -230,46 +268,52 @@ impl Client {
         lease: &KeptLease,
         end: Option<Instant>,
     ) -> Result<(String, u64), Error> {
-        // etcd omits the leading zeros in the keys of locks.
-        let key = format!("{name}/{}", lease.id().trim_start_matches('0'));
+        let key = key_of(name, lease);
         let put = Put {
             lease: Some(KeyLease::Id(lease.id().to_owned())),
             content_type: Some("application/octet-stream".to_owned()),
             ..Put::default()
         };
-        let revision = loop {
-            match self.put(&key, lock.value.clone(), &put).await {
-                Err(error) if should_retry(&error, end) && !lease.is_lost() => sleep(PAUSE).await,
-                written => break written?.create_revision,
-            }
-        };
+        let written = self.repeat(end, || self.put(&key, lock.value.clone(), &put)).await?;
+        let revision = written.create_revision;
         loop {
-            let left = end.map(|end| end.saturating_duration_since(Instant::now()));
-            let state = match self.poll_lock(name, revision - 1, left.unwrap_or(POLL_MAX)).await {
-                Err(error)
-                    if retry::is_transient(&error)
-                        && !lease.is_lost()
-                        && left != Some(Duration::ZERO) =>
-                {
-                    sleep(PAUSE).await;
-                    continue;
-                }
-                state => state?,
-            };
+            let left = || end.map_or(POLL_MAX, |end| end.saturating_duration_since(Instant::now()));
+            let is_last = left().is_zero();
+            let state = self.repeat(end, || self.poll_lock(name, revision - 1, left())).await?;
             match state.holder {
-                Some(holder) if holder.key == key => return Ok((key, revision)),
-                Some(holder) if holder.revision < revision => {
-                    if left == Some(Duration::ZERO) {
-                        return Err(held(name, &holder));
-                    }
+                Some(holder) if holder.key == key => {
+                    // After an outage, the caller would otherwise have to stop its work at once.
+                    lease.wait_until_fresh().await;
+                    return Ok((key, revision));
                 }
-                _ => {
-                    let detail =
-                        format!("the key `{key}` was deleted while the client waited for the lock");
-                    return Err(Error::new(Code::CONFLICT, Outcome::NotApplied, detail));
-                }
+                Some(holder) if holder.revision >= revision => return Err(deleted(&key)),
+                Some(holder) if is_last => return Err(held(name, &holder)),
+                Some(_) => {}
+                None => return Err(deleted(&key)),
             }
         }
+    }
+
+    /// Repeats an operation while it is interrupted, until `end`.
+    async fn repeat<T, F>(
+        &self,
+        end: Option<Instant>,
+        operation: impl Fn() -> F,
+    ) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        loop {
+            match operation().await {
+                Err(error) if self.may_wait(&error, end) => {}
+                result => return result,
+            }
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn may_wait(&self, error: &Error, end: Option<Instant>) -> bool {
+        self.is_interruption(error) && end.is_none_or(|end| Instant::now() + PAUSE < end)
     }
 
     /// Reads the holder of a lock, and the clients that wait for the lock.
@@ -288,14 +332,13 @@ impl Client {
     /// See [`Client::send`]. A temporary error is not returned: the client repeats the request.
     pub async fn next_holder(&self, name: &str, mut after: u64) -> Result<LockKey, Error> {
         loop {
-            match self.poll_lock(name, after, POLL_MAX).await {
+            match self.repeat(None, || self.poll_lock(name, after, POLL_MAX)).await {
                 Ok(state) => {
                     if let Some(holder) = state.holder.filter(|holder| holder.revision > after) {
                         return Ok(holder);
                     }
                 }
                 Err(error) if error.code == "compacted" && after > 0 => after = 0,
-                Err(error) if retry::is_transient(&error) => sleep(PAUSE).await,
                 Err(error) => return Err(error),
             }
         }
@@ -311,13 +354,9 @@ impl Client {
     }
 }
 
-/// Returns whether to retry before the client is in the queue. If no node is reachable, the endpoints may be wrong.
-fn should_retry(error: &Error, end: Option<Instant>) -> bool {
-    error.is_transient() && error.code != Code::UNREACHABLE && has_time(end)
-}
-
-fn has_time(end: Option<Instant>) -> bool {
-    end.is_none_or(|end| Instant::now() + PAUSE < end)
+fn key_of(name: &str, lease: &KeptLease) -> String {
+    // etcd omits the leading zeros in the keys of locks.
+    format!("{name}/{}", lease.id().trim_start_matches('0'))
 }
 
 fn path(name: &str) -> String {
@@ -330,6 +369,11 @@ async fn revoke(lease: KeptLease) -> Result<(), Error> {
         Err(error) if error.code != "lease_not_found" => Err(error),
         _ => Ok(()),
     }
+}
+
+fn deleted(key: &str) -> Error {
+    let detail = format!("the key `{key}` was deleted while the client waited for the lock");
+    Error::new(Code::CONFLICT, Outcome::NotApplied, detail)
 }
 
 fn held(name: &str, holder: &LockKey) -> Error {

@@ -1,6 +1,8 @@
 //! The connections to an endpoint. They stay open between requests. Each has one request at a time.
 
-use std::sync::Mutex;
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -9,7 +11,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
 use hyper_util::rt::TokioIo;
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::lookup_host;
 use tokio::time::timeout;
 
 use crate::{Endpoint, Outcome, Response};
@@ -33,7 +35,7 @@ pub(crate) enum Failure {
 /// The host name of an endpoint has no address.
 #[derive(Debug, thiserror::Error)]
 #[error("the host name cannot be resolved: {0}")]
-pub(crate) struct UnknownHost(std::io::Error);
+pub(crate) struct UnknownHost(io::Error);
 
 /// A response whose body has not been read yet.
 #[derive(Debug)]
@@ -49,11 +51,13 @@ pub(crate) struct Pool {
     pub(crate) endpoint: Endpoint,
     connect_timeout: Duration,
     idle: Mutex<Vec<SendRequest<Full<Bytes>>>>,
+    /// The result of the last successful lookup of the host name.
+    addresses: Mutex<Vec<SocketAddr>>,
 }
 
 impl Pool {
     pub(crate) fn new(endpoint: Endpoint, connect_timeout: Duration) -> Self {
-        Self { endpoint, connect_timeout, idle: Mutex::new(Vec::new()) }
+        Self { endpoint, connect_timeout, idle: Mutex::default(), addresses: Mutex::default() }
     }
 
     /// Sends the request and reads the whole response.
@@ -95,12 +99,13 @@ impl Pool {
     async fn open(&self) -> Result<SendRequest<Full<Bytes>>, Cause> {
         let connecting = async {
             let target = (self.endpoint.host(), self.endpoint.port());
-            let addresses: Vec<_> = lookup_host(target).await.map_err(UnknownHost)?.collect();
-            Ok::<_, Cause>(self.endpoint.start(TcpStream::connect(&*addresses).await?).await?)
+            let lookup = async { Ok(lookup_host(target).await?.collect()) };
+            let addresses = self.resolve(lookup).await.map_err(UnknownHost)?;
+            Ok::<_, Cause>(self.endpoint.start(remex_tls::connect_tcp(&*addresses).await?).await?)
         };
         let stream = timeout(self.connect_timeout, connecting).await.map_err(|_elapsed| {
-            std::io::Error::new(
-                std::io::ErrorKind::TimedOut,
+            io::Error::new(
+                io::ErrorKind::TimedOut,
                 format!("no connection within {:?}", self.connect_timeout),
             )
         })??;
@@ -108,6 +113,25 @@ impl Pool {
         // This task reads and writes the connection until it closes. `try_send_request` returns its errors.
         tokio::spawn(connection);
         Ok(sender)
+    }
+
+    /// Returns the addresses that `lookup` finds. If it fails or needs half of the time for a connection, returns the last
+    /// known addresses, so that an outage of DNS does not separate a running client from its cluster.
+    async fn resolve(
+        &self,
+        lookup: impl Future<Output = io::Result<Vec<SocketAddr>>>,
+    ) -> io::Result<Vec<SocketAddr>> {
+        let known = lock(&self.addresses).clone();
+        let found = if known.is_empty() {
+            lookup.await?
+        } else {
+            let Ok(Ok(found)) = timeout(self.connect_timeout / 2, lookup).await else {
+                return Ok(known);
+            };
+            found
+        };
+        lock(&self.addresses).clone_from(&found);
+        Ok(found)
     }
 
     /// Reads the body of the response, and keeps the connection open.
@@ -125,15 +149,44 @@ impl Pool {
         })
     }
 
+    /// Lets the next requests use new connections.
+    pub(crate) fn close_idle(&self) {
+        lock(&self.idle).clear();
+    }
+
     fn take_idle(&self) -> Option<SendRequest<Full<Bytes>>> {
-        let mut idle = self.idle.lock().expect("no thread panics while it holds the lock");
+        let mut idle = lock(&self.idle);
         std::iter::from_fn(|| idle.pop()).find(|sender| !sender.is_closed())
     }
 
     fn keep_idle(&self, sender: SendRequest<Full<Bytes>>) {
-        let mut idle = self.idle.lock().expect("no thread panics while it holds the lock");
+        let mut idle = lock(&self.idle);
         if idle.len() < IDLE_MAX && !sender.is_closed() {
             idle.push(sender);
+        }
+    }
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().expect("no thread panics while it holds the lock")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::{pending, ready};
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn resolve_follows_new_addresses_and_keeps_them_while_lookups_fail() {
+        let pool = Pool::new("n1".parse().unwrap(), Duration::from_secs(2));
+        let failure = || ready(Err(io::Error::other("no answer")));
+        pool.resolve(failure()).await.unwrap_err();
+        for address in ["10.0.0.1:7480", "10.0.0.2:7480"] {
+            let found: Vec<SocketAddr> = vec![address.parse().unwrap()];
+            assert_eq!(pool.resolve(ready(Ok(found.clone()))).await.unwrap(), found);
+            assert_eq!(pool.resolve(failure()).await.unwrap(), found);
+            assert_eq!(pool.resolve(pending()).await.unwrap(), found);
         }
     }
 }

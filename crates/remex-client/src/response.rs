@@ -5,10 +5,11 @@ use http::HeaderMap;
 use serde::de::DeserializeOwned;
 
 use crate::call::Call;
-use crate::error::ProblemBody;
+use crate::error::{ProblemBody, UNKNOWN_OUTCOME_HINT};
 use crate::{Code, Error, Outcome};
 
 const NODE_HINT: &str = "check that the endpoint is a Remex node: curl -i ENDPOINT/version";
+const PROXY_HINT: &str = "if the endpoint is a proxy, check that it reaches the nodes";
 
 /// Maximum number of characters that an error keeps of a plain text response.
 const TEXT_MAX: usize = 1_000;
@@ -79,15 +80,23 @@ pub(crate) fn check_status(call: &Call, response: Response) -> Result<Response, 
     let detail = body.detail.or(body.title).unwrap_or_else(|| {
         format!("{endpoint} responded with HTTP status {status}, but not in the format of Remex")
     });
-    let mut error = Error::new(code, outcome(call, status, body.outcome.as_deref()), detail);
+    let outcome = outcome(call, status, body.outcome.as_deref());
+    // The JSON of a proxy can have a field `code` too, but no node sends status 502.
+    let is_proxy_failure = status == 502 || (!is_remex && is_temporary_status(status));
+    let foreign_hint = match (is_proxy_failure, outcome) {
+        (false, _) => NODE_HINT,
+        (true, Outcome::NotApplied) => PROXY_HINT,
+        (true, Outcome::Unknown) => UNKNOWN_OUTCOME_HINT,
+    };
+    let mut error = Error::new(code, outcome, detail);
     error.status = Some(status);
     let problem = &mut *error.problem;
     problem.text = response
         .content_type()
         .starts_with("text/plain")
         .then(|| String::from_utf8_lossy(&response.body).trim().chars().take(TEXT_MAX).collect());
-    problem.hint = body.hint.or_else(|| (!is_remex).then(|| NODE_HINT.to_owned()));
-    problem.retryable = body.retryable.unwrap_or(matches!(status, 429 | 503));
+    problem.hint = body.hint.or_else(|| (!is_remex).then(|| foreign_hint.to_owned()));
+    problem.retryable = body.retryable.unwrap_or(is_proxy_failure || matches!(status, 429 | 503));
     problem.retry_after_s = response.number("retry-after");
     problem.current_revision = response.number("etag");
     problem.request_id = body.request_id;
@@ -95,6 +104,12 @@ pub(crate) fn check_status(call: &Call, response: Response) -> Result<Response, 
     problem.checks = body.checks;
     problem.endpoint.clone_from(endpoint);
     Err(error)
+}
+
+/// Returns whether a proxy sends this status while it is overloaded or cannot reach a node. Some proxies use their own
+/// numbers above 511.
+fn is_temporary_status(status: u16) -> bool {
+    matches!(status, 408 | 429 | 500 | 502..=504 | 512..)
 }
 
 /// Returns whether a request with an error response may have been applied. `outcome` is the field in the body of the

@@ -12,7 +12,7 @@ use sha2::{Digest, Sha256};
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 
-use crate::client::request;
+use crate::attempt::request;
 use crate::pool::{Pool, ResponseHead};
 use crate::{Call, Client, Code, Consistency, Error, Options, Outcome};
 

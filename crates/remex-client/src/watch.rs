@@ -14,7 +14,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::client::request;
+use crate::attempt::request;
 use crate::list::present;
 use crate::pool::Pool;
 use crate::{Call, Client, Code, Error, Item, Key, Outcome, retry};
@@ -334,7 +334,11 @@ impl WatchStream {
         let attempt = |pool, deadline| client.begin_watch(pool, &call, deadline);
         let timeout = client.options().timeout;
         let connecting = client.send_with_retries(&call, timeout, attempt).await;
-        let connection = connecting.inspect_err(|_error| self.failures += 1)?;
+        let connection = connecting.map_err(|mut error| {
+            self.failures += 1;
+            error.problem.retryable |= client.is_interruption(&error);
+            error
+        })?;
         if !self.watch.initial {
             self.position = self.position.or(Some(connection.start));
         }
@@ -350,7 +354,10 @@ impl Connection {
         loop {
             while let Some(line) = self.take_line() {
                 let event: EventBody = serde_json::from_slice(&line).map_err(|error| {
-                    invalid(&self.endpoint, &error.to_string()).caused_by(error)
+                    // A proxy can append its error page to an interrupted response.
+                    let mut error = invalid(&self.endpoint, &error.to_string()).caused_by(error);
+                    error.problem.retryable = true;
+                    error
                 })?;
                 let kind = match event.kind {
                     EventKind::Put => ChangeKind::Put,

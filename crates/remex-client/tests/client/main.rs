@@ -7,6 +7,8 @@ mod cluster;
 mod cuts;
 mod leases;
 mod locks;
+mod proxies;
+mod rotation;
 mod sessions;
 mod watch;
 

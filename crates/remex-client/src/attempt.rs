@@ -1,0 +1,155 @@
+//! One attempt of a call at one endpoint: its HTTP request, and the errors of its connection.
+
+use std::io;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http::{Request, StatusCode};
+use http_body_util::Full;
+use tokio::time::{Instant, timeout_at};
+
+use crate::error::UNKNOWN_OUTCOME_HINT;
+use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
+use crate::response::check_status;
+use crate::{Call, Client, Code, Endpoint, Error, Outcome, Response};
+
+/// The node must respond before the client's timeout. This is the maximum difference between the two limits.
+const RESPONSE_TIME: Duration = Duration::from_millis(500);
+
+// Rust programs and the command line show this hint, so it must not name a command line option.
+const PORT_HINT: &str =
+    "check the port: a node has one port for clients (7480 by default) and one for other nodes";
+
+impl Client {
+    pub(crate) async fn attempt(
+        &self,
+        pool: &Pool,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Response, Error> {
+        check_status(call, self.exchange(pool, call, deadline).await?)
+    }
+
+    pub(crate) async fn exchange(
+        &self,
+        pool: &Pool,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<Response, Error> {
+        let request = request(&pool.endpoint, call, deadline)?;
+        let mut response = self.until(deadline, pool, call, pool.exchange(request)).await?;
+        response.outcome_if_invalid = call.outcome_after_sending();
+        Ok(response)
+    }
+
+    /// Returns the head of a response with status 200. Reads the whole response if it has another status, and converts it to
+    /// an [`Error`].
+    pub(crate) async fn check_head(
+        &self,
+        head: ResponseHead,
+        pool: &Pool,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<ResponseHead, Error> {
+        if head.response.status() == StatusCode::OK {
+            return Ok(head);
+        }
+        let response = self.until(deadline, pool, call, pool.finish(head)).await?;
+        let response = check_status(call, response)?;
+        Err(response.not_understood("the response must have the status 200"))
+    }
+
+    /// Waits for an exchange with a server until the deadline. Converts its failure to an [`Error`].
+    pub(crate) async fn until<T>(
+        &self,
+        deadline: Instant,
+        pool: &Pool,
+        call: &Call,
+        work: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Error> {
+        let start = Instant::now();
+        let endpoint = &pool.endpoint;
+        let mut error = match timeout_at(deadline, work).await {
+            Ok(Ok(done)) => return Ok(done),
+            Ok(Err(Failure::NotSent(cause) | Failure::Lost(cause)))
+                if let Some(reason) = remex_tls::explain_refusal(&*cause) =>
+            {
+                let detail = format!("cannot use TLS with {endpoint}: {reason}");
+                Error::new(Code::CERTIFICATE_REFUSED, Outcome::NotApplied, detail)
+                    .hint("check the trusted CAs and the client certificate")
+                    .caused_by(cause)
+            }
+            Ok(Err(Failure::NotSent(cause))) => not_sent(endpoint, cause),
+            Ok(Err(Failure::Lost(cause))) => lost(endpoint, cause, call.outcome_after_sending()),
+            Err(_elapsed) => {
+                let waited_ms = start.elapsed().as_millis();
+                let detail = format!("no response from {endpoint} within {waited_ms} ms");
+                Error::new(Code::TIMEOUT, call.outcome_after_sending(), detail)
+                    .hint("the node may be overloaded: use another endpoint, or a longer timeout")
+            }
+        };
+        // What has broken this connection has probably broken the idle ones too, possibly without closing them.
+        pool.close_idle();
+        if error.outcome == Outcome::Unknown {
+            error = error.hint(UNKNOWN_OUTCOME_HINT);
+        }
+        error.problem.endpoint = endpoint.to_string();
+        Err(error)
+    }
+}
+
+fn not_sent(endpoint: &Endpoint, cause: Cause) -> Error {
+    let hint = if cause.is::<hyper::Error>() {
+        // The server accepted the connection, but closed it before the client sent the request. A port for peers does
+        // this.
+        PORT_HINT
+    } else if cause
+        .downcast_ref::<io::Error>()
+        .is_some_and(|it| it.kind() == io::ErrorKind::InvalidData)
+    {
+        "if the node runs without TLS, use http:// and no certificates"
+    } else if cause.is::<UnknownHost>() {
+        "check the host name of the endpoint"
+    } else {
+        "start the node, or use another endpoint"
+    };
+    let detail = format!("cannot reach {endpoint}: {cause}");
+    Error::new(Code::UNREACHABLE, Outcome::NotApplied, detail).hint(hint).caused_by(cause)
+}
+
+fn lost(endpoint: &Endpoint, cause: Cause, outcome: Outcome) -> Error {
+    let is_http = !cause.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_parse);
+    let (detail, outcome) = if is_http {
+        let detail =
+            format!("{endpoint} closed the connection before the response was complete: {cause}");
+        (detail, outcome)
+    } else {
+        (format!("the response of {endpoint} is not HTTP: {cause}"), Outcome::NotApplied)
+    };
+    Error::new(Code::CONNECTION_LOST, outcome, detail).hint(PORT_HINT).caused_by(cause)
+}
+
+/// Creates the HTTP request for an attempt that ends at `deadline`.
+pub(crate) fn request(
+    endpoint: &Endpoint,
+    call: &Call,
+    deadline: Instant,
+) -> Result<Request<Full<Bytes>>, Error> {
+    let left = deadline.saturating_duration_since(Instant::now());
+    let timeout_ms = left.saturating_sub((left / 5).min(RESPONSE_TIME)).as_millis();
+    let mut builder = Request::builder()
+        .method(call.method.clone())
+        .uri(&call.path)
+        .header("host", endpoint.authority())
+        .header("user-agent", concat!("remex-client/", env!("CARGO_PKG_VERSION")))
+        .header("remex-timeout-ms", timeout_ms.min(u32::MAX.into()).to_string());
+    if let Some(token) = endpoint.token() {
+        builder = builder.header("authorization", &*token.current());
+    }
+    for (name, value) in &call.headers {
+        builder = builder.header(*name, value);
+    }
+    builder.body(Full::new(call.body.clone())).map_err(|error| {
+        Error::bad_request(format!("the request is invalid: {error}")).caused_by(error)
+    })
+}

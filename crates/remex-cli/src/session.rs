@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use remex_client::{Call, Client, Endpoint, Error, Options, Response, Token};
-use tokio::time::Instant;
+use remex_client::{Call, Client, Code, Endpoint, Error, Options, Response, Token};
+use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
@@ -11,6 +11,11 @@ use crate::terminal::output;
 
 /// Time limit of one request, if `--timeout` is not given.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Time for which [`Session::begin`] waits for a proxy that cannot reach a node, if `--timeout` is not given.
+const PROXY_WAIT: Duration = Duration::from_secs(30);
+/// Pause between two attempts of [`Session::begin`].
+const BEGIN_PAUSE: Duration = Duration::from_millis(500);
 
 /// An HTTP client for the requests of one command. All requests together must end within `--timeout`.
 #[derive(Debug)]
@@ -26,6 +31,16 @@ impl<'a> Session<'a> {
     pub(crate) fn open(globals: &'a Globals) -> Result<Self, Failure> {
         let deadline = globals.timeout.map(|timeout| Instant::now() + timeout);
         Self::with(globals.endpoints()?, globals, deadline)
+    }
+
+    /// Like [`Session::open`], for a command that runs for a long time. A long `--timeout` does not extend the time
+    /// limit of its requests, because the command would then hang on a connection that has died silently.
+    pub(crate) fn open_long(globals: &'a Globals) -> Result<Self, Failure> {
+        let session = Self::open(globals)?;
+        let timeout = globals.timeout.map_or(REQUEST_TIMEOUT, |it| it.min(REQUEST_TIMEOUT));
+        let options = Options { timeout, retries: globals.retries, ..Options::default() };
+        let client = Client::new(session.client.endpoints().cloned().collect(), options)?;
+        Ok(Self { client, ..session })
     }
 
     /// Creates a client for another node, with the same options and the same deadline.
@@ -69,6 +84,43 @@ impl<'a> Session<'a> {
     /// Returns the remaining time of `--timeout`, or `default` without that option.
     pub(crate) fn time_left(&self, default: Duration) -> Duration {
         self.deadline.map_or(default, |deadline| deadline.saturating_duration_since(Instant::now()))
+    }
+
+    /// Waits until `--timeout` has passed. Never returns without that option.
+    pub(crate) async fn timed_out(&self) {
+        match self.deadline {
+            Some(deadline) => sleep_until(deadline).await,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Sends the first request of a command that runs for a long time. Repeats it while a proxy cannot reach a node,
+    /// and with `--timeout` also while the cluster is unavailable. An unreachable endpoint may be wrong, so it fails.
+    pub(crate) async fn begin<T, F>(&self, request: impl Fn() -> F) -> Result<T, Error>
+    where
+        F: Future<Output = Result<T, Error>>,
+    {
+        let (start, mut limit, mut is_reported) = (Instant::now(), Duration::ZERO, false);
+        let mut result = request().await;
+        while let Err(error) = &result {
+            if error.code == Code::BAD_RESPONSE || error.status == Some(502) {
+                limit = PROXY_WAIT;
+            }
+            let has_time = self.time_left(limit.saturating_sub(start.elapsed())) > BEGIN_PAUSE;
+            let is_temporary = error.is_transient() && error.code != Code::UNREACHABLE;
+            if !has_time || !is_temporary || self.globals.retries == 0 {
+                break;
+            }
+            if !std::mem::replace(&mut is_reported, true) {
+                self.globals.note(&format!("cannot start, retrying: {}", error.problem.detail));
+            }
+            sleep(BEGIN_PAUSE).await;
+            tokio::select! {
+                next = request() => result = next,
+                () = self.timed_out() => break,
+            }
+        }
+        result
     }
 
     /// Sends a request within [`REQUEST_TIMEOUT`].

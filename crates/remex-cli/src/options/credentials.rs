@@ -19,14 +19,15 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
         return Ok(token.clone());
     }
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let text = match (option, variable("REMEX_TOKEN"), variable("REMEX_TOKEN_FILE")) {
-        (Some(file), ..) => read_file(file, "--token-file")?,
-        (None, Some(text), _) => text,
-        (None, None, Some(file)) => read_file(&file, "REMEX_TOKEN_FILE")?,
-        (None, None, None) => String::new(),
+    let (text, file) = match (option, variable("REMEX_TOKEN"), variable("REMEX_TOKEN_FILE")) {
+        (Some(file), ..) => (read_file(file, "--token-file")?, Some(file.to_owned())),
+        (None, Some(text), _) => (text, None),
+        (None, None, Some(file)) => (read_file(&file, "REMEX_TOKEN_FILE")?, Some(file)),
+        (None, None, None) => (String::new(), None),
     };
     // In `remex auth login ada > FILE`, the shell has just emptied the file.
     let token = (!text.is_empty()).then(|| Token::new(&text)).transpose()?;
+    let token = token.map(|token| file.into_iter().fold(token, Token::with_file));
     Ok(TOKEN.get_or_init(|| token).clone())
 }
 

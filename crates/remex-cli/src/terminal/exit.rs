@@ -166,7 +166,8 @@ fn exit_of(error: &Error) -> Exit {
         (_, "would_lose_quorum") => Exit::Protected,
         _ if error.outcome == Outcome::Unknown => Exit::Unknown,
         (None, _) if error.code == Code::BAD_REQUEST => Exit::Usage,
-        (Some(429 | 503 | 504), _) => Exit::Unavailable,
+        (Some(429 | 502..=504), _) => Exit::Unavailable,
+        _ if error.code == Code::BAD_RESPONSE && error.is_transient() => Exit::Unavailable,
         _ if [Code::UNREACHABLE, Code::CONNECTION_LOST, Code::TIMEOUT].contains(&error.code) => {
             Exit::Unavailable
         }

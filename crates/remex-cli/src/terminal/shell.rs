@@ -56,6 +56,9 @@ fn with_program(text: &str, program: &str) -> String {
 /// Returns the path of the running executable. Returns `None` if the shell finds the same file under the name `remex`.
 fn executable_off_path() -> Option<PathBuf> {
     let executable = env::current_exe().ok()?;
+    // Linux appends this word after the file was replaced.
+    let replaced = executable.to_str().and_then(|path| path.strip_suffix(" (deleted)"));
+    let executable = replaced.map(PathBuf::from).unwrap_or(executable);
     let canonical = executable.canonicalize().ok();
     let path = env::var_os("PATH").unwrap_or_default();
     let mut found = env::split_paths(&path).map(|directory| directory.join("remex"));

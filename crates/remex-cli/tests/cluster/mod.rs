@@ -18,6 +18,7 @@ mod leases;
 mod load;
 mod locks;
 mod log_levels;
+mod long_commands;
 mod lost_quorum;
 mod many_clients;
 mod members;

@@ -8,7 +8,7 @@ use remex_model::units;
 use serde_json::json;
 
 use super::lock::signals::Signals;
-use super::lock::{REMOVED, holder_name, release};
+use super::lock::{REMOVED, holder_name, release, with_problem};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -21,6 +21,9 @@ Waits until this process is the leader, prints its value, and leads until it get
 At most one process at a time leads the election NAME.
 
 With --observe, prints the value of the current leader, and then of each new leader.
+
+With --timeout, the command ends after this time: with exit code 0 if it leads or observes, and with
+exit code 4 if another process still leads.
 
 Exit code 1 if the leadership is lost because the cluster does not confirm it. The process then exits
 before another process can lead.
@@ -47,44 +50,49 @@ pub(crate) struct Elect {
 impl Elect {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Ndjson])?;
-        let session = Session::open(globals)?;
+        let session = Session::open_long(globals)?;
         if self.observe {
             return observe(&session, &self.name, format).await;
         }
         let mut signals = Signals::listen()?;
         let value = self.value.unwrap_or_else(holder_name);
-        let lock = Lock { wait: Duration::MAX, ttl: self.ttl, value: value.clone() };
+        let wait = session.time_left(Duration::MAX);
+        let lock = Lock { wait, ttl: self.ttl, value: value.clone() };
         let guard = signals.take_lock(&session.client, &self.name, &lock).await?;
         let (key, lease) = (guard.key().to_owned(), guard.lease().to_owned());
         print(&LockKey { key, lease, revision: guard.revision(), value }, format)?;
         tokio::select! {
-            _signal = signals.next() => {
-                release(guard, &session).await;
-                Ok(())
-            }
+            _signal = signals.next() => {}
+            () = session.timed_out() => {}
             loss = guard.wait_for_loss(guard.ttl() / 3) => {
                 if loss == Loss::Removed {
                     let message = format!("this process no longer leads, because {REMOVED}");
                     return Err(Failure::new(Exit::Failure, message));
                 }
-                let message = "the cluster does not confirm that this process leads";
-                Err(Failure::new(Exit::Failure, message)
-                    .hint(format!("check the cluster: {}", globals.suggest("status"))))
+                let message =
+                    with_problem("the cluster does not confirm that this process leads", &guard);
+                return Err(Failure::new(Exit::Failure, message)
+                    .hint(format!("check the cluster: {}", globals.suggest("status"))));
             }
         }
+        release(guard, &session).await;
+        Ok(())
     }
 }
 
-/// Prints the current leader and all later ones.
+/// Prints the current leader and all later ones, until `--timeout`.
 async fn observe(session: &Session<'_>, name: &str, format: Format) -> Result<(), Failure> {
     // The first request fails if the cluster is not available. Later, the client waits for the cluster.
-    let mut leader = session.client.lock_state(name).await?.holder;
+    let mut leader = session.begin(|| session.client.lock_state(name)).await?.holder;
     loop {
         if let Some(leader) = &leader {
             print(leader, format)?;
         }
         let after = leader.map_or(0, |leader| leader.revision);
-        leader = Some(session.client.next_holder(name, after).await?);
+        leader = tokio::select! {
+            next = session.client.next_holder(name, after) => Some(next?),
+            () = session.timed_out() => return Ok(()),
+        };
     }
 }
 

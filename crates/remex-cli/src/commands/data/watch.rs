@@ -74,7 +74,7 @@ impl Watch {
                 "--end '{end}' must be greater than --start '{start}'"
             )));
         }
-        let session = Session::open(globals)?;
+        let session = Session::open_long(globals)?;
         let mut known = KnownKeys::new(&self.types).filter(|_| self.initial);
         let watch = WatchOptions {
             keys: self.key,
@@ -87,7 +87,8 @@ impl Watch {
         };
         session.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
-        let mut stream = session.client.watch(watch).await.map_err(failure)?;
+        let mut stream =
+            session.begin(|| session.client.watch(watch.clone())).await.map_err(failure)?;
         while let Some(mut event) = next(&mut stream, self.initial, end, globals).await? {
             if let Some(known) = &mut known {
                 known.update(&mut event);
@@ -95,6 +96,10 @@ impl Watch {
             match &self.exec {
                 Some(command) => execute(command, &event).await?,
                 None => print(&event, format)?,
+            }
+            // With a backlog of changes, `next` never waits.
+            if session.time_left(Duration::MAX).is_zero() {
+                break;
             }
         }
         Ok(())

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::Call;
+use remex_client::{Call, Code, Error, Outcome, Response};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::options::Globals;
-use crate::session::Session;
-use crate::terminal::exit::{Exit, Failure};
+use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 /// Interval at which `--follow` asks for new records.
@@ -54,54 +54,87 @@ struct Record {
     value: Option<Box<RawValue>>,
 }
 
+/// A response with records.
+struct Page {
+    records: Vec<Record>,
+    response: Response,
+}
+
 impl Audit {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
         let session = Session::open(globals)?;
-        let (mut from, mut first_newest, mut is_failing) = (self.from, None, false);
+        let mut from = self.from;
+        let mut page = match self.follow {
+            true => session.begin(|| self.read(&session, from)).await?,
+            false => self.read(&session, from).await?,
+        };
+        let end = page.newest();
         loop {
-            let call = Call::read("/v1/audit?page").query("from", &from.to_string());
-            let response = match session.send(&call).await {
-                Err(error) if self.follow && first_newest.is_some() && error.is_transient() => {
-                    if session.time_left(PAUSE).is_zero() {
-                        return if is_failing { Err(error.into()) } else { Ok(()) };
-                    }
-                    if !std::mem::replace(&mut is_failing, true) {
-                        globals
-                            .note(&format!("cannot read the audit log, still retrying: {error}"));
-                    }
-                    tokio::time::sleep(PAUSE).await;
-                    continue;
-                }
-                response => response?,
-            };
-            is_failing = false;
-            let newest = response.number("remex-audit-sequence").unwrap_or_default();
-            from = from.max(print(&response.body, format)?.unwrap_or(newest).saturating_add(1));
-            let end = *first_newest.get_or_insert(newest);
+            let newest = page.newest();
+            from = from.max(page.print(format)?.unwrap_or(newest).saturating_add(1));
             if from > end && (!self.follow || session.time_left(Duration::MAX) < 2 * PAUSE) {
                 return Ok(());
             }
             if from > newest {
                 tokio::time::sleep(PAUSE).await;
             }
+            let Some(next) = self.read_next(&session, from).await? else { return Ok(()) };
+            page = next;
         }
+    }
+
+    /// Reads a page. With `--follow`, retries during an outage, and returns `None` at the end of `--timeout`.
+    async fn read_next(&self, session: &Session<'_>, from: u64) -> Result<Option<Page>, Error> {
+        let mut is_failing = false;
+        loop {
+            let error = match self.read(session, from).await {
+                Err(error) if self.follow && session.client.is_interruption(&error) => error,
+                page => return page.map(Some),
+            };
+            if session.time_left(PAUSE).is_zero() {
+                return if is_failing { Err(error) } else { Ok(None) };
+            }
+            if !std::mem::replace(&mut is_failing, true) {
+                let note = format!("cannot read the audit log, still retrying: {error}");
+                session.globals.note(&note);
+            }
+            tokio::time::sleep(PAUSE).await;
+        }
+    }
+
+    async fn read(&self, session: &Session<'_>, from: u64) -> Result<Page, Error> {
+        let call = Call::read("/v1/audit?page").query("from", &from.to_string());
+        session.print_verbose(&call);
+        // With `--follow`, a request on a dead connection must not use up a long `--timeout`.
+        let limit = if self.follow { REQUEST_TIMEOUT } else { Duration::MAX };
+        let timeout = session.time_left(REQUEST_TIMEOUT).min(limit);
+        let response = session.client.send_within(&call, timeout).await?;
+        let records: Result<Vec<Record>, _> =
+            serde_json::Deserializer::from_slice(&response.body).into_iter().collect();
+        let records = records.map_err(|error| {
+            let detail = format!("the node sent an invalid audit record: {error}");
+            Error::new(Code::BAD_RESPONSE, Outcome::NotApplied, detail)
+        })?;
+        Ok(Page { records, response })
     }
 }
 
-/// Prints a page. Returns the sequence number of its last record.
-fn print(page: &[u8], format: Format) -> Result<Option<u64>, Failure> {
-    let records: Result<Vec<Record>, _> =
-        serde_json::Deserializer::from_slice(page).into_iter().collect();
-    let records = records.map_err(|error| {
-        Failure::new(Exit::Failure, format!("the node sent an invalid audit record: {error}"))
-    })?;
-    let last = records.last().map(|record| record.sequence);
-    match format {
-        Format::Json => output::write(page)?,
-        _ => records.into_iter().try_for_each(|record| output::line(&describe(record)))?,
+impl Page {
+    /// Returns the sequence number of the newest record of the cluster.
+    fn newest(&self) -> u64 {
+        self.response.number("remex-audit-sequence").unwrap_or_default()
     }
-    Ok(last)
+
+    /// Prints the records. Returns the sequence number of the last one.
+    fn print(self, format: Format) -> Result<Option<u64>, Failure> {
+        let last = self.records.last().map(|record| record.sequence);
+        match format {
+            Format::Json => output::write(&self.response.body)?,
+            _ => self.records.into_iter().try_for_each(|it| output::line(&describe(it)))?,
+        }
+        Ok(last)
+    }
 }
 
 fn describe(record: Record) -> String {

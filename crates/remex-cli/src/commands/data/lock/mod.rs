@@ -31,7 +31,7 @@ pub(super) const REMOVED: &str = "another client has revoked the lease or delete
 #[derive(Debug, Args)]
 #[command(after_help = "\
 At most one client at a time holds the lock NAME, in the whole cluster. Without --wait, this program
-fails at once if another client holds the lock.
+fails at once if another client holds the lock. --timeout limits the wait, but not the command.
 
 The variable REMEX_LOCK_REVISION of the command has the fencing revision, which is higher than that
 of every earlier holder. REMEX_LOCK_KEY has a key that exists as long as the lock is held.
@@ -75,10 +75,15 @@ impl Lock {
             return exit_with(supervisor::run(parent, &self.name, &self.command).await?);
         }
         let mut signals = Signals::listen()?;
-        let session = Session::open(globals)?;
-        let lock = LockOptions { wait: self.wait, ttl: self.ttl, value: holder_name() };
+        let open = if self.wait.is_zero() { Session::open } else { Session::open_long };
+        let session = open(globals)?;
+        let wait = self.wait.min(session.time_left(Duration::MAX));
+        let lock = LockOptions { wait, ttl: self.ttl, value: holder_name() };
         let taken = signals.take_lock(&session.client, &self.name, &lock).await;
         let guard = taken.map_err(|failure| match failure.exit {
+            Exit::ConditionFailed if wait < self.wait => {
+                failure.hint("to wait longer for the lock, use a longer --timeout")
+            }
             Exit::ConditionFailed => failure.hint("to wait for the lock, use a longer --wait"),
             _ => failure,
         })?;
@@ -105,9 +110,10 @@ async fn supervise(
     let id = process.id;
     // An error means that the supervisor has exited.
     let send = |signal| kill_process(id, signal).unwrap_or_default();
-    let loss = Cell::new(None);
+    let failure = Cell::new(None);
     let mut stop = pin!(async {
-        loss.set(Some(guard.wait_for_loss(guard.ttl() / 3).await));
+        let reason = guard.wait_for_loss(guard.ttl() / 3).await;
+        failure.set(Some(stopped(reason, guard)));
         send(Signal::TERM);
         globals.note("the lock cannot be renewed; stopping the command");
         guard.lost(guard.ttl() / 6).await;
@@ -121,16 +127,30 @@ async fn supervise(
             () = &mut stop => {}
         }
     };
-    let (reason, hint) = match loss.get() {
-        None => return Ok(code),
-        Some(Loss::NotRenewed) => (
-            "the lock could not be renewed",
-            "use a longer --ttl if the cluster can be unavailable for some time",
+    failure.take().map_or(Ok(code), Err)
+}
+
+/// Returns the failure after the command was stopped.
+fn stopped(loss: Loss, guard: &LockGuard) -> Failure {
+    let is_refused = guard.problem().is_some_and(|error| error.status == Some(401));
+    let (reason, hint) = match loss {
+        Loss::NotRenewed => (
+            with_problem("the lock could not be renewed", guard),
+            match is_refused {
+                true => "write a new token to the file of --token-file before the old token ends",
+                false => "use a longer --ttl if the cluster can be unavailable for some time",
+            },
         ),
-        Some(Loss::Removed) => (REMOVED, "repeat the command to take the lock again"),
+        Loss::Removed => (REMOVED.to_owned(), "repeat the command to take the lock again"),
     };
-    Err(Failure::new(Exit::Failure, format!("the command was stopped, because {reason}"))
-        .hint(hint))
+    Failure::new(Exit::Failure, format!("the command was stopped, because {reason}")).hint(hint)
+}
+
+/// Adds the error of the last renewal to a message.
+pub(super) fn with_problem(message: &str, guard: &LockGuard) -> String {
+    guard
+        .problem()
+        .map_or(message.to_owned(), |error| format!("{message}: {}", error.problem.detail))
 }
 
 fn exit_with(code: u8) -> Result<(), Failure> {

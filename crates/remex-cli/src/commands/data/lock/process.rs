@@ -52,7 +52,13 @@ pub(super) fn exit_code(code: Option<i32>, signal: Option<i32>) -> u8 {
 
 /// Prepares another process of this program. The hidden `option` gets the id of this process.
 pub(super) fn helper(lock: &str, option: &str, command: &[OsString]) -> Result<Command, Failure> {
-    let mut process = Command::new(std::env::current_exe().map_err(cannot_start)?);
+    // After an upgrade, the path of this program names another version or no file. Linux still has the running file.
+    let program = match cfg!(target_os = "linux") {
+        true => "/proc/self/exe".into(),
+        false => std::env::current_exe().map_err(cannot_start)?,
+    };
+    let mut process = Command::new(program);
+    process.arg0(std::env::args_os().next().unwrap_or_default());
     process.args(["lock", lock, option, &getpid().to_string(), "--"]).args(command);
     // Only the foreground process group can read from a terminal.
     if !has_terminal() {

@@ -30,6 +30,9 @@ pub(super) async fn run(parent: i32, lock: &str, command: &[OsString]) -> Result
     let mut signals = Signals::listen()?;
     let mut kill_all = signal(SignalKind::from_raw(KILL_ALL.as_raw())).map_err(cannot_start)?;
     let mut exits = signal(SignalKind::child()).map_err(cannot_start)?;
+    // A process that was started as `/proc/self/exe` would have the name `exe` in `ps` and `top`.
+    #[cfg(target_os = "linux")]
+    fs::write("/proc/self/comm", "remex").ok();
     #[cfg(target_os = "linux")]
     rustix::process::set_child_subreaper(Some(getpid())).map_err(cannot_start)?;
     let child = helper(lock, "--exit-with-parent", command)?.spawn().map_err(cannot_start)?;

@@ -101,6 +101,11 @@ impl Core {
     fn validate_append(&self, from: NodeId, message: &eraftpb::Message) -> Validation {
         let log = &self.raft.raft.raft_log;
         let commit = log.committed;
+        // No entry has the term 0. The Raft library uses this term for entries that do not exist, so it
+        // would append after a gap.
+        if message.log_term == 0 && message.index > log.last_index() {
+            return Validation::Ignore;
+        }
         // Terms never decrease along a log.
         if message.index > commit && log.term(commit).is_ok_and(|term| message.log_term < term) {
             return contradiction_error(from, commit);

@@ -296,3 +296,16 @@ fn leader_marks_the_progress_of_its_members() {
         marks.get(NodeId(1)).is_none_or(|mark| mark.term < cluster.node(1).core.leadership().term)
     );
 }
+
+#[test]
+fn empty_node_ignores_append_after_an_entry_that_does_not_exist() {
+    let (mut cluster, leader, _, term) = pair();
+    cluster.join(9);
+    let mut append = message(MessageType::MsgAppend, leader, 9, term);
+    (append.index, append.log_term, append.commit) = (40, 0, 41);
+    let mut entry = eraftpb::Entry::default();
+    (entry.index, entry.term) = (41, term.get());
+    append.entries.push(entry);
+    deliver(&mut cluster, append);
+    assert_eq!((cluster.node(9).core.last_index(), &cluster.node(9).fatal), (Index(0), &None));
+}

@@ -228,7 +228,11 @@ impl Core {
             let progress = self.raft.raft.prs().get(member.id.get())?;
             let near = progress.matched + PROMOTE_LAG_ENTRIES >= commit;
             let served = progress.matched + 1 >= first_index;
-            let fits = near && served && progress.state != ProgressState::Snapshot;
+            // In an idle cluster, a learner whose disk hangs is near, but lacks the change that allows its
+            // promotion.
+            let has_last_change = progress.matched >= self.raft.raft.pending_conf_index;
+            let fits =
+                near && served && has_last_change && progress.state != ProgressState::Snapshot;
             fits.then_some(member.id)
         });
         if let Some(id) = ready {

@@ -554,3 +554,24 @@ fn removed_leader_exits_only_after_the_new_leader_synced_the_change() {
         assert_eq!(cluster.roles(stays), voters(&[stays]), "after {synced} writes");
     }
 }
+
+#[test]
+fn learner_whose_disk_hangs_is_not_promoted() {
+    let mut cluster = Cluster::new(1);
+    let leader = cluster.leader();
+    let change = |sequence, change| Event::Change { sequence, changes: vec![change], force: false };
+    cluster.join(2);
+    cluster.handle(leader, change(1, MemberChange::Add(Member { promote: false, ..member(2) })));
+    cluster.tick(10);
+    cluster.install(2, leader);
+    cluster.tick(30);
+    cluster.slow.push(NodeId(2));
+    cluster.handle(leader, change(2, MemberChange::Update(member(2))));
+    cluster.tick(10);
+    let role = |cluster: &Cluster| cluster.node(leader).core.membership().get(NodeId(2)).unwrap().1;
+    assert_eq!(role(&cluster), VotingRole::Learner);
+    cluster.slow.clear();
+    cluster.sync(2);
+    cluster.tick(10);
+    assert_eq!(role(&cluster), VotingRole::Voter);
+}

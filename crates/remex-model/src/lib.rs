@@ -58,6 +58,7 @@ pub use ports::admin::{
 };
 pub use ports::context::{Caller, Consistency, Context};
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
+pub use ports::problem::ClusterProblem;
 pub use ports::service::{ResultFuture, Service};
 pub use settings::cluster::{Setting, Settings};
 pub use settings::definitions::SettingId;

@@ -21,6 +21,11 @@ impl<S: Storage, R> Replica<S, R> {
         }
     }
 
+    /// Returns whether this node takes no more entries until disk space is free.
+    pub fn waits_for_space(&self) -> bool {
+        self.log_is_full || (self.is_blocked() && self.space().disk.full)
+    }
+
     /// Returns whether another node is the leader and its disk is full.
     pub fn is_leader_full(&self) -> bool {
         let leader = self.core.leadership().leader;

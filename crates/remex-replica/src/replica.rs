@@ -210,6 +210,21 @@ impl<S: Storage, R> Replica<S, R> {
         if self.events.is_empty() || self.is_blocked() {
             return Ok(());
         }
+        self.run_core(now, host)
+    }
+
+    /// Applies the entries of the recovered log that are known to be committed. The host calls this before it
+    /// serves reads, which would otherwise miss these entries until the first turn.
+    ///
+    /// # Errors
+    /// Returns an error if the replica has ended. The caller must drop it then.
+    pub fn replay(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+        (self.now, self.wall_ms) = (now.monotonic, now.wall_ms);
+        self.run_core(now, host)
+    }
+
+    /// Passes the waiting events to the consensus core, and carries out its effects.
+    fn run_core(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
         let time = self.clock.read(now.wall_ms, self.steady_ms(host));
         let mut effects = Vec::new();
         self.core.handle(self.events.drain(..), time, &mut effects);

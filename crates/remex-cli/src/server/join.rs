@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use remex::{Config, offline};
+use remex::{Config, Node, offline};
 use remex_client::{ClientTls, Endpoint};
 use tokio::time::sleep;
 
@@ -48,6 +48,24 @@ pub(crate) async fn resolve(config: &mut Config, urls: &[Endpoint], tls: Option<
             "nodes on other machines cannot connect to the address of this node; add --peer-listen \
              or --peer-advertise with a reachable address"
         );
+    }
+}
+
+/// Asks the nodes at `urls` again while this node runs. Members that start at the same time cannot respond to each
+/// other before their start, but need the addresses if all of them have moved. A node that starts later asks this one.
+pub(crate) fn resolve_later(node: &mut Node, urls: &[Endpoint], tls: Option<&ClientTls>) {
+    const ATTEMPTS: usize = 10;
+    for url in urls {
+        let url = url.clone().with_optional_tls(tls.cloned());
+        node.search_members_at(async move {
+            for _ in 0..ATTEMPTS {
+                sleep(RETRY_PAUSE).await;
+                if let Ok(peer) = peer_address(&url, REQUEST_TIMEOUT).await {
+                    return Some(peer);
+                }
+            }
+            None
+        });
     }
 }
 

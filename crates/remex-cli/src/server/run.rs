@@ -200,8 +200,10 @@ async fn open(server: &Server, client: SocketAddr) -> Result<(Node, Config), Fai
     }
     secure::warn_if_open(server, &config);
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
-    join::resolve(&mut resolved, &server.join_urls, tls).await;
-    Ok((Node::open(resolved).await.map_err(not_opened)?, config))
+    join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
+    let mut node = Node::open(resolved).await.map_err(not_opened)?;
+    join::resolve_later(&mut node, &server.join_urls, tls.as_ref());
+    Ok((node, config))
 }
 
 /// Returns the failure of an HTTP server that stopped by itself.

@@ -117,6 +117,15 @@ fn cluster_add_accepts_node_of_empty_cluster_only() {
     wait_voters(&cluster, 0, &["n1", "n2"]);
 }
 
+/// Checks that only this node has reported a repair, and only once.
+fn assert_repair_was_reported(cluster: &Cluster, wiped: usize) {
+    wait_for_log_line(&[&cluster.nodes()[wiped]], &["ERROR", "data of this node is damaged"]);
+    for (index, node) in cluster.nodes().iter().enumerate() {
+        let repairs = f64::from(u8::from(index == wiped));
+        assert_eq!(node.metric("remex_repairs_total", "").unwrap(), Some(repairs));
+    }
+}
+
 #[test]
 fn node_with_lost_disk_rejoins_under_new_id() {
     let mut cluster = start(3);
@@ -132,6 +141,7 @@ fn node_with_lost_disk_rejoins_under_new_id() {
     assert_eq!(cluster_id(&cluster.nodes()[2]), id);
     assert_ne!(node_id(&cluster.nodes()[2]), old);
     assert_eq!(get(&cluster.nodes()[2], "color"), "blue");
+    assert_repair_was_reported(&cluster, 2);
     // The rejoined node counts for the quorum again.
     cluster.node(0).kill().unwrap();
     put(&cluster.nodes()[2], "color", "green");
@@ -177,5 +187,6 @@ fn first_node_rejoins_without_addresses_after_disk_loss() {
     wait_voters(&cluster, 0, &["n1", "n2", "n3"]);
     cluster.wait_ready().unwrap();
     assert_ne!(node_id(&cluster.nodes()[0]), old);
+    assert_repair_was_reported(&cluster, 0);
     assert_eq!(get(&cluster.nodes()[0], "color"), "blue");
 }

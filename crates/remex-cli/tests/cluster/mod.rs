@@ -33,6 +33,8 @@ mod shutdown;
 #[cfg(target_os = "linux")]
 mod slow_disks;
 mod snapshots;
+#[cfg(target_os = "linux")]
+mod stuck_voters;
 mod tls;
 mod tls_tools;
 mod transactions;

@@ -281,6 +281,16 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
     }
     assert_eq!(follower.get("/readyz/applied").unwrap().status, 503);
     assert_eq!(follower.get("/v1/kv/w0/k000000?consistency=stale").unwrap().status, 200);
+    for node in cluster.nodes_mut() {
+        let has_cause = |reply: &remex_testkit::http::Reply| {
+            let view = reply.json().unwrap();
+            view["quorum"]["margin"] == 0 && view["problems"][0]["code"] == "no_space_for_snapshot"
+        };
+        node.wait_reply("/v1/cluster", has_cause).unwrap();
+    }
+    let mut http = client(cluster.nodes()[1].address());
+    let refused = http.request("DELETE", "/v1/cluster/members/n3", &[], b"").unwrap().text();
+    assert!(refused.contains("would_lose_quorum") && refused.contains("space on n1"), "{refused}");
     put_keys(&cluster.nodes()[1], &mut writers[0], 500..501);
 
     ballast.remove();

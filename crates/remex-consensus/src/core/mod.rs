@@ -182,6 +182,13 @@ impl Core {
         self.applied
     }
 
+    /// Returns the index and the term of the last entry that was returned in [`Effect::Apply`].
+    pub fn applied_mark(&self) -> Mark {
+        // The log always knows the term of the last applied entry.
+        let term = self.raft.raft.raft_log.term(self.applied.get()).unwrap_or(0);
+        Mark { term: Term(term), index: self.applied }
+    }
+
     /// Returns the last entry of the log, which may not be synced.
     pub fn last_index(&self) -> Index {
         Index(self.raft.raft.raft_log.last_index())
@@ -217,9 +224,7 @@ impl Core {
     /// Records in `marks` what this node has applied. On a leader, also records which term and
     /// applied entry each member has synced.
     pub fn note_marks(&self, marks: &mut Marks) {
-        // The log always knows the term of the last applied entry.
-        let term = self.raft.raft.raft_log.term(self.applied.get()).unwrap_or(0);
-        let applied = Mark { term: Term(term), index: self.applied };
+        let applied = self.applied_mark();
         marks.note(&self.progress(), applied);
         marks.confirm(applied);
     }

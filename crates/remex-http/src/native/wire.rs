@@ -6,8 +6,8 @@ use std::borrow::Cow;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_model::{
-    ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage, MemberView, NodeInfo,
-    NodeStatus, QuorumView, Record, Value,
+    ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
+    MemberView, NodeInfo, NodeStatus, QuorumView, Record, Value,
 };
 use serde::de::Deserializer;
 use serde::ser::{SerializeMap, Serializer};
@@ -331,6 +331,24 @@ body! {
         changing: bool = view.changing,
         quorum: QuorumBody = view.quorum.into(),
         members: Vec<MemberBody> = view.members.into_iter().map(MemberBody::from).collect(),
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        problems: Vec<ClusterProblemBody> = Vec::new(),
+    }
+}
+
+impl ClusterBody {
+    pub(crate) fn new(view: ClusterView, problems: Vec<ClusterProblem>) -> Self {
+        Self { problems: problems.into_iter().map(Into::into).collect(), ..view.into() }
+    }
+}
+
+body! {
+    /// A member that cannot take log entries, or a lost quorum.
+    ClusterProblemBody from problem: ClusterProblem {
+        member: Option<String> = problem.member.map(|id| id.to_string()),
+        code: &'static str = problem.code,
+        detail: String = problem.detail,
+        hint: String = problem.hint,
     }
 }
 

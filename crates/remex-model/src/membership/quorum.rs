@@ -13,7 +13,7 @@ pub const fn majority(voters: usize) -> usize {
 pub struct QuorumView {
     /// Number of voters.
     pub voters: usize,
-    /// Number of reachable voters.
+    /// Number of voters that are reachable and can take log entries.
     pub reachable: usize,
     /// Number of voters in a quorum.
     pub needed: usize,

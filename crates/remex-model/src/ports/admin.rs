@@ -6,8 +6,8 @@ use crate::audit::AuditPage;
 use crate::auth::Users;
 use crate::quota::QuotaUsage;
 use crate::{
-    ClusterId, ClusterVersion, Context, Incarnation, Index, Metric, NodeId, QuorumView,
-    ResultFuture, Revision, Term,
+    ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Metric, NodeId,
+    QuorumView, ResultFuture, Revision, Term,
 };
 
 /// Status and administration of a node and its cluster. Methods that return no future read from
@@ -28,6 +28,10 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     }
     /// Returns the cluster as this node sees it.
     fn cluster(&self) -> ClusterView;
+    /// Returns why members cannot take log entries, and what restores a lost quorum. By default, the list is empty.
+    fn problems(&self) -> Vec<ClusterProblem> {
+        Vec::new()
+    }
     /// Returns the checks behind `/readyz`. The node accepts requests if all of them pass.
     fn readiness(&self) -> Vec<HealthCheck>;
     /// Returns the checks behind `/livez`. A supervisor should restart the process if one of them fails.
@@ -364,7 +368,7 @@ pub struct ClusterView {
     pub version: ClusterVersion,
     /// Whether a membership change is in progress.
     pub changing: bool,
-    /// Number of reachable voters compared with the quorum.
+    /// Number of voters that can take log entries, compared with the quorum.
     pub quorum: QuorumView,
     /// The members, sorted by name.
     pub members: Vec<MemberView>,

@@ -3,4 +3,5 @@
 pub(crate) mod admin;
 pub(crate) mod context;
 pub(crate) mod metric;
+pub(crate) mod problem;
 pub(crate) mod service;

@@ -12,6 +12,12 @@ pub(crate) const VITALS_INTERVAL: Duration = Duration::from_secs(1);
 /// close it.
 pub(crate) const ALIVE: Duration = VITALS_INTERVAL.saturating_mul(3);
 
+/// A disk or a member that makes no progress for this long is stuck, and not only slow.
+pub(crate) const STUCK: Duration = Duration::from_secs(3);
+
+/// Longest time after its start for which a node delays stale reads, until a leader confirms the end of its log.
+pub(crate) const CONFIRM_LOG_MAX: Duration = Duration::from_secs(2);
+
 /// If a member sends nothing for this long, the leader checks whether it has lost its disk. The time is
 /// longer than a restart. So an operator who starts a node with the wrong data directory can correct that,
 /// before the leader replaces the member.

@@ -1,9 +1,10 @@
 //! The files of a node. `docs/reference/data-format.md` describes their formats.
 //!
-//! The [`data_directory`] holds the [`identity`] of the node and its [`peer_marks`]. The [`placement`] decides
-//! which directories hold the log, the engine and the snapshots, and [`replica_storage`] opens them for the
-//! replica.
+//! The [`data_directory`] holds the [`identity`] of the node, its [`peer_marks`] and its [`applied_file`]. The
+//! [`placement`] decides which directories hold the log, the engine and the snapshots, and [`replica_storage`]
+//! opens them for the replica.
 
+pub(crate) mod applied_file;
 pub(crate) mod data_directory;
 pub(crate) mod file_ops;
 mod folder_lock;

@@ -6,17 +6,23 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::mpsc::Sender;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use remex_consensus::Leadership;
-use remex_replica::{Replica, Settings, Step};
+use remex_log::{FileDisk, Log};
+use remex_model::Index;
+use remex_replica::{Replica, Settings, Step, StorageJob};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 
+use crate::config::timeouts::CONFIRM_LOG_MAX;
+use crate::disk::applied_file::AppliedFile;
 use crate::disk::peer_marks::{PeerMarks, PeerMarksFile};
 use crate::disk::random;
+use crate::disk::replica_storage::NodeStorage;
 use crate::membership::service::{JoinedCluster, RunningReplica};
 use crate::peers::cluster::Cluster;
 use crate::peers::connections;
@@ -140,33 +146,20 @@ impl Generation {
         let (fetcher, started) = (Arc::new(SnapshotFetcher::default()), Instant::now());
         let settings = replica_settings(config, &parts.sizes, &cluster);
         let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));
-        requests.adopt_state(&read(&state));
-        let driver = Driver {
+        let has_unconfirmed_entries = parts.core.commit() < parts.core.last_index();
+        let snapshots = (Arc::clone(&snapshot_server), Arc::clone(&fetcher));
+        let outputs = output_handler(node_context, &cluster, &inbox, parts.log, jobs, snapshots);
+        let mut driver = Driver {
+            outputs: OutputHandler { recoverable: parts.core.commit(), ..outputs },
             replica: Replica::new(parts.core, engine, state, settings, Duration::ZERO),
             started,
             inbox: Arc::clone(&inbox),
-            outputs: OutputHandler {
-                cluster: Arc::clone(&cluster),
-                status: Arc::clone(status),
-                hub: Arc::clone(hub),
-                limits: Arc::clone(&requests.limits),
-                rules: Arc::clone(&requests.rules),
-                inbox: Arc::clone(&inbox),
-                log: LogRunner::new(parts.log, Arc::clone(&inbox), Arc::clone(measurements)),
-                jobs,
-                snapshot_server: Arc::clone(&snapshot_server),
-                fetcher: Arc::clone(&fetcher),
-                snapshot_dir: node_context.snapshot_dir.clone(),
-                measurements: Arc::clone(measurements),
-                leadership: Leadership::default(),
-                last_leader: None,
-                drops_history: false,
-                frames: BTreeMap::new(),
-            },
         };
         // After a snapshot, the state has skipped revisions. Open watches must read them from the stored
         // history.
         hub.restart(status.revision());
+        let is_replayed = driver.replay().map_err(|ending| inbox.end(ending)).is_ok();
+        requests.adopt_state(&read(&parts.state));
         let (driver, runtime, ended) = spawn_driver(driver).map_err(thread_error)?;
         membership_service.set_running(RunningReplica {
             cluster: Arc::clone(&cluster),
@@ -174,15 +167,15 @@ impl Generation {
             runtime,
             snapshot_server: Some(Arc::clone(&snapshot_server)),
         });
-        let _tasks = tasks(node_context, &cluster, &inbox, Arc::clone(&fetcher));
+        let _tasks = tasks(node_context, &cluster, &inbox, fetcher);
         requests.start(ReplicaHandle {
             inbox: Arc::clone(&inbox),
             state: parts.state,
             engine: parts.engine,
             cluster,
             snapshot_server: Arc::clone(&snapshot_server),
-            fetcher,
-            has_state: !status.membership().is_empty(),
+            has_state: is_replayed && !status.membership().is_empty(),
+            confirms_until: has_unconfirmed_entries.then(|| Instant::now() + CONFIRM_LOG_MAX),
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
             read_threads: ReplicaHandle::new_read_threads(),
@@ -241,6 +234,38 @@ impl Drop for Generation {
     }
 }
 
+/// Connects the outputs of a replica to the other parts of the node.
+fn output_handler(
+    node_context: &NodeContext,
+    cluster: &Arc<Cluster>,
+    inbox: &Arc<DriverInbox>,
+    log: Log<FileDisk>,
+    jobs: Sender<StorageJob<NodeStorage>>,
+    (snapshot_server, fetcher): (Arc<SnapshotServer>, Arc<SnapshotFetcher>),
+) -> OutputHandler {
+    let NodeContext { directory, requests, status, hub, measurements, .. } = node_context;
+    OutputHandler {
+        cluster: Arc::clone(cluster),
+        status: Arc::clone(status),
+        hub: Arc::clone(hub),
+        limits: Arc::clone(&requests.limits),
+        rules: Arc::clone(&requests.rules),
+        inbox: Arc::clone(inbox),
+        log: LogRunner::new(log, Arc::clone(inbox), Arc::clone(measurements), Arc::clone(status)),
+        applied_file: AppliedFile::new(Arc::clone(directory), cluster.id),
+        recoverable: Index(0),
+        jobs,
+        snapshot_server,
+        fetcher,
+        snapshot_dir: node_context.snapshot_dir.clone(),
+        measurements: Arc::clone(measurements),
+        leadership: Leadership::default(),
+        last_leader: None,
+        drops_history: false,
+        frames: BTreeMap::new(),
+    }
+}
+
 /// Starts the tasks that end together with the replica.
 fn tasks(
     node_context: &Arc<NodeContext>,
@@ -250,7 +275,8 @@ fn tasks(
 ) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
     let timeouts = node_context.membership_service.timeouts;
-    tasks.spawn(connections::run(Arc::clone(cluster), Arc::clone(inbox), timeouts));
+    let join = Arc::clone(&node_context.search_list);
+    tasks.spawn(connections::run(Arc::clone(cluster), Arc::clone(inbox), timeouts, join));
     let snapshot_dir = node_context.snapshot_dir.clone();
     let directory = Arc::clone(&node_context.directory);
     tasks.spawn(fetcher.run(Arc::clone(cluster), directory, snapshot_dir, Arc::clone(inbox)));

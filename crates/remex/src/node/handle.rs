@@ -25,9 +25,9 @@ use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::shared::driver_inbox::Input;
-use crate::shared::measurements::Measurements;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
+use crate::unpoisoned::lock;
 use crate::{Config, Fatal, OpenError};
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -79,7 +79,7 @@ impl Node {
         let ours = Arc::clone(&directory);
         let membership_service =
             Arc::new(MembershipService::new(ours, identity, advertised, &config));
-        let measurements = Arc::new(Measurements::default());
+        let measurements = Arc::clone(&membership_service.measurements);
         let requests = RequestHandler::new(
             &config,
             Arc::clone(&membership_service),
@@ -93,6 +93,7 @@ impl Node {
             status: Arc::new(PublishedStatus::default()),
             hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::disk::random::id()?))),
             measurements,
+            search_list: Arc::new(config.join.clone().into()),
             started: Instant::now(),
             config,
         });
@@ -153,6 +154,19 @@ impl Node {
     /// configured address.
     pub fn peer_address(&self) -> SocketAddr {
         self.peer_address
+    }
+
+    /// Adds a peer address to those of `Config::join`, at which the node searches for members that have new
+    /// addresses. The caller may learn the address only after the start, so it passes a future.
+    pub fn search_members_at(
+        &mut self,
+        address: impl Future<Output = Option<String>> + Send + 'static,
+    ) {
+        let list = Arc::clone(&self.node_context.search_list);
+        self.tasks.spawn(async move {
+            let address = address.await;
+            lock(&list).extend(address);
+        });
     }
 
     /// Waits until the node fails, and returns the reason. Reasons are a failing disk, damaged data that no

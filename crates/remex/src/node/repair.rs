@@ -70,12 +70,11 @@ fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, Op
         return Err(recovery::recovery_error(&damage.to_string()));
     }
     node_context.status.set_stage(Stage::Repairing);
-    node_context.measurements.repairs(damage.part).add();
-    tracing::error!(
-        target: LOG_TARGET,
-        cause = damage.part.as_str(), damage = %damage,
-        "data of this node is damaged; repairing the data from the other members"
-    );
+    // The state may be unreadable, but the status must name members that clients can ask.
+    if node_context.status.membership().is_empty() {
+        node_context.status.set_membership(PeerMarks::read(directory).membership);
+    }
+    node_context.measurements.report_repair(damage);
     let StorageSizes { segment_bytes, .. } = StorageSizes::of(config, directory)?;
     let options =
         log_options(cluster, membership_service.local_member().id, segment_bytes, random::id()?);

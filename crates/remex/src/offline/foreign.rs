@@ -13,7 +13,7 @@ use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 15] = [
+const OWN: [&str; 16] = [
     "lock",
     "identity",
     RECOVERING,
@@ -21,6 +21,7 @@ const OWN: [&str; 15] = [
     "owner",
     "members",
     RESTORED,
+    "applied",
     "log",
     "engine",
     "snapshots",

@@ -1,9 +1,9 @@
-//! The error for requests that need a leader while the cluster has no leader.
+//! The errors for requests while the cluster has no leader or no quorum.
 
-use remex_model::{Error, ErrorCode, NodeId};
+use remex_model::{ClusterProblem, Error, ErrorCode, QuorumView, VotingRole};
 
 use crate::config::timeouts::ELECTION_MAX;
-use crate::peers::cluster::Cluster;
+use crate::peers::cluster::{Cause, Cluster, Obstacle};
 use crate::shared::status::PublishedStatus;
 
 /// Returns whether the node has had no leader for so long that a request should not wait for one.
@@ -14,48 +14,74 @@ pub(crate) fn has_no_leader_for_long(status: &PublishedStatus) -> bool {
 
 /// Returns an error that tells how long there has been no leader, and which voters are missing.
 pub(crate) fn no_leader(cluster: &Cluster) -> Error {
-    let status = &cluster.status;
-    let snapshot = status.values();
+    let snapshot = cluster.status.values();
     let seconds = snapshot.leaderless_since.map_or(0, |since| since.elapsed().as_secs());
     let (local, term) = (&cluster.local_member.name, snapshot.leadership.term);
-    let membership = status.membership();
-    let view = cluster.quorum(&membership);
-    let state = format!("{} of {} voters are reachable", view.reachable, view.voters);
-    let (detail, hint) = if view.is_lost() {
-        let peers = cluster.peers();
-        let has_lost_data =
-            |id: NodeId| peers.get(&id).is_some_and(|peer| peer.sender.has_lost_data());
-        let missing = |lost: bool| {
-            let missing = membership.voters().filter(|&id| !cluster.is_reachable(id));
-            let mut names: Vec<String> = missing
-                .filter(|&id| has_lost_data(id) == lost)
-                .map(|id| cluster.name(id))
-                .collect();
-            names.sort_unstable();
-            names
-        };
-        let (down, empty) = (missing(false), missing(true));
-        let names = [&down[..], &empty[..]].concat().join(", ");
-        let start = match view.needed - view.reachable {
-            count if count > down.len() => {
-                let down = down.iter().map(|name| format!("start {name}; ")).collect::<String>();
-                let empty = empty.join(", ");
-                format!(
-                    "{down}{empty}: running without data; start with the data directory of this \
-                     cluster"
-                )
-            }
-            count if count == down.len() => format!("start {}", down.join(" and ")),
-            1 => format!("start {}", down.join(" or ")),
-            count => format!("start {count} of these nodes: {}", down.join(", ")),
-        };
-        (
-            format!("quorum lost: {state}, {} are needed; {names} cannot be reached", view.needed),
-            format!("{start}; if they are lost permanently, run: remex cluster recover --help"),
-        )
-    } else {
-        (state, "an election is in progress: retry in a moment".to_owned())
+    let (detail, hint) = match lost_quorum(cluster) {
+        Some(problem) => (problem.detail, problem.hint),
+        None => {
+            let hint = "an election is in progress: retry in a moment";
+            (describe(cluster.quorum(&cluster.membership())), hint.to_owned())
+        }
     };
     let detail = format!("{local} has had no leader for {seconds} s (term {term}); {detail}");
     Error::new(ErrorCode::NoLeader, detail).hint(hint).retry_after(1000)
+}
+
+/// Adds the cause to the error of a request that cannot finish because the quorum is lost. The leader stays in
+/// office while the voters respond to its heartbeats, even if they take no entries.
+pub(crate) fn explain_timeout(cluster: &Cluster, error: Error) -> Error {
+    let Some(ClusterProblem { detail, hint, .. }) = lost_quorum(cluster) else { return error };
+    Error { detail: format!("{}; {detail}; {hint}", error.detail), ..error }
+}
+
+fn describe(quorum: QuorumView) -> String {
+    format!("{} of {} voters are reachable", quorum.reachable, quorum.voters)
+}
+
+/// Returns why the quorum is lost, and what restores it. Returns `None` if the cluster has a quorum.
+pub(crate) fn lost_quorum(cluster: &Cluster) -> Option<ClusterProblem> {
+    let membership = cluster.membership();
+    let quorum = Some(cluster.quorum(&membership)).filter(QuorumView::is_lost)?;
+    let (mut down, mut empty, mut details, mut steps) = (vec![], vec![], vec![], vec![]);
+    let mut voters: Vec<_> =
+        membership.members().filter(|(_, role)| *role != VotingRole::Learner).collect();
+    voters.sort_by_key(|(member, _)| &member.name);
+    for (member, _) in voters {
+        let Some(Obstacle { cause, detail }) = cluster.obstacle(member.id) else { continue };
+        let name = cluster.name(member.id);
+        match cause {
+            Cause::DiskFull => {}
+            Cause::Unreachable => down.push(name),
+            Cause::NoData => empty.push(name),
+            _ => {
+                details.push(detail);
+                steps.push(cause.hint(&name));
+            }
+        }
+    }
+    steps.dedup();
+    let state = match details.is_empty() {
+        true => describe(quorum),
+        false => format!("{} of {} voters can take writes", quorum.reachable, quorum.voters),
+    };
+    if !(down.is_empty() && empty.is_empty()) {
+        details.push(format!("{} cannot be reached", [&down[..], &empty[..]].concat().join(", ")));
+    }
+    let missing = quorum.needed - quorum.reachable;
+    match down.len() {
+        0 => {}
+        count if count <= missing => steps.push(format!("start {}", down.join(" and "))),
+        _ if missing == 1 => steps.push(format!("start {}", down.join(" or "))),
+        _ => steps.push(format!("start {missing} of these nodes: {}", down.join(", "))),
+    }
+    if down.len() < missing && !empty.is_empty() {
+        let names = empty.join(", ");
+        steps.push(format!(
+            "{names}: running without data; start with the data directory of this cluster"
+        ));
+    }
+    steps.push("if they are lost permanently, run: remex cluster recover --help".to_owned());
+    details.insert(0, format!("quorum lost: {state}, {} are needed", quorum.needed));
+    Some(ClusterProblem::new(None, "quorum_lost", details.join("; "), steps.join("; ")))
 }

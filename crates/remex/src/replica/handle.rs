@@ -16,7 +16,7 @@ use tokio::sync::{Semaphore, oneshot};
 
 use crate::peers::cluster::Cluster;
 use crate::replica::forward_timeout::ForwardTimeout;
-use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
+use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::rules::authorize_now;
 use crate::shared::watch_hub::Cursor;
@@ -37,10 +37,12 @@ pub(crate) struct ReplicaHandle {
     pub(crate) engine: Arc<LsmEngine>,
     pub(crate) cluster: Arc<Cluster>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
-    pub(crate) fetcher: Arc<SnapshotFetcher>,
     /// Whether the replica has the data of its cluster. A node that has just joined runs a replica without
     /// data until it has fetched a snapshot.
     pub(crate) has_state: bool,
+    /// Until this time, stale reads ask the leader first. It is set if the recovered log ends with entries that
+    /// may be committed: after a power failure, the node does not know whether it had applied them.
+    pub(crate) confirms_until: Option<Instant>,
     pub(crate) forward_timeout: ForwardTimeout,
     /// Start of the monotonic clock of the replica.
     pub(crate) started: Instant,

@@ -4,6 +4,7 @@
 //! and to [`snapshots`]. Client requests reach the running replica through its [`handle`].
 
 pub(crate) mod background;
+mod committed;
 pub(crate) mod driver;
 pub(crate) mod forward_timeout;
 pub(crate) mod handle;

@@ -17,8 +17,10 @@ use remex_replica::{
 use remex_state::{Options as StateOptions, Retention};
 
 use crate::config::settings::{entry_bytes_max, segment_room};
+use crate::disk::applied_file::AppliedFile;
 use crate::disk::data_directory::Directory;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir, capacity};
+use crate::replica::committed::last_committed;
 use crate::{Config, OpenError};
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -127,7 +129,9 @@ pub(crate) fn open(
     let mut recovery =
         Recovery::open(&storage, recovery_options(parameters, sizes)).map_err(convert_error)?;
     log_recovery(&recovery);
-    let start = recovery.finish(&storage).map_err(convert_error)?;
+    let mut start = recovery.finish(&storage).map_err(convert_error)?;
+    let applied = AppliedFile::read(directory, parameters.cluster);
+    start.hard_state.commit = last_committed(&start, parameters.node, applied);
     let Recovery { engine, state, log, installation, .. } = recovery;
     let position = Mark { term: start.hard_state.term, index: Index(log.last_index()) };
     let core = Core::new(core_config(config, parameters.node, parameters.session), start).map_err(

@@ -10,16 +10,17 @@ use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
-    Admin, ClusterVersion, ClusterView, Context, EngineUsage, Error, ErrorCode, HealthCheck,
-    KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView, Metric, NodeId, NodeInfo,
-    NodeRole, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VotingRole,
+    Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, EngineUsage, Error,
+    ErrorCode, HealthCheck, KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView,
+    Membership, Metric, NodeId, NodeInfo, NodeRole, NodeStatus, QuorumView, ResultFuture, Revision,
+    SnapshotSource, Term, VotingRole,
 };
 
 use crate::config::settings::host_name;
 use crate::config::timeouts::millis;
 use crate::membership::changes::ChangedMember;
-use crate::peers::cluster::Cluster;
-use crate::peers::no_leader::no_leader;
+use crate::peers::cluster::{Cause, Cluster};
+use crate::peers::no_leader::{lost_quorum, no_leader};
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::handshake::VERSION;
 use crate::peers::protocol::request::PeerResponse;
@@ -29,7 +30,7 @@ use crate::requests::audit::describe_request;
 use crate::requests::context::NodeContext;
 use crate::requests::metrics;
 use crate::shared::status::{Stage, StatusValues};
-use crate::unpoisoned::{lock, read};
+use crate::unpoisoned::read;
 
 /// Largest lag of a node that is ready, in log entries.
 const CAUGHT_UP_ENTRIES: u64 = 1000;
@@ -48,6 +49,15 @@ impl NodeContext {
             MemberRole::Learner => VotingRole::Learner,
         };
         found.unwrap_or_else(|| view(member, part, false))
+    }
+
+    /// Describes what the node does while it has no replica with data.
+    fn describe_stage(&self) -> &'static str {
+        match self.status.stage() {
+            Stage::Waiting => "waiting for other nodes or for an invitation",
+            Stage::Running => "installing a snapshot of another member",
+            Stage::Repairing => "repairing damaged data from the other members",
+        }
     }
 
     /// Checks a request that the leader executes without a check of its own.
@@ -161,18 +171,18 @@ impl Admin for NodeContext {
 
     fn cluster(&self) -> ClusterView {
         let Some(replica) = self.requests.replica() else {
-            return single_member_view(
+            return view_without_replica(
                 &self.membership_service.local_member(),
                 self.membership_service.cluster(),
+                &self.status.membership(),
             );
         };
         let (cluster, snapshot) = (&replica.cluster, replica.cluster.status.values());
         let membership = replica.cluster.membership();
-        let mut members: Vec<MemberView> = membership
+        let members = membership
             .members()
             .map(|(member, part)| member_view(cluster, member, part, &snapshot))
             .collect();
-        members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
         ClusterView {
             id: Some(cluster.id),
             term: snapshot.leadership.term,
@@ -180,19 +190,33 @@ impl Admin for NodeContext {
             version: membership.version(),
             changing: membership.is_joint(),
             quorum: cluster.quorum(&membership),
-            members,
+            members: sorted(members),
         }
+    }
+
+    fn problems(&self) -> Vec<ClusterProblem> {
+        let Some(replica) = self.requests.ready_replica() else {
+            let name = self.membership_service.local_member().name;
+            let detail = format!("{name} is {}", self.describe_stage());
+            let hint = format!("wait for {name}, read its log, or ask another member");
+            let problem = ClusterProblem::new(None, "not_ready", detail, hint);
+            return self.membership_service.cluster().map(|_| problem).into_iter().collect();
+        };
+        let (cluster, membership) = (&replica.cluster, replica.cluster.membership());
+        let is_expected =
+            |(member, part): &(&Member, VotingRole)| !member.is_pending() || part.is_voter();
+        let members = membership.members().filter(is_expected).filter_map(|(member, _)| {
+            let (id, obstacle) = (member.id, cluster.obstacle(member.id)?);
+            let (code, hint) = (obstacle.cause.code(), obstacle.cause.hint(&cluster.name(id)));
+            Some(ClusterProblem::new(Some(id), code, obstacle.detail, hint))
+        });
+        lost_quorum(cluster).into_iter().chain(members).collect()
     }
 
     fn readiness(&self) -> Vec<HealthCheck> {
         let Some(replica) = self.requests.ready_replica() else {
-            let detail = match self.status.stage() {
-                Stage::Waiting => "waiting for other nodes or for an invitation",
-                Stage::Running => "installing a snapshot of another member",
-                Stage::Repairing => "repairing damaged data from the other members",
-            };
             let join_problem = self.membership_service.join_problem();
-            let mut checks = vec![check("cluster", false, detail)];
+            let mut checks = vec![check("cluster", false, self.describe_stage())];
             checks.extend(join_problem.map(|reason| check("join", false, &**reason)));
             checks.push(failure_check(self));
             return checks;
@@ -205,12 +229,16 @@ impl Admin for NodeContext {
             Some(leader) => format!("{} is the leader", cluster.name(leader)),
             None => no_leader(cluster).detail,
         };
-        // The commit index of a follower is never after the end of its log, so it does not show missing entries.
-        let needs_snapshot = replica.fetcher.is_requested();
-        let lag = match needs_snapshot {
-            true => "this node lags too far behind the leader and needs a snapshot".to_owned(),
-            false => format!("{behind} committed entries are not applied yet"),
-        };
+        let lag = format!("{behind} committed entries are not applied yet");
+        let mut applied = check("applied", behind <= CAUGHT_UP_ENTRIES, lag);
+        let mut disk = disk_check(cluster, &snapshot);
+        if let Some(obstacle) = cluster.obstacle(cluster.local_member.id) {
+            match obstacle.cause {
+                Cause::DiskFull | Cause::NoSpace => {}
+                Cause::DiskHangs => disk = check("disk", false, obstacle.detail),
+                _ => applied = check("applied", false, obstacle.detail),
+            }
+        }
         vec![
             match self.membership_service.check_restored(&cluster.membership()) {
                 Ok(()) => check("cluster", true, format!("cluster {}", cluster.id)),
@@ -219,8 +247,8 @@ impl Admin for NodeContext {
                 }
             },
             check("leader", leader.is_some(), leader_state),
-            check("applied", !needs_snapshot && behind <= CAUGHT_UP_ENTRIES, lag),
-            hung_disk_check(self, &snapshot).unwrap_or_else(|| disk_check(cluster, &snapshot)),
+            applied,
+            disk,
             check(
                 "serving",
                 !draining,
@@ -349,20 +377,6 @@ fn disk_check(cluster: &Cluster, snapshot: &StatusValues) -> HealthCheck {
     check("disk", is_ready, detail)
 }
 
-/// Returns a failed check if a disk hangs. The node then cannot complete any write.
-fn hung_disk_check(node_context: &NodeContext, snapshot: &StatusValues) -> Option<HealthCheck> {
-    const HUNG_SECONDS: u64 = 3;
-    let waits = [
-        ("Raft log", *lock(&node_context.measurements.log_busy_since)),
-        ("storage engine", snapshot.blocked_since),
-    ];
-    waits.into_iter().find_map(|(part, since)| {
-        let seconds = since?.elapsed().as_secs();
-        let detail = format!("this node has waited {seconds} s for the disk of the {part}");
-        (seconds >= HUNG_SECONDS).then(|| check("disk", false, detail))
-    })
-}
-
 fn failure_check(node_context: &NodeContext) -> HealthCheck {
     match node_context.status.failure() {
         None => check("process", true, "runs"),
@@ -384,8 +398,12 @@ fn role(replica: &ReplicaHandle, snapshot: &StatusValues) -> NodeRole {
 }
 
 /// Returns the cluster status that a node reports while it has no running replica, for example before it
-/// joins.
-fn single_member_view(local: &Member, id: Option<remex_model::ClusterId>) -> ClusterView {
+/// joins. A member also lists the other members that it knows, so that clients can ask them.
+fn view_without_replica(local: &Member, id: Option<ClusterId>, known: &Membership) -> ClusterView {
+    let members = match known.get(local.id).and(id) {
+        Some(_) => known.members().map(|(member, part)| view(member, part, false)).collect(),
+        None => vec![view(local, VotingRole::Learner, false)],
+    };
     ClusterView {
         id,
         term: Term(0),
@@ -393,8 +411,13 @@ fn single_member_view(local: &Member, id: Option<remex_model::ClusterId>) -> Clu
         version: ClusterVersion::FIRST,
         changing: false,
         quorum: QuorumView { voters: 0, reachable: 0, needed: 1 },
-        members: vec![view(local, VotingRole::Learner, false)],
+        members: sorted(members),
     }
+}
+
+fn sorted(mut members: Vec<MemberView>) -> Vec<MemberView> {
+    members.sort_by(|a, b| (&a.name, a.id).cmp(&(&b.name, b.id)));
+    members
 }
 
 fn view(member: &Member, part: VotingRole, leader: bool) -> MemberView {

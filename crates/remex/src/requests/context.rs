@@ -9,6 +9,7 @@ use crate::Config;
 use crate::disk::data_directory::Directory;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::service::MembershipService;
+use crate::peers::connections::SearchList;
 use crate::requests::handler::RequestHandler;
 use crate::requests::watcher::{Sources, Watcher};
 use crate::shared::measurements::Measurements;
@@ -25,6 +26,7 @@ pub(crate) struct NodeContext {
     pub(crate) status: Arc<PublishedStatus>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) measurements: Arc<Measurements>,
+    pub(crate) search_list: Arc<SearchList>,
     pub(crate) started: Instant,
 }
 

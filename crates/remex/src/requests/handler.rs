@@ -423,6 +423,18 @@ impl RequestHandler {
         }
     }
 
+    /// Waits for a replica that has applied its recovered log. If no leader confirms the last entries of this log
+    /// in time, the replica serves stale reads without them.
+    async fn wait_recovered(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
+        let replica = self.wait_for_replica(context).await?;
+        let Some(until) = replica.confirms_until.filter(|until| Instant::now() < *until) else {
+            return Ok(replica);
+        };
+        let deadline = until.min(Instant::now() + remaining_time(context)? / 2);
+        let confirming = Context { deadline, ..*context };
+        Ok(Box::pin(self.wait_linearizable(&confirming)).await.unwrap_or(replica))
+    }
+
     /// Waits until a read with this consistency and minimum revision is possible.
     pub(crate) async fn wait_readable(
         &self,
@@ -431,7 +443,7 @@ impl RequestHandler {
     ) -> Result<Arc<ReplicaHandle>, Error> {
         let replica = match context.consistency {
             Consistency::Linearizable => self.wait_linearizable(context).await?,
-            Consistency::Stale => self.wait_for_replica(context).await?,
+            Consistency::Stale => self.wait_recovered(context).await?,
         };
         if let Some(revision) = min_revision {
             let reached = replica.cluster.status.revision_reached(revision);

@@ -180,7 +180,7 @@ fn members(replica: &ReplicaHandle, snapshot: &StatusValues, metrics: &mut Vec<M
     let margin = quorum.margin().map_or(-1.0, |margin| number(margin as u64));
     metrics.push(Metric::gauge(
         "remex_quorum_margin",
-        "Reachable voters that can be lost before writes stop; -1 if they have stopped.",
+        "Working voters that can be lost before writes stop; -1 if they have stopped.",
         margin,
     ));
     let lag = |id: NodeId| {

@@ -1,11 +1,10 @@
 //! Counters and histograms that a node updates while it works. `requests::metrics` exports them.
 
-use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use remex_model::MetricValue;
-use remex_replica::Damaged;
+use remex_replica::{Damage, Damaged};
 
 /// Upper bounds of the histogram buckets, in microseconds.
 const BOUNDS_US: [u64; 18] = [
@@ -61,8 +60,6 @@ impl Count {
 
 #[derive(Debug, Default)]
 pub(crate) struct Measurements {
-    /// When the running write of the log began.
-    pub(crate) log_busy_since: Mutex<Option<Instant>>,
     /// Time to write and sync log entries.
     pub(crate) log_sync: Durations,
     /// Time from accepting a write to its result, on the node that received it.
@@ -82,6 +79,16 @@ impl Measurements {
     /// Returns the counter of repairs after this kind of damage to the data of the node.
     pub(crate) fn repairs(&self, cause: Damaged) -> &Count {
         &self.repairs[cause as usize]
+    }
+
+    /// Counts a repair, and logs the line for which operators set up alerts.
+    pub(crate) fn report_repair(&self, damage: &Damage) {
+        self.repairs(damage.part).add();
+        tracing::error!(
+            target: "remex::repair",
+            cause = damage.part.as_str(), damage = %damage,
+            "data of this node is damaged; repairing the data from the other members"
+        );
     }
 }
 

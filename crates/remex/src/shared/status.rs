@@ -1,8 +1,8 @@
 //! The published status of a node: leader, membership, health and positions. The driver writes it, everything else
 //! reads it.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use remex_consensus::{Leadership, Progress, Role};
@@ -28,6 +28,10 @@ pub(crate) struct StatusValues {
     pub(crate) write_pause: Duration,
     /// Since when the replica waits for a flush. See [`remex_replica::Replica::is_blocked`].
     pub(crate) blocked_since: Option<Instant>,
+    /// See [`remex_replica::Replica::waits_for_space`].
+    pub(crate) waits_for_space: bool,
+    /// When the driver began its last complete turn.
+    pub(crate) turned_at: Option<Instant>,
     pub(crate) log_first: Index,
     pub(crate) log_bytes: u64,
     pub(crate) disk: DiskUsage,
@@ -61,6 +65,8 @@ pub(crate) struct PublishedStatus {
     refuses_puts: AtomicBool,
     /// Disk space that is left for puts. Each put reduces the value, until the free space is measured again.
     free_space: FreeSpace,
+    /// When the running write of the log began.
+    pub(crate) log_busy_since: Mutex<Option<Instant>>,
 }
 
 /// Free disk space in bytes. The default is unlimited, until the space is measured for the first time.
@@ -76,6 +82,11 @@ impl Default for FreeSpace {
 impl PublishedStatus {
     pub(crate) fn values(&self) -> StatusValues {
         self.values.borrow().clone()
+    }
+
+    /// Reads some of the published values without copying the others.
+    pub(crate) fn read<T>(&self, read: impl FnOnce(&StatusValues) -> T) -> T {
+        read(&self.values.borrow())
     }
 
     pub(crate) fn leader(&self) -> Option<NodeId> {
@@ -106,6 +117,7 @@ impl PublishedStatus {
                 Leadership { term: snapshot.leadership.term, ..Leadership::default() };
             snapshot.progress.clear();
             (snapshot.pending, snapshot.blocked_since) = (0, None);
+            (snapshot.waits_for_space, snapshot.turned_at) = (false, None);
         });
     }
 

@@ -10,7 +10,7 @@ use super::cluster::TestCluster;
 use super::false_reports::{ASK, connect, handshake, receive, send};
 use super::{put, value};
 
-fn certificate(cluster: &TestCluster, name: &str) -> Arc<NodeTls> {
+pub(super) fn certificate(cluster: &TestCluster, name: &str) -> Arc<NodeTls> {
     let directory = cluster.directory("tls");
     let ca = Authority::open(&directory).or_else(|_| Authority::create(&directory)).expect("a CA");
     let files = ca.issue(&directory, &Subject::node(name, []), VALIDITY).expect("new files");

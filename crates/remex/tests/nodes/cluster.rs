@@ -52,6 +52,12 @@ impl TestCluster {
         self.addresses.extend([(one, second), (other, first)]);
     }
 
+    /// Gives all nodes new addresses for their next start.
+    pub(crate) fn renew_addresses(&mut self) {
+        let new = free_addresses(self.addresses.len());
+        self.addresses.values_mut().zip(new).for_each(|(address, new)| *address = new);
+    }
+
     /// Returns the settings of a node that creates a cluster together with all others.
     pub(crate) fn config(&self, name: &'static str) -> Config {
         Config {

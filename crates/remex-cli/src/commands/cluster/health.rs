@@ -21,7 +21,7 @@ const WAIT_PAUSE: Duration = Duration::from_millis(100);
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Checks every endpoint. A node is ready if it knows a leader, is up to date, and is neither starting
-nor stopping. It is not ready if its disk is too full for puts that the leader accepts.
+nor stopping. It is not ready if its disk hangs, or is too full for puts that the leader accepts.
 
 Exit code 0 if all nodes are ready, 8 if not.
 Output formats: value (default), json (one array for all endpoints).

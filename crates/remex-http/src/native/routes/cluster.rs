@@ -21,7 +21,8 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &with_expiry(&shared, ClusterBody::from(shared.admin().cluster())))
+    let body = ClusterBody::new(shared.admin().cluster(), shared.admin().problems());
+    response::info(&uri, &with_expiry(&shared, body))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {

@@ -186,7 +186,7 @@ impl MembershipService {
                 --peer-advertise";
             return Err(Error::new(ErrorCode::MemberExists, detail).hint(hint).into());
         }
-        let mut steps = match plan_join(&membership, cluster.id, member, alive)? {
+        let mut steps = match plan_join(&membership, cluster.id, member.clone(), alive)? {
             JoinPlan::AlreadyMember => Vec::new(),
             JoinPlan::Changes(steps) => steps,
         };
@@ -196,6 +196,11 @@ impl MembershipService {
             only.insert(0, MemberChange::Remove(pending));
         }
         let added = !steps.is_empty();
+        if let Some((old, _)) = membership.named(&member.name).filter(|_| added)
+            && !old.is_pending()
+        {
+            self.announce_replacement(cluster.id, old.id, &member).await;
+        }
         let mut membership = membership;
         for changes in steps {
             membership = proposer.propose(changes).await?;

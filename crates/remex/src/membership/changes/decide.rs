@@ -2,8 +2,7 @@
 
 use remex_consensus::{ChangeRefusal, Progress};
 use remex_model::{
-    ClusterId, Error, ErrorCode, Member, MemberChange, Membership, MembershipError, NodeId,
-    VotingRole,
+    ClusterId, Error, ErrorCode, Member, Membership, MembershipError, NodeId, VotingRole,
 };
 use remex_replica::{JoinPlan, JoinRefusal, RejoinRefusal};
 
@@ -124,21 +123,6 @@ pub(super) fn check_invitable(
     }
 }
 
-/// Checks that the cluster has a quorum before and after a change. The Raft implementation checks this too,
-/// but the network notices a disconnected member earlier.
-pub(super) fn check_reachable(
-    membership: &Membership,
-    changes: &[MemberChange],
-    reachable: impl Fn(NodeId) -> bool,
-) -> Result<(), ChangeRefusal> {
-    let after = membership.after(changes)?;
-    let quorum = after.quorum(reachable);
-    if after.is_joint() && quorum.is_lost() {
-        return Err(ChangeRefusal::would_lose(quorum));
-    }
-    Ok(())
-}
-
 /// Checks that the other members have a quorum with all committed entries without this member, which has lost
 /// its log. See [`remex_replica::check_rejoin`].
 pub(super) fn check_quorum_without(
@@ -206,7 +190,7 @@ fn invalid_change(invalid: &MembershipError) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::{Incarnation, Index};
+    use remex_model::{Incarnation, Index, MemberChange};
 
     use super::*;
     use crate::shared::samples;
@@ -308,25 +292,6 @@ mod tests {
         let pending = Member { incarnation: Incarnation(0), ..member(5, "n5") };
         let error = plan_join(&membership, OURS, pending, |_| true).unwrap_err();
         assert_eq!(error.code, ErrorCode::BadRequest, "a pending member cannot join");
-    }
-
-    #[test]
-    fn change_requires_quorum_before_and_after() {
-        let remove = |id| [MemberChange::Remove(NodeId(id))];
-        let check = |changes: &[MemberChange], gone: u64| {
-            check_reachable(&three_members(), changes, |id| id != NodeId(gone))
-        };
-        assert_eq!(check(&remove(2), 9), Ok(()));
-        assert_eq!(check(&remove(3), 3), Ok(()), "a stopped member can be removed");
-        let refusal = ChangeRefusal::WouldLoseQuorum { reachable: 1, needed: 2 };
-        assert_eq!(check(&remove(2), 3), Err(refusal));
-        let add = [MemberChange::Add(member(4, "n4"))];
-        assert_eq!(
-            check_reachable(&three_members(), &add, |_| false),
-            Ok(()),
-            "learners do not count"
-        );
-        assert!(check(&remove(9), 9).is_err());
     }
 
     #[test]

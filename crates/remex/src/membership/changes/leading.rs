@@ -4,14 +4,16 @@ use std::time::{Duration, Instant};
 
 use remex_model::{
     Context, Error, ErrorCode, Member, MemberAction, MemberChange, MemberRole, Membership, NodeId,
-    Term, VotingRole,
+    Retry, Term, VotingRole,
 };
 
 use super::decide::{member_not_found, resolve};
 use super::propose::{LeaderError, Proposer};
 use super::version::raise_version;
-use super::{ChangedMember, role};
+use super::{ChangedMember, PAUSE, role};
 use crate::membership::service::{MembershipService, RunningReplica};
+use crate::peers::cluster::{Cluster, Obstacle};
+use crate::peers::no_leader::lost_quorum;
 use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
 use crate::shared::driver_inbox::Input;
 
@@ -37,8 +39,8 @@ impl MembershipService {
                     target: LOG_TARGET,
                     ?action, force, %caller, request_id, "changing the membership"
                 );
-                let (member, role) =
-                    self.change_membership(&Proposer { force, ..proposer }, action).await?;
+                let changed = self.change_membership(&Proposer { force, ..proposer }, action).await;
+                let (member, role) = changed.map_err(|error| explain_blocked(replica, error))?;
                 Ok(PeerResponse::MembershipChanged { member, role })
             }
             LeaderRequest::TransferLeadership { to } => {
@@ -65,8 +67,7 @@ impl MembershipService {
             }
             MemberAction::Remove(name) => {
                 let (member, part) = find(replica, &name)?;
-                give_up_leadership(proposer, member.id, part).await?;
-                proposer.propose(vec![MemberChange::Remove(member.id)]).await?;
+                take_vote(proposer, member.id, MemberChange::Remove(member.id)).await?;
                 proposer.wait_for_membership(|now| now.get(member.id).is_none()).await?;
                 Ok((member, role(part)))
             }
@@ -74,8 +75,7 @@ impl MembershipService {
                 let (known, part) = find(replica, &name)?;
                 let member = Member { promote: false, ..known.clone() };
                 if part.is_voter() {
-                    give_up_leadership(proposer, member.id, part).await?;
-                    proposer.propose(vec![MemberChange::Demote(member.id)]).await?;
+                    take_vote(proposer, member.id, MemberChange::Demote(member.id)).await?;
                 } else if known.promote {
                     proposer.propose(vec![MemberChange::Update(member.clone())]).await?;
                 }
@@ -90,14 +90,34 @@ impl MembershipService {
     }
 }
 
+/// Names the cause if a change does not finish, or must wait for another one, because the quorum is lost. No
+/// entry can be committed then, not even one that removes the voter which causes the loss.
+fn explain_blocked(replica: &RunningReplica, error: LeaderError) -> LeaderError {
+    let LeaderError::Error(error) = error else { return error };
+    let is_blocked = matches!(error.code, ErrorCode::ChangeInProgress | ErrorCode::Timeout);
+    let Some(problem) = lost_quorum(&replica.cluster).filter(|_| is_blocked) else {
+        return error.into();
+    };
+    let detail = format!("{}; {}", error.detail, problem.detail);
+    let hint =
+        format!("no change is possible without a quorum, also with --force; {}", problem.hint);
+    // A client that retries would hide the advice until its deadline.
+    let retry = if error.code == ErrorCode::Timeout { error.retry } else { Retry::Never };
+    Error { detail, retry, ..error }.hint(hint).into()
+}
+
 /// Allows the leader to promote a learner, and waits until the learner is a voter.
 async fn promote(proposer: &Proposer<'_>, name: &str) -> Result<ChangedMember, LeaderError> {
     let (member, part) = find(proposer.replica, name)?;
+    let obstacle = || proposer.replica.cluster.obstacle(member.id).filter(|_| !part.is_voter());
+    if let Some(obstacle) = obstacle().filter(|it| it.cause.concerns_disk() && !proposer.force) {
+        return Err(unfit(&member.name, "a voter", &obstacle).into());
+    }
     if !part.is_voter() && !member.promote {
         let changes = vec![MemberChange::Update(Member { promote: true, ..member.clone() })];
         proposer.propose(changes).await?;
     }
-    let member = Member { promote: true, ..member };
+    let member = Member { promote: true, ..member.clone() };
     if member.is_pending() {
         // The node of this member has not started. The member becomes a voter after its node has started and
         // caught up.
@@ -108,7 +128,8 @@ async fn promote(proposer: &Proposer<'_>, name: &str) -> Result<ChangedMember, L
     });
     let membership = done.await.map_err(|error| match error {
         LeaderError::Error(error) if error.code == ErrorCode::Timeout => {
-            let detail = format!("{} has not caught up yet", member.name);
+            let cause = obstacle().map(|it| format!(": {}", it.detail)).unwrap_or_default();
+            let detail = format!("{} has not caught up yet{cause}", member.name);
             let hint = "the member becomes a voter automatically once it has caught up; to check, \
                         run: remex status";
             let error = Error::new(ErrorCode::Timeout, detail).hint(hint).effect_unknown();
@@ -122,19 +143,19 @@ async fn promote(proposer: &Proposer<'_>, name: &str) -> Result<ChangedMember, L
     }
 }
 
-/// Transfers leadership to another voter before this node is removed or demoted. The next leader then
-/// continues the request.
-async fn give_up_leadership(
+/// Proposes a change that removes or demotes a member. If the member is this node, transfers leadership to another
+/// voter instead. The next leader then continues the request.
+async fn take_vote(
     proposer: &Proposer<'_>,
     id: NodeId,
-    part: VotingRole,
+    change: MemberChange,
 ) -> Result<(), LeaderError> {
     let cluster = &proposer.replica.cluster;
     let local = cluster.local_member.id;
-    let others = cluster.membership().voters().any(|voter| voter != local);
-    if id != local || !part.is_voter() || !others {
-        return Ok(());
+    if id != local || cluster.membership().voters().all(|voter| voter == local) {
+        return proposer.propose(vec![change]).await.map(drop);
     }
+    proposer.check_quorum(&[change]).await?;
     tracing::info!(
         target: LOG_TARGET,
         "transferring leadership before this node is removed or demoted"
@@ -173,6 +194,14 @@ async fn transfer_leadership(
         let hint = "add or promote another member first";
         return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
     }
+    // The leader accepts no writes during a transfer. A node that has just started needs a moment to connect.
+    let until = deadline.min(Instant::now() + TRANSFER_TIMEOUT);
+    while let Err(error) = check_successor(&replica.cluster, to) {
+        if Instant::now() + PAUSE >= until {
+            return Err(error.into());
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
     let mut statuses = replica.cluster.status.watch_values();
     while Instant::now() < deadline {
         replica.inbox.push(Input::TransferLeadership { to });
@@ -199,6 +228,24 @@ async fn transfer_leadership(
         .hint("check whether this member is reachable and has caught up: remex status")
         .retry_after(1000)
         .into())
+}
+
+/// Checks that the voter `to`, or any other voter, takes entries.
+fn check_successor(cluster: &Cluster, to: Option<NodeId>) -> Result<(), Error> {
+    let membership = cluster.membership();
+    let is_wanted = |id: &NodeId| *id != cluster.local_member.id && to.is_none_or(|to| to == *id);
+    let wanted: Vec<NodeId> = membership.voters().filter(is_wanted).collect();
+    if wanted.iter().any(|id| cluster.takes_entries(*id)) {
+        return Ok(());
+    }
+    let first = wanted.iter().find_map(|id| Some((cluster.name(*id), cluster.obstacle(*id)?)));
+    first.map_or(Ok(()), |(name, obstacle)| Err(unfit(&name, "the leader", &obstacle)))
+}
+
+/// Returns the error for a member that cannot get a role because it takes no entries.
+fn unfit(name: &str, role: &str, obstacle: &Obstacle) -> Error {
+    let detail = format!("{name} cannot become {role}: {}", obstacle.detail);
+    Error::new(ErrorCode::Conflict, detail).hint(obstacle.cause.hint(name))
 }
 
 fn find(replica: &RunningReplica, name: &str) -> Result<(Member, VotingRole), Error> {

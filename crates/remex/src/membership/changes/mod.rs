@@ -12,10 +12,11 @@
 //! they connect ([`crate::peers::connections`]).
 //!
 //! The leader executes requests in [`leading`] and [`add`], and proposes changes with [`propose`]. [`decide`]
-//! checks whether a change is allowed. [`pending`] adds members whose nodes have not started.
+//! and [`guard`] check whether a change is allowed. [`pending`] adds members whose nodes have not started.
 
 mod add;
 mod decide;
+mod guard;
 mod leading;
 mod maintenance;
 mod pending;
@@ -258,6 +259,7 @@ impl MembershipService {
                 self.handle_join_list_comparison(from, cluster).await?
             }
             PeerRequest::Locate { cluster, id } => self.handle_locate(from, cluster, id)?,
+            PeerRequest::Replaces { cluster, old } => self.handle_replacement(from, cluster, old),
         })
     }
 

@@ -8,7 +8,7 @@ use remex_consensus::ChangeRefusal;
 use remex_model::{Error, ErrorCode, MemberChange, Membership};
 use tokio::sync::oneshot;
 
-use super::decide::{check_reachable, refusal_error};
+use super::decide::refusal_error;
 use crate::membership::service::RunningReplica;
 use crate::shared::driver_inbox::{ChangeError, Input, ResponseSender};
 
@@ -16,7 +16,7 @@ use crate::shared::driver_inbox::{ChangeError, Input, ResponseSender};
 pub(super) const CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time in which a change is retried while another change is in progress or the leader is new.
-const IN_PROGRESS_WAIT: Duration = Duration::from_secs(2);
+pub(super) const IN_PROGRESS_WAIT: Duration = Duration::from_secs(2);
 
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(20);
@@ -57,16 +57,8 @@ impl<'a> Proposer<'a> {
     ) -> Result<Arc<Membership>, LeaderError> {
         let Self { replica, deadline, force } = *self;
         let retry_until = deadline.min(Instant::now() + IN_PROGRESS_WAIT);
-        // A joint membership accepts no change, and usually ends within milliseconds.
-        let mut memberships = replica.cluster.status.watch_membership();
-        let settled = memberships.wait_for(|now| !now.is_joint());
-        drop(tokio::time::timeout_at(retry_until.into(), settled).await);
-        if !force {
-            let reachable = |id| replica.cluster.is_reachable(id);
-            check_reachable(&replica.cluster.membership(), &changes, reachable)
-                .map_err(|refusal| refusal_error(&refusal))?;
-        }
         loop {
+            self.check_quorum(&changes).await?;
             let (reply, replied) = oneshot::channel();
             let (changes, reply) = (changes.clone(), ResponseSender::Change(reply));
             replica.inbox.push(Input::Change { changes, force, reply });

@@ -1,6 +1,7 @@
 //! Accepts the connections of other nodes. Passes the Raft messages of peers to the driver thread, responds
 //! to requests, and sends snapshots.
 
+mod receive;
 mod strangers;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -10,16 +11,14 @@ use std::sync::{Arc, Mutex, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
-use remex_consensus::Message;
 use remex_model::{Error, ErrorCode};
-use remex_replica::{VITALS_TAG, Vitals};
 use remex_tls::{Stream, Verified};
-use tokio::io::AsyncReadExt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, Semaphore, mpsc};
 use tokio::task::{AbortHandle, JoinSet};
 
+use self::receive::receive_on_driver_thread;
 use self::strangers::Opened;
 use crate::config::timeouts::START_MAX;
 use crate::membership::service::{MembershipService, RunningReplica};
@@ -30,7 +29,7 @@ use crate::peers::protocol::handshake::{
 };
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::replica::snapshots::SnapshotServer;
-use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::shared::driver_inbox::DriverInbox;
 use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -51,8 +50,6 @@ const LOGGED_REFUSALS_MAX: usize = 64;
 
 /// Maximum number of requests with join tokens that are handled at a time.
 const ENROLLMENTS_MAX: usize = 4;
-
-const READ_BYTES: usize = 256 * 1024;
 
 /// The state that all incoming connections share.
 #[derive(Debug)]
@@ -338,7 +335,10 @@ async fn admit(
     let Some(replica) = membership_service.running_replica() else {
         let local = membership_service.handshake();
         return Err(match local.cluster {
-            Some(_) => Refusal::new(RefusalCode::Other, format!("{local} is not running yet")),
+            Some(_) => Refusal::new(
+                RefusalCode::Other,
+                format!("{local} is starting, installing a snapshot or repairing its data"),
+            ),
             None => Refusal::new(RefusalCode::Waiting, format!("{local} is not part of a cluster")),
         });
     };
@@ -364,6 +364,7 @@ impl PeerConnection {
         peer.update_info(remote);
         let close_signal = peer.connect(Direction::Inbound, remote.session);
         cluster.record_contact(&peer);
+        peer.has_connected.notify_one();
         cluster.vitals_due.notify_one();
         let runtime = replica.runtime.clone();
         Self { buffer, cluster, peer, close_signal, inbox, runtime }
@@ -395,96 +396,6 @@ async fn send_response(
     };
     let taking = frame::write(&mut stream, |out| reply.encode(out));
     frame::within(context.membership_service.timeouts.handshake, taking).await
-}
-
-/// Receives the messages of a peer on the driver thread, which saves a thread switch for each message. Returns
-/// the reason for the end of the connection.
-async fn receive_on_driver_thread(
-    stream: Stream,
-    connection: PeerConnection,
-    silence_max: Duration,
-) -> String {
-    let runtime = connection.runtime.clone();
-    // Dropping this `JoinSet` stops the task, which closes the connection.
-    let mut task = JoinSet::new();
-    let receiving = async move {
-        match stream.move_to_current_runtime() {
-            Ok(stream) => receive_messages(stream, connection, silence_max).await,
-            Err(error) => error.to_string(),
-        }
-    };
-    task.spawn_on(receiving, &runtime);
-    match task.join_next().await {
-        Some(Ok(reason)) => reason,
-        Some(Err(_)) | None => "the replica of this node has ended".to_owned(),
-    }
-}
-
-/// Passes the messages of a peer to the driver until the connection ends. Returns the reason for its end.
-async fn receive_messages(
-    mut stream: Stream,
-    mut connection: PeerConnection,
-    silence_max: Duration,
-) -> String {
-    let close_signal = Arc::clone(&connection.close_signal);
-    let close_signal = close_signal.notified();
-    tokio::pin!(close_signal);
-    loop {
-        let inputs = match take_frames(&mut connection) {
-            Ok(inputs) => inputs,
-            Err(reason) => return reason,
-        };
-        if !inputs.is_empty() {
-            tokio::select! {
-                () = &mut close_signal => return CLOSED.to_owned(),
-                () = connection.inbox.push_from_peer(inputs) => {}
-            }
-        }
-        if connection.buffer.capacity() - connection.buffer.len() < READ_BYTES / 4 {
-            connection.buffer.reserve(READ_BYTES);
-        }
-        let read = stream.read_buf(&mut connection.buffer);
-        let read = tokio::select! {
-            () = &mut close_signal => return CLOSED.to_owned(),
-            read = tokio::time::timeout(silence_max, read) => read,
-        };
-        match read {
-            Err(_elapsed) => return "the peer sent no data for too long".to_owned(),
-            Ok(Ok(0)) => return "the peer closed the connection".to_owned(),
-            Ok(Ok(_)) => {}
-            Ok(Err(error)) => return error.to_string(),
-        }
-    }
-}
-
-const CLOSED: &str = "this node closed the connection";
-
-/// Decodes all complete frames in the buffer. Stores status messages, and returns Raft messages as inputs for
-/// the driver.
-fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
-    let (cluster, peer) = (&connection.cluster, &connection.peer);
-    let mut inputs = Vec::new();
-    let mut heard = false;
-    while let Some(payload) =
-        frame::take(&mut connection.buffer, frame::PAYLOAD_BYTES_MAX).map_err(|e| e.to_string())?
-    {
-        heard = true;
-        if payload.first() == Some(&VITALS_TAG) {
-            let vitals = Vitals::decode(payload)
-                .map_err(|error| format!("cannot decode a status message of the peer: {error}"))?;
-            let (disk_is_full, checkpoint) = (vitals.disk.full, vitals.checkpoint);
-            cluster.receive_vitals(peer, vitals);
-            inputs.push(Input::PeerStatus { from: peer.id, disk_is_full, checkpoint });
-            continue;
-        }
-        let message = Message::decode(payload)
-            .map_err(|error| format!("cannot decode a message: {error}"))?;
-        inputs.push(Input::Message { from: peer.id, message });
-    }
-    if heard {
-        cluster.record_contact(peer);
-    }
-    Ok(inputs)
 }
 
 #[cfg(test)]

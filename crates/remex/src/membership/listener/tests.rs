@@ -8,7 +8,7 @@ use remex_model::{
     SupportedVersions, Term,
 };
 use remex_replica::{Damage, Damaged, Step};
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::Security;
@@ -111,6 +111,7 @@ impl Port {
             Arc::clone(&cluster),
             Arc::clone(&self.inbox),
             timeouts(),
+            Arc::default(),
         ));
         self.cluster = Some(cluster);
     }

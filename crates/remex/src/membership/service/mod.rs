@@ -13,6 +13,7 @@ mod join;
 mod locate;
 mod pristine;
 mod promise;
+mod replacement;
 mod restored;
 
 use std::io;
@@ -38,6 +39,7 @@ use crate::peers::protocol::handshake::{Handshake, Purpose};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::DriverInbox;
+use crate::shared::measurements::Measurements;
 use crate::shared::rules::NodeRules;
 use crate::shared::status::PublishedStatus;
 use crate::unpoisoned::lock;
@@ -107,6 +109,9 @@ pub(crate) struct MembershipService {
     pub(crate) timeouts: PeerTimeouts,
     pub(crate) security: Security,
     pub(crate) rules: Arc<NodeRules>,
+    pub(crate) measurements: Arc<Measurements>,
+    /// The id under which this node has reported that it replaces a member. See [`replacement`].
+    reported_replacement: Mutex<Option<NodeId>>,
     /// Whether this process has run without interruption since the cluster was created. Then it knows every
     /// node that has joined under an id that the cluster had reserved for it. See [`claim`].
     ran_since_creation: AtomicBool,
@@ -153,6 +158,8 @@ impl MembershipService {
             timeouts: PeerTimeouts::of(config),
             security: config.security.clone(),
             rules: Arc::default(),
+            measurements: Arc::default(),
+            reported_replacement: Mutex::new(None),
             ran_since_creation: AtomicBool::new(false),
             phase_changes: watch::Sender::new(0),
             replica: ArcSwapOption::empty(),

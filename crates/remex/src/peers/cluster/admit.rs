@@ -185,6 +185,7 @@ mod tests {
             position: Mark { term: Term(4), index: Index(50) },
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
+            reads_reports: true,
         }
     }
 

@@ -4,9 +4,12 @@
 //! changes of the membership, and all members that it knows may have been replaced. Therefore it also accepts
 //! nodes of the same cluster that are missing in its membership. They are *provisional* peers. A node that
 //! has just joined learns the membership from such a peer. The module `admit` decides which nodes are
-//! accepted.
+//! accepted, and the module `health` decides which members can take log entries.
 
 mod admit;
+mod health;
+mod lag;
+mod obstacle;
 mod peer;
 mod sender;
 
@@ -16,10 +19,12 @@ use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
 use remex_consensus::{Mark, Marks};
-use remex_model::{ClusterId, Member, Membership, NodeId, QuorumView};
+use remex_model::{ClusterId, Member, Membership, NodeId};
 use remex_replica::{RefusedNode, Stamp, Vitals};
 use tokio::sync::Notify;
 
+use self::lag::Lags;
+pub(crate) use self::obstacle::{Cause, Obstacle, REPORT_TAG, Report};
 pub(crate) use self::peer::{Direction, Peer};
 use crate::Security;
 use crate::config::timeouts::ALIVE;
@@ -47,6 +52,9 @@ pub(crate) struct Cluster {
     claims: Mutex<Vec<Member>>,
     /// The status message that this node sends to its peers, without the values that differ for each peer.
     vitals: Mutex<Vitals>,
+    lags: Mutex<Lags>,
+    /// Set while this node waits for a snapshot.
+    snapshot_wait: Mutex<Option<Obstacle>>,
     /// Signals a change of `peers` to the task that keeps the connections.
     pub(crate) changed: Notify,
     /// Wakes the task that sends the status messages, so that it sends one at once.
@@ -74,6 +82,8 @@ impl Cluster {
             peers: ArcSwap::default(),
             claims: Mutex::default(),
             vitals: Mutex::new(Vitals { marks, ..Vitals::default() }),
+            lags: Mutex::default(),
+            snapshot_wait: Mutex::default(),
             changed: Notify::new(),
             vitals_due: Notify::new(),
         }
@@ -235,7 +245,7 @@ impl Cluster {
         }
         match self.peers.load().get(&id) {
             Some(peer) => peer.info().member.name,
-            None => id.to_string(),
+            None => self.membership().get(id).map_or(id.to_string(), |(it, _)| it.name.clone()),
         }
     }
 
@@ -267,17 +277,6 @@ impl Cluster {
     /// Returns whether the peer has sent a message within [`ALIVE`].
     pub(crate) fn has_recent_contact(&self, peer: &Peer) -> bool {
         self.since_contact(peer).is_some_and(|since| since < ALIVE)
-    }
-
-    /// Returns whether the member is this node or a connected peer.
-    pub(crate) fn is_reachable(&self, id: NodeId) -> bool {
-        id == self.local_member.id
-            || self.peers.load().get(&id).is_some_and(|peer| self.is_alive(peer))
-    }
-
-    /// Returns how many voters this node can reach, and how many a quorum needs.
-    pub(crate) fn quorum(&self, membership: &Membership) -> QuorumView {
-        membership.quorum(|id| self.is_reachable(id))
     }
 
     /// Returns the peers that have reported a connection to the member `id`.

@@ -9,6 +9,7 @@ use remex_replica::Vitals;
 use tokio::sync::Notify;
 
 use super::sender::PeerSender;
+use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
 use crate::peers::protocol::handshake::Handshake;
 use crate::unpoisoned::lock;
@@ -26,6 +27,12 @@ pub(crate) struct Peer {
     /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
     connections: [Mutex<Option<Connection>>; 2],
     received: Mutex<Option<ReceivedVitals>>,
+    /// The last report of the peer, and the time of its arrival.
+    report: Mutex<Option<(Arc<Report>, Instant)>>,
+    /// Why the node that responds at the address of the peer takes no connection of this node.
+    refusal: Mutex<Option<Obstacle>>,
+    /// Signals that the peer has connected to this node, and so has sent its current address.
+    pub(crate) has_connected: Notify,
     /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
     round_trip_us: AtomicU64,
     pub(crate) sender: PeerSender,
@@ -37,6 +44,7 @@ pub(crate) struct PeerInfo {
     pub(crate) member: Member,
     pub(crate) version: Option<String>,
     pub(crate) supports: Option<SupportedVersions>,
+    pub(crate) reads_reports: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -64,12 +72,20 @@ impl Peer {
     pub(crate) fn new(member: Member, provisional: bool) -> Self {
         Self {
             id: member.id,
-            info: Mutex::new(PeerInfo { member, version: None, supports: None }),
+            info: Mutex::new(PeerInfo {
+                member,
+                version: None,
+                supports: None,
+                reads_reports: false,
+            }),
             provisional: AtomicBool::new(provisional),
             is_retired: AtomicBool::new(false),
             contact: Mutex::new(None),
             connections: Default::default(),
             received: Mutex::new(None),
+            report: Mutex::new(None),
+            refusal: Mutex::new(None),
+            has_connected: Notify::new(),
             round_trip_us: AtomicU64::new(0),
             sender: PeerSender::default(),
         }
@@ -128,6 +144,28 @@ impl Peer {
         self.connection(Direction::Inbound).is_some()
     }
 
+    /// Returns whether this node has a connection to the peer.
+    pub(super) fn accepts_messages(&self) -> bool {
+        self.connection(Direction::Outbound).is_some()
+    }
+
+    pub(super) fn refusal(&self) -> Option<Obstacle> {
+        lock(&self.refusal).clone()
+    }
+
+    pub(crate) fn set_refusal(&self, refusal: Option<Obstacle>) {
+        *lock(&self.refusal) = refusal;
+    }
+
+    /// Returns the last report of the peer, if it is recent.
+    pub(super) fn recent_report(&self) -> Option<Arc<Report>> {
+        lock(&self.report).clone().filter(|(_, at)| at.elapsed() < ALIVE).map(|(report, _)| report)
+    }
+
+    pub(super) fn set_report(&self, report: Report) {
+        *lock(&self.report) = Some((Arc::new(report), Instant::now()));
+    }
+
     /// Returns whether the peer is missing in the applied membership.
     pub(crate) fn is_provisional(&self) -> bool {
         self.provisional.load(Ordering::Relaxed)
@@ -156,6 +194,7 @@ impl Peer {
         info.member = handshake.node.clone();
         info.version = Some(handshake.version.clone());
         info.supports = Some(handshake.supports);
+        info.reads_reports = handshake.reads_reports;
     }
 
     pub(crate) fn received_vitals(&self) -> Option<ReceivedVitals> {

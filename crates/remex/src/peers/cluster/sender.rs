@@ -5,7 +5,7 @@
 //! the task of the connection sends ([`crate::peers::connections`]).
 
 use std::io;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::{Buf, BytesMut};
@@ -32,8 +32,6 @@ pub(crate) struct PeerSender {
     state: Mutex<SendState>,
     queued: Notify,
     failures: AtomicU64,
-    /// Whether the last attempt to connect reached a node without data of the cluster.
-    lost_data: AtomicBool,
 }
 
 impl PeerSender {
@@ -75,15 +73,6 @@ impl PeerSender {
     /// replica started.
     pub(crate) fn failures(&self) -> u64 {
         self.failures.load(Ordering::Relaxed)
-    }
-
-    /// Returns whether the node at the peer's address has no data of the cluster.
-    pub(crate) fn has_lost_data(&self) -> bool {
-        self.lost_data.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn set_lost_data(&self, lost_data: bool) {
-        self.lost_data.store(lost_data, Ordering::Relaxed);
     }
 
     /// Waits until the queue contains data for [`PeerSender::flush`].

@@ -11,7 +11,8 @@ use remex_tls::Verified;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
-use super::locate::find_new_address;
+use super::locate::{SearchList, find_new_address};
+use super::refusal;
 use crate::config::timeouts::{PeerTimeouts, START_MAX};
 use crate::peers::cluster::{Cluster, Direction, Peer};
 use crate::peers::protocol::client;
@@ -113,15 +114,19 @@ pub(crate) async fn run(
     peer: Arc<Peer>,
     inbox: Arc<DriverInbox>,
     timeouts: PeerTimeouts,
+    join: Arc<SearchList>,
 ) {
     let mut pause = timeouts.pause_min;
     let mut failure_log = FailureLog::default();
     loop {
         let connected = connect_to_peer(&cluster, &peer, timeouts.handshake).await;
-        peer.sender.set_lost_data(has_lost_data(&connected));
+        let (local, name) = (&cluster.local_member.name, cluster.name(peer.id));
+        let error = connected.as_ref().err();
+        peer.set_refusal(
+            error.and_then(|it| refusal::describe(it, &cluster.security, local, &name)),
+        );
         match connected {
             Ok(mut connected) => {
-                let name = cluster.name(peer.id);
                 match std::mem::take(&mut failure_log).unreachable {
                     true => tracing::info!(
                         target: LOG_TARGET,
@@ -165,24 +170,34 @@ pub(crate) async fn run(
                 if let ConnectError::Refused(refusal) = error {
                     handle_refusal(&cluster, &peer, &inbox, refusal, timeouts).await;
                 }
-                if let Some(address) = find_new_address(&cluster, &peer, timeouts.request).await {
-                    tracing::info!(
-                        target: LOG_TARGET,
-                        peer = %cluster.name(peer.id), %address, "member has a new address"
-                    );
-                    peer.set_peer_address(address);
-                }
             }
         }
-        tokio::time::sleep(pause).await;
+        tokio::time::sleep(timeouts.pause_min).await;
+        // A peer that connects to this node runs, and has sent its address.
+        tokio::select! {
+            () = peer.has_connected.notified() => {}
+            () = search_or_pause(&cluster, &peer, &join, timeouts, pause) => {}
+        }
         pause = (pause * 2).min(timeouts.pause_max);
     }
 }
 
-/// Returns whether the node at the peer's address belongs to no cluster. A member without a cluster has lost
-/// its disk, because a new node belongs to the cluster as soon as it is invited.
-fn has_lost_data(connected: &Result<OpenConnection<'_>, ConnectError>) -> bool {
-    matches!(connected, Err(ConnectError::Refused(Refusal { code: RefusalCode::Waiting, .. })))
+/// Stores the new address of a peer, or waits for the rest of the pause if it has none.
+async fn search_or_pause(
+    cluster: &Arc<Cluster>,
+    peer: &Peer,
+    join: &SearchList,
+    timeouts: PeerTimeouts,
+    pause: Duration,
+) {
+    let Some(address) = find_new_address(cluster, peer, join, timeouts.request).await else {
+        return tokio::time::sleep(pause.saturating_sub(timeouts.pause_min)).await;
+    };
+    tracing::info!(
+        target: LOG_TARGET,
+        peer = %cluster.name(peer.id), %address, "member has a new address"
+    );
+    peer.set_peer_address(address);
 }
 
 /// Logs a failed attempt.

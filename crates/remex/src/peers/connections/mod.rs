@@ -3,6 +3,7 @@
 
 mod connection;
 mod locate;
+mod refusal;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,6 +12,7 @@ use remex_model::NodeId;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::MissedTickBehavior;
 
+pub(crate) use self::locate::SearchList;
 use crate::config::timeouts::{PeerTimeouts, VITALS_INTERVAL};
 use crate::peers::cluster::{Cluster, Peer};
 use crate::peers::protocol::frame;
@@ -25,7 +27,13 @@ struct ConnectionTasks {
 
 impl ConnectionTasks {
     /// Stops the tasks of removed peers, and starts those of new peers.
-    fn update(&mut self, cluster: &Arc<Cluster>, inbox: &Arc<DriverInbox>, timeouts: PeerTimeouts) {
+    fn update(
+        &mut self,
+        cluster: &Arc<Cluster>,
+        inbox: &Arc<DriverInbox>,
+        timeouts: PeerTimeouts,
+        join: &Arc<SearchList>,
+    ) {
         let peers = cluster.peers();
         self.running.retain(|id, (peer, task)| {
             let stays = peers.get(id).is_some_and(|now| Arc::ptr_eq(now, peer));
@@ -37,8 +45,14 @@ impl ConnectionTasks {
         for (&id, peer) in peers.iter() {
             self.running.entry(id).or_insert_with(|| {
                 let (cluster, inbox) = (Arc::clone(cluster), Arc::clone(inbox));
-                let task =
-                    self.tasks.spawn(connection::run(cluster, Arc::clone(peer), inbox, timeouts));
+                let join = Arc::clone(join);
+                let task = self.tasks.spawn(connection::run(
+                    cluster,
+                    Arc::clone(peer),
+                    inbox,
+                    timeouts,
+                    join,
+                ));
                 (Arc::clone(peer), task)
             });
         }
@@ -47,18 +61,24 @@ impl ConnectionTasks {
     }
 }
 
-/// Keeps all peers connected until the returned future is dropped.
-pub(crate) async fn run(cluster: Arc<Cluster>, inbox: Arc<DriverInbox>, timeouts: PeerTimeouts) {
+/// Keeps all peers connected until the returned future is dropped. `join` has further addresses at which they may run.
+pub(crate) async fn run(
+    cluster: Arc<Cluster>,
+    inbox: Arc<DriverInbox>,
+    timeouts: PeerTimeouts,
+    join: Arc<SearchList>,
+) {
     let mut connections = ConnectionTasks::default();
     let mut interval = tokio::time::interval(VITALS_INTERVAL);
     interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        connections.update(&cluster, &inbox, timeouts);
+        connections.update(&cluster, &inbox, timeouts, &join);
         tokio::select! {
             () = cluster.changed.notified() => {}
             () = cluster.vitals_due.notified() => send_vitals(&cluster),
             _ = interval.tick() => {
                 cluster.drop_provisional();
+                cluster.withdraw_stuck_leader();
                 send_vitals(&cluster);
             }
         }
@@ -67,9 +87,13 @@ pub(crate) async fn run(cluster: Arc<Cluster>, inbox: Arc<DriverInbox>, timeouts
 
 /// Sends the status of this node to all peers.
 fn send_vitals(cluster: &Cluster) {
+    let report = cluster.report();
     for peer in cluster.peers().values() {
         let mut out = Vec::new();
         frame::append(&mut out, |out| cluster.vitals_for(peer).encode(out));
+        if peer.info().reads_reports {
+            frame::append(&mut out, |out| report.encode(out));
+        }
         peer.sender.send(&out);
     }
 }

@@ -13,8 +13,7 @@
 //! refusal   u8 code | u8 5, u64 term, u64 last index
 //! ```
 //!
-//! There are no extensions yet. Nodes ignore unknown extensions. So later versions can add fields
-//! to the handshake without a new format.
+//! Nodes ignore unknown extensions, so later versions can add fields to the handshake without a new format.
 
 use std::fmt;
 
@@ -32,6 +31,9 @@ pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
 /// First bytes of every handshake. If peers and clients use the same port, these bytes distinguish the peers
 /// ([`super::port`]).
 pub(crate) const MAGIC: u32 = u32::from_le_bytes(*b"RMXP");
+
+/// The extension without data by which a node announces that it reads [`crate::peers::cluster::Report`]s.
+const READS_REPORTS: u32 = 1;
 
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,6 +79,8 @@ pub(crate) struct Handshake {
     pub(crate) position: Mark,
     pub(crate) version: String,
     pub(crate) supports: SupportedVersions,
+    /// Whether the node reads [`crate::peers::cluster::Report`]s. Other nodes would close the connection.
+    pub(crate) reads_reports: bool,
 }
 
 impl fmt::Display for Handshake {
@@ -100,6 +104,7 @@ impl Handshake {
             position: Mark::default(),
             version: VERSION.to_owned(),
             supports: SupportedVersions::OWN,
+            reads_reports: true,
         }
     }
 
@@ -141,7 +146,11 @@ impl Handshake {
         encoder.bytes(self.version.as_bytes());
         if format == Format::Extensible {
             self.supports.encode(&mut encoder);
-            encoder.count(0);
+            encoder.count(self.reads_reports.into());
+            if self.reads_reports {
+                encoder.u32(READS_REPORTS);
+                encoder.bytes(&[]);
+            }
         }
     }
 
@@ -172,11 +181,12 @@ impl Handshake {
             position: decode_mark(&mut decoder)?,
             version: decoder.text("version")?,
             supports: SupportedVersions::FIRST,
+            reads_reports: false,
         };
         if format == Format::Extensible {
             handshake.supports = SupportedVersions::decode(&mut decoder)?;
             for _ in 0..decoder.count(8, "number of extensions")? {
-                decoder.u32("kind of extension")?;
+                handshake.reads_reports |= decoder.u32("kind of extension")? == READS_REPORTS;
                 decoder.bytes("extension")?;
             }
         }
@@ -333,6 +343,7 @@ mod tests {
             position: Mark { term: Term(7), index: Index(9) },
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
+            reads_reports: false,
         }
     }
 

@@ -84,6 +84,7 @@ mod tests {
             position: remex_consensus::Mark::default(),
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
+            reads_reports: true,
         };
         let mut out = Vec::new();
         frame::append(&mut out, |out| handshake.encode(Format::Extensible, out));

@@ -9,6 +9,7 @@
 //!           | 8 leave for repair | 9 claim, u64 cluster, u64 node | 10 compare join lists, u64 cluster
 //!           | 11 locate, u64 cluster, u64 node
 //!           | 12 raise version, u64 ms left, u32 cluster version
+//!           | 13 replaces, u64 cluster, u64 node
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
@@ -62,6 +63,8 @@ pub(crate) enum PeerRequest {
     CompareJoinLists { cluster: ClusterId },
     /// Asks for the current address of the member `id`, which the sender cannot reach.
     Locate { cluster: ClusterId, id: NodeId },
+    /// Tells a node without data that it replaces the member `old`, which has the same name.
+    Replaces { cluster: ClusterId, old: NodeId },
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
 }
@@ -197,6 +200,10 @@ impl PeerRequest {
                 begin(11, cluster.get());
                 encoder.u64(id.get());
             }
+            Self::Replaces { cluster, old } => {
+                begin(13, cluster.get());
+                encoder.u64(old.get());
+            }
         }
     }
 
@@ -244,6 +251,10 @@ impl PeerRequest {
             11 => Self::Locate {
                 cluster: cluster(&mut decoder)?,
                 id: NodeId(decoder.u64("member to locate")?),
+            },
+            13 => Self::Replaces {
+                cluster: cluster(&mut decoder)?,
+                old: NodeId(decoder.u64("replaced member")?),
             },
             20 => Self::Ca(CaRequest::decode(&mut decoder)?),
             other => return Err(DecodeError::unknown("question", other)),
@@ -375,6 +386,7 @@ mod tests {
             PeerRequest::Claim { cluster, id: NodeId(3) },
             PeerRequest::CompareJoinLists { cluster },
             PeerRequest::Locate { cluster, id: NodeId(3) },
+            PeerRequest::Replaces { cluster, old: NodeId(3) },
         ];
         let mut led = vec![
             LeaderRequest::TransferLeadership { to: Some("n2".to_owned()) },

@@ -15,6 +15,7 @@ use remex_replica::{Ending, LogDone, LogRequest, LogWriter};
 
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::measurements::Measurements;
+use crate::shared::status::PublishedStatus;
 use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -48,9 +49,11 @@ impl LogRunner {
         log: Log<FileDisk>,
         inbox: Arc<DriverInbox>,
         measurements: Arc<Measurements>,
+        status: Arc<PublishedStatus>,
     ) -> Self {
         let writer = LogWriter::new(log);
-        let writer = TimedWriter { writer, measurements, average: Duration::ZERO, is_slow: false };
+        let writer =
+            TimedWriter { writer, measurements, status, average: Duration::ZERO, is_slow: false };
         Self { requests: Vec::new(), state: WriterState::Driver(Box::new(writer)), inbox }
     }
 
@@ -115,6 +118,7 @@ impl Drop for LogRunner {
 struct TimedWriter {
     writer: LogWriter<FileDisk>,
     measurements: Arc<Measurements>,
+    status: Arc<PublishedStatus>,
     /// Average duration of about the last 16 syncs.
     average: Duration,
     is_slow: bool,
@@ -126,9 +130,9 @@ impl TimedWriter {
         requests: &mut Vec<LogRequest<FileDisk>>,
     ) -> Result<LogDone<FileDisk>, Ending> {
         let begun = Instant::now();
-        *lock(&self.measurements.log_busy_since) = Some(begun);
+        *lock(&self.status.log_busy_since) = Some(begun);
         let done = self.writer.run(requests);
-        *lock(&self.measurements.log_busy_since) = None;
+        *lock(&self.status.log_busy_since) = None;
         let done = done?;
         if done.synced.is_some() {
             self.record(begun.elapsed());
@@ -249,7 +253,7 @@ mod tests {
     }
 
     fn runner(log: Log<FileDisk>, inbox: &Arc<DriverInbox>) -> LogRunner {
-        LogRunner::new(log, Arc::clone(inbox), Arc::default())
+        LogRunner::new(log, Arc::clone(inbox), Arc::default(), Arc::default())
     }
 
     /// Returns a [`LogRunner`] that writes the log on a separate thread.

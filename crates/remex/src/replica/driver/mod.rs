@@ -30,6 +30,12 @@ pub(crate) struct Driver {
 }
 
 impl Driver {
+    /// Applies the committed entries of the recovered log.
+    pub(crate) fn replay(&mut self) -> Result<(), Ending> {
+        let now = Now { monotonic: self.started.elapsed(), wall_ms: wall_clock_ms() };
+        self.replica.replay(now, &mut self.outputs)
+    }
+
     /// Runs until the replica must stop, and returns what the node does next. The response channels of
     /// unfinished requests close.
     pub(crate) async fn run(mut self) -> Step {
@@ -40,7 +46,7 @@ impl Driver {
     }
 
     async fn run_turns(&mut self) -> Result<Step, Ending> {
-        let (mut inputs, mut log_done) = (Vec::new(), None);
+        let (mut inputs, mut log_done) = (Vec::new(), self.outputs.log.run()?);
         loop {
             let due = self.started + self.replica.wake_at();
             let is_blocked = self.replica.is_blocked();
@@ -60,7 +66,7 @@ impl Driver {
             self.replica.turn(time, &mut inputs, &mut self.outputs)?;
             // The log write comes last because it can block. All messages to other members are already sent.
             log_done = self.outputs.log.run()?;
-            self.outputs.publish_progress(&self.replica, now >= due);
+            self.outputs.publish_progress(&self.replica, now, now >= due);
             if let Some(stopped) = ending {
                 return Ok(stopped);
             }

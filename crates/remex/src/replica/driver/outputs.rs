@@ -6,7 +6,7 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use remex_consensus::{Core, Leadership, Marks, Message, Role};
-use remex_model::{Error, ErrorCode, NodeId};
+use remex_model::{Error, ErrorCode, Index, NodeId};
 use remex_replica::{
     AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response, Space,
     StorageJob,
@@ -15,10 +15,12 @@ use remex_state::{AppliedMembership, Change};
 use tracing::Level;
 
 use super::LogRunner;
+use crate::disk::applied_file::AppliedFile;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir};
 use crate::peers::cluster::Cluster;
-use crate::peers::no_leader::no_leader;
+use crate::peers::no_leader::{explain_timeout, no_leader};
 use crate::peers::protocol::frame;
+use crate::replica::committed::is_only_voter;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::shared::driver_inbox::{ChangeError, DriverInbox, ResponseSender};
 use crate::shared::limits::NodeLimits;
@@ -45,6 +47,9 @@ pub(crate) struct OutputHandler {
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) inbox: Arc<DriverInbox>,
     pub(crate) log: LogRunner,
+    pub(crate) applied_file: AppliedFile,
+    /// The last entry that a recovery would apply without the help of other nodes.
+    pub(crate) recoverable: Index,
     pub(crate) jobs: Sender<StorageJob<NodeStorage>>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
     pub(crate) fetcher: Arc<SnapshotFetcher>,
@@ -60,11 +65,19 @@ pub(crate) struct OutputHandler {
 
 impl Host<NodeStorage, ResponseSender> for OutputHandler {
     fn publish(&mut self, core: &Core) {
+        // This comes before the entries are applied, so that no client sees more than a recovery restores.
+        if core.applied() > self.recoverable {
+            self.recoverable = core.applied();
+            if !is_only_voter(core.membership(), self.cluster.local_member.id) {
+                self.applied_file.write(core.applied_mark());
+            }
+        }
         let now = core.leadership();
         self.status.update(|snapshot| set_positions(snapshot, core));
         let before = std::mem::replace(&mut self.leadership, now);
         if before != now {
             self.log_leadership(before);
+            self.cluster.vitals_due.notify_one();
         }
     }
 
@@ -213,12 +226,18 @@ impl OutputHandler {
     pub(super) fn publish_progress(
         &self,
         replica: &Replica<NodeStorage, ResponseSender>,
+        now: Instant,
         at_tick: bool,
     ) {
         let core = replica.core();
         let progress = at_tick.then(|| core.progress());
+        // A blocked replica handles no acknowledgements.
+        if let Some(progress) = progress.as_ref().filter(|_| !replica.is_blocked()) {
+            self.cluster.record_progress(progress, core.last_index(), now);
+        }
         self.status.update(|snapshot| {
             set_positions(snapshot, core);
+            (snapshot.waits_for_space, snapshot.turned_at) = (replica.waits_for_space(), Some(now));
             snapshot.pending = replica.pending() as u64;
             snapshot.write_pause = replica.write_pause();
             snapshot.blocked_since =
@@ -279,13 +298,14 @@ impl OutputHandler {
     fn write_error(&self, may_be_applied: bool) -> Error {
         if may_be_applied {
             let detail = "the write was not confirmed before the deadline";
-            return Error::new(ErrorCode::Timeout, detail)
+            let error = Error::new(ErrorCode::Timeout, detail)
                 .hint(
                     "read the key to see whether the write was applied, or retry soon with the \
                      same Idempotency-Key",
                 )
                 .effect_unknown()
                 .retry_after(1000);
+            return explain_timeout(&self.cluster, error);
         }
         self.read_error()
     }

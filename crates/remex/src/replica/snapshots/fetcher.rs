@@ -20,7 +20,7 @@ use crate::config::timeouts::{SNAPSHOT_SILENCE_MAX, START_MAX};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{open_file, remove_file};
 use crate::disk::replica_storage::{self, SnapshotDir};
-use crate::peers::cluster::Cluster;
+use crate::peers::cluster::{Cause, Cluster, Obstacle};
 use crate::peers::protocol::connect::{Connection, connect};
 use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::{Handshake, Purpose};
@@ -48,11 +48,6 @@ impl SnapshotFetcher {
     /// Requests a snapshot that contains the entry `index` from the member `from`.
     pub(crate) fn request(&self, from: NodeId, index: Index) {
         self.requested.send_replace(Some((from, index)));
-    }
-
-    /// Returns whether the replica waits for a snapshot.
-    pub(crate) fn is_requested(&self) -> bool {
-        self.requested.borrow().is_some()
     }
 
     /// Cancels the request for a snapshot. A download that has already started continues.
@@ -83,6 +78,7 @@ impl SnapshotFetcher {
             });
             let Some((from, is_leader, index, address)) = source else {
                 (failure_log, without_snapshot) = (FailureLog::default(), None);
+                cluster.set_snapshot_wait(None);
                 if requested.changed().await.is_err() {
                     return;
                 }
@@ -90,7 +86,9 @@ impl SnapshotFetcher {
             };
             let (handshake, name) =
                 (Handshake { purpose: Purpose::Fetch, ..cluster.handshake() }, cluster.name(from));
+            let local = &cluster.local_member.name;
             if failure_log.since.is_none() {
+                cluster.set_snapshot_wait(Some(Obstacle::needs_snapshot(local)));
                 tracing::info!(
                     target: LOG_TARGET,
                     from = %name, %index, "this node lags too far behind the leader, fetching a snapshot"
@@ -109,6 +107,11 @@ impl SnapshotFetcher {
                         without_snapshot = Some(from);
                     }
                     let reason = format!("{name}: {error}");
+                    cluster.set_snapshot_wait(Some(describe_failure(
+                        local,
+                        &reason,
+                        &snapshot_dir,
+                    )));
                     match failure_log.record(&reason, Instant::now()) {
                         Report::None => {}
                         Report::Interruption => {
@@ -129,6 +132,16 @@ impl SnapshotFetcher {
             }
         }
     }
+}
+
+/// Returns why the node `local` has no snapshot after an attempt that failed for `reason`.
+fn describe_failure(local: &str, reason: &str, snapshot_dir: &SnapshotDir) -> Obstacle {
+    if snapshot_dir.refused_bytes().is_some() {
+        let detail = format!("{local} has no disk space for the snapshot that it needs");
+        return Obstacle::new(Cause::NoSpaceForSnapshot, detail);
+    }
+    let detail = format!("{local} cannot fetch the snapshot that it needs from {reason}");
+    Obstacle::new(Cause::NeedsSnapshot, detail)
 }
 
 /// Returns the connected member that follows this one in the order of the ids. The first member follows the last one.

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use remex_client::{Call, Client, Cluster, Member};
+use remex_client::{Call, Client, Cluster, Member, Response};
+use serde::Deserialize;
 
 use crate::session::Session;
 use crate::terminal::output;
@@ -17,16 +18,48 @@ pub(crate) struct Cause {
     pub(super) waits_for: Option<String>,
     /// Names of the voters whose nodes run without the data of the cluster.
     pub(super) without_data: Vec<String>,
+    /// The problems that the node reports. Earlier releases report none.
+    pub(super) problems: Vec<Problem>,
+}
+
+/// An item of `problems` in the response to `GET /v1/cluster`.
+#[derive(Debug, Deserialize)]
+pub(super) struct Problem {
+    /// Id of the member. `None` for a problem of the whole cluster or of the responding node.
+    pub(super) member: Option<String>,
+    pub(super) code: String,
+    pub(super) detail: String,
+    pub(super) hint: String,
+}
+
+impl Problem {
+    /// Returns whether the member takes no entries although its node responds.
+    pub(super) fn is_of_running_member(&self) -> bool {
+        self.member.is_some() && self.code != "unreachable"
+    }
+}
+
+#[derive(Default, Deserialize)]
+struct Problems {
+    problems: Vec<Problem>,
 }
 
 impl Cause {
-    /// Contacts the node at `endpoint` if it belongs to no cluster. Contacts the voters if the quorum is
-    /// lost.
-    pub(super) async fn find(cluster: &Cluster, endpoint: &str, session: &Session<'_>) -> Self {
+    /// Reads the problems in `response`. Contacts its node if it belongs to no cluster, and the voters if the
+    /// quorum is lost.
+    pub(super) async fn find(
+        cluster: &Cluster,
+        response: &Response,
+        session: &Session<'_>,
+    ) -> Self {
         if cluster.id.is_none() {
-            return Self { waits_for: waits_for(endpoint, session).await, ..Self::default() };
+            return Self {
+                waits_for: waits_for(&response.endpoint, session).await,
+                ..Self::default()
+            };
         }
-        let mut cause = Self::default();
+        let Problems { problems } = response.json().unwrap_or_default();
+        let mut cause = Self { problems, ..Self::default() };
         if cluster.quorum.reachable < cluster.quorum.needed {
             for member in cluster.members.iter().filter(|member| member.role == "voter") {
                 if has_lost_data(member, session).await {
@@ -35,6 +68,18 @@ impl Cause {
             }
         }
         cause
+    }
+
+    /// Returns what the responding node does and a hint, if it is a member but cannot see its cluster.
+    pub(super) fn not_ready(&self) -> Option<(String, String)> {
+        let problem = self.problem(None).filter(|problem| problem.code == "not_ready")?;
+        let line = |text| output::on_a_line(text, super::TEXT_MAX);
+        Some((line(&problem.detail), line(&problem.hint)))
+    }
+
+    /// Returns the problem of the member with this id, or with `None` that of the whole cluster.
+    pub(super) fn problem(&self, member: Option<&str>) -> Option<&Problem> {
+        self.problems.iter().find(|problem| problem.member.as_deref() == member)
     }
 }
 

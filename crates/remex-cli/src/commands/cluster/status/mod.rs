@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use remex_client::{Call, Cluster, Endpoint, Error, Member, Response};
 
 pub(crate) use self::cause::Cause;
@@ -21,6 +22,8 @@ use crate::terminal::shell;
 const SILENCE_MAX_MS: u64 = 5_000;
 /// A member that lacks more log entries than this number counts as lagging.
 const LAG_MAX: u64 = 10_000;
+/// Maximum length of a description or a hint of a node.
+const TEXT_MAX: usize = 1000;
 
 /// Time limit of the requests to other nodes. They only add details to the response of the first node.
 const FURTHER_TIMEOUT: Duration = Duration::from_secs(2);
@@ -57,6 +60,9 @@ impl Status {
                 break;
             }
         }
+        if let Some(answer) = find_leader(&cluster, &session).await {
+            (cluster, response) = answer;
+        }
         let leader = cluster.members.iter().find(|member| member.leader);
         let leader = leader.filter(|leader| leader.client_url != response.endpoint);
         if let Some(Ok(leader)) = leader.map(|leader| leader.client_url.parse::<Endpoint>()) {
@@ -70,7 +76,7 @@ impl Status {
                 )),
             }
         }
-        let cause = Cause::find(&cluster, &response.endpoint, &session).await;
+        let cause = Cause::find(&cluster, &response, &session).await;
         let expiring = expiry::warnings(&cluster, &session).await;
         if format == Format::Json {
             expiring.iter().for_each(|line| globals.note(line));
@@ -89,6 +95,21 @@ async fn request(session: &Session<'_>, timeout: Duration) -> Result<(Cluster, R
     Ok((response.json()?, response))
 }
 
+/// Asks the members for their leader, if the responding node knows none although it has not lost the quorum. A node
+/// whose disk hangs, or that repairs its data, does not learn the result of an election.
+async fn find_leader(cluster: &Cluster, session: &Session<'_>) -> Option<(Cluster, Response)> {
+    let is_lost = cluster.quorum.voters > 0 && cluster.quorum.reachable < cluster.quorum.needed;
+    if cluster.id.is_none() || cluster.leader.is_some() || is_lost {
+        return None;
+    }
+    let ask = async |member: &Member| {
+        let other = session.elsewhere(member.client_url.parse().ok()?).ok()?;
+        request(&other, FURTHER_TIMEOUT).await.ok()
+    };
+    let mut answers = join_all(cluster.members.iter().map(ask)).await.into_iter().flatten();
+    answers.find(|(known, _)| known.id == cluster.id && known.leader.is_some())
+}
+
 /// Returns an error if the cluster cannot accept writes.
 pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Result<(), Failure> {
     let failed = |why: String| Failure::new(Exit::CheckFailed, why);
@@ -99,10 +120,16 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
             .unwrap_or("add the node to a cluster, or start the node with --join");
         return Err(failed("the node belongs to no cluster yet".to_owned()).hint(hint));
     }
+    if let Some((detail, hint)) = cause.not_ready() {
+        return Err(failed(detail).hint(hint));
+    }
     let quorum = cluster.quorum;
-    let state = format!("{} of {} voters reachable", quorum.reachable, quorum.voters);
+    let state = count_voters(cluster, cause);
     if quorum.reachable < quorum.needed {
-        return Err(failed(format!("quorum lost: {state}, {} needed", quorum.needed))
+        let running = cause.problems.iter().filter(|problem| problem.is_of_running_member());
+        let causes = running.map(|it| format!("; {}", output::on_a_line(&it.detail, TEXT_MAX)));
+        let causes: String = causes.collect();
+        return Err(failed(format!("quorum lost: {state}, {} needed{causes}", quorum.needed))
             .hint(restore_quorum(cluster, cause)));
     }
     if cluster.leader.is_none() {
@@ -114,6 +141,9 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
 
 /// Returns the steps that restore the quorum. Without a quorum, the membership cannot change.
 fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
+    if let Some(problem) = cause.problem(None) {
+        return output::on_a_line(&problem.hint, TEXT_MAX);
+    }
     let is_stopped = |member: &&Member| {
         member.role == "voter"
             && silence(member).is_some()
@@ -142,7 +172,7 @@ fn describe(cluster: &Cluster, cause: &Cause, endpoint: &str, globals: &Globals)
         ("leader", leader.map_or("none".to_owned(), |leader| leader.name.clone())),
         ("version", cluster.cluster_version.to_string()),
         ("term", cluster.term.to_string()),
-        ("quorum", margin(cluster)),
+        ("quorum", margin(cluster, cause)),
         ("seen by", endpoint.to_owned()),
     ];
     let tls = cluster.certificate.as_ref().map(|it| ("tls", expiry::describe(it)));
@@ -168,6 +198,9 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
         });
         return vec![format!("this node belongs to no cluster yet: {step}")];
     }
+    if let Some((detail, hint)) = cause.not_ready() {
+        return vec![format!("{detail}: {hint}")];
+    }
     let mut lines = Vec::new();
     let has_quorum = cluster.quorum.reachable >= cluster.quorum.needed;
     if !has_quorum {
@@ -181,9 +214,15 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
     }
     for member in &cluster.members {
         let name = output::on_a_line(&member.name, 80);
+        let problem = cause.problem(Some(&member.id));
+        let unreachable = || problem.map(|_| "cannot be reached".to_owned());
         if cause.without_data.contains(&name) {
             lines.push(format!("{name} runs, but has no data of this cluster"));
-        } else if let Some(silence) = silence(member) {
+        } else if let Some(problem) = problem.filter(|problem| problem.is_of_running_member()) {
+            let line = format!("{}: {}", problem.detail, problem.hint);
+            lines.push(output::on_a_line(&line, TEXT_MAX));
+            continue;
+        } else if let Some(silence) = silence(member).or_else(unreachable) {
             let is_unique = cluster.members.iter().filter(|it| it.name == member.name).count() == 1;
             let id = if is_unique { &name } else { &member.id };
             let remove = globals.suggest(&format!("cluster remove {id}"));
@@ -220,13 +259,26 @@ fn silence(member: &Member) -> Option<String> {
     }
 }
 
+/// Describes how many voters can take writes.
+fn count_voters(cluster: &Cluster, cause: &Cause) -> String {
+    let mut voters = cluster.members.iter().filter(|member| member.role == "voter");
+    let is_sick = |member: &Member| {
+        cause.problem(Some(&member.id)).is_some_and(cause::Problem::is_of_running_member)
+    };
+    let state = if voters.any(is_sick) { "can take writes" } else { "reachable" };
+    format!("{} of {} voters {state}", cluster.quorum.reachable, cluster.quorum.voters)
+}
+
 /// Describes how many more voters may fail.
-fn margin(cluster: &Cluster) -> String {
+fn margin(cluster: &Cluster, cause: &Cause) -> String {
     if cluster.id.is_none() {
         return "none".to_owned();
     }
+    if cause.not_ready().is_some() {
+        return "unknown".to_owned();
+    }
     let quorum = cluster.quorum;
-    let state = format!("{} of {} voters reachable", quorum.reachable, quorum.voters);
+    let state = count_voters(cluster, cause);
     match quorum.reachable.checked_sub(quorum.needed) {
         None => format!("LOST: {state}, {} needed", quorum.needed),
         Some(0) if quorum.voters == 1 => format!("{state}; a single node: can lose none"),
@@ -278,6 +330,7 @@ mod tests {
 
     #[test]
     fn margin_tells_how_many_voters_may_fail() {
+        let margin = |cluster: &Cluster| margin(cluster, &Cause::default());
         assert_eq!(margin(&cluster(3, 3)), "3 of 3 voters reachable; can lose 1 more");
         assert_eq!(margin(&cluster(3, 2)), "2 of 3 voters reachable; can lose none");
         assert_eq!(margin(&cluster(3, 1)), "LOST: 1 of 3 voters reachable, 2 needed");

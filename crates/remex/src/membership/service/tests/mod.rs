@@ -46,6 +46,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         position: Mark { term: Term(1), ..Mark::default() },
         version: "0.1.0".to_owned(),
         supports: remex_model::SupportedVersions::OWN,
+        reads_reports: true,
     }
 }
 

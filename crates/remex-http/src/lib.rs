@@ -11,7 +11,7 @@
 //! - [`mount`]: protocols of other crates that share the conventions of the native API.
 //! - `conventions`: the headers for credentials and timeouts, and the format of errors.
 //! - `route`: the kinds of requests, which decide their memory and their label in the metrics.
-//! - `admin`, `parse`, `pretty`: functions that the native API shares with other protocols.
+//! - `admin`, `parse`, `pretty`, `whole_body`: functions that the native API shares with other protocols.
 //!
 //! Invariants:
 //! - Every request body has a size limit and a deadline.
@@ -30,6 +30,7 @@ mod parse;
 mod pretty;
 mod route;
 mod server;
+mod whole_body;
 
 pub use config::{Options, ServerConfig};
 pub use log_control::LogControl;

@@ -27,12 +27,12 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::class::Class;
 use crate::limits::activity::{Activity, Admission, RequestInProgress};
-use crate::limits::memory::RequestBody;
 use crate::protocol::{Conventions, Handler};
 use crate::protocols::Protocols;
 use crate::request::body::discard_refused;
 use crate::request::credentials::Client;
 use crate::request::exchange::{CheckedRequest, Exchange};
+use crate::request::incoming::RequestBody;
 use crate::server::Server;
 use crate::traffic::Arrival;
 
@@ -83,8 +83,8 @@ impl Dispatch {
         let arrival = Arrival::now(class.label, &head.method);
         let plan = Plan { protocol, class, memory_bytes, arrival: arrival.time };
         connection.record_request(arrival.time, class.stops_with_client);
-        let exchange = Exchange::new(&self.server, arrival, &head);
         let mounted = self.protocols.get(protocol);
+        let exchange = Exchange::new(&self.server, mounted, arrival, &head);
         let (head_memory, checked) = match self.reserve_head(&class, &head) {
             Ok(memory) => {
                 (memory, exchange.check(&self.server, mounted, client, &head, class.is_public))
@@ -135,7 +135,7 @@ impl Dispatch {
         body: Incoming,
         connection: &Arc<Activity>,
     ) -> Handler {
-        let class = plan.class;
+        let (class, body) = (plan.class, RequestBody::new(body, &head, connection));
         let is_refused = connection.admission == Admission::HealthChecks && !class.is_health_check;
         let needs_capacity = class.waits_for_capacity
             && body.size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX);
@@ -149,7 +149,7 @@ impl Dispatch {
             && !connection.is_blocked();
         let needs_memory = plan.memory_bytes > 0 && !is_short;
         if !(needs_user || is_refused || is_early || needs_capacity || needs_memory) {
-            return self.handle(&plan, head, RequestBody::new(body, None), call, connection);
+            return self.handle(&plan, head, body, call, connection);
         }
         let (this, connection) = (Arc::clone(self), Arc::clone(connection));
         Box::pin(async move {
@@ -175,12 +175,11 @@ impl Dispatch {
                 return closing(refuse(no_free_connection()));
             }
             if !needs_memory {
-                let body = RequestBody::new(body, None);
                 return this.handle(&plan, head, body, call, &connection).await;
             }
             match server.memory.reserve(&connection, plan.memory_bytes, call.deadline()).await {
                 Ok(reservation) => {
-                    let body = RequestBody::new(body, Some(&connection));
+                    let body = body.with_reserved_memory();
                     reservation.attach(this.handle(&plan, head, body, call, &connection).await)
                 }
                 Err(error) => refuse(error),

@@ -9,7 +9,6 @@ use std::task::Poll;
 use std::time::Duration;
 
 use hyper_util::server::graceful::GracefulShutdown;
-use rustix::net::sockopt;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::time::Instant;
 
@@ -26,13 +25,6 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// Maximum number of connections that the server has not accepted yet. The operating system may have a lower limit.
 const BACKLOG: i32 = 4096;
-
-/// TCP keepalive: idle time before the first probe.
-const PROBE_AFTER: Duration = Duration::from_secs(60);
-/// TCP keepalive: time between two probes.
-const PROBE_PAUSE: Duration = Duration::from_secs(10);
-/// TCP keepalive: number of unanswered probes that closes the connection.
-const PROBES: u32 = 6;
 
 /// A listening socket and its protocols.
 #[derive(Debug)]
@@ -102,24 +94,11 @@ type Socket = (TcpListener, Arc<Acceptor>);
 
 fn open(listener: Listener, server: &Arc<Server>) -> Socket {
     let Listener { socket, protocols, non_http } = listener;
-    if let Err(error) = set_keepalive(&socket) {
-        tracing::warn!(target: LISTENER, %error, "cannot turn on TCP keepalive; streams of disconnected clients may stay open");
-    }
     if let Err(error) = rustix::net::listen(&socket, BACKLOG) {
         tracing::warn!(target: LISTENER, %error, "cannot raise the limit of waiting TCP connections; clients may be refused when many connect at once");
     }
     let dispatch = Dispatch::new(Arc::clone(server), protocols);
     (socket, Arc::new(Acceptor::new(dispatch, non_http)))
-}
-
-/// Turns on TCP keepalive, which closes connections of clients that no longer exist. Accepted sockets inherit the
-/// settings.
-fn set_keepalive(socket: &TcpListener) -> io::Result<()> {
-    sockopt::set_tcp_keepidle(socket, PROBE_AFTER)?;
-    sockopt::set_tcp_keepintvl(socket, PROBE_PAUSE)?;
-    sockopt::set_tcp_keepcnt(socket, PROBES)?;
-    sockopt::set_socket_keepalive(socket, true)?;
-    Ok(())
 }
 
 /// Returns the next connection to any of the sockets. The pause after an error continues if the call is cancelled.
@@ -148,6 +127,9 @@ async fn accept(
             Ok((stream, peer)) => {
                 if let Err(error) = stream.set_nodelay(true) {
                     tracing::debug!(target: LISTENER, %error, %peer, "cannot set TCP_NODELAY, so small responses may be delayed");
+                }
+                if let Err(error) = remex_tls::set_keepalive(&stream) {
+                    tracing::debug!(target: LISTENER, %error, %peer, "cannot turn on TCP keepalive, so streams may stay open after the client is gone");
                 }
                 return (stream, peer.ip().to_canonical(), acceptor);
             }

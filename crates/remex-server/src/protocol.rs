@@ -13,7 +13,7 @@ use remex_model::{Error, ErrorCode, Limits};
 use remex_ops::Call;
 
 use crate::class::Class;
-use crate::limits::memory::RequestBody;
+use crate::request::incoming::RequestBody;
 
 /// A handler that has received its request.
 pub type Handler = Pin<Box<dyn Future<Output = Response> + Send>>;
@@ -28,6 +28,11 @@ pub trait Protocol: fmt::Debug + Send + Sync + 'static {
 
     /// Returns where the requests have their credentials and timeout, and how errors look.
     fn conventions(&self) -> &dyn Conventions;
+
+    /// Returns how to change the response if this request fails, for a client that cannot handle the usual errors.
+    fn error_rewrite(&self, _head: &Parts) -> Option<Box<dyn RewriteError>> {
+        None
+    }
 
     /// Returns the handlers. Each finds its [`Call`] in the extensions of the request, with `axum::Extension`.
     fn routes(&self) -> Router;
@@ -45,6 +50,12 @@ pub trait Protocol: fmt::Debug + Send + Sync + 'static {
     fn unescaped(&self) -> Option<&'static [u8]> {
         None
     }
+}
+
+/// Changes the error response to one request.
+pub trait RewriteError: fmt::Debug + Send + Sync {
+    /// Runs after [`Conventions::finish`], also for a refusal of the server. The metrics count the original status.
+    fn rewrite(&self, error: &Error, response: &mut Response);
 }
 
 /// The headers and the error format of a protocol. Several protocols can share them.

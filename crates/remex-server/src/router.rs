@@ -34,7 +34,7 @@ async fn respond(
     let (position, class) = protocols.classify(&head, &server.service.limits());
     let protocol = protocols.get(position);
     let conventions = protocol.conventions();
-    let exchange = Exchange::new(server, Arrival::now(class.label, &head.method), &head);
+    let exchange = Exchange::new(server, protocol, Arrival::now(class.label, &head.method), &head);
     let client = Client { over_loopback: true, ..Client::default() };
     let response = match exchange.check(server, protocol, &client, &head, class.is_public) {
         Ok(CheckedRequest { call, needs_user }) => {

@@ -103,6 +103,15 @@ async fn send(path: &str, headers: &str) -> (String, Vec<Metric>) {
 }
 
 #[tokio::test]
+async fn listening_socket_has_no_keepalive() {
+    let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let copy = std::os::fd::AsFd::as_fd(&socket).try_clone_to_owned().unwrap();
+    let server = Server::new(Config::new(Arc::new(Node), Arc::new(Node)));
+    serve(server, [Listener::new(socket, Protocols::new(Arc::new(Toy)))], async {}).await;
+    assert!(!rustix::net::sockopt::socket_keepalive(copy).unwrap());
+}
+
+#[tokio::test]
 async fn protocol_chooses_credentials_timeout_and_refusals() {
     for (path, headers, expected) in [
         ("/toy/a", "Toy-Key: secret", "200 routed for ada within 10 min"),

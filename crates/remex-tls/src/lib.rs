@@ -14,6 +14,7 @@ mod client;
 mod client_files;
 mod files;
 mod join_token;
+mod keepalive;
 mod node;
 mod peer_failure;
 mod secret;
@@ -28,6 +29,7 @@ pub use certificate::{Certificate, EXPIRY_WARNING_DAYS, Kind, Subject, days_unti
 pub use client::{ClientTls, explain_refusal};
 pub use files::Files;
 pub use join_token::JoinToken;
+pub use keepalive::set_keepalive;
 pub use node::{Expiry, NodeTls, Verified};
 pub use peer_failure::explain_peer_failure;
 pub use secret::{NONCE_BYTES, PeerSecret, Side, nonce};

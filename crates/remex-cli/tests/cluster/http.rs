@@ -2,7 +2,7 @@
 
 use remex_testkit::http::HttpClient;
 
-use crate::cluster::{get, send, start, text_at};
+use crate::cluster::{get, send, start, text_at, wait_for};
 
 /// JSON that a server must store unchanged, with its white space, order of members and digits.
 const JSON: &str = "{ \"replicas\": 3,  \"big\": 12345678901234567890, \"a\": 1.50 }";
@@ -181,5 +181,25 @@ fn read_can_wait_for_the_highest_revision() {
     for (path, status) in [("kv/a", 200), ("kv/missing", 404), ("locks/a", 200)] {
         let reply = node.get(&format!("/v1/{path}?wait=1ms&after={}", u64::MAX)).unwrap();
         assert_eq!(reply.status, status, "{path}: {}", reply.text());
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn accepted_connections_have_tcp_keepalive() {
+    /// The number of the keepalive timer in `/proc/net/tcp`.
+    const KEEPALIVE: &str = "02:";
+    let cluster = start(1);
+    for address in [cluster.nodes()[0].address(), cluster.nodes()[0].peer_address()] {
+        let stream = std::net::TcpStream::connect(address).unwrap();
+        let ports = [address, stream.local_addr().unwrap()].map(|it| format!(":{:04X}", it.port()));
+        wait_for("keepalive timer", || {
+            std::fs::read_to_string("/proc/net/tcp").unwrap().lines().any(|line| {
+                let fields: Vec<&str> = line.split_whitespace().collect();
+                fields[1].ends_with(&ports[0])
+                    && fields[2].ends_with(&ports[1])
+                    && fields[5].starts_with(KEEPALIVE)
+            })
+        });
     }
 }

@@ -13,6 +13,7 @@ mod as_raft;
 mod as_raft_example;
 mod as_raftexample;
 mod as_tailfeather;
+mod bodies;
 mod browser;
 mod dialect_node;
 mod hraftd;

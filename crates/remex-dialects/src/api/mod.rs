@@ -18,7 +18,7 @@ pub(crate) use remex_http::mount::{
 };
 pub(crate) use request::{
     consistency, delete, get, invalid_json, key, key_in_path, members, parameter, parameter_text,
-    put, read_body, write_body,
+    put, read_body, read_value, write_body,
 };
 pub(crate) use response::{
     error_status, method_not_allowed, plain_error, plain_json, plain_status,

@@ -5,8 +5,8 @@ use std::fmt;
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use http::StatusCode;
-use remex_http::mount::{Call, PlusSign, decode, key_text, read};
+use http::{HeaderMap, StatusCode};
+use remex_http::mount::{Call, PlusSign, check_whole_body, decode, key_text, read};
 use remex_model::{
     Consistency, Error, ErrorCode, Get, GetResponse, Key, Limits, ReadOptions, Write,
 };
@@ -19,23 +19,59 @@ use super::response::plain_status;
 const JSON_BYTES: usize = 4 * 1024;
 
 /// Reads a body of at most `bytes_max` bytes.
-pub(crate) async fn read_body(call: &Call, body: Body, bytes_max: usize) -> Result<Bytes, Error> {
+pub(crate) async fn read_body(
+    call: &Call,
+    headers: &HeaderMap,
+    body: Body,
+    bytes_max: usize,
+) -> Result<Bytes, Error> {
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("send shorter values, or fewer keys in one request")
     };
-    read(body, bytes_max, call.deadline(), too_large).await
+    read_whole(call, headers, body, bytes_max, too_large).await
+}
+
+/// Reads a body that is a value.
+pub(crate) async fn read_value(
+    call: &Call,
+    headers: &HeaderMap,
+    body: Body,
+) -> Result<Bytes, Error> {
+    let bytes_max = call.service().limits().value_bytes_max;
+    let too_large = |length| Limits::value_too_large(length, bytes_max);
+    read_whole(call, headers, body, bytes_max, too_large).await
+}
+
+async fn read_whole(
+    call: &Call,
+    headers: &HeaderMap,
+    body: Body,
+    bytes_max: usize,
+    too_large: impl FnOnce(usize) -> Error,
+) -> Result<Bytes, Error> {
+    let body = read(body, bytes_max, call.deadline(), too_large).await.map_err(|error| {
+        if error.code != ErrorCode::Timeout {
+            return error;
+        }
+        // A timeout has the status 500, but the imitated stores respond with 400 to a body that they cannot read.
+        Error::new(ErrorCode::BadRequest, error.detail).hint("send the complete request body")
+    })?;
+    // An error before the end of the body would close the connection.
+    check_whole_body(headers)?;
+    Ok(body)
 }
 
 /// Reads a body, and atomically applies the writes that `convert` returns for it. Returns an empty response.
 pub(crate) async fn write_body(
     call: &Call,
+    headers: &HeaderMap,
     body: Body,
     convert: fn(&[u8]) -> Result<Vec<Write>, Error>,
 ) -> Result<Response, Error> {
     let bytes_max = body_bytes_max(&call.service().limits());
-    let writes = convert(&read_body(call, body, bytes_max).await?)?;
+    let writes = convert(&read_body(call, headers, body, bytes_max).await?)?;
     if !writes.is_empty() {
         call.write_all(writes).await?;
     }

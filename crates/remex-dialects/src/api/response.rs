@@ -1,7 +1,7 @@
 //! Writes text and JSON responses as Go's `net/http` does, which several imitated stores use.
 
 use axum::response::{IntoResponse, Response};
-use http::header::{ALLOW, CONTENT_TYPE, RETRY_AFTER, X_CONTENT_TYPE_OPTIONS};
+use http::header::{ALLOW, CONTENT_TYPE, RETRY_AFTER};
 use http::{HeaderValue, StatusCode};
 use remex_http::mount::{error_text, final_error, final_response, retry_after, status_of};
 use remex_model::{Effect, Error, ErrorCode, ErrorKind, Retry};
@@ -33,8 +33,7 @@ pub(crate) fn plain_error(status: StatusCode, line: &str, error: Error) -> Respo
     }
     body.push('\n');
     // A text body gets the content type `text/plain; charset=utf-8`.
-    let headers = [(X_CONTENT_TYPE_OPTIONS, "nosniff")];
-    let mut response = (status_of(&error, status), headers, body).into_response();
+    let mut response = (status_of(&error, status), body).into_response();
     if error.retry != Retry::Never {
         response.headers_mut().insert(RETRY_AFTER, retry_after(&error));
     }
@@ -91,7 +90,6 @@ mod tests {
         let response = plain_error(StatusCode::BAD_REQUEST, "Bad Request", error.clone());
         assert_eq!(response.headers()["retry-after"], "2");
         assert_eq!(response.headers()["content-type"], "text/plain; charset=utf-8");
-        assert_eq!(response.headers()["x-content-type-options"], "nosniff");
         assert_eq!(text(response).await, "Bad Request\nno leader is known; wait\n");
         let mut error = error.effect_unknown();
         (error.hint, error.retry) = (None, Retry::Never);

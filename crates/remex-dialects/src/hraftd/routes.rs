@@ -7,7 +7,7 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::{Extension, Router};
-use http::{Method, StatusCode, Uri};
+use http::{HeaderMap, Method, StatusCode, Uri};
 use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::{Error, ErrorCode};
 
@@ -72,16 +72,16 @@ async fn respond(
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
-    let (uri, target) = (&parts.uri, Target::of(parts.uri.path()));
+    let (uri, headers, target) = (&parts.uri, &parts.headers, Target::of(parts.uri.path()));
     let result = match (target, parts.method) {
         (Some(Target::Key), Method::GET) => get(&call, uri).await,
-        (Some(Target::Key), Method::POST) => api::write_body(&call, body, convert::pairs).await,
+        (Some(Target::Key), Method::POST) => api::write_body(&call, headers, body, convert::pairs).await,
         (Some(Target::KeyInDirectory), Method::POST) => {
-            api::write_body(&call, body, convert::put).await
+            api::write_body(&call, headers, body, convert::put).await
         }
         (Some(Target::Key | Target::KeyInDirectory), Method::DELETE) => delete(&call, uri).await,
-        (Some(Target::Join), Method::POST) => join(&server, &call, body, false).await,
-        (Some(Target::JoinInDirectory), Method::POST) => join(&server, &call, body, true).await,
+        (Some(Target::Join), Method::POST) => join(&server, &call, headers, body, false).await,
+        (Some(Target::JoinInDirectory), Method::POST) => join(&server, &call, headers, body, true).await,
         (Some(Target::Status), Method::GET) => {
             let status = convert::status(server.admin.node(), server.admin.cluster());
             Ok(api::plain_json(StatusCode::OK, &status))
@@ -119,10 +119,11 @@ async fn delete(call: &Call, uri: &Uri) -> Result<Response, Error> {
 async fn join(
     server: &ServerState,
     call: &Call,
+    headers: &HeaderMap,
     body: Body,
     in_directory: bool,
 ) -> Result<Response, Error> {
-    let body = api::read_body(call, body, JOIN_BYTES_MAX).await?;
+    let body = api::read_body(call, headers, body, JOIN_BYTES_MAX).await?;
     let joined = if in_directory {
         api::add_member(server, call, convert::address(&body)?, None).await
     } else {

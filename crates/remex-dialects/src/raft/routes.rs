@@ -34,7 +34,7 @@ fn route_of(path: &str) -> Option<Route> {
 async fn respond(Extension(call): Extension<Call>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
     let result = match (parts.uri.path().strip_prefix("/v1/data/"), parts.method) {
-        (None, Method::POST) => api::write_body(&call, body, convert::put).await,
+        (None, Method::POST) => api::write_body(&call, &parts.headers, body, convert::put).await,
         (None, _) => return api::method_not_allowed("POST", failed),
         (Some(key), Method::GET | Method::HEAD) => get(&call, key).await,
         (Some(key), Method::DELETE) => delete(&call, key).await,

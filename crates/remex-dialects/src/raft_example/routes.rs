@@ -6,7 +6,8 @@ use axum::body::Body;
 use axum::extract::{Request, State};
 use axum::response::Response;
 use axum::{Extension, Router};
-use http::{StatusCode, Uri};
+use http::StatusCode;
+use http::request::Parts;
 use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
 use remex_model::{Error, ErrorCode};
 use serde_json::json;
@@ -33,20 +34,20 @@ async fn respond(
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
-    let result = route(&server, &call, &parts.uri, body).await;
+    let result = route(&server, &call, &parts, body).await;
     result.unwrap_or_else(|error| failed(api::error_status(error.code), error))
 }
 
 async fn route(
     server: &ServerState,
     call: &Call,
-    uri: &Uri,
+    Parts { uri, headers, .. }: &Parts,
     body: Body,
 ) -> Result<Response, Error> {
     match uri.path() {
         "/get" => get(call, uri.query()).await,
         "/join" => Ok(join(server, call, uri.query()).await),
-        "/set" => api::write_body(call, body, convert::put).await,
+        "/set" => api::write_body(call, headers, body, convert::put).await,
         "/del" => api::delete(call, convert::key(uri.query())?).await,
         other => Err(Error::new(ErrorCode::NotFound, format!("the path {other} does not exist"))
             .hint("the supported paths are /set, /get, /join and /del")),

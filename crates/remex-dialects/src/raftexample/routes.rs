@@ -7,9 +7,10 @@ use axum::extract::{Request, State};
 use axum::response::{IntoResponse, Response};
 use axum::{Extension, Router};
 use http::header::CONTENT_TYPE;
+use http::request::Parts;
 use http::{Method, StatusCode, Uri};
-use remex_http::mount::{Availability, Call, Protocol, Route, ServerState, read};
-use remex_model::{Consistency, Error, ErrorCode, Limits, MemberAction, Value, Write};
+use remex_http::mount::{Availability, Call, Protocol, Route, ServerState};
+use remex_model::{Consistency, Error, ErrorCode, MemberAction, Value, Write};
 
 use super::convert;
 use crate::api;
@@ -34,9 +35,9 @@ async fn respond(
     let (parts, body) = request.into_parts();
     // `line` is the first line of an error response, as in the imitated store.
     let (result, line) = match parts.method {
-        Method::PUT => (put(&call, &parts.uri, body).await, "Failed on PUT"),
+        Method::PUT => (put(&call, &parts, body).await, "Failed on PUT"),
         Method::GET => (get(&call, &parts.uri).await, "Failed to GET"),
-        Method::POST => (add(&server, &call, &parts.uri, body).await, "Failed on POST"),
+        Method::POST => (add(&server, &call, &parts, body).await, "Failed on POST"),
         Method::DELETE => (remove(&server, &call, &parts.uri).await, "Failed on DELETE"),
         _ => {
             return api::method_not_allowed("PUT, GET, POST, DELETE", |error| {
@@ -55,11 +56,9 @@ fn failed(line: &str, error: Error) -> Response {
     api::plain_error(status, line, error)
 }
 
-async fn put(call: &Call, uri: &Uri, body: Body) -> Result<Response, Error> {
-    let key = convert::key(uri)?;
-    let bytes_max = call.service().limits().value_bytes_max;
-    let too_large = |length| Limits::value_too_large(length, bytes_max);
-    let body = read(body, bytes_max, call.deadline(), too_large).await?;
+async fn put(call: &Call, parts: &Parts, body: Body) -> Result<Response, Error> {
+    let key = convert::key(&parts.uri)?;
+    let body = api::read_value(call, &parts.headers, body).await?;
     let put = Write::Put { key, value: Value::raw(body), lease: 0 };
     call.write_all(vec![put]).await?;
     Ok(api::plain_status(StatusCode::NO_CONTENT))
@@ -80,9 +79,14 @@ async fn get(call: &Call, uri: &Uri) -> Result<Response, Error> {
     Ok(api::final_response(([(CONTENT_TYPE, content_type)], value).into_response()))
 }
 
-async fn add(server: &ServerState, call: &Call, uri: &Uri, body: Body) -> Result<Response, Error> {
-    let body = api::read_body(call, body, URL_BYTES_MAX).await?;
-    let name = convert::node_name(uri)?;
+async fn add(
+    server: &ServerState,
+    call: &Call,
+    parts: &Parts,
+    body: Body,
+) -> Result<Response, Error> {
+    let body = api::read_body(call, &parts.headers, body, URL_BYTES_MAX).await?;
+    let name = convert::node_name(&parts.uri)?;
     api::add_member(server, call, convert::address(&body)?, Some(name)).await?;
     Ok(api::plain_status(StatusCode::NO_CONTENT))
 }

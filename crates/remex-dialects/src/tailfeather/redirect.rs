@@ -1,10 +1,12 @@
 //! Redirects requests of the TailFeather API to the leader.
 
+use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use axum::response::{IntoResponse, Response};
-use http::header::LOCATION;
+use http::header::{HOST, LOCATION, USER_AGENT};
 use http::request::Parts;
+use http::uri::Authority;
 use http::{HeaderValue, Method, StatusCode};
 use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, NodeId};
@@ -32,7 +34,7 @@ pub(super) async fn to_leader(
     let own = server.admin.node();
     // A client is redirected to the client port of the leader. The leader probably serves the TailFeather API there
     // if this node does.
-    if leader == own.id || !is_on_client_port {
+    if leader == own.id || !is_on_client_port || is_from_checked_browser(parts) {
         return Ok(None);
     }
     let mut members = server.admin.cluster().members.into_iter();
@@ -42,6 +44,20 @@ pub(super) async fn to_leader(
         !url.is_empty() && *url != own.client_url && !api::is_addressed_to(parts, url)
     });
     Ok(url.and_then(|url| redirect(&url, parts)))
+}
+
+/// Returns whether a browser has sent the request to a URL for which the server checks the site of the page. After a
+/// redirect to another host name, the browser may not report the site, and the leader would reject the request.
+fn is_from_checked_browser(parts: &Parts) -> bool {
+    let header = |name| parts.headers.get(name).map_or(&[][..], HeaderValue::as_bytes);
+    let is_loopback = |authority: Authority| {
+        let host = authority.host().trim_matches(['[', ']']);
+        host == "localhost" || host.parse().is_ok_and(|address: IpAddr| address.is_loopback())
+    };
+    // Old browsers never send `Sec-Fetch-Site`.
+    parts.headers.contains_key("sec-fetch-site")
+        || (header(USER_AGENT).starts_with(b"Mozilla/")
+            && Authority::try_from(header(HOST)).is_ok_and(is_loopback))
 }
 
 async fn wait_for_leader(server: &ServerState, call: &Call) -> Result<NodeId, Error> {

@@ -151,7 +151,8 @@ impl Operation<'_> {
 
     async fn batch(&self, body: Body) -> Result<Response, Error> {
         let bytes_max = self.call.service().limits().request_bytes_max;
-        self.write(convert::batch(&api::read_body(self.call, body, bytes_max).await?)?).await
+        let body = api::read_body(self.call, &self.parts.headers, body, bytes_max).await?;
+        self.write(convert::batch(&body)?).await
     }
 
     /// Applies the writes atomically.

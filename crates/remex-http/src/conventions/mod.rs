@@ -4,6 +4,7 @@
 //! - A client with a short timeout sends the header `Remex-Timeout-Ms`. The node then responds earlier, so that the
 //!   client learns why the request failed and whether a write was applied.
 //! - An error is a `problem`, unless its handler has another format: see `final_response`.
+//! - A browser must not guess the type of a response, and a cache must not reuse a response without asking the node.
 
 mod final_response;
 mod problem;
@@ -12,7 +13,7 @@ mod status;
 use std::time::Duration;
 
 use axum::response::{IntoResponse, Response};
-use http::header::{ALLOW, WWW_AUTHENTICATE};
+use http::header::{ALLOW, CACHE_CONTROL, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use remex_model::{Error, ErrorCode, Retry};
 use remex_server::{Conventions, bearer_token};
@@ -20,9 +21,11 @@ use remex_server::{Conventions, bearer_token};
 use final_response::FinalResponse;
 pub use final_response::{error_text, final_error, final_response, status_of};
 pub use problem::retry_after;
-pub(crate) use problem::{CheckBody, Problem, entity_tag};
+pub(crate) use problem::{CheckBody, Problem, entity_tag, retry_pause_ms};
 
 const TIMEOUT: HeaderName = HeaderName::from_static("remex-timeout-ms");
+const NO_SNIFF: HeaderValue = HeaderValue::from_static("nosniff");
+const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
 
 #[derive(Debug)]
 pub(crate) struct NativeConventions;
@@ -69,8 +72,11 @@ impl Conventions for NativeConventions {
             }
             None => None,
         };
+        let headers = response.headers_mut();
+        headers.insert(X_CONTENT_TYPE_OPTIONS, NO_SNIFF);
+        headers.entry(CACHE_CONTROL).or_insert(NO_CACHE);
         if status == StatusCode::UNAUTHORIZED {
-            response.headers_mut().insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
+            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
         }
         error
     }

@@ -156,11 +156,15 @@ pub(crate) fn entity_tag(revision: Revision) -> HeaderValue {
 
 /// Returns the value of `Retry-After` in seconds.
 pub fn retry_after(error: &Error) -> HeaderValue {
-    let pause_ms = match error.retry {
+    HeaderValue::from(retry_pause_ms(error).div_ceil(1_000).max(1))
+}
+
+/// Returns how long a client should wait after a temporary error.
+pub(crate) fn retry_pause_ms(error: &Error) -> u64 {
+    match error.retry {
         Retry::After { pause_ms } => pause_ms,
         Retry::Never => RETRY_PAUSE_MS,
-    };
-    HeaderValue::from(pause_ms.div_ceil(1_000).max(1))
+    }
 }
 
 fn default_hint(code: ErrorCode) -> &'static str {

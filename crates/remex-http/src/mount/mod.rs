@@ -8,8 +8,8 @@
 //! - `State<Arc<ServerState>>`: the [`ServerState`] has the administration of the node, streams, and the start of the
 //!   shutdown.
 //!
-//! A handler reads a request body with [`read`], which has a size limit and a deadline. An error response gets the body
-//! of the native API for its status, unless the handler marks it with [`final_response`].
+//! A handler reads a request body with [`read`], which has a size limit and a deadline, and calls [`check_whole_body`].
+//! An error response gets the body of the native API for its status, unless the handler marks it with [`final_response`].
 
 pub(crate) mod adapter;
 mod current_request;
@@ -28,3 +28,4 @@ pub use crate::conventions::{error_text, final_error, final_response, retry_afte
 pub use crate::parse::{PlusSign, decode, key_text, peer_address};
 pub use crate::pretty::indent;
 pub use crate::route::Route;
+pub use crate::whole_body::check_whole_body;

@@ -1,8 +1,6 @@
 //! Conversions between requests and types of the model.
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use remex_model::{
     Condition, Consistency, Error, ErrorCode, Key, KeyRange, Limits, List, Order, Outcome,
@@ -14,6 +12,7 @@ use serde_json::value::RawValue;
 use super::cursor::Cursor;
 use super::media::Media;
 use super::query::{Query, invalid};
+use super::value;
 use super::wire::BatchOperation;
 use crate::conventions::Problem;
 use crate::parse::key_text;
@@ -176,7 +175,7 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
     writes.collect()
 }
 
-const BATCH_HINT: &str =
+pub(super) const BATCH_HINT: &str =
     r#"an operation is {"put":{"key":"a","value":1}} or {"delete":{"key":"b"}}"#;
 const BATCH_JSON_HINT: &str =
     r#"correct the JSON; a put of text that is not JSON is {"put":{"key":"a","text":"…"}}"#;
@@ -203,35 +202,13 @@ fn batch_write(operation: BatchOperation<'_>) -> Result<Write, Error> {
     let key = |key: &str| key_text(key.as_bytes()).map(Key::from);
     match (operation.put, operation.delete) {
         (Some(put), None) => {
-            let value = value_of_fields(put.value, put.text.as_deref(), put.base64.as_deref())?;
+            let value =
+                value::of_put(put.value, put.text.as_deref(), put.base64.as_deref(), put.json)?;
             Ok(Write::Put { key: key(&put.key)?, value, lease: 0 })
         }
         (None, Some(delete)) => Ok(Write::Delete { key: key(&delete.key)? }),
         _ => {
             let detail = "an operation must have either `put` or `delete`";
-            Err(Error::new(ErrorCode::BadRequest, detail).hint(BATCH_HINT))
-        }
-    }
-}
-
-/// Returns the value of a put in a batch or a transaction. Exactly one of the fields must be set.
-pub(crate) fn value_of_fields(
-    json: Option<&RawValue>,
-    text: Option<&str>,
-    base64: Option<&str>,
-) -> Result<Value, Error> {
-    match (json, text, base64) {
-        (Some(json), None, None) => Ok(Value::json(Bytes::copy_from_slice(json.get().as_bytes()))),
-        (None, Some(text), None) => Ok(Value::from(text.as_bytes())),
-        (None, None, Some(base64)) => {
-            STANDARD.decode(base64.as_bytes()).map(Value::raw).map_err(|error| {
-                let detail = format!("`base64` is invalid: {error}");
-                Error::new(ErrorCode::BadRequest, detail)
-                    .hint("encode the value as standard Base64 with padding")
-            })
-        }
-        _ => {
-            let detail = "a put must have exactly one of `value`, `text` and `base64`";
             Err(Error::new(ErrorCode::BadRequest, detail).hint(BATCH_HINT))
         }
     }

@@ -1,8 +1,10 @@
-//! The headers `Content-Type` and `Content-Encoding` of a request.
+//! The header `Content-Type` of a request.
 
 use http::HeaderMap;
-use http::header::{CONTENT_ENCODING, CONTENT_TYPE};
+use http::header::CONTENT_TYPE;
 use remex_model::{Error, ErrorCode};
+
+use crate::whole_body::check_whole_body;
 
 /// Determines how the body of a put becomes a value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -21,17 +23,11 @@ pub(crate) enum Media {
 /// Returns the media type of a request.
 ///
 /// # Errors
-/// [`ErrorCode::UnsupportedMediaType`] for bodies that contain more than the value: compressed bodies and forms.
+/// [`ErrorCode::UnsupportedMediaType`] for a form, and the errors of [`check_whole_body`].
 pub(crate) fn of(headers: &HeaderMap) -> Result<Media, Error> {
     let unsupported =
         |detail: &str, hint| Err(Error::new(ErrorCode::UnsupportedMediaType, detail).hint(hint));
-    if let Some(coding) = headers.get(CONTENT_ENCODING)
-        && !coding.as_bytes().eq_ignore_ascii_case(b"identity")
-    {
-        let coding = String::from_utf8_lossy(coding.as_bytes());
-        let detail = format!("the request body has the unsupported encoding `{coding}`");
-        return unsupported(&detail, "send the body without a Content-Encoding");
-    }
+    check_whole_body(headers)?;
     let Some(value) = headers.get(CONTENT_TYPE) else { return Ok(Media::Other) };
     let value = String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase();
     match value.split(';').next().unwrap_or_default().trim() {
@@ -50,6 +46,7 @@ pub(crate) fn of(headers: &HeaderMap) -> Result<Media, Error> {
 #[cfg(test)]
 mod tests {
     use http::HeaderValue;
+    use http::header::CONTENT_ENCODING;
 
     use super::*;
 

@@ -7,6 +7,7 @@
 //! - `routes`: the paths and their handlers.
 //! - `wire`: the types of request and response bodies. Only these types implement `serde` traits.
 //! - `convert`: conversions between wire types and model types.
+//! - `value`: the fields of a value inside of JSON.
 //! - `membership`: members in requests. `exposition`: metrics as text. `snapshot`: the body of a snapshot.
 //! - `lease`: ids and times to live in requests. `lock`: locks and elections.
 //! - `transaction`: request and response of a transaction.
@@ -33,6 +34,7 @@ mod routes;
 mod snapshot;
 mod state;
 mod transaction;
+mod value;
 mod watch;
 mod wire;
 

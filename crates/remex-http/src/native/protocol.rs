@@ -6,9 +6,10 @@ use axum::Router;
 use http::request::Parts;
 use remex_model::Limits;
 use remex_ops::Call;
-use remex_server::{Class, Conventions, Handler, Protocol, RequestBody};
+use remex_server::{Class, Conventions, Handler, Protocol, RequestBody, RewriteError};
 
 use super::state::NativeState;
+use super::watch::Reconnect;
 use super::{path, routes};
 use crate::conventions::NativeConventions;
 use crate::route::Route;
@@ -59,6 +60,10 @@ impl Protocol for Native {
 
     fn conventions(&self) -> &dyn Conventions {
         &NativeConventions
+    }
+
+    fn error_rewrite(&self, head: &Parts) -> Option<Box<dyn RewriteError>> {
+        Some(Box::new(Reconnect::of(head)?))
     }
 
     fn routes(&self) -> Router {

@@ -7,7 +7,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_model::{
     ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
-    MemberView, NodeInfo, NodeStatus, QuorumView, Record, Value,
+    MemberView, NodeInfo, NodeStatus, QuorumView, Record,
 };
 use serde::de::Deserializer;
 use serde::ser::{SerializeMap, Serializer};
@@ -15,49 +15,40 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::lease;
+use super::value::ValueFields;
 use crate::conventions::CheckBody;
 
-/// A key as JSON: a string, or `{"base64": …}` if the key is not text.
+/// A key as JSON, like [`BytesBody`].
 #[derive(Debug)]
 pub(crate) struct KeyBody<'a>(pub(crate) &'a Key);
 
 impl Serialize for KeyBody<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        bytes(self.0.as_bytes(), serializer)
+        BytesBody(self.0.as_bytes()).serialize(serializer)
     }
 }
 
-/// A value as JSON: JSON unchanged, text as a string, other bytes as `{"base64": …}`.
+/// Bytes as JSON: a string, or `{"base64": …}` if they are not text.
 #[derive(Debug)]
-pub(crate) struct ValueBody<'a>(pub(crate) &'a Value);
+pub(crate) struct BytesBody<'a>(pub(crate) &'a [u8]);
 
-impl Serialize for ValueBody<'_> {
+impl Serialize for BytesBody<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        // Checks the JSON again, so that one damaged value does not make the whole response invalid.
-        if self.0.json
-            && let Ok(raw) = serde_json::from_slice::<&RawValue>(&self.0.bytes)
-        {
-            return raw.serialize(serializer);
+        if let Ok(text) = std::str::from_utf8(self.0) {
+            return serializer.serialize_str(text);
         }
-        bytes(&self.0.bytes, serializer)
+        let mut map = serializer.serialize_map(Some(1))?;
+        map.serialize_entry("base64", &STANDARD.encode(self.0))?;
+        map.end()
     }
-}
-
-fn bytes<S: Serializer>(bytes: &[u8], serializer: S) -> Result<S::Ok, S::Error> {
-    if let Ok(text) = std::str::from_utf8(bytes) {
-        return serializer.serialize_str(text);
-    }
-    let mut map = serializer.serialize_map(Some(1))?;
-    map.serialize_entry("base64", &STANDARD.encode(bytes))?;
-    map.end()
 }
 
 /// A key with its value and metadata: an item of a listing, and the response to `?meta` and `?prev`.
 #[derive(Debug, Serialize)]
 pub(crate) struct RecordBody<'a> {
     key: KeyBody<'a>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<ValueBody<'a>>,
+    #[serde(flatten)]
+    value: Option<ValueFields<'a>>,
     revision: u64,
     create_revision: u64,
     version: u64,
@@ -69,7 +60,7 @@ pub(crate) struct RecordBody<'a> {
 
 impl<'a> RecordBody<'a> {
     pub(crate) fn new(key: &'a Key, record: &'a Record) -> Self {
-        Self { value: Some(ValueBody(&record.value)), ..Self::without_value(key, record) }
+        Self { value: Some((&record.value).into()), ..Self::without_value(key, record) }
     }
 
     pub(crate) fn without_value(key: &'a Key, record: &'a Record) -> Self {
@@ -208,12 +199,14 @@ pub(crate) struct BatchPut<'a> {
     /// Any JSON, including `null`. It is stored unchanged.
     #[serde(borrow, default, deserialize_with = "present")]
     pub(crate) value: Option<&'a RawValue>,
-    /// Text. It is stored as text even if it is valid JSON.
+    /// Text. Without `json`, it is stored as text even if it is valid JSON.
     #[serde(borrow)]
     pub(crate) text: Option<Cow<'a, str>>,
     /// Any bytes in base64.
     #[serde(borrow)]
     pub(crate) base64: Option<Cow<'a, str>>,
+    /// Whether the value is stored as JSON.
+    pub(crate) json: Option<bool>,
 }
 
 /// A delete in a batch.

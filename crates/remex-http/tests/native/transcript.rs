@@ -15,7 +15,7 @@
 //!
 //! Blank lines separate the requests. Each script uses a new server and one connection.
 //! - Requests get the headers `Host` and `Content-Length`.
-//! - Responses have no `date`. A request id of the server is shown as `MADE`.
+//! - Responses are shown without `date` and [`USUAL_HEADERS`]. A request id of the server is shown as `MADE`.
 //! - Unprintable bytes are written as `\xNN`.
 //!
 //! `cargo golden -p remex-http` rewrites the responses. Review the diff.
@@ -38,6 +38,10 @@ use crate::client::Response;
 use crate::codes;
 use crate::fake::Fake;
 use crate::server::Server;
+
+/// Every response must have these headers. A script shows them only if they have another value.
+const USUAL_HEADERS: [(&str, &str); 2] =
+    [("x-content-type-options", "nosniff"), ("cache-control", "no-cache")];
 
 #[tokio::test]
 async fn responses_match_scripts() {
@@ -140,7 +144,11 @@ fn escape(bytes: &[u8]) -> String {
 fn render(response: Response, has_id: bool, out: &mut String) {
     let created_id = response.header("request-id").filter(|_| !has_id).map(str::to_owned);
     let mut text = response.status_line.clone();
-    for (name, value) in response.headers.iter().filter(|(name, _)| name != "date") {
+    assert!(USUAL_HEADERS.iter().all(|(name, _)| response.header(name).is_some()), "{response:?}");
+    let is_shown = |(name, value): &&(String, String)| {
+        name != "date" && !USUAL_HEADERS.contains(&(name.as_str(), value.as_str()))
+    };
+    for (name, value) in response.headers.iter().filter(is_shown) {
         write!(text, "\n{name}: {value}").expect("writing to memory");
     }
     if !response.body.is_empty() {

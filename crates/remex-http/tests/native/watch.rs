@@ -16,13 +16,13 @@ use crate::server::Server;
 const NDJSON: (&str, &str) = ("accept", "application/x-ndjson");
 
 /// A response that is read line by line.
-struct Stream {
+pub(crate) struct Stream {
     response: http::Response<Incoming>,
     unread: Vec<u8>,
 }
 
 impl Stream {
-    async fn open(server: &Server, target: &str, headers: &[(&str, &str)]) -> Self {
+    pub(crate) async fn open(server: &Server, target: &str, headers: &[(&str, &str)]) -> Self {
         let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
         let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await.unwrap();
         tokio::spawn(connection);
@@ -39,7 +39,7 @@ impl Stream {
     }
 
     /// Returns the text up to the next occurrence of `end`, without it. `None` at the end of the stream.
-    async fn until(&mut self, end: &str) -> Option<String> {
+    pub(crate) async fn until(&mut self, end: &str) -> Option<String> {
         loop {
             let position = self.unread.windows(end.len()).position(|it| it == end.as_bytes());
             if let Some(position) = position {
@@ -97,9 +97,10 @@ async fn watch_sends_changes_as_server_sent_events() {
     write(&server, vec![delete("app/a")]);
     for event in [
         "event: put\ndata: {\"type\":\"put\",\"key\":\"app/a\",\"value\":{ \"n\": 1.50 },\
+         \"json\":true,\"text\":\"{\\n\\\"n\\\": 1.50\\n}\",\
          \"revision\":4,\"create_revision\":2,\"version\":2,\"time\":\"2027-01-15T08:00:04.000Z\",\
          \"more\":true}",
-        "id: 4\nevent: put\ndata: {\"type\":\"put\",\"key\":\"app/c\",\"value\":3,\
+        "id: 4\nevent: put\ndata: {\"type\":\"put\",\"key\":\"app/c\",\"value\":3,\"json\":true,\
          \"revision\":4,\"create_revision\":4,\"version\":1,\"time\":\"2027-01-15T08:00:04.000Z\"}",
         "id: 5\nevent: delete\ndata: {\"type\":\"delete\",\"key\":\"app/a\",\"revision\":5}",
     ] {
@@ -143,7 +144,7 @@ async fn watch_selects_keys_types_and_previous_records() {
     write(&server, vec![delete("a"), delete("lease/1")]);
     write(&server, vec![delete("y")]);
     let time = "2027-01-15T08:00:02.000Z";
-    let prev = |key| json!({"key": key, "value": 7, "revision": 2, "create_revision": 2, "version": 1, "time": time});
+    let prev = |key| json!({"key": key, "value": 7, "json": true, "revision": 2, "create_revision": 2, "version": 1, "time": time});
     for expected in [
         json!({"type": "delete", "key": "a", "revision": 4, "prev": prev("a"), "more": true}),
         json!({"type": "expire", "key": "lease/1", "revision": 4, "prev": prev("lease/1")}),

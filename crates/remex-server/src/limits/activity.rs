@@ -41,6 +41,8 @@ pub(crate) struct Activity {
     is_active: AtomicBool,
     /// Whether the socket accepted no bytes at the last write, because the client does not read.
     is_blocked: AtomicBool,
+    /// Whether the client has closed its sending side while a request was in progress.
+    has_input_ended: AtomicBool,
     /// Number of request bodies whose next bytes have not arrived yet.
     waiting_bodies: AtomicUsize,
     /// Number of unsent responses with reserved memory, and since when the number is above 0.
@@ -65,6 +67,7 @@ impl Activity {
             memory,
             is_active: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
+            has_input_ended: AtomicBool::new(false),
             waiting_bodies: AtomicUsize::new(0),
             unsent: Mutex::new((0, Instant::now())),
             requests: AtomicUsize::new(0),
@@ -106,6 +109,14 @@ impl Activity {
         let is_in_progress =
             self.requests.load(Ordering::Relaxed) > 0 || self.memory.reserved() > 0;
         is_in_progress && !self.has_stream()
+    }
+
+    pub(crate) fn record_end_of_input(&self) {
+        self.has_input_ended.store(true, Ordering::Release);
+    }
+
+    pub(crate) fn has_input_ended(&self) -> bool {
+        self.has_input_ended.load(Ordering::Acquire)
     }
 
     /// Returns when the last request stops if its client has disconnected. `None` if the request never stops.

@@ -16,7 +16,6 @@ use axum::response::Response;
 use bytes::Bytes;
 use http::request::Parts;
 use http_body::{Frame, SizeHint};
-use hyper::body::Incoming;
 use remex_model::{Error, ErrorCode, Metric};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{timeout, timeout_at};
@@ -221,58 +220,6 @@ impl Drop for Reservation {
         if self.has_response {
             self.connection.end_response();
         }
-    }
-}
-
-/// The body of a request.
-#[derive(Debug)]
-pub struct RequestBody {
-    body: Incoming,
-    /// Records whether the server waits for the client to send more. `None` if the body has no reserved memory.
-    connection: Option<Arc<Activity>>,
-    is_waiting: bool,
-}
-
-impl RequestBody {
-    pub(crate) fn new(body: Incoming, connection: Option<&Arc<Activity>>) -> Self {
-        Self { body, connection: connection.cloned(), is_waiting: false }
-    }
-
-    fn set_waiting(&mut self, is_waiting: bool) {
-        if let Some(connection) = &self.connection
-            && is_waiting != self.is_waiting
-        {
-            connection.set_body_waiting(is_waiting);
-        }
-        self.is_waiting = is_waiting;
-    }
-}
-
-impl HttpBody for RequestBody {
-    type Data = Bytes;
-    type Error = hyper::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        context: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, hyper::Error>>> {
-        let frame = Pin::new(&mut self.body).poll_frame(context);
-        self.set_waiting(frame.is_pending());
-        frame
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
-    }
-}
-
-impl Drop for RequestBody {
-    fn drop(&mut self) {
-        self.set_waiting(false);
     }
 }
 

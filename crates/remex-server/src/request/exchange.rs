@@ -13,7 +13,7 @@ use remex_ops::{Call, WriteCheck};
 use super::access::{check_access, check_browser_host};
 use super::credentials::Client;
 use crate::log_target::RESPONSE;
-use crate::protocol::{Conventions, Protocol};
+use crate::protocol::{Conventions, Protocol, RewriteError};
 use crate::request_id::{REQUEST_ID, RequestId};
 use crate::server::{Server, has_users};
 use crate::traffic::Arrival;
@@ -24,6 +24,7 @@ pub(crate) struct Exchange {
     arrival: Arrival,
     request_id: RequestId,
     is_head: bool,
+    error_rewrite: Option<Box<dyn RewriteError>>,
 }
 
 /// A request that has passed the checks of its head.
@@ -53,9 +54,15 @@ impl WriteCheck for GetWrites {
 }
 
 impl Exchange {
-    pub(crate) fn new(server: &Server, arrival: Arrival, head: &Parts) -> Self {
+    pub(crate) fn new(
+        server: &Server,
+        protocol: &dyn Protocol,
+        arrival: Arrival,
+        head: &Parts,
+    ) -> Self {
         let request_id = server.request_ids.of(&head.headers);
-        Self { arrival, request_id, is_head: head.method == Method::HEAD }
+        let error_rewrite = protocol.error_rewrite(head);
+        Self { arrival, request_id, is_head: head.method == Method::HEAD, error_rewrite }
     }
 
     /// Checks the head of the request, and creates its call.
@@ -93,10 +100,15 @@ impl Exchange {
         conventions: &dyn Conventions,
         mut response: Response,
     ) -> Response {
-        let Self { arrival, request_id, is_head } = self;
+        let Self { arrival, request_id, is_head, error_rewrite } = self;
         let id = request_id.as_str();
-        if let Some(error) = conventions.finish(&mut response, id, server.node_name()) {
+        let error = conventions.finish(&mut response, id, server.node_name());
+        server.traffic.count(arrival, response.status());
+        if let Some(error) = error {
             log_error(&error, id);
+            if let Some(error_rewrite) = error_rewrite {
+                error_rewrite.rewrite(&error, &mut response);
+            }
         }
         let headers = response.headers_mut();
         headers.insert(REQUEST_ID, request_id.into_header());
@@ -104,7 +116,6 @@ impl Exchange {
         if is_head {
             remove_body(&mut response);
         }
-        server.traffic.count(arrival, response.status());
         response
     }
 }

@@ -3,9 +3,11 @@
 //! - `exchange`: runs the checks, creates the call, and completes the response.
 //! - `access`: rejects requests of foreign web pages.
 //! - `credentials`: finds the caller.
+//! - `incoming`: the body of a request, which fails if it is truncated.
 //! - `body`: reads a request body with a size limit and a deadline.
 
 pub(crate) mod access;
 pub(crate) mod body;
 pub(crate) mod credentials;
 pub(crate) mod exchange;
+pub(crate) mod incoming;

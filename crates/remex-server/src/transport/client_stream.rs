@@ -45,12 +45,13 @@ impl ClientStream {
     }
 
     /// Waits for more bytes. Hides the end of the input from the HTTP library, which would drop the response: a client
-    /// may close its sending side after the request.
+    /// may close its sending side after the request. If the body of the request is incomplete, the handler gets an error.
     fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         if ready!(self.stream.inner_mut().poll_has_input(context))? {
             return Poll::Ready(Ok(()));
         }
         self.hides_end = true;
+        self.activity.record_end_of_input();
         let Some(stop_time) = self.activity.stop_time() else { return Poll::Pending };
         if stop_time <= Instant::now() {
             return Poll::Ready(Ok(()));

@@ -6,7 +6,7 @@ use remex_testkit::cluster::{Cluster, Plan};
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, raw, read, set, sorted, value};
-use crate::dialects::{binary, cluster, eventually, send};
+use crate::dialects::{binary, cluster, eventually, send, send_with};
 
 #[test]
 fn t17_follower_redirects_writes_with_path_and_query() {
@@ -32,6 +32,16 @@ fn t17_follower_redirects_writes_with_path_and_query() {
     assert_eq!(value(leader, "a"), 1);
     // A follower rejects an invalid body without a redirect.
     assert_eq!(send(others[0], "POST", "/tailfeather/key-val/batch", "[{").status, 400);
+
+    // The leader may refuse a browser that arrives under another host name, so the follower forwards the write.
+    let browser = ("User-Agent", "Mozilla/5.0");
+    for (site, status) in [(None, 202), (Some("none"), 202), (Some("cross-site"), 403)] {
+        let headers: Vec<_> =
+            site.map(|it| ("Sec-Fetch-Site", it)).into_iter().chain([browser]).collect();
+        let target = format!("/tailfeather/key-val/set?key=browser&val={status}");
+        assert_eq!(send_with(others[0], "GET", &target, &headers, "").status, status, "{site:?}");
+        assert_eq!(value(leader, "browser"), 202);
+    }
 }
 
 /// All nodes advertise the URL of one load balancer, so a follower cannot redirect to the leader.

@@ -7,7 +7,8 @@ use remex_ops::lock::{Lease, LockKey, LockName, Queue, Request};
 use serde::{Deserialize, Serialize};
 
 use crate::native::lease;
-use crate::native::wire::{KeyBody, ValueBody};
+use crate::native::value::ValueFields;
+use crate::native::wire::KeyBody;
 
 pub(crate) const HINT: &str = r#"the body is {"ttl":"30s","wait":"10s"}; all fields are optional"#;
 
@@ -73,8 +74,8 @@ pub(crate) struct LockKeyBody<'a> {
     key: KeyBody<'a>,
     lease: String,
     revision: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<ValueBody<'a>>,
+    #[serde(flatten)]
+    value: Option<ValueFields<'a>>,
 }
 
 impl<'a> LockKeyBody<'a> {
@@ -83,7 +84,7 @@ impl<'a> LockKeyBody<'a> {
             key: KeyBody(&key.key),
             lease: lease::text(key.lease),
             revision: key.revision.get(),
-            value: value.map(ValueBody),
+            value: value.map(ValueFields::from),
         }
     }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
+use http::HeaderName;
 use http::request::Parts;
-use http::{HeaderName, HeaderValue};
 use remex_model::audit::{AuditPage, AuditRecord};
 use remex_model::{Admin, ClusterId, Error, Key};
 use remex_ops::Call;
@@ -15,8 +15,9 @@ use serde::Serialize;
 use crate::native::query::Query;
 use crate::native::response::HandlerResult;
 use crate::native::state::Shared;
-use crate::native::watch::{BodyWriter, written_body};
-use crate::native::wire::{KeyBody, ValueBody};
+use crate::native::value::ValueFields;
+use crate::native::watch::{BodyWriter, Format, written_body};
+use crate::native::wire::KeyBody;
 
 /// Header with the sequence number of the newest record.
 const NEWEST: HeaderName = HeaderName::from_static("remex-audit-sequence");
@@ -38,8 +39,8 @@ struct Line<'a> {
     detail: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     key: Option<KeyBody<'a>>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    value: Option<ValueBody<'a>>,
+    #[serde(flatten)]
+    value: Option<ValueFields<'a>>,
 }
 
 /// Returns audit records as JSON lines, in the format of `/v1/audit`.
@@ -63,7 +64,7 @@ fn encode_line(cluster: Option<ClusterId>, sequence: u64, record: &AuditRecord) 
         revision: record.revision.get(),
         detail: record.detail.as_deref(),
         key: key.as_ref().map(KeyBody),
-        value: record.value.as_ref().map(ValueBody),
+        value: record.value.as_ref().map(ValueFields::from),
     };
     let mut line = serde_json::to_vec(&line).expect("all names of fields are text");
     // Line breaks in a JSON value would let its writer forge a record.
@@ -96,10 +97,7 @@ pub(crate) async fn stream(
         }))
     };
     let mut response = Response::new(body);
-    super::watch::add_stream_headers(
-        &mut response,
-        HeaderValue::from_static("application/x-ndjson"),
-    );
+    Format::Ndjson.add_headers(response.headers_mut());
     response.headers_mut().insert(NEWEST, newest.into());
     Ok(response)
 }

@@ -84,14 +84,14 @@ fn put(
 ) -> Result<Handler, Error> {
     let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
     let key = path::key(parts.uri.path())?;
-    let media = media::of(&parts.headers)?;
+    let media = media::of(&parts.headers);
     let mut parsed = KeyWrite::parse(parts, &query, key);
     Ok(boxed(async move {
         let bytes_max = call.service().limits().value_bytes_max;
         let too_large = |length| Limits::value_too_large(length, bytes_max);
         let body = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
-        let value = convert::value(media, body)?;
         // An error before the end of the body would close the connection.
+        let value = convert::value(media?, body)?;
         let request = parsed.as_mut().map_err(|error| error.clone())?;
         let lease = request.lease.unwrap_or_default();
         request.writes.push(Write::Put { key: request.key.clone(), value, lease });

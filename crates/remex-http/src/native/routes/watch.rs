@@ -3,9 +3,8 @@
 use axum::Extension;
 use axum::extract::State;
 use axum::response::Response;
-use http::header::{CACHE_CONTROL, CONTENT_TYPE};
+use http::StatusCode;
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, StatusCode};
 use remex_model::{Error, ErrorCode, Watch};
 use remex_ops::Call;
 
@@ -13,9 +12,6 @@ use crate::conventions::final_error;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
 use crate::native::watch::{Format, WatchRequest, event_stream};
-
-/// Header that turns off the buffer of nginx, which would delay events.
-const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 pub(crate) async fn watch(
     State(shared): Shared,
@@ -33,7 +29,7 @@ pub(crate) async fn watch(
     let events = event_stream(&shared.server, &shared.watches, &call, request, watcher);
     let mut response = Response::new(stream.body(events));
     response::add_revision(&mut response, position);
-    add_stream_headers(&mut response, format.media_type());
+    format.add_headers(response.headers_mut());
     Ok(response)
 }
 
@@ -42,13 +38,6 @@ pub(crate) async fn watch(
 fn compacted(format: Format, error: Error) -> Response {
     let mut response = Response::new(format.end(&error, None).into());
     *response.status_mut() = StatusCode::GONE;
-    add_stream_headers(&mut response, format.media_type());
+    format.add_headers(response.headers_mut());
     final_error(response, error)
-}
-
-pub(super) fn add_stream_headers(response: &mut Response, media_type: HeaderValue) {
-    let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, media_type);
-    headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    headers.insert(ACCEL_BUFFERING, HeaderValue::from_static("no"));
 }

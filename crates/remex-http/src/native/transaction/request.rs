@@ -12,7 +12,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use super::wire::{ConditionBody, DeleteBody, GetBody, OperationBody, PutBody, TransactionBody};
-use crate::native::convert::value_of_fields;
+use crate::native::value;
 use crate::parse::key_text;
 
 const TRANSACTION_HINT: &str = r#"a transaction is {"if":[{"key":"a","revision":5}],"then":[{"put":{"key":"a","value":1}}],"else":[{"get":{"key":"a"}}]}"#;
@@ -134,7 +134,7 @@ fn put(json: &RawValue) -> Result<Write, Error> {
     let body: PutBody<'_> = object(json, TRANSACTION_HINT)?;
     Ok(Write::Put {
         key: key_text(body.key.as_bytes()).map(Key::from)?,
-        value: value_of_fields(body.value, body.text.as_deref(), body.base64.as_deref())?,
+        value: value::of_put(body.value, body.text.as_deref(), body.base64.as_deref(), body.json)?,
         lease: body.lease.as_deref().map_or(Ok(0), lease)?,
     })
 }
@@ -236,7 +236,7 @@ fn fields(body: &ConditionBody<'_>, relation: Relation) -> Result<Vec<Field>, Er
     }
     for (text, base64) in [(body.text.as_deref(), None), (None, body.base64.as_deref())] {
         if text.is_some() || base64.is_some() {
-            fields.push(Field::Value(value_of_fields(None, text, base64)?.bytes));
+            fields.push(Field::Value(value::of_put(None, text, base64, None)?.bytes));
         }
     }
     match (&body.path, body.to) {

@@ -86,6 +86,7 @@ pub(super) struct PutBody<'a> {
     pub(super) text: Option<Cow<'a, str>>,
     #[serde(borrow)]
     pub(super) base64: Option<Cow<'a, str>>,
+    pub(super) json: Option<bool>,
     #[serde(borrow)]
     pub(super) lease: Option<Cow<'a, str>>,
 }

@@ -1,11 +1,14 @@
 //! The events of a watch, as server-sent events or as NDJSON. The JSON object is the same in both formats.
 
-use http::header::ACCEPT;
-use http::{HeaderMap, HeaderValue};
+use http::header::{ACCEPT, CACHE_CONTROL, CONTENT_TYPE};
+use http::{HeaderMap, HeaderName, HeaderValue};
 use remex_model::{Change, Error, ErrorCode, Item, Record, Revision};
 use serde::Serialize;
 
 use crate::native::wire::{KeyBody, RecordBody};
+
+/// Header that turns off the buffer of nginx, which would delay events.
+const ACCEL_BUFFERING: HeaderName = HeaderName::from_static("x-accel-buffering");
 
 /// The format of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -93,20 +96,28 @@ struct StreamBody<'a> {
 }
 
 impl Format {
-    /// Returns the format that the client accepts. The default is server-sent events.
-    pub(super) fn of(headers: &HeaderMap) -> Self {
-        let accepts = |name| {
+    /// Returns the format that the header `Accept` names.
+    pub(super) fn accepted(headers: &HeaderMap) -> Option<Self> {
+        [Self::Ndjson, Self::ServerSentEvents].into_iter().find(|format| {
             let values = headers.get_all(ACCEPT).into_iter();
-            values.filter_map(|value| value.to_str().ok()).any(|value| value.contains(name))
-        };
-        if accepts("application/x-ndjson") { Self::Ndjson } else { Self::ServerSentEvents }
+            values
+                .filter_map(|value| value.to_str().ok())
+                .any(|it| it.contains(format.media_type()))
+        })
     }
 
-    pub(crate) fn media_type(self) -> HeaderValue {
-        HeaderValue::from_static(match self {
+    fn media_type(self) -> &'static str {
+        match self {
             Self::ServerSentEvents => "text/event-stream",
             Self::Ndjson => "application/x-ndjson",
-        })
+        }
+    }
+
+    /// Adds the headers of a stream in this format.
+    pub(crate) fn add_headers(self, headers: &mut HeaderMap) {
+        headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.media_type()));
+        headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache, no-store"));
+        headers.insert(ACCEL_BUFFERING, HeaderValue::from_static("no"));
     }
 
     /// Appends the event for a change. `is_last` must be set for the last event of its revision.
@@ -180,7 +191,7 @@ impl Format {
         let start = out.len();
         serde_json::to_writer(&mut *out, body)
             .expect("a structure of texts, numbers and checked JSON is valid JSON");
-        // Stored JSON can have line breaks between its tokens. Inside of strings, JSON escapes them.
+        // Stored JSON can have line breaks between its tokens. The field `text` keeps them, escaped.
         for byte in &mut out[start..] {
             if matches!(byte, b'\n' | b'\r') {
                 *byte = b' ';

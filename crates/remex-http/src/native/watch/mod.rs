@@ -5,6 +5,7 @@
 //! - `stream`: reads the changes of the node and sends their events.
 //! - `encoded_events`: encoded events that several watches send.
 //! - `pacing`: limits how often all watches write to their connections.
+//! - `reconnect`: lets a browser retry after a temporary failure.
 //! - `written_body`: a response body that an asynchronous function writes.
 //!
 //! Invariants:
@@ -18,11 +19,13 @@
 mod encoded_events;
 mod events;
 mod pacing;
+mod reconnect;
 mod request;
 mod stream;
 mod written_body;
 
 pub(crate) use events::Format;
+pub(crate) use reconnect::Reconnect;
 pub(crate) use request::WatchRequest;
 pub(crate) use stream::{Watches, draining, event_stream};
 pub(crate) use written_body::{BodyWriter, written_body};

@@ -61,7 +61,7 @@ impl WatchRequest {
         }
         let heartbeat = query.duration("heartbeat", HEARTBEAT_LIMITS)?.unwrap_or(HEARTBEAT_DEFAULT);
         let selection = Selection {
-            format: Format::of(&parts.headers),
+            format: Format::accepted(&parts.headers).unwrap_or(Format::ServerSentEvents),
             ranges: ranges(&query)?,
             types: types(&query)?,
             has_previous: query.flag("prev")?,
@@ -71,7 +71,7 @@ impl WatchRequest {
 }
 
 /// Returns the revision after which a client continues its watch.
-fn last_event_id(headers: &HeaderMap) -> Result<Option<Revision>, Error> {
+pub(super) fn last_event_id(headers: &HeaderMap) -> Result<Option<Revision>, Error> {
     let Some(id) = headers.get(LAST_EVENT_ID) else { return Ok(None) };
     let revision = id.to_str().ok().and_then(|text| text.parse().ok()).map(Revision);
     revision.filter(|revision| *revision < Revision(u64::MAX)).map(Some).ok_or_else(|| {

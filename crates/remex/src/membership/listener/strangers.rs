@@ -50,6 +50,9 @@ async fn try_open(
     context: &ListenerContext,
 ) -> io::Result<Option<(Opened, Option<Verified>)>> {
     socket.set_nodelay(true)?;
+    if let Err(error) = remex_tls::set_keepalive(&socket) {
+        tracing::debug!(target: LOG_TARGET, reason = %error, "cannot turn on TCP keepalive");
+    }
     let (service, mut buffer) = (&context.membership_service, BytesMut::new());
     let payload = match frame::read(&mut socket, &mut buffer, HANDSHAKE_BYTES_MAX).await {
         Err(error) if frame::is_http_request(&buffer) => {

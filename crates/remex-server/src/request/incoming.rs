@@ -1,0 +1,83 @@
+//! [`RequestBody`]: the body of a request as it arrives. It ends with an error unless the client has sent all of it.
+
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll};
+
+use bytes::Bytes;
+use http::Version;
+use http::request::Parts;
+use http_body::{Body, Frame, SizeHint};
+use hyper::body::Incoming;
+
+use crate::limits::activity::Activity;
+
+/// The body of a request.
+#[derive(Debug)]
+pub struct RequestBody {
+    body: Incoming,
+    connection: Arc<Activity>,
+    is_http2: bool,
+    /// Whether the connection must record that the server waits for the client to send more.
+    has_reserved_memory: bool,
+    is_waiting: bool,
+}
+
+impl RequestBody {
+    pub(crate) fn new(body: Incoming, head: &Parts, connection: &Arc<Activity>) -> Self {
+        let (connection, is_http2) = (Arc::clone(connection), head.version == Version::HTTP_2);
+        Self { body, connection, is_http2, has_reserved_memory: false, is_waiting: false }
+    }
+
+    pub(crate) fn with_reserved_memory(mut self) -> Self {
+        self.has_reserved_memory = true;
+        self
+    }
+
+    fn set_waiting(&mut self, is_waiting: bool) {
+        if self.has_reserved_memory && is_waiting != self.is_waiting {
+            self.connection.set_body_waiting(is_waiting);
+        }
+        self.is_waiting = is_waiting;
+    }
+}
+
+impl Body for RequestBody {
+    type Data = Bytes;
+    type Error = axum::Error;
+
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        // The HTTP library passes on all bytes before it reads again. So after the end of the input, no more follow.
+        let has_input_ended = self.connection.has_input_ended();
+        let frame = Pin::new(&mut self.body).poll_frame(context).map_err(axum::Error::new);
+        let is_truncated = match &frame {
+            Poll::Pending => has_input_ended,
+            // The HTTP library reports a stream that the client has reset with `NO_ERROR` as complete.
+            Poll::Ready(None) => self.is_http2 && !self.body.is_end_stream(),
+            Poll::Ready(Some(_)) => false,
+        };
+        self.set_waiting(frame.is_pending() && !is_truncated);
+        if is_truncated {
+            let error = axum::Error::new("the client has stopped sending before its end");
+            return Poll::Ready(Some(Err(error)));
+        }
+        frame
+    }
+
+    fn is_end_stream(&self) -> bool {
+        self.body.is_end_stream()
+    }
+
+    fn size_hint(&self) -> SizeHint {
+        self.body.size_hint()
+    }
+}
+
+impl Drop for RequestBody {
+    fn drop(&mut self) {
+        self.set_waiting(false);
+    }
+}

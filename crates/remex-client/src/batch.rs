@@ -3,14 +3,16 @@
 use http::Method;
 use serde::Deserialize;
 use serde_json::json;
+use serde_json::value::RawValue;
 
-use crate::{Call, Client, Error};
+use crate::transaction::raw;
+use crate::{Call, Client, Error, ExactValue};
 
 /// Puts and deletes that are applied together or not at all.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct Batch {
-    operations: Vec<serde_json::Value>,
+    operations: Vec<Box<RawValue>>,
     idempotency_key: Option<String>,
 }
 
@@ -32,20 +34,26 @@ impl Batch {
 
     /// Adds a put of text. The text is stored as text even if it is valid JSON.
     pub fn put_text(mut self, key: &str, text: &str) -> Self {
-        self.operations.push(json!({ "put": { "key": key, "text": text } }));
+        self.operations.push(raw(&json!({ "put": { "key": key, "text": text } })));
         self
     }
 
     /// Adds a put of a JSON value. Text becomes a JSON string. [`crate::Put`] keeps the digits of numbers and
     /// the order of object keys exactly.
     pub fn put(mut self, key: &str, value: impl Into<serde_json::Value>) -> Self {
-        self.operations.push(json!({ "put": { "key": key, "value": value.into() } }));
+        self.operations.push(raw(&json!({ "put": { "key": key, "value": value.into() } })));
+        self
+    }
+
+    /// Adds a put that stores exactly this value.
+    pub fn put_exact(mut self, key: &str, value: &ExactValue) -> Self {
+        self.operations.push(value.put(key));
         self
     }
 
     /// Adds a delete.
     pub fn delete(mut self, key: &str) -> Self {
-        self.operations.push(json!({ "delete": { "key": key } }));
+        self.operations.push(raw(&json!({ "delete": { "key": key } })));
         self
     }
 
@@ -59,7 +67,7 @@ impl Batch {
     pub fn call(&self) -> Call {
         Call::data_write(Method::POST, "/v1/batch", self.idempotency_key.as_deref())
             .header("content-type", "application/json")
-            .body(serde_json::Value::from(self.operations.clone()).to_string())
+            .body(raw(&self.operations).get().to_owned())
     }
 }
 

@@ -13,7 +13,8 @@ use serde_json::value::RawValue;
 use tokio::sync::watch;
 use tokio::task::{AbortHandle, spawn_blocking};
 
-use crate::{Client, Error, Watch, WatchEvent, retry, typed};
+use crate::exact::Storage;
+use crate::{Client, Error, ExactValue, Watch, WatchEvent, retry, typed};
 
 /// Version of the format of the file.
 const VERSION: u32 = 1;
@@ -42,6 +43,9 @@ struct Content {
     prefix: String,
     revision: Option<u64>,
     values: BTreeMap<String, Box<RawValue>>,
+    /// How each of the values is stored. The files of earlier releases do not have this field.
+    #[serde(default)]
+    storage: BTreeMap<String, Storage>,
 }
 
 impl Client {
@@ -56,6 +60,7 @@ impl Client {
             prefix: prefix.clone(),
             revision: None,
             values: BTreeMap::new(),
+            storage: BTreeMap::new(),
         };
         let (content, problem) = match access(&file, move |file| load(file, &prefix)).await {
             Ok(content) => (content.unwrap_or(empty), None),
@@ -108,6 +113,13 @@ impl CachedValues {
     /// [`Code::INVALID_JSON`](crate::Code::INVALID_JSON) if the value does not match the type.
     pub fn get<T: DeserializeOwned>(&self, key: &str) -> Result<Option<T>, Error> {
         typed::parse(self.content.values.get(key).map(AsRef::as_ref))
+    }
+
+    /// Returns the value of a key as it is stored.
+    #[must_use]
+    pub fn exact_value(&self, key: &str) -> Option<ExactValue> {
+        let Content { values, storage, .. } = &*self.content;
+        Some(storage.get(key).unwrap_or(&Storage::default()).exact(values.get(key)?))
     }
 
     /// Returns the keys in order.
@@ -181,13 +193,18 @@ impl Content {
     fn apply(&mut self, event: WatchEvent) {
         if event.is_initial {
             self.values.clear();
+            self.storage.clear();
         }
         self.revision = Some(event.revision);
         for change in event.changes {
-            match change.value {
-                Some(value) => self.values.insert(change.key.to_string(), value),
-                None => self.values.remove(&change.key.to_string()),
-            };
+            let (key, storage) = (change.key.to_string(), Storage::of(&change));
+            if let Some(value) = change.value {
+                self.storage.insert(key.clone(), storage);
+                self.values.insert(key, value);
+            } else {
+                self.storage.remove(&key);
+                self.values.remove(&key);
+            }
         }
     }
 }
@@ -237,8 +254,8 @@ mod tests {
     #[test]
     fn save_syncs_the_new_file() {
         if let Some(file) = env::var_os("CACHE_FILE") {
-            let (prefix, values) = (String::new(), BTreeMap::new());
-            let content = Content { version: VERSION, prefix, revision: None, values };
+            let (prefix, values, storage) = (String::new(), BTreeMap::new(), BTreeMap::new());
+            let content = Content { version: VERSION, prefix, revision: None, values, storage };
             return save(Path::new(&file), &content).unwrap();
         }
         let shim = Shim::build();

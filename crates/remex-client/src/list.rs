@@ -79,7 +79,7 @@ pub struct Item {
     /// The key.
     pub key: Key,
     /// The value as JSON. Text is a JSON string, other bytes are `{"base64": …}`. `None` with
-    /// [`List::keys_only`].
+    /// [`List::keys_only`]. [`Client::list_exact`] also returns the stored bytes.
     #[serde(default, deserialize_with = "present")]
     pub value: Option<Box<RawValue>>,
     /// Revision of the last write to the key.

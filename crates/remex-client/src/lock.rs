@@ -5,9 +5,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde::{Deserialize, Deserializer};
+use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep};
 
-use crate::{Call, Client, Code, Error, KeptLease, KeyLease, Outcome, Put};
+use crate::list::present;
+use crate::{Call, Client, Code, Error, ExactValue, KeptLease, KeyLease, Outcome, Put};
 
 /// Maximum time for which one request waits. Then the client repeats the request, on another node if necessary.
 const POLL_MAX: Duration = Duration::from_secs(10);
@@ -44,7 +46,7 @@ pub struct LockState {
 }
 
 /// The key of a client that holds a lock or waits for it.
-#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LockKey {
     /// The key. It exists as long as the client holds the lock or waits for it.
     pub key: String,
@@ -53,16 +55,30 @@ pub struct LockKey {
     /// Revision at which the key was created. For the holder, this is the fencing revision.
     pub revision: u64,
     /// The value of the holder: see [`Lock::value`]. Empty for waiting clients.
-    #[serde(default, deserialize_with = "text")]
     pub value: String,
 }
 
-/// Deserializes a string as its text, and other JSON as compact JSON.
-fn text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<String, D::Error> {
-    Ok(match serde_json::Value::deserialize(deserializer)? {
-        serde_json::Value::String(text) => text,
-        other => other.to_string(),
-    })
+#[derive(Deserialize)]
+struct LockKeyBody {
+    key: String,
+    lease: String,
+    revision: u64,
+    #[serde(default, deserialize_with = "present")]
+    value: Option<Box<RawValue>>,
+    json: Option<bool>,
+    text: Option<String>,
+}
+
+impl<'de> Deserialize<'de> for LockKey {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let LockKeyBody { key, lease, revision, value, json, text } =
+            LockKeyBody::deserialize(deserializer)?;
+        let value = value.map_or_else(String::new, |value| {
+            let exact = ExactValue::of_fields(&value, json, text.as_deref());
+            std::str::from_utf8(exact.bytes()).unwrap_or(value.get()).to_owned()
+        });
+        Ok(Self { key, lease, revision, value })
+    }
 }
 
 /// The reason why a client has lost a lock.

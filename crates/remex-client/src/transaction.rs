@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 
-use crate::{Call, Client, Error, Item, Response};
+use crate::{Call, Client, Error, ExactValue, Item, Response};
 
 /// Operations of a [`Transaction`], in the order of their execution. A read sees the writes before it. Each key
 /// can be written only once.
@@ -43,6 +43,13 @@ impl Operations {
     /// Adds a put of text. The text is stored as text even if it is valid JSON.
     pub fn put_text(self, key: &str, text: &str) -> Self {
         self.add("put", &json!({ "key": key, "text": text }), true)
+    }
+
+    /// Adds a put that stores exactly this value.
+    pub fn put_exact(mut self, key: &str, value: &ExactValue) -> Self {
+        self.operations.push(value.put(key));
+        self.has_writes = true;
+        self
     }
 
     /// Adds a put of a JSON value, and attaches the key to a lease.
@@ -92,7 +99,7 @@ impl Operations {
     }
 }
 
-fn raw(value: &impl Serialize) -> Box<RawValue> {
+pub(crate) fn raw(value: &impl Serialize) -> Box<RawValue> {
     to_raw_value(value).expect("texts, numbers and JSON become JSON")
 }
 

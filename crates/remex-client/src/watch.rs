@@ -4,8 +4,6 @@ use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use bytes::{Bytes, BytesMut};
 use futures_util::stream::{Stream, unfold};
 use http_body_util::BodyExt;
@@ -136,21 +134,10 @@ pub struct Change {
 }
 
 impl Change {
-    /// Returns the new value. Text has no quotes, and other JSON is unchanged. Empty if the key was deleted.
+    /// Returns the bytes of [`Change::exact_value`]. Empty if the key was deleted.
     #[must_use]
     pub fn value_bytes(&self) -> Bytes {
-        #[derive(Deserialize)]
-        #[serde(deny_unknown_fields)]
-        struct Encoded {
-            base64: String,
-        }
-        let json = self.value.as_ref().map_or("", |value| value.get());
-        if let Ok(text) = serde_json::from_str::<String>(json) {
-            return text.into();
-        }
-        let encoded = serde_json::from_str::<Encoded>(json).ok();
-        let decoded = encoded.and_then(|encoded| STANDARD.decode(encoded.base64).ok());
-        decoded.map_or_else(|| Bytes::copy_from_slice(json.as_bytes()), Bytes::from)
+        self.exact_value().map(|value| value.bytes().clone()).unwrap_or_default()
     }
 }
 

@@ -43,7 +43,7 @@ run-local-cluster: ## Run three nodes on this machine, with their data in local-
 	@$(if $(USE_TMUX),test -t 1 || $(REMEX) health --wait -e $(LOCAL_URLS))
 
 stop-local-cluster: ## Stop the nodes that run in tmux
-	-@nodes=$$(tmux list-panes -s -t remex-dev-node -F '#{pane_pid}') && \
+	@nodes=$$(tmux list-panes -s -t remex-dev-node -F '#{pane_pid}' 2> /dev/null) || exit 0; \
 		tmux kill-session -t remex-dev-node && \
 		for node in $$nodes; do while kill -0 $$node 2> /dev/null; do sleep 0.1; done; done
 
@@ -62,7 +62,12 @@ k8s-deploy: ## Run three nodes on Kubernetes
 k8s-undeploy: ## Remove the nodes from Kubernetes; their volumes stay
 	kubectl --namespace $(NAMESPACE) delete -k deploy/raft-k8s
 
-clean: ## Stop the nodes in tmux; delete the build and local-cluster
-	@-tmux kill-session -t remex-dev-node 2> /dev/null
+# A running node holds the lock of the file `lock`, which names its process.
+clean: stop-local-cluster ## Stop the nodes in tmux; delete the build and local-cluster
+	@command -v flock > /dev/null || exit 0; \
+		for lock in $$(find $(CLUSTER_DIR) -name lock -type f 2> /dev/null); do \
+			flock -w 15 $$lock true && continue; \
+			echo "error: a node ($$(cat $$lock)) still uses $(CLUSTER_DIR); stop it with Ctrl-C" >&2; exit 1; \
+		done
 	cargo clean
 	rm -rf $(CLUSTER_DIR)

@@ -29,7 +29,7 @@ mod terminal;
 
 use std::process::ExitCode;
 
-use crate::terminal::output;
+use crate::terminal::output::{self, Label};
 
 /// The allocator of the binary. The libraries leave this choice to the program that embeds them.
 #[global_allocator]
@@ -43,8 +43,7 @@ fn main() -> ExitCode {
     let color = cli.globals.color;
     let Err(failure) = commands::run(cli) else { return ExitCode::SUCCESS };
     if !failure.message.is_empty() {
-        let error = output::colored("error:", output::RED, color);
-        output::note(&format!("{error} {}", failure.message));
+        Label::new("error:", Label::RED, color).note(&failure.message);
         if let Some(hint) = &failure.hint {
             output::note(&format!("hint: {hint}"));
         }

@@ -149,7 +149,7 @@ impl<'a> Session<'a> {
         if self.globals.verbose {
             let endpoint = self.client.endpoints().next().map(ToString::to_string);
             let token = self.token().map_or("", |_| r#" -H "Authorization: Bearer $REMEX_TOKEN""#);
-            output::note_verbatim(
+            output::note_command(
                 &(call.curl(&endpoint.unwrap_or_default())
                     + token
                     + &self.globals.tls.as_arguments()),

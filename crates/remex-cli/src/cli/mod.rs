@@ -31,7 +31,7 @@ pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, Exi
             Exit::Usage.into()
         }
         _ => {
-            mistake::lines(&error, &args).iter().for_each(|line| output::note(line));
+            mistake::lines(&error, &args).iter().for_each(|line| output::note_line(line));
             Exit::Usage.into()
         }
     })

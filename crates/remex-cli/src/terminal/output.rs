@@ -1,6 +1,10 @@
 //! Output formats, and writing to standard output and standard error.
+//!
+//! No function here lets a text control the terminal. But line breaks stay, so a caller that puts foreign text into a
+//! line must escape it with [`on_a_line`].
 
 use std::io::{self, IsTerminal, Write};
+use std::sync::LazyLock;
 
 use clap::{ColorChoice, ValueEnum};
 use serde::Serialize;
@@ -8,6 +12,7 @@ use serde::Serialize;
 use super::exit::{Exit, Failure};
 use super::shell;
 pub(crate) use super::text::on_a_line;
+use super::text::{in_a_command, on_lines};
 
 /// An output format. Each command offers some of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -53,11 +58,14 @@ pub(crate) fn choose(option: Option<Format>, offered: &[Format]) -> Result<Forma
 
 /// Returns whether standard output is a terminal.
 pub(crate) fn is_terminal() -> bool {
-    io::stdout().is_terminal()
+    static IS_TERMINAL: LazyLock<bool> = LazyLock::new(|| io::stdout().is_terminal());
+    *IS_TERMINAL
 }
 
-/// Writes to standard output, and flushes.
+/// Writes to standard output, and flushes. Only a file or a pipe gets control characters unescaped.
 pub(crate) fn write(bytes: &[u8]) -> Result<(), Failure> {
+    let escaped = is_terminal().then(|| on_lines(&String::from_utf8_lossy(bytes)));
+    let bytes = escaped.as_ref().map_or(bytes, String::as_bytes);
     let mut out = io::stdout().lock();
     out.write_all(bytes).and_then(|()| out.flush()).map_err(|error| match error.kind() {
         // A closed pipe is not an error: in `remex ls | head`, the reader exits first.
@@ -71,6 +79,13 @@ pub(crate) fn line(text: &str) -> Result<(), Failure> {
     write(format!("{text}\n").as_bytes())
 }
 
+/// Returns a key or a value for a list, with a line break after it: unchanged for a file or a pipe, and as one line for a
+/// terminal.
+pub(crate) fn record(bytes: &[u8]) -> Vec<u8> {
+    let escaped = is_terminal().then(|| on_a_line(&String::from_utf8_lossy(bytes), usize::MAX));
+    [escaped.as_ref().map_or(bytes, String::as_bytes), b"\n"].concat()
+}
+
 /// Writes a value as a line of JSON to standard output.
 pub(crate) fn json(value: &impl Serialize) -> Result<(), Failure> {
     line(&serde_json::to_string(value).expect("texts, numbers and booleans become JSON"))
@@ -82,29 +97,45 @@ pub(crate) fn document(body: &[u8]) -> Result<(), Failure> {
     if body.ends_with(b"\n") { Ok(()) } else { write(b"\n") }
 }
 
-/// Writes a line to standard error. [`shell::runnable`] adapts the `remex` commands in it.
+/// Writes lines to standard error. [`shell::runnable`] adapts the `remex` commands in them.
 pub(crate) fn note(text: &str) {
-    note_verbatim(&shell::runnable(text));
+    write_error(&on_lines(&shell::runnable(text)));
 }
 
-/// Writes a line to standard error without changes. An error is ignored, because it cannot be
-/// reported anywhere.
-pub(crate) fn note_verbatim(text: &str) {
-    writeln!(io::stderr().lock(), "{text}").ok();
-}
-
-/// Writes one line with names or paths to standard error. The names can come from a file or another node, so control
-/// characters are escaped.
+/// Writes one line with names or paths to standard error. The names can come from a file or another node, so line breaks
+/// are escaped.
 pub(crate) fn note_line(text: &str) {
     note(&on_a_line(text, usize::MAX));
 }
 
-/// The ANSI code of red text.
-pub(crate) const RED: u8 = 31;
+/// Writes a shell command as one line to standard error. Its words must be [quoted](shell::quoted).
+pub(crate) fn note_command(command: &str) {
+    write_error(&in_a_command(command));
+}
 
-/// Returns the text with an ANSI color code, if standard error is colored.
-pub(crate) fn colored(text: &str, code: u8, choice: ColorChoice) -> String {
-    if is_colored(choice) { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+/// The first word of a line on standard error, with its color.
+#[derive(Clone, Debug)]
+pub(crate) struct Label(String);
+
+impl Label {
+    /// The ANSI code of red text.
+    pub(crate) const RED: u8 = 31;
+
+    /// `code` is the ANSI code of the color.
+    pub(crate) fn new(text: &str, code: u8, choice: ColorChoice) -> Self {
+        let text = on_a_line(text, usize::MAX);
+        Self(if is_colored(choice) { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text })
+    }
+
+    /// Like [`note_line`], but the line begins with this label.
+    pub(crate) fn note(&self, text: &str) {
+        write_error(&format!("{} {}", self.0, on_a_line(&shell::runnable(text), usize::MAX)));
+    }
+}
+
+/// An error is ignored, because it cannot be reported anywhere.
+fn write_error(line: &str) {
+    writeln!(io::stderr().lock(), "{line}").ok();
 }
 
 /// Returns whether messages on standard error are colored.
@@ -130,7 +161,7 @@ pub(crate) async fn confirm(
     consequence: &str,
 ) -> Result<(), Failure> {
     let failed = |error| Failure::new(Exit::Failure, format!("cannot ask: {error}"));
-    io::stderr().write_all(question.as_bytes()).map_err(failed)?;
+    io::stderr().write_all(on_lines(question).as_bytes()).map_err(failed)?;
     let reading = tokio::task::spawn_blocking(|| {
         let mut reply = String::new();
         io::stdin().read_line(&mut reply).map(|_| reply)

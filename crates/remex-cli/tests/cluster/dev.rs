@@ -198,6 +198,13 @@ fn dev_stops_all_nodes_on_sigterm_and_reuses_kept_data() {
         let address = address.to_string();
         wait_for("address on standard output", || dev.logs.stdout().unwrap().contains(&address));
     }
+    let printed = dev.logs.stdout().unwrap();
+    let process_ids: Vec<_> = printed.lines().filter_map(|it| it.split_once("  pid ")).collect();
+    let lock = |node: usize| fs::read_to_string(keep.join(format!("n{}/data/lock", node + 1)));
+    assert_eq!(process_ids.len(), usize::from(NODES), "{printed}");
+    for (node, (_, id)) in process_ids.into_iter().enumerate() {
+        assert_eq!(lock(node).unwrap(), format!("process {id}\n"), "{printed}");
+    }
     let addresses = dev.addresses.clone();
     dev.stop(Signal::TERM);
 
@@ -488,4 +495,33 @@ fn u13_makefile_starts_documented_cluster() {
     let last = printed.lines().last().unwrap();
     assert!(last.contains("--name node-3 "), "{last}");
     assert!(last.contains("--listen 127.0.0.1:7779 --peer-listen 127.0.0.1:6668 "), "{last}");
+}
+
+#[test]
+#[ignore = "needs make"]
+fn u13_make_clean_deletes_nothing_before_nodes_have_exited() {
+    let directory = tempfile::tempdir().unwrap();
+    // This process stands for a node, which needs some time to stop.
+    let stopping = "until [ -e stop ]; do sleep 0.05; done; sleep 0.5; touch exited";
+    let mut command = Command::new("sh");
+    command.args(["-c", &format!("echo $$ > pid; {stopping}")]).current_dir(&directory);
+    let mut node = Process::launch(command, &Logs::new(directory.path(), "node")).unwrap();
+    wait_for("process id", || {
+        fs::read(directory.path().join("pid")).is_ok_and(|it| !it.is_empty())
+    });
+    for (program, script) in [
+        ("tmux", r#"if [ "$1" = list-panes ]; then cat pid; else touch stop; fi"#),
+        ("cargo", "test -e exited"),
+    ] {
+        let path = directory.path().join(program);
+        fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
+        fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
+    }
+    let mut command = Command::new("make");
+    command.arg("-f").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../Makefile"));
+    let path = format!("{}:{}", directory.path().display(), std::env::var("PATH").unwrap());
+    command.arg("clean").env("PATH", path).current_dir(&directory);
+    let mut make = Process::launch(command, &Logs::new(directory.path(), "make")).unwrap();
+    node.wait_exit(TEST_TIMEOUT).unwrap();
+    assert!(make.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", make.logs().tail());
 }

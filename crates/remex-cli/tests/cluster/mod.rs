@@ -10,6 +10,7 @@ mod dev;
 mod disk_copies;
 mod disk_damage;
 mod documents;
+mod exact_values;
 mod first_start;
 mod http;
 mod joining;

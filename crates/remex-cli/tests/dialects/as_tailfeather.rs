@@ -83,6 +83,7 @@ fn t3_node_without_bootstrap_waits_for_an_invitation() {
     assert!(reply.json().unwrap()["cluster_id"].is_null(), "{}", reply.text());
     let reply = send(address, "GET", SET, "");
     assert_eq!(reply.status, 412, "{}", reply.text());
+    assert!(sandbox.stderr(node).contains("with --Bootstrap"), "{}", sandbox.stderr(node));
     sandbox.stop(node);
     // A node that waits for an invitation can create its own cluster later, with `-Bootstrap`.
     let port = format!("-p{}", address.port());
@@ -120,6 +121,7 @@ fn t5_node_prints_that_it_is_ready_and_enter_stops_it() {
     sandbox.until(node, address, ("GET", SET, ""), |reply| reply.status == 202);
     assert_eq!(sandbox.process(node).logs().stdout().unwrap(), READY);
     assert_printed(&sandbox.stderr(node), "native: ", 1);
+    assert!(!sandbox.stderr(node).contains("--Bootstrap"), "{}", sandbox.stderr(node));
     let mut input = sandbox.process(node).take_input().unwrap();
     input.write_all(b"\n").unwrap();
     let status = sandbox.process(node).wait_exit(TEST_TIMEOUT).unwrap();

@@ -56,7 +56,9 @@ impl Settings {
         match format {
             _ if !is_shown => Ok(()),
             Format::Json => output::document(&response.body),
-            _ => output::line(&text(&response.json::<Value>()?["value"])),
+            _ => {
+                output::write(&output::record(text(&response.json::<Value>()?["value"]).as_bytes()))
+            }
         }
     }
 }
@@ -103,10 +105,11 @@ fn table(all: &Value) -> String {
         for (name, value) in values.as_object().into_iter().flatten() {
             let value = text(value);
             let line = match prefix {
-                "" => format!("{name:<18} {value}\n"),
-                prefix => format!("{name:<18} {value:<10} for keys with the prefix {prefix}\n"),
+                "" => format!("{name:<18} {value}"),
+                prefix => format!("{name:<18} {value:<10} for keys with the prefix {prefix}"),
             };
-            lines.push_str(&line);
+            lines.push_str(&output::on_a_line(&line, usize::MAX));
+            lines.push('\n');
         }
     };
     add("", &all["settings"]);

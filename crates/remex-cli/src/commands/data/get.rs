@@ -11,8 +11,8 @@ use crate::terminal::output::{self, Format};
 /// Read a key
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Prints exactly the stored bytes. On a terminal, a line break follows if the value has none at its
-end.
+Prints exactly the stored bytes. On a terminal, control characters are escaped, and a line break
+follows if the value has none at its end.
 
 Exit code 3 if the key does not exist. Then nothing is printed on standard output.
 Output formats: value (default), json (the object of the API).

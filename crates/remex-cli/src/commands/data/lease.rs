@@ -155,8 +155,8 @@ impl Ls {
             };
             match format {
                 Format::Value => {
-                    let lines = page.iter().map(|row| format!("{}\n", row[0]));
-                    output::write(lines.collect::<String>().as_bytes())?;
+                    let lines = page.iter().flat_map(|row| output::record(row[0].as_bytes()));
+                    output::write(&lines.collect::<Vec<_>>())?;
                 }
                 Format::Table => rows.extend(page),
                 Format::Json | Format::Ndjson => {}

@@ -1,7 +1,7 @@
 //! `remex ls`: lists keys.
 
 use clap::Args;
-use remex_client::{Item, List, Page};
+use remex_client::{ExactItem, ExactPage, List};
 use serde_json::json;
 
 use crate::options::Globals;
@@ -65,10 +65,10 @@ impl Ls {
                 consistency: globals.consistency,
             };
             let response = session.send(&list.call(&prefix)).await?;
-            let page: Page = response.json()?;
+            let page: ExactPage = response.json()?;
             match format {
                 Format::Json => output::document(&response.body)?,
-                Format::Value => output::write(keys(&page.items).as_bytes())?,
+                Format::Value => output::write(&keys(&page.items))?,
                 Format::Ndjson => output::write(lines(&page.items).as_bytes())?,
                 Format::Table => rows.extend(page.items.iter().map(row)),
             }
@@ -90,7 +90,7 @@ impl Ls {
     }
 }
 
-fn row(item: &Item) -> Vec<String> {
+fn row(item: &ExactItem) -> Vec<String> {
     let value = item.value.as_ref().map_or("", |value| value.get());
     vec![
         item.key.to_string(),
@@ -100,18 +100,21 @@ fn row(item: &Item) -> Vec<String> {
     ]
 }
 
-fn keys(items: &[Item]) -> String {
-    items.iter().map(|item| format!("{}\n", item.key)).collect()
+fn keys(items: &[ExactItem]) -> Vec<u8> {
+    items.iter().flat_map(|item| output::record(item.key.to_string().as_bytes())).collect()
 }
 
 /// Returns one JSON object per line. Values are copied, not parsed, so that numbers keep their digits.
-pub(super) fn lines(items: &[Item]) -> String {
-    let line = |item: &Item| {
+pub(super) fn lines(items: &[ExactItem]) -> String {
+    let line = |item: &ExactItem| {
         let key = json!(item.key.to_string());
         let value = item.value.as_ref().map_or(String::new(), |value| {
             // Valid JSON has line breaks only between tokens, never inside a string.
             format!("\"value\":{},", value.get().replace(['\n', '\r'], " "))
         });
+        let is_json = item.json.map(|json| format!("\"json\":{json},")).unwrap_or_default();
+        let text = item.text.as_ref().map(|text| format!("\"text\":{},", json!(text)));
+        let value = value + &is_json + &text.unwrap_or_default();
         let (revision, version) = (item.revision, item.version);
         format!("{{\"key\":{key},{value}\"revision\":{revision},\"version\":{version}}}\n")
     };
@@ -126,7 +129,7 @@ mod tests {
     fn lines_keep_digits_and_remove_line_breaks() {
         let text = "{\"revision\":5,\"items\":[{\"key\":\"a\\n\\\"\",\"value\":{\n\"n\": 1.50},\
                     \"revision\":4,\"version\":2},{\"key\":\"b\",\"revision\":5,\"version\":1}]}";
-        let page: Page = serde_json::from_str(text).unwrap();
+        let page: ExactPage = serde_json::from_str(text).unwrap();
         assert_eq!(
             lines(&page.items),
             "{\"key\":\"a\\n\\\"\",\"value\":{ \"n\": 1.50},\"revision\":4,\"version\":2}\n\

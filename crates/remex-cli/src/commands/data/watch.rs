@@ -21,9 +21,9 @@ use crate::terminal::output::{self, Format};
 Prints each change once and in order until you press Ctrl-C, or until --timeout. If the connection is
 lost, the watch continues on any node of --endpoint.
 
-With --exec, a shell runs CMD for each change, one at a time. Its standard input is the new value.
-Its variables are REMEX_WATCH_TYPE (put, delete or expire), REMEX_WATCH_KEY and REMEX_WATCH_REVISION.
-If CMD fails, the watch ends with exit code 1.
+With --exec, a shell runs CMD for each change, one at a time. Its standard input is the new value,
+byte for byte. Its variables are REMEX_WATCH_TYPE (put, delete or expire), REMEX_WATCH_KEY,
+REMEX_WATCH_REVISION and REMEX_WATCH_JSON (true or false). If CMD fails, the watch ends with exit code 1.
 
 Exit code 3 if the changes since --from are no longer stored, 6 if no node can be reached.
 Output formats: table (default on a terminal), ndjson or json (one event of the API per line).
@@ -187,11 +187,13 @@ async fn execute(command: &str, event: &WatchEvent) -> Result<(), Failure> {
                 .hint(format!("to repeat this change, run the watch again with {option}"))
         };
         let cannot_run = |error| failed(format!("cannot run: {error}"));
+        let is_json = change.exact_value().is_some_and(|value| value.is_json());
         let mut child = tokio::process::Command::new("/bin/sh")
             .args(["-c", command])
             .env("REMEX_WATCH_TYPE", change.kind.to_string())
             .env("REMEX_WATCH_KEY", &key)
             .env("REMEX_WATCH_REVISION", revision.to_string())
+            .env("REMEX_WATCH_JSON", is_json.to_string())
             .stdin(Stdio::piped())
             .spawn()
             .map_err(cannot_run)?;

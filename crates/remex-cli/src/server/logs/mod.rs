@@ -6,8 +6,10 @@ mod queue;
 use std::io;
 use std::sync::{Mutex, PoisonError};
 
+use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::Targets;
-use tracing_subscriber::fmt::MakeWriter;
+use tracing_subscriber::fmt::format::{DefaultFields, Writer};
+use tracing_subscriber::fmt::{FormatFields, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
@@ -15,6 +17,7 @@ use tracing_subscriber::{Layer, Registry, fmt, registry};
 
 pub(crate) use self::filter::LogFilter;
 use self::queue::LogQueue;
+use crate::terminal::output;
 
 /// The format of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -61,10 +64,21 @@ where
     let logs = Logs { handle, filter: Mutex::new(filter.text.clone()) };
     let lines = fmt::layer().log_internal_errors(false).with_writer(writer);
     let lines = match format {
-        LogFormat::Text => lines.with_ansi(ansi).boxed(),
+        LogFormat::Text => lines.fmt_fields(EscapedFields).with_ansi(ansi).boxed(),
         LogFormat::Json => lines.with_ansi(false).json().flatten_event(true).boxed(),
     };
     (lines.with_filter(targets), logs)
+}
+
+/// Escapes the message and the fields of a line of text, because clients and other nodes choose some of them.
+struct EscapedFields;
+
+impl<'a> FormatFields<'a> for EscapedFields {
+    fn format_fields<R: RecordFields>(&self, mut line: Writer<'a>, fields: R) -> std::fmt::Result {
+        let mut text = String::new();
+        DefaultFields::new().format_fields(Writer::new(&mut text), fields)?;
+        line.write_str(&output::on_a_line(&text, usize::MAX))
+    }
 }
 
 impl remex_http::LogControl for Logs {
@@ -115,6 +129,17 @@ mod tests {
         assert_eq!(lines[0]["message"], "two\nlines");
         assert_eq!((&lines[0]["count"], &lines[0]["level"]), (&3.into(), &"INFO".into()));
         assert_eq!(lines[1]["error"], "a\nb");
+    }
+
+    #[test]
+    fn text_log_escapes_message_and_fields() {
+        let name = "a\nINFO \u{1b}[2J\u{9b}\u{202e}";
+        let text = logged("info", LogFormat::Text, |_| {
+            let _inside = tracing::info_span!("span", %name).entered();
+            tracing::info!(%name, "user {name}");
+        });
+        assert_eq!((text.lines().count(), text.matches("a\\nINFO").count()), (1, 3), "{text}");
+        assert!(!text.contains("\u{1b}[2J") && !text.contains(['\u{9b}', '\u{202e}']), "{text:?}");
     }
 
     #[test]

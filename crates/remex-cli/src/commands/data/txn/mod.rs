@@ -5,7 +5,7 @@ mod lines;
 use std::io::Read;
 
 use clap::Args;
-use remex_client::{Item, OperationResult, Transaction, TransactionResult};
+use remex_client::{ExactItem, OperationResult, Transaction, TransactionResult};
 use remex_model::Limits;
 
 use super::ls;
@@ -70,12 +70,12 @@ impl Txn {
         let session = Session::open(globals)?;
         let response = session.send(&transaction.call()).await?;
         let result = TransactionResult::from_response(&response)?;
-        let (revision, mut items) = (result.revision, Vec::new());
-        let is_complete = take_items(result.results, &mut items);
+        let (revision, items) = (result.revision, ExactItem::of_transaction(&response)?);
+        let is_complete = is_complete(&result.results);
         match format {
             Format::Json => output::document(&response.body)?,
             Format::Ndjson => output::write(ls::lines(&items).as_bytes())?,
-            Format::Value | Format::Table => output::write(values(&items).as_bytes())?,
+            Format::Value | Format::Table => output::write(&values(&items))?,
         }
         if !is_complete && result.repeated {
             let (exit, section) = match result.succeeded {
@@ -137,28 +137,17 @@ fn parse(text: &str) -> Result<Transaction, Failure> {
     lines::parse(text).map_err(|error| Failure::usage(error).hint(hint))
 }
 
-/// Moves all keys that were read to `items`. Returns whether no keys are missing.
-fn take_items(results: Vec<OperationResult>, items: &mut Vec<Item>) -> bool {
-    let mut is_complete = true;
-    for result in results {
-        match result {
-            OperationResult::Get { items: read, more } => {
-                items.extend(read);
-                is_complete &= !more;
-            }
-            OperationResult::Txn { results, .. } => is_complete &= take_items(results, items),
-            OperationResult::Put { .. } | OperationResult::Delete { .. } => {}
-        }
-    }
-    is_complete
+/// Returns whether the reads have returned all their keys.
+fn is_complete(results: &[OperationResult]) -> bool {
+    results.iter().all(|result| match result {
+        OperationResult::Get { more, .. } => !more,
+        OperationResult::Txn { results, .. } => is_complete(results),
+        OperationResult::Put { .. } | OperationResult::Delete { .. } => true,
+    })
 }
 
-/// Returns one line per value. The API returns text as a JSON string, which is printed without its quotes.
-fn values(items: &[Item]) -> String {
-    let values = items.iter().filter_map(|item| item.value.as_ref());
-    let line = |value: &serde_json::value::RawValue| {
-        let text = serde_json::from_str(value.get());
-        text.unwrap_or_else(|_| value.get().to_owned()) + "\n"
-    };
-    values.map(|value| line(value)).collect()
+/// Returns the stored bytes of each value, and a line break after each.
+fn values(items: &[ExactItem]) -> Vec<u8> {
+    let values = items.iter().filter_map(ExactItem::exact_value);
+    values.flat_map(|value| output::record(value.bytes())).collect()
 }

@@ -141,8 +141,8 @@ impl Dev {
         let Some(session) = session else {
             return supervise::run(&cluster, "kept", globals.color);
         };
-        session.start(&cluster)?;
-        session.show(&cluster)
+        let process_ids = session.start(&cluster)?;
+        session.show(&cluster, &process_ids)
     }
 
     /// Runs a cluster in a temporary directory.

@@ -20,7 +20,8 @@ use super::layout::Member;
 use crate::runtime;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
-use crate::terminal::{output, shell};
+use crate::terminal::output::{self, Label};
+use crate::terminal::shell;
 
 /// Time limit for the shutdown of a node.
 const STOP_MAX: Duration = Duration::from_secs(10);
@@ -47,14 +48,15 @@ pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Res
     runtime.block_on(async {
         let mut stop = Stop::listen(Input::Ignored)?.with_terminal();
         let (order, orders) = watch::channel(Order::Run);
-        let mut nodes = JoinSet::new();
+        let (mut nodes, mut process_ids) = (JoinSet::new(), Vec::new());
         for (number, member) in members.iter().enumerate() {
             let child = start(member, &launch::arguments(member, cluster))?;
+            process_ids.push(child.id().expect("nobody has waited for the child yet"));
             let code = COLORS[number % COLORS.len()];
-            let prefix = output::colored(&format!("{} |", member.name), code, color);
-            nodes.spawn(supervise(prefix, child, orders.clone()));
+            let label = Label::new(&format!("{} |", member.name), code, color);
+            nodes.spawn(supervise(label, child, orders.clone()));
         }
-        let banner = banner(cluster, data_note);
+        let banner = banner(cluster, &process_ids, data_note);
         let result = tokio::select! {
             () = stop.requested() => Ok(()),
             () = all_exited(&mut nodes) => {
@@ -99,12 +101,12 @@ fn start(member: &Member, arguments: &[String]) -> Result<Child, Failure> {
         .map_err(failed)
 }
 
-fn banner(cluster: &Cluster, data_note: &str) -> String {
+fn banner(cluster: &Cluster, process_ids: &[u32], data_note: &str) -> String {
     let members = &cluster.layout.members;
     let mut text = String::from("\nThe cluster serves:\n");
-    for member in members {
+    for (member, process_id) in members.iter().zip(process_ids) {
         let (url, peers) = (cluster.directory.url(member.client_port), member.peer_address());
-        text.push_str(&format!("  {}  {url}  (peers {peers})\n", member.name));
+        text.push_str(&format!("  {}  {url}  (peers {peers})  pid {process_id}\n", member.name));
         for (dialect, port) in &member.dialects {
             text.push_str(&format!("      {dialect} on {}\n", cluster.directory.url(*port)));
         }
@@ -130,19 +132,18 @@ fn banner(cluster: &Cluster, data_note: &str) -> String {
 }
 
 /// Prints the log of a node, and stops the node on request. Returns when the node has exited.
-async fn supervise(prefix: String, mut child: Child, mut orders: watch::Receiver<Order>) {
+async fn supervise(label: Label, mut child: Child, mut orders: watch::Receiver<Order>) {
     let input = child.stdin.take();
-    let log = child.stderr.take().map(|log| tokio::spawn(print_log(log, prefix.clone())));
+    let log = child.stderr.take().map(|log| tokio::spawn(print_log(log, label.clone())));
     let exited = tokio::select! {
         exited = child.wait() => Some(exited),
         _ = orders.wait_for(|order| *order != Order::Run) => None,
     };
     match exited {
-        Some(Ok(status)) => output::note(&format!(
-            "{prefix} this node exited unexpectedly ({status}); the other nodes continue"
-        )),
+        Some(Ok(status)) => label
+            .note(&format!("this node exited unexpectedly ({status}); the other nodes continue")),
         Some(Err(error)) => {
-            output::note(&format!("{prefix} cannot find out whether this node still runs: {error}"))
+            label.note(&format!("cannot find out whether this node still runs: {error}"))
         }
         None => {
             drop(input);
@@ -151,9 +152,9 @@ async fn supervise(prefix: String, mut child: Child, mut orders: watch::Receiver
                 _ = orders.wait_for(|order| *order == Order::Kill) => false,
             };
             if !has_exited {
-                output::note(&format!("{prefix} this node did not stop in time and is killed"));
+                label.note("this node did not stop in time and is killed");
                 if let Err(error) = child.kill().await {
-                    output::note(&format!("{prefix} cannot kill this node: {error}"));
+                    label.note(&format!("cannot kill this node: {error}"));
                 }
             }
         }
@@ -164,16 +165,14 @@ async fn supervise(prefix: String, mut child: Child, mut orders: watch::Receiver
     }
 }
 
-async fn print_log(log: impl AsyncRead + Unpin, prefix: String) {
+async fn print_log(log: impl AsyncRead + Unpin, label: Label) {
     let mut lines = BufReader::new(log).lines();
     loop {
         match lines.next_line().await {
-            Ok(Some(line)) => output::note(&format!("{prefix} {line}")),
+            Ok(Some(line)) => label.note(&line),
             Ok(None) => return,
             Err(error) => {
-                output::note(&format!(
-                    "{prefix} cannot read the log of this node any more: {error}"
-                ));
+                label.note(&format!("cannot read the log of this node any more: {error}"));
                 return;
             }
         }

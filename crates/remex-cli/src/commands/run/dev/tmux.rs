@@ -11,6 +11,9 @@ use crate::terminal::output;
 /// Size of the tmux session until a terminal attaches. Nine panes fit.
 const SIZE: [&str; 4] = ["-x", "240", "-y", "72"];
 
+/// Lets tmux print the process id of a new pane.
+const PRINT_PROCESS_ID: [&str; 3] = ["-P", "-F", "#{pane_pid}"];
+
 const ALTERNATIVES: &str =
     "use remex dev without --tmux, or --dry-run to print the commands for your own terminals";
 
@@ -37,8 +40,8 @@ impl Session {
             .remedy(format!("attach to the session ({attach}), or end it ({end})")))
     }
 
-    /// Starts the nodes in the tmux session.
-    pub(super) fn start(&self, cluster: &Cluster) -> Result<(), Failure> {
+    /// Starts the nodes in the tmux session. Returns their process ids.
+    pub(super) fn start(&self, cluster: &Cluster) -> Result<Vec<u32>, Failure> {
         let program = std::env::current_exe().map_err(failed)?.display().to_string();
         let command = |member: &Member| -> Vec<String> {
             let variables = launch::variables_of_all_nodes();
@@ -53,7 +56,8 @@ impl Session {
         let script: Vec<&str> = script.iter().map(String::as_str).collect();
         let started = tmux(&script)?;
         if started.status.success() {
-            return Ok(());
+            let printed = String::from_utf8_lossy(&started.stdout);
+            return Ok(printed.lines().filter_map(|line| line.parse().ok()).collect());
         }
         // tmux may have started some of the nodes before the error. `kill-session` stops them, and has no effect if
         // there is no session.
@@ -78,16 +82,17 @@ impl Session {
         for (at, member) in layout.members.iter().enumerate() {
             if at == 0 {
                 let new = ["new-session", "-d", "-s", &self.name, "-n", "remex"];
-                run(&[&new[..], &SIZE, &["--"]].concat(), command(member));
+                run(&[&new[..], &SIZE, &PRINT_PROCESS_ID, &["--"]].concat(), command(member));
                 for [option, value] in [
                     ["remain-on-exit", "on"],
                     ["pane-border-status", "top"],
-                    ["pane-border-format", " #{pane_title} "],
+                    ["pane-border-format", " #{pane_title}, pid #{pane_pid} "],
                 ] {
                     run(&["set-option", "-w", "-t", &window, option, value], Vec::new());
                 }
             } else {
-                run(&["split-window", "-t", &window, "--"], command(member));
+                let split = ["split-window", "-t", &window];
+                run(&[&split[..], &PRINT_PROCESS_ID, &["--"]].concat(), command(member));
             }
             run(&["select-pane", "-t", &window, "-T", &member.name], Vec::new());
             run(&["select-layout", "-t", &window, "tiled"], Vec::new());
@@ -96,14 +101,12 @@ impl Session {
     }
 
     /// Prints how to use the tmux session. Attaches to the session if the user runs `remex dev` in a terminal.
-    pub(super) fn show(&self, cluster: &Cluster) -> Result<(), Failure> {
+    pub(super) fn show(&self, cluster: &Cluster, process_ids: &[u32]) -> Result<(), Failure> {
         let mut text = format!("The cluster runs in the tmux session {}:\n", self.name);
-        for member in &cluster.layout.members {
-            text.push_str(&format!(
-                "  {}  {}\n",
-                member.name,
-                cluster.directory.url(member.client_port)
-            ));
+        for (at, member) in cluster.layout.members.iter().enumerate() {
+            let url = cluster.directory.url(member.client_port);
+            let process = process_ids.get(at).map(|id| format!("  pid {id}")).unwrap_or_default();
+            text.push_str(&format!("  {}  {url}{process}\n", member.name));
         }
         text.push_str(&format!(
             "Data: {} (kept)\nTo attach: {}\nTo stop the cluster: {}\n\

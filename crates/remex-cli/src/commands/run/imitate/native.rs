@@ -109,6 +109,16 @@ pub(super) fn notes(plan: &Plan, quiet: bool) -> Vec<String> {
     lines
 }
 
+/// Returns what the user can do with a node of TailFeather that belongs to no cluster.
+pub(super) fn invitation_notes(plan: &Plan) -> [String; 3] {
+    let url = plan.setting("advertise").unwrap_or("URL");
+    [
+        "note: this node belongs to no cluster, and refuses writes until a member invites it".to_owned(),
+        format!("  to invite it: curl -L 'http://MEMBER:PORT/tailfeather/admin/fly-with-us?url={url}'"),
+        "  to create a new cluster: stop it, run the same command once with --Bootstrap, and start it again".to_owned(),
+    ]
+}
+
 /// Returns a warning if nodes on other machines could not join this node, because it has a loopback address.
 fn loopback_note(plan: &Plan) -> Option<String> {
     let (host, port) = plan.setting("peer-advertise")?.rsplit_once(':')?;

@@ -58,6 +58,9 @@ pub(super) fn run(
         RunMode::ServeUntilEnter { ready } => {
             run.input = Input::EnterStops;
             run.greeting = Some(format!("{ready}\n"));
+            if !globals.quiet && !offline::is_member(&data_dir) {
+                run.notes.extend(native::invitation_notes(&plan));
+            }
         }
         RunMode::ServeAndJoin(request) => run.background = Some(Box::pin(join(request, data_dir))),
         RunMode::CreateCluster { done } => {

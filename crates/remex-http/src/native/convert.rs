@@ -12,7 +12,7 @@ use serde_json::value::RawValue;
 use super::cursor::Cursor;
 use super::media::Media;
 use super::query::{Query, invalid};
-use super::value;
+use super::value::{self, BATCH_HINT};
 use super::wire::BatchOperation;
 use crate::conventions::Problem;
 use crate::parse::key_text;
@@ -175,8 +175,6 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
     writes.collect()
 }
 
-pub(super) const BATCH_HINT: &str =
-    r#"an operation is {"put":{"key":"a","value":1}} or {"delete":{"key":"b"}}"#;
 const BATCH_JSON_HINT: &str =
     r#"correct the JSON; a put of text that is not JSON is {"put":{"key":"a","text":"…"}}"#;
 

@@ -3,19 +3,17 @@
 
 use std::borrow::Cow;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use remex_model::{
     ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
     MemberView, NodeInfo, NodeStatus, QuorumView, Record,
 };
 use serde::de::Deserializer;
-use serde::ser::{SerializeMap, Serializer};
+use serde::ser::Serializer;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::lease;
-use super::value::ValueFields;
+use super::value::{BytesBody, ValueFields};
 use crate::conventions::CheckBody;
 
 /// A key as JSON, like [`BytesBody`].
@@ -25,21 +23,6 @@ pub(crate) struct KeyBody<'a>(pub(crate) &'a Key);
 impl Serialize for KeyBody<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         BytesBody(self.0.as_bytes()).serialize(serializer)
-    }
-}
-
-/// Bytes as JSON: a string, or `{"base64": …}` if they are not text.
-#[derive(Debug)]
-pub(crate) struct BytesBody<'a>(pub(crate) &'a [u8]);
-
-impl Serialize for BytesBody<'_> {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        if let Ok(text) = std::str::from_utf8(self.0) {
-            return serializer.serialize_str(text);
-        }
-        let mut map = serializer.serialize_map(Some(1))?;
-        map.serialize_entry("base64", &STANDARD.encode(self.0))?;
-        map.end()
     }
 }
 

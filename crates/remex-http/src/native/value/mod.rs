@@ -8,11 +8,27 @@ mod canonical;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_model::{Error, ErrorCode, Value};
+use serde::ser::{SerializeMap, Serializer};
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use super::convert::BATCH_HINT;
-use super::wire::BytesBody;
+pub(super) const BATCH_HINT: &str =
+    r#"an operation is {"put":{"key":"a","value":1}} or {"delete":{"key":"b"}}"#;
+
+/// Bytes as JSON: a string, or `{"base64": …}` if they are not text.
+#[derive(Debug)]
+pub(crate) struct BytesBody<'a>(pub(crate) &'a [u8]);
+
+impl Serialize for BytesBody<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        if let Ok(text) = std::str::from_utf8(self.0) {
+            return serializer.serialize_str(text);
+        }
+        let mut map = serializer.serialize_map(Some(1))?;
+        map.serialize_entry("base64", &STANDARD.encode(self.0))?;
+        map.end()
+    }
+}
 
 /// The fields of a value in a response.
 #[derive(Debug, Serialize)]

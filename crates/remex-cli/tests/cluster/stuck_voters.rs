@@ -68,7 +68,8 @@ fn change_after_forced_loss_of_quorum_names_what_helps() {
     let mut client = leader.client();
     // The removal cannot finish, so the request gets no response in time.
     assert!(client.request("DELETE", &remove(healthy.name()), &[], b"").is_err());
-    let refused = run_on(leader, &["cluster", "remove", stuck.name(), "--force"]);
+    let refused =
+        run_on(leader, &["cluster", "remove", stuck.name(), "--force", "--timeout", "6s"]);
     for part in [&format!("check the disk of {}", stuck.name()), "remex cluster recover --help"] {
         assert!(refused.stderr.contains(part), "{refused:?}");
     }

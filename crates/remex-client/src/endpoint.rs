@@ -1,9 +1,9 @@
 //! Addresses of nodes.
 
-use std::net::Ipv6Addr;
 use std::str::FromStr;
 use std::{fmt, io};
 
+use remex_input::address::{self, Address, Scheme};
 use remex_tls::{ClientTls, Stream};
 use thiserror::Error;
 use tokio::net::TcpStream;
@@ -26,28 +26,24 @@ pub struct Endpoint {
 #[error("'{text}' is not an endpoint: {reason}")]
 pub struct EndpointError {
     text: String,
-    reason: &'static str,
+    reason: String,
 }
 
 impl Endpoint {
     /// Default port of `remex serve`.
-    pub const DEFAULT_PORT: u16 = 7480;
+    pub const DEFAULT_PORT: u16 = address::CLIENT_PORT;
 
-    /// Parses a list of endpoints separated by commas.
+    /// Parses a list of endpoints separated by commas, semicolons or white space.
     ///
     /// # Errors
     /// Returns an error if a part of the text is not an endpoint, or if the list is empty.
     pub fn parse_list(text: &str) -> Result<Vec<Self>, EndpointError> {
-        let list: Vec<Self> = text
-            .split(',')
-            .map(str::trim)
-            .filter(|part| !part.is_empty())
-            .map(Self::from_str)
-            .collect::<Result<_, _>>()?;
+        let list: Vec<Self> =
+            address::split_list(text).map(Self::from_str).collect::<Result<_, _>>()?;
         if list.is_empty() {
             return Err(EndpointError {
                 text: text.to_owned(),
-                reason: "the list of endpoints is empty",
+                reason: "the list of endpoints is empty".to_owned(),
             });
         }
         Ok(list)
@@ -121,49 +117,13 @@ impl FromStr for Endpoint {
     type Err = EndpointError;
 
     fn from_str(text: &str) -> Result<Self, EndpointError> {
-        let fail = |reason| EndpointError { text: text.to_owned(), reason };
-        let encrypted = text.strip_prefix("https://");
-        let rest = encrypted.or_else(|| text.strip_prefix("http://")).unwrap_or(text);
-        let rest = rest.strip_suffix('/').unwrap_or(rest);
-        if rest.contains("://") {
-            return Err(fail("the URL must begin with http:// or https://"));
-        }
-        if rest.contains(['/', '?', '#', '@']) || rest.chars().any(char::is_whitespace) {
-            return Err(fail("an endpoint is host:port, without a path or a user"));
-        }
-        // The last colon separates the port, unless it is inside the brackets of an IPv6 address.
-        let (host, port) = match rest.rfind(':') {
-            Some(at) if !rest[at..].contains(']') => (&rest[..at], Some(&rest[at + 1..])),
-            _ => (rest, None),
-        };
-        if host.is_empty() {
-            return Err(fail("the host name is missing"));
-        }
-        let is_bracketed = host.starts_with('[') && host.ends_with(']');
-        if host.contains(':') && !is_bracketed {
-            return Err(fail("an IPv6 address must be in brackets, as in [::1]:7480"));
-        }
-        let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-        let is_valid = if is_bracketed {
-            host[1..host.len() - 1].parse::<Ipv6Addr>().is_ok()
-        } else {
-            host.chars().all(is_plain)
-        };
-        if !is_valid {
-            return Err(fail("the host must be a host name or an IP address"));
-        }
-        let port = match port {
-            None => Self::DEFAULT_PORT,
-            Some(digits) => match digits.parse() {
-                Ok(port) if port != 0 => port,
-                _ => return Err(fail("the port must be a number from 1 to 65535")),
-            },
-        };
+        let Address { scheme, host, port } = Address::parse(text)
+            .map_err(|reason| EndpointError { text: text.to_owned(), reason })?;
         Ok(Self {
             token: None,
             host: host.to_owned(),
-            port,
-            tls: encrypted.map(|_| ClientTls::default()),
+            port: port.unwrap_or(Self::DEFAULT_PORT),
+            tls: (scheme == Some(Scheme::Https)).then(ClientTls::default),
         })
     }
 }
@@ -208,6 +168,7 @@ mod tests {
     #[test]
     fn list_accepts_blanks_but_not_zero_endpoints() {
         assert_eq!(Endpoint::parse_list("a, b:1,").unwrap().len(), 2);
+        assert_eq!(Endpoint::parse_list("a:7480;b:7490"), Endpoint::parse_list("a,b:7490"));
         assert!(Endpoint::parse_list(" , ").is_err());
     }
 }

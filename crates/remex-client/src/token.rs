@@ -24,12 +24,12 @@ struct Source {
 }
 
 impl Token {
-    /// Creates a token from its text. Ignores white space around the text.
+    /// Creates a token from its text. Ignores a byte-order mark, and white space around the text.
     ///
     /// # Errors
     /// Fails unless the text is one word of ASCII characters.
     pub fn new(text: &str) -> Result<Self, Error> {
-        let text = text.trim();
+        let text = text.trim_start_matches(remex_input::text::BYTE_ORDER_MARK).trim();
         if text.is_empty() || !text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(Error::bad_request("a token must be one word of ASCII characters")
                 .hint("use the output of: remex auth token create USER"));

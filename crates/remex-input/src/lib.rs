@@ -8,4 +8,9 @@
 //!
 //! Stored values are not input in this sense: they keep their bytes.
 
+pub mod address;
+mod number;
+pub mod path;
+pub mod size;
 pub mod text;
+pub mod time;

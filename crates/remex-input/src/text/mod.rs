@@ -20,6 +20,10 @@ pub use self::error::{Cause, Error};
 /// The byte-order mark, which some programs write at the start of a file.
 pub const BYTE_ORDER_MARK: char = '\u{feff}';
 
+/// Characters that word processors and chat programs write in place of quotes.
+pub const TYPOGRAPHIC_QUOTES: [char; 13] =
+    ['“', '”', '„', '‟', '‘', '’', '‚', '«', '»', '‹', '›', '＂', '´'];
+
 /// Maximum size of a line with a token or a password.
 const LINE_BYTES_MAX: u64 = 16 * 1024;
 
@@ -104,9 +108,16 @@ pub fn take_bytes(input: impl Read, bytes_max: u64) -> Result<Vec<u8>, Cause> {
 /// # Errors
 /// Fails if the stream cannot be read, or if the line is empty, too long or not text.
 pub fn take_line(input: &mut impl BufRead) -> Result<String, Cause> {
+    decode_line(&take_line_bytes(input)?)
+}
+
+/// The first half of [`take_line`]: reads a line with its line end, and does not decode it.
+///
+/// # Errors
+/// Fails if the stream cannot be read, or if the line is too long.
+pub fn take_line_bytes(input: &mut impl BufRead) -> Result<Vec<u8>, Cause> {
     let newline = Encoding::of(input.fill_buf()?).newline();
     let mut line = Vec::new();
-    #[expect(clippy::unbuffered_bytes, reason = "the input is buffered")]
     for byte in input.by_ref().bytes() {
         line.push(byte?);
         if line.len() as u64 > LINE_BYTES_MAX {
@@ -116,10 +127,53 @@ pub fn take_line(input: &mut impl BufRead) -> Result<String, Cause> {
             break;
         }
     }
-    match decode(&line)?.trim_end_matches(['\r', '\n']) {
-        "" if line.ends_with(newline) => Err(Cause::EmptyLine),
-        "" => Err(Cause::Empty),
+    Ok(line)
+}
+
+/// The second half of [`take_line`].
+///
+/// # Errors
+/// Fails if the line is empty or not text.
+pub fn decode_line(line: &[u8]) -> Result<String, Cause> {
+    let line = decode(line)?;
+    match line.trim_end_matches(['\r', '\n']) {
+        "" if line.is_empty() => Err(Cause::Empty),
+        "" => Err(Cause::EmptyLine),
         text => Ok(text.to_owned()),
+    }
+}
+
+/// Returns the bytes with which editors and shells save the text in `bytes`, in all encodings and with all line ends.
+/// Returns nothing if the bytes are not text.
+pub fn saved_forms(bytes: &[u8]) -> Vec<Vec<u8>> {
+    let Ok(text) = decode(bytes).map(|text| unify_lines(&text)) else { return Vec::new() };
+    let (text, mut forms) = (text.trim_ascii(), Vec::new());
+    for start in ["", "\u{feff}"] {
+        for (newline, end) in [("\n", ""), ("\n", "\n"), ("\r\n", ""), ("\r\n", "\r\n")] {
+            let text = [start, &text.replace('\n', newline), end].concat();
+            let utf16 = |bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
+            forms.extend([utf16(u16::to_le_bytes), utf16(u16::to_be_bytes), text.clone().into()]);
+        }
+    }
+    forms
+}
+
+/// Returns the end of the message for a syntax error in a line, counted from 1. It is empty unless the line has a trace
+/// of copied text, for which parsers name no cause.
+pub fn explain_syntax(text: &str, line: usize) -> String {
+    let line = text.lines().nth(line.saturating_sub(1)).unwrap_or_default();
+    let start = line.trim_start();
+    let is_hidden = |c: char| !matches!(c, ' ' | '\t') && (c.is_whitespace() || c.is_control());
+    if start.starts_with("```") {
+        "; remove the lines with ```, which belong to Markdown".to_owned()
+    } else if start.starts_with("//") || start.starts_with("/*") {
+        "; remove the comment".to_owned()
+    } else if let Some(quote) = line.matches(TYPOGRAPHIC_QUOTES).next() {
+        format!("; replace the typographic quote {quote} by \"")
+    } else if let Some(hidden) = line.chars().find(|character| is_hidden(*character)) {
+        format!("; remove the invisible character U+{:04X}", u32::from(hidden))
+    } else {
+        String::new()
     }
 }
 

@@ -91,3 +91,12 @@ fn take_line_leaves_later_lines_in_the_stream() {
     }
     assert_eq!(with_file(b"token\n\xff", read_first_line).unwrap(), "token");
 }
+
+#[test]
+fn explain_syntax_names_traces_of_copied_text() {
+    let text = "```json\n  // nodes\n“a”: 1\na =\u{a0}1\n\u{1b}[0m\n\ta = 1\n";
+    for (line, cause) in (1..).zip(["Markdown", "comment", "“", "U+00A0", "U+001B"]) {
+        assert!(explain_syntax(text, line).contains(cause), "{line}");
+    }
+    assert_eq!(explain_syntax(text, 6) + &explain_syntax(text, 99), "");
+}

@@ -22,12 +22,12 @@ impl Unit {
     /// Returns the reason why the text is not a value with this unit.
     pub fn parse(self, text: &str) -> Result<u64, String> {
         match self {
-            Self::Switch => match text {
-                "on" | "true" | "1" => Ok(1),
-                "off" | "false" | "0" => Ok(0),
+            Self::Switch => match text.trim().to_ascii_lowercase().as_str() {
+                "on" | "true" | "yes" | "1" => Ok(1),
+                "off" | "false" | "no" | "0" => Ok(0),
                 _ => Err("it must be `on` or `off`".to_owned()),
             },
-            Self::Count => text.parse().map_err(|_invalid| "it must be a number".to_owned()),
+            Self::Count => text.trim().parse().map_err(|_invalid| "it must be a number".to_owned()),
             Self::Bytes => units::size(text).map(|bytes| bytes as u64),
             Self::Milliseconds => {
                 let ms = units::duration(text)?.as_millis();

@@ -116,6 +116,7 @@ impl FromStr for JoinToken {
     type Err = Error;
 
     fn from_str(text: &str) -> Result<Self, Error> {
+        let text = text.trim_start_matches(remex_input::text::BYTE_ORDER_MARK);
         let parse = || {
             let (expires_s, rest) = text.trim().strip_prefix(PREFIX)?.split_once('.')?;
             let mut parts = rest.split('.').map(|part| URL_SAFE_NO_PAD.decode(part).ok());

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use argon2::{Algorithm, Argon2, Params, Version};
+use remex_input::text::BYTE_ORDER_MARK;
 use remex_model::auth::{
     Identity, Name, Need, PasswordHash, RECOVERY_FILE, Rules, Secret, TokenHash, Users,
 };
@@ -118,15 +119,10 @@ impl Users for NodeContext {
             let known = self.rules().users.get(&user).and_then(|user| user.password);
             // An unknown user costs the same time, so the response does not show which users exist.
             let (revision, stored) = known.unwrap_or_default();
-            let hash =
-                self.run_limited(context, move || argon2id(&password, &stored.salt)).await??;
-            let difference = hash.iter().zip(stored.hash).fold(0, |bits, (a, b)| bits | (a ^ b));
+            let is_right =
+                self.run_limited(context, move || has_hash(&password, &stored)).await??;
             let caller = Caller::Password(revision);
-            if difference == 0 && known.is_some() {
-                Ok(caller)
-            } else {
-                Err(caller.unauthenticated())
-            }
+            if is_right && known.is_some() { Ok(caller) } else { Err(caller.unauthenticated()) }
         })
     }
 
@@ -173,6 +169,19 @@ fn random_bytes<const N: usize>() -> Result<[u8; N], Error> {
         Error::new(ErrorCode::Internal, format!("the system returned no random numbers: {error}"))
     })?;
     Ok(bytes)
+}
+
+/// Returns whether a password has this hash, with or without a byte-order mark. Earlier releases took the mark at the
+/// start of a file as a part of the password.
+fn has_hash(password: &Secret, stored: &PasswordHash) -> Result<bool, Error> {
+    let other = match password.0.strip_prefix(BYTE_ORDER_MARK) {
+        Some(text) => text.to_owned(),
+        None => format!("{BYTE_ORDER_MARK}{}", password.0),
+    };
+    let is_equal =
+        |hash: [u8; 32]| hash.iter().zip(stored.hash).fold(0, |bits, (a, b)| bits | (a ^ b)) == 0;
+    Ok(is_equal(argon2id(password, &stored.salt)?)
+        || is_equal(argon2id(&Secret(other), &stored.salt)?))
 }
 
 /// Hashes a password with the parameters that OWASP recommends. They are part of the data format.

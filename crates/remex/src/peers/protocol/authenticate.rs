@@ -129,10 +129,10 @@ pub(crate) async fn accept(
             }
             Method::Secret(secret) => {
                 let Some(nonces) = proceed(&mut socket, first, SECRET).await? else { continue };
-                if !secret.verify(Side::Connecting, &nonces, &receive(&mut socket).await?) {
+                let Some(proof) = secret.answer(&nonces, &receive(&mut socket).await?) else {
                     break;
-                }
-                send(&mut socket, &[&secret.prove(Side::Accepting, &nonces)]).await?;
+                };
+                send(&mut socket, &[&proof]).await?;
                 return Ok(Authenticated::Node(socket.into(), None));
             }
         }

@@ -1,8 +1,11 @@
-//! Parsers for parts of requests: percent-encoded text, keys and peer addresses.
+//! Parsers for parts of requests: percent-encoded text, keys, peer addresses and bodies that are text.
 
 use std::borrow::Cow;
 
+use bytes::Bytes;
 use percent_encoding::percent_decode_str;
+use remex_input::address::{Address, Scheme};
+use remex_input::text;
 use remex_model::{Error, ErrorCode};
 
 /// The meaning of a plus sign: a plus sign in a path, a space in a query.
@@ -66,22 +69,26 @@ pub fn peer_address(field: &str, url: &str) -> Result<String, Error> {
         let detail = format!("`{field}` is `{url}`; {reason}");
         Err(Error::new(ErrorCode::BadRequest, detail))
     };
-    if url.starts_with("https://") {
-        return fail("leave out https://, because the option --tls turns on TLS between nodes");
+    match Address::parse(url) {
+        Ok(Address { scheme: Some(Scheme::Https), .. }) => {
+            fail("leave out https://, because the option --tls turns on TLS between nodes")
+        }
+        Ok(Address { host, port: Some(port), .. }) => Ok(format!("{host}:{port}")),
+        Ok(_) => fail("it must be HOST:PORT with the port for other nodes"),
+        Err(reason) => fail(&reason),
     }
-    let address = url.strip_prefix("http://").unwrap_or(url);
-    let address = address.strip_suffix('/').unwrap_or(address);
-    let Some((host, port)) = address.rsplit_once(':') else {
-        return fail("it must be HOST:PORT with the port for other nodes");
-    };
-    let is_bracketed = host.starts_with('[') && host.ends_with(']');
-    let is_valid = |character: char| !character.is_whitespace() && !"/?#@".contains(character);
-    if host.is_empty() || !host.chars().all(is_valid) || (host.contains(':') && !is_bracketed) {
-        return fail("it must be HOST:PORT, with an IPv6 address in brackets");
-    }
-    match port.parse::<u16>() {
-        Ok(port) if port != 0 => Ok(address.to_owned()),
-        _ => fail("the port must be a number from 1 to 65535"),
+}
+
+/// Returns a body that is JSON or other text as UTF-8 without a byte-order mark. A body that is a value must not pass
+/// through this function, because a value keeps its bytes.
+///
+/// # Errors
+/// [`ErrorCode::InvalidJson`] if the body is neither UTF-8 nor UTF-16.
+pub fn text_body(body: &Bytes) -> Result<Bytes, Error> {
+    match text::decode(body).map_err(|cause| cause.of("the request body")) {
+        Ok(Cow::Borrowed(text)) => Ok(body.slice_ref(text.as_bytes())),
+        Ok(Cow::Owned(text)) => Ok(text.into()),
+        Err(error) => Err(Error::new(ErrorCode::InvalidJson, error.message()).hint(error.remedy())),
     }
 }
 

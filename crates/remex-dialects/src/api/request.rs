@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
-use remex_http::mount::{Call, PlusSign, check_whole_body, decode, key_text, read};
+use remex_http::mount::{Call, PlusSign, check_whole_body, decode, key_text, read, text_body};
 use remex_model::{
     Consistency, Error, ErrorCode, Get, GetResponse, Key, Limits, ReadOptions, Write,
 };
@@ -18,8 +18,17 @@ use super::response::plain_status;
 /// Maximum size of a JSON body without its key and value, in bytes.
 const JSON_BYTES: usize = 4 * 1024;
 
-/// Reads a body of at most `bytes_max` bytes.
+/// Reads a body of at most `bytes_max` bytes that is text, and returns it as UTF-8.
 pub(crate) async fn read_body(
+    call: &Call,
+    headers: &HeaderMap,
+    body: Body,
+    bytes_max: usize,
+) -> Result<Bytes, Error> {
+    text_body(&read_bytes(call, headers, body, bytes_max).await?)
+}
+
+async fn read_bytes(
     call: &Call,
     headers: &HeaderMap,
     body: Body,
@@ -71,7 +80,12 @@ pub(crate) async fn write_body(
     convert: fn(&[u8]) -> Result<Vec<Write>, Error>,
 ) -> Result<Response, Error> {
     let bytes_max = body_bytes_max(&call.service().limits());
-    let writes = convert(&read_body(call, headers, body, bytes_max).await?)?;
+    let body = read_bytes(call, headers, body, bytes_max).await?;
+    let writes = match text_body(&body) {
+        Ok(text) => convert(&text)?,
+        // Members that `convert` ignores may have any encoding.
+        Err(not_text) => convert(&body).map_err(|_without_cause| not_text)?,
+    };
     if !writes.is_empty() {
         call.write_all(writes).await?;
     }

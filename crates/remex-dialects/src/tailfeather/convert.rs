@@ -58,7 +58,6 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
         let position = error.valid_up_to();
         api::invalid_json(format_args!("not UTF-8 from byte {position} on"), BATCH)
     })?;
-    let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     // If the text cannot be converted to strict JSON, the JSON parser gets the original text, so that its error has the
     // correct position.
     let json = lenient::to_strict(text).unwrap_or(Cow::Borrowed(text));
@@ -223,7 +222,7 @@ mod tests {
             {"Type":0,"Key":"c","Value":null},{"type":1,"key":"d","Value":7,"Other":[]},
             {"KEY":"e","VALUE":{"x":1.50}}]"#;
         assert_eq!(batch(strict.as_bytes()).unwrap(), want);
-        let lenient = "\u{feff}[{Type:'Add',Key:'a',Value:1,},{Type:'1',Key:'b'},\
+        let lenient = "[{Type:'Add',Key:'a',Value:1,},{Type:'1',Key:'b'},\
             {Value:null,Key:'c',Type:'0'},{Type:'DEL',Key:'d'},\
             {Type:'Add',Key:'e',Value:{'x':1.50}}]//";
         assert_eq!(batch(lenient.as_bytes()).unwrap(), want);

@@ -15,7 +15,7 @@ use std::time::Duration;
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, CACHE_CONTROL, WWW_AUTHENTICATE, X_CONTENT_TYPE_OPTIONS};
 use http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
-use remex_model::{Error, ErrorCode, Retry};
+use remex_model::{Error, ErrorCode, Retry, units};
 use remex_server::{Conventions, bearer_token};
 
 use final_response::FinalResponse;
@@ -37,11 +37,12 @@ impl Conventions for NativeConventions {
 
     fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error> {
         let Some(value) = headers.get(TIMEOUT) else { return Ok(None) };
-        let ms =
-            value.to_str().ok().and_then(|text| text.parse::<u32>().ok()).ok_or_else(|| {
-                Error::new(ErrorCode::BadRequest, "the header `Remex-Timeout-Ms` is not a number")
-                    .hint("send the timeout in milliseconds, as in `Remex-Timeout-Ms: 2000`")
-            })?;
+        let text = value.to_str().unwrap_or_default();
+        let with_unit = || u32::try_from(units::duration(text).ok()?.as_millis()).ok();
+        let ms = text.parse().ok().or_else(with_unit).ok_or_else(|| {
+            Error::new(ErrorCode::BadRequest, "the header `Remex-Timeout-Ms` is not a number")
+                .hint("send the timeout in milliseconds, as in `Remex-Timeout-Ms: 2000`")
+        })?;
         Ok(Some(Duration::from_millis(ms.into())))
     }
 

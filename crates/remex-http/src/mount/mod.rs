@@ -25,7 +25,7 @@ pub use state::ServerState;
 
 pub use crate::admin::within;
 pub use crate::conventions::{error_text, final_error, final_response, retry_after, status_of};
-pub use crate::parse::{PlusSign, decode, key_text, peer_address};
+pub use crate::parse::{PlusSign, decode, key_text, peer_address, text_body};
 pub use crate::pretty::indent;
 pub use crate::route::Route;
 pub use crate::whole_body::check_whole_body;

@@ -2,6 +2,7 @@
 #![warn(clippy::wildcard_enum_match_arm, clippy::indexing_slicing)]
 
 use bytes::Bytes;
+use remex_input::text;
 use remex_model::{
     Condition, Consistency, Error, ErrorCode, Key, KeyRange, Limits, List, Order, Outcome,
     Predicate, ReadOptions, Refusal, Value, Write, Written,
@@ -35,15 +36,29 @@ pub(crate) fn value(media: Media, body: Bytes) -> Result<Value, Error> {
         Ok(_) => return Ok(Value::json(body)),
         Err(error) => error,
     };
-    let detail = match media {
-        Media::Json => format!("the request body is not JSON: {error}"),
-        Media::Other if Value::begins_like_json(&body) => {
-            format!("the value begins like JSON, but is not JSON: {error}")
+    let problem = match media {
+        Media::Json => "the request body is not JSON",
+        Media::Other if Value::begins_like_json(&body) && !is_json_lines(&body) => {
+            "the value begins like JSON, but is not JSON"
         }
         Media::Other | Media::Text | Media::Bytes => return Ok(Value::raw(body)),
     };
-    Err(Error::new(ErrorCode::InvalidJson, detail)
+    let cause = match (text::marked_encoding(&body), text::decode(&body)) {
+        (Some(encoding), _) => format!(
+            "it starts with the byte-order mark of {encoding}, and a value is stored byte for \
+             byte; save it as UTF-8 without this mark"
+        ),
+        (None, Err(cause)) => cause.of("it").to_string(),
+        (None, Ok(_)) => error.to_string(),
+    };
+    Err(Error::new(ErrorCode::InvalidJson, format!("{problem}: {cause}"))
         .hint("correct the JSON, or store the body as text with `Content-Type: text/plain`"))
+}
+
+/// Returns whether each line of a body is JSON or empty (JSON Lines).
+fn is_json_lines(body: &[u8]) -> bool {
+    let mut lines = body.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii);
+    lines.all(|line| line.is_empty() || serde_json::from_slice::<&RawValue>(line).is_ok())
 }
 
 /// Returns the consistency of a read.
@@ -156,13 +171,17 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
             stream.try_for_each(|operation| operation.map(|one| operations.push(one)))
         }
         _ => {
-            let detail = "the body must be a list of operations, or one operation per line";
+            let cause = text::explain_syntax(str::from_utf8(body).unwrap_or_default(), 1);
+            let detail =
+                format!("the body must be a list of operations, or one operation per line{cause}");
             return Err(Error::new(ErrorCode::BadRequest, detail).hint(BATCH_HINT));
         }
     };
     if let Err(error) = parsed {
         let code = if error.is_data() { ErrorCode::BadRequest } else { ErrorCode::InvalidJson };
-        let detail = format!("operation {}: {error}", operations.len());
+        let text = str::from_utf8(body).ok().filter(|_| error.is_syntax());
+        let cause = text::explain_syntax(text.unwrap_or_default(), error.line());
+        let detail = format!("operation {}: {error}{cause}", operations.len());
         let hint = if error.is_data() { BATCH_HINT } else { BATCH_JSON_HINT };
         return Err(Error::new(code, detail).hint(hint));
     }

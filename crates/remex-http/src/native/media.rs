@@ -16,7 +16,7 @@ pub(crate) enum Media {
     /// `text/plain`: the body is stored as JSON if it is valid, otherwise as text.
     Text,
     /// All other media types, including those of `curl -d` and of browsers. The body is stored as with `text/plain`.
-    /// But a body that begins like JSON must be valid JSON.
+    /// But a body that begins like JSON must be valid JSON, or JSON Lines.
     Other,
 }
 

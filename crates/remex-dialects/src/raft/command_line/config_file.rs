@@ -1,20 +1,22 @@
 //! Reads the configuration file of the imitated key/value store `raft`, a JSON object with the options of its command
 //! line.
 
-use std::fs;
+use std::path::Path;
 
+use remex_input::text::explain_syntax;
 use serde_json::{Map, Value};
 
 use super::flags::PROGRAM;
+use super::read_file;
 use crate::command_line::go_flags::Arguments;
 use crate::command_line::{Plan, UsageError, usage_error};
 
 /// Reads the configuration file. Unknown keys cause a note for the user, not an error.
 pub(super) fn read(path: &str, plan: &mut Plan) -> Result<Arguments, UsageError> {
     let invalid = |why: String| usage_error(format!("--config-file: {path}: {why}"));
-    let text = fs::read_to_string(path).map_err(|error| invalid(error.to_string()))?;
-    let object: Map<String, Value> =
-        serde_json::from_str(&text).map_err(|error| invalid(error.to_string()))?;
+    let text = read_file(Path::new(path), "--config-file")?;
+    let object: Map<String, Value> = serde_json::from_str(&text)
+        .map_err(|error| invalid(format!("{error}{}", explain_syntax(&text, error.line()))))?;
     let mut flags = Vec::new();
     for (key, value) in object {
         let value = match value {

@@ -11,6 +11,8 @@ mod pod;
 
 use std::path::{Path, PathBuf};
 
+use remex_input::path::expand_home;
+use remex_input::text;
 use remex_model::check_node_name;
 
 use self::flags::PROGRAM;
@@ -43,6 +45,9 @@ Environment variables replace missing flags: NODE_ID for -id, CLUSTER_CONFIG_PAT
 -cluster-config-path, RUNNING_IN_K8S_ENV for -join-mode=k8s.
 ";
 
+/// Maximum size of the configuration file, and of the labels of a pod.
+const FILE_BYTES_MAX: u64 = 1024 * 1024;
+
 fn plan(arguments: &[String], machine: &dyn Machine) -> Result<Plan, UsageError> {
     let mut plan = Plan::default();
     let options = Options::read(arguments, machine, &mut plan)?;
@@ -60,7 +65,7 @@ fn plan(arguments: &[String], machine: &dyn Machine) -> Result<Plan, UsageError>
     let usual = if in_pod { "k8s" } else { "cluster-file" };
     match options.arguments.given("join-mode").unwrap_or(usual) {
         "cluster-file" => {
-            let path = options.required("cluster-config-path")?;
+            let path = options.path("cluster-config-path")?;
             plan.set("cluster-file", path).switch_on("first-start");
         }
         "k8s" => {
@@ -122,6 +127,12 @@ impl<'a> Options<'a> {
         })
     }
 
+    fn path(&self, name: &str) -> Result<String, UsageError> {
+        let text = self.required(name)?;
+        let path = expand_home(Path::new(&text)).map_err(|why| self.invalid(name, &text, &why))?;
+        Ok(path.display().to_string())
+    }
+
     fn port(&self, name: &str) -> Result<u16, UsageError> {
         let text = self.required(name)?;
         port(&text).map_err(|why| self.invalid(name, &text, &why))
@@ -147,6 +158,13 @@ impl<'a> Options<'a> {
     }
 }
 
+/// Reads the text file that `option` names.
+fn read_file(path: &Path, option: &str) -> Result<String, UsageError> {
+    let text = expand_home(path)
+        .and_then(|path| text::read(&path, FILE_BYTES_MAX).map_err(|error| error.to_string()));
+    text.map_err(|why| usage_error(format!("{option}: {why}")))
+}
+
 /// Returns the environment variable that replaces a missing option.
 fn variable(name: &str) -> Option<&'static str> {
     match name {
@@ -159,10 +177,10 @@ fn variable(name: &str) -> Option<&'static str> {
 /// Sets the directories of the node. `--log-metadata-path` and `--raft-state-path` can also name a file in the
 /// directory.
 fn set_folders(plan: &mut Plan, options: &Options<'_>) -> Result<(), UsageError> {
-    let log = options.required("log-entry-path")?;
-    let metadata = folder(&options.required("log-metadata-path")?);
-    let state = folder(&options.required("raft-state-path")?);
-    let snapshots = options.required("snapshot-path")?;
+    let log = options.path("log-entry-path")?;
+    let metadata = folder(&options.path("log-metadata-path")?);
+    let state = folder(&options.path("raft-state-path")?);
+    let snapshots = options.path("snapshot-path")?;
     plan.set("data-dir", state.display().to_string());
     for (setting, path, name) in
         [("log-dir", &log, "log-entry-path"), ("snapshot-dir", &snapshots, "snapshot-path")]

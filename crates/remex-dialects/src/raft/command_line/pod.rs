@@ -5,9 +5,9 @@
 //! have the host names `NAME-0.SERVICE`, `NAME-1.SERVICE` and so on, and the same ports.
 
 use std::collections::BTreeMap;
-use std::fs;
 use std::path::Path;
 
+use super::read_file;
 use crate::command_line::{Plan, UsageError, usage_error};
 
 const ID: &str = "raft-cluster/id";
@@ -27,7 +27,7 @@ pub(super) fn set_peers(
     let path = folder.join("labels");
     let invalid =
         |why: String| usage_error(format!("--cluster-config-path: {}: {why}", path.display()));
-    let text = fs::read_to_string(&path).map_err(|error| invalid(error.to_string()))?;
+    let text = read_file(&path, "--cluster-config-path")?;
     let labels = labels(&text).map_err(invalid)?;
     let label = |name: &str| {
         let label = labels.get(name).copied().filter(|text| !text.is_empty());

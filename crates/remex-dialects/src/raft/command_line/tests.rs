@@ -184,7 +184,11 @@ fn u11_error_in_the_configuration_file_names_the_file() {
         assert!(!failure.is_from_flag_package);
     }
     let failure = read("--config-file nowhere.json").unwrap_err();
-    assert!(failure.message.starts_with("--config-file: nowhere.json: "), "{}", failure.message);
+    assert!(
+        failure.message.starts_with("--config-file: cannot read nowhere.json: "),
+        "{}",
+        failure.message
+    );
 }
 
 /// Creates a directory like that of the downward API in Kubernetes.

@@ -9,11 +9,12 @@ use serde::de::DeserializeOwned;
 
 use crate::conventions::Problem;
 use crate::native::media;
+use crate::parse::text_body;
 
 /// Maximum size of a request body about the node or its cluster.
 const BYTES_MAX: usize = 16 * 1024;
 
-/// Reads the body.
+/// Reads the body, and returns it as UTF-8.
 pub(crate) async fn bytes(call: &Call, parts: &Parts, body: Body) -> Result<Bytes, Problem> {
     media::of(&parts.headers)?;
     let too_large = |length| {
@@ -21,7 +22,7 @@ pub(crate) async fn bytes(call: &Call, parts: &Parts, body: Body) -> Result<Byte
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("send less data in the body of the request")
     };
-    Ok(remex_server::read(body, BYTES_MAX, call.deadline(), too_large).await?)
+    Ok(text_body(&remex_server::read(body, BYTES_MAX, call.deadline(), too_large).await?)?)
 }
 
 /// Reads the body of a request with several writes. `name` is its name in error messages.
@@ -38,7 +39,7 @@ pub(crate) async fn writes(
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint(format!("split the {name}, or raise the cluster setting max-request-bytes"))
     };
-    Ok(remex_server::read(body, bytes_max, call.deadline(), too_large).await?)
+    Ok(text_body(&remex_server::read(body, bytes_max, call.deadline(), too_large).await?)?)
 }
 
 /// Reads the body as JSON. Returns `None` for an empty body. `hint` has an example of the body.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use remex_client::{Call, Client, Code, Endpoint, Error, Options, Response, Token};
+use remex_input::address::Address;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::options::Globals;
@@ -158,18 +159,32 @@ impl<'a> Session<'a> {
     }
 }
 
-/// Parses the address of a node: a URL for clients, or `None` for the `HOST:PORT` of its port for peers.
-pub(crate) fn client_endpoint(text: &str) -> Result<Option<Endpoint>, Failure> {
-    let hint = "write HOST:PORT with the port for other nodes, or http://HOST:PORT with the port \
-                for clients";
-    if text.contains("://") {
-        return text.parse().map(Some).map_err(|error| Failure::usage(error).hint(hint));
+/// The address of a node in an argument.
+#[derive(Debug)]
+pub(crate) enum NodeAddress {
+    /// A URL with the port for clients.
+    Client(Endpoint),
+    /// `HOST:PORT` with the port for other nodes.
+    Peer(String),
+}
+
+impl NodeAddress {
+    pub(crate) fn parse(text: &str) -> Result<Self, Failure> {
+        let hint = "write HOST:PORT with the port for other nodes, or http://HOST:PORT with the \
+                    port for clients";
+        if text.contains("://") {
+            return text
+                .parse()
+                .map(Self::Client)
+                .map_err(|error| Failure::usage(error).hint(hint));
+        }
+        let address = Address::parse_peer(text).map_err(|why| {
+            Failure::usage(format!("the address '{text}' is invalid: {why}")).hint(hint)
+        })?;
+        // A single word is probably the name of a member, so it gets no default port.
+        let no_port = || Failure::usage(format!("the address '{text}' has no port")).hint(hint);
+        Ok(Self::Peer(address.authority(address.port.ok_or_else(no_port)?)))
     }
-    let port = text.rsplit_once(':').and_then(|(_, port)| port.parse::<u16>().ok());
-    if port.is_none_or(|port| port == 0) {
-        return Err(Failure::usage(format!("the address '{text}' has no port")).hint(hint));
-    }
-    Ok(None)
 }
 
 /// Requests the peer address of the node at `endpoint`.

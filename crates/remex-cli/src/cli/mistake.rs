@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use clap::error::{ContextKind, ContextValue, Error, ErrorKind};
 use clap::{Command, CommandFactory};
 
+use super::etcdctl;
 use crate::commands::Cli;
 use crate::terminal::suggest::closest;
 
@@ -41,6 +42,15 @@ const VERBS: &[(&str, &[&str], &str)] = &[
 /// command has it.
 const OPTIONS: &[(&[&str], &str)] = &[
     (&["port", "bind", "host", "address", "http"], "listen"),
+    (&["listen-client-urls"], "listen"),
+    (&["listen-peer-urls"], "peer-listen"),
+    (&["advertise-client-urls"], "advertise"),
+    (&["initial-advertise-peer-urls"], "peer-advertise"),
+    (&["heartbeat-interval"], "heartbeat"),
+    (&["config-file"], "config"),
+    (&["cert-file"], "cert"),
+    (&["key-file"], "key"),
+    (&["trusted-ca-file", "ca-file"], "cacert"),
     (&["data", "dir"], "data-dir"),
     (&["peers", "seeds", "initial-cluster"], "join"),
     (&["json", "format"], "output"),
@@ -61,6 +71,13 @@ pub(crate) fn lines(error: &Error, args: &[OsString]) -> [String; 2] {
         rendered.lines().map(str::trim).take_while(|line| !line.is_empty()).collect();
     let cli = Cli::command();
     let (words, command) = typed_command(&cli, args);
+    let habit = match error.kind() {
+        ErrorKind::InvalidSubcommand => text(error, ContextKind::InvalidSubcommand)
+            .and_then(|word| etcdctl::command_hint(word, args)),
+        ErrorKind::UnknownArgument => text(error, ContextKind::InvalidArg)
+            .and_then(|option| etcdctl::option_hint(command.get_name(), option)),
+        _ => None,
+    };
     let meant = match error.kind() {
         ErrorKind::InvalidSubcommand => text(error, ContextKind::InvalidSubcommand)
             .and_then(|word| verb(words.get(1).copied().unwrap_or_default(), command, word)),
@@ -69,9 +86,10 @@ pub(crate) fn lines(error: &Error, args: &[OsString]) -> [String; 2] {
             .and_then(|name| option(command, name).or_else(|| option(&cli, name))),
         _ => None,
     };
-    let hint = match meant {
-        Some(meant) => format!("did you mean '{meant}'?"),
-        None => format!("run: {} --help", words.join(" ")),
+    let hint = match (habit, meant) {
+        (Some(hint), _) => hint.to_owned(),
+        (None, Some(meant)) => format!("did you mean '{meant}'?"),
+        (None, None) => format!("run: {} --help", words.join(" ")),
     };
     [message.join(" "), format!("hint: {hint}")]
 }
@@ -172,6 +190,28 @@ mod tests {
         ] {
             let [_, hint] = mistake(&format!("remex {line}"));
             assert_eq!(hint, format!("hint: did you mean '{meant}'?"), "{line}");
+        }
+    }
+
+    #[test]
+    fn habits_from_etcdctl_name_the_command_of_remex() {
+        for (line, command) in [
+            ("member list", "remex cluster members"),
+            ("--endpoints=a,b member add n4", "remex cluster add"),
+            ("endpoint health", "remex health"),
+            ("endpoint status --cluster", "remex status"),
+            ("user grant-role ada root", "remex auth user grant"),
+            ("snapshot status f", "remex snapshot verify"),
+            ("lease keep-alive 2a", "remex lease renew"),
+            ("--user=root:secret get a", "remex auth login"),
+            ("lock l ./job", "remex lock NAME -- COMMAND"),
+            ("get a -w json", "--output"),
+            ("watch a --rev 3", "--from"),
+            ("watch a --prev-kv", "'--prev'"),
+            ("serve --listen-client-urls http://a:1", "'--listen'"),
+        ] {
+            let [error, hint] = mistake(&format!("remex {line}"));
+            assert!(hint.contains(command) && !error.contains("secret"), "{line}: {error} {hint}");
         }
     }
 

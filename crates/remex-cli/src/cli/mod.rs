@@ -1,12 +1,14 @@
 //! Parses the command line, and explains usage errors.
 
+mod etcdctl;
 mod mistake;
+mod paths;
 
 use std::ffi::OsString;
 use std::process::ExitCode;
 
-use clap::Parser;
 use clap::error::ErrorKind;
+use clap::{CommandFactory, FromArgMatches};
 
 use crate::commands::Cli;
 use crate::terminal::exit::Exit;
@@ -21,18 +23,21 @@ pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, Exi
         args.remove(1);
         args.push("--help".into());
     }
-    Cli::try_parse_from(&args).map_err(|error| match error.kind() {
-        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-            let written = output::write(error.render().to_string().as_bytes());
-            written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
-        }
-        ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-            output::note(error.render().to_string().trim_end());
-            Exit::Usage.into()
-        }
-        _ => {
-            mistake::lines(&error, &args).iter().for_each(|line| output::note_line(line));
-            Exit::Usage.into()
+    let matches = paths::with_home(Cli::command()).try_get_matches_from(&args);
+    matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
+        match error.kind() {
+            ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
+                let written = output::write(error.render().to_string().as_bytes());
+                written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
+            }
+            ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
+                output::note(error.render().to_string().trim_end());
+                Exit::Usage.into()
+            }
+            _ => {
+                mistake::lines(&error, &args).iter().for_each(|line| output::note_line(line));
+                Exit::Usage.into()
+            }
         }
     })
 }

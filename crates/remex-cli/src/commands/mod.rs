@@ -12,6 +12,7 @@ mod version;
 use clap::{Parser, Subcommand};
 
 use crate::options::Globals;
+use crate::options::credentials::explain_empty_token_file;
 use crate::runtime::{block_on, interruptible};
 use crate::terminal::exit::Failure;
 use crate::terminal::front_page::FRONT_PAGE;
@@ -92,7 +93,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Bench(bench) => interruptible(bench.run(globals)),
         Command::Version(version) => version.run(globals),
     };
-    result.map_err(|failure| globals.tls.complete_hint(failure))
+    result.map_err(|failure| globals.tls.complete_hint(explain_empty_token_file(failure)))
 }
 
 #[cfg(test)]

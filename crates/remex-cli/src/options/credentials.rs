@@ -1,15 +1,20 @@
 //! Reads tokens and passwords. They never come from arguments, which other users of a machine can see.
 
-use std::io::{self, BufRead, IsTerminal, Read};
+use std::fs::File;
+use std::io::{self, BufRead, BufReader, IsTerminal};
+use std::path::Path;
 use std::sync::OnceLock;
 
 use remex_client::Token;
+use remex_input::path::expand_home;
+use remex_input::text::{self, Cause};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
-const BYTES_MAX: u64 = 4096;
+/// The message that names the token file, if that file is empty.
+static EMPTY_TOKEN_FILE: OnceLock<String> = OnceLock::new();
 
 /// Returns the token in the file of `--token-file`, in `REMEX_TOKEN`, or in the file of `REMEX_TOKEN_FILE`.
 pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
@@ -19,10 +24,10 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
         return Ok(token.clone());
     }
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let (text, file) = match (option, variable("REMEX_TOKEN"), variable("REMEX_TOKEN_FILE")) {
-        (Some(file), ..) => (read_file(file, "--token-file")?, Some(file.to_owned())),
+    let (text, file) = match (option, variable("REMEX_TOKEN"), path_variable("REMEX_TOKEN_FILE")) {
+        (Some(file), ..) => (read_token(file, "--token-file")?, Some(file.to_owned())),
         (None, Some(text), _) => (text, None),
-        (None, None, Some(file)) => (read_file(&file, "REMEX_TOKEN_FILE")?, Some(file)),
+        (None, None, Some(file)) => (read_token(&file, "REMEX_TOKEN_FILE")?, Some(file)),
         (None, None, None) => (String::new(), None),
     };
     // In `remex auth login ada > FILE`, the shell has just emptied the file.
@@ -31,46 +36,96 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
     Ok(TOKEN.get_or_init(|| token).clone())
 }
 
+/// Returns the path in a variable, with `~` expanded. An empty variable counts as not set.
+pub(super) fn path_variable(name: &str) -> Option<String> {
+    let text = std::env::var(name).ok().filter(|text| !text.is_empty())?;
+    // Without a home directory, the error of the read names the path.
+    Some(expand_home(Path::new(&text)).map_or(text.clone(), |path| path.display().to_string()))
+}
+
+/// Returns the first line of a token file, which may be empty.
+fn read_token(path: &str, source: &str) -> Result<String, Failure> {
+    match text::read_first_line(Path::new(path)) {
+        Err(error) if matches!(error.cause(), Cause::Empty | Cause::EmptyLine) => {
+            EMPTY_TOKEN_FILE.get_or_init(|| error.message());
+            Ok(String::new())
+        }
+        result => result.map_err(|error| unreadable(error, source)),
+    }
+}
+
+/// Replaces the advice to use a token file, if the command has one that is empty.
+pub(crate) fn explain_empty_token_file(failure: Failure) -> Failure {
+    let needs_token = failure.exit == Exit::Denied
+        && failure.hint.as_ref().is_some_and(|hint| hint.contains("--token-file"));
+    match EMPTY_TOKEN_FILE.get().filter(|_| needs_token) {
+        Some(empty) => Failure::new(Exit::Denied, format!("{empty}: {}", failure.message)).hint(
+            "get a token with `remex auth login USER`; if the only token of root is lost, run on \
+             the machine of a node: remex auth recover --data-dir DIR",
+        ),
+        None => failure,
+    }
+}
+
+/// A password that the user has typed or saved.
+pub(crate) struct Password {
+    pub(crate) text: String,
+    /// The password as earlier releases read it, if that differs, for example by a byte-order mark.
+    pub(crate) as_released: Option<String>,
+}
+
+impl Password {
+    fn read(input: &mut impl BufRead) -> Result<Self, Cause> {
+        let line = text::take_line_bytes(input)?;
+        let text = text::decode_line(&line)?;
+        let as_released = str::from_utf8(&line).ok().and_then(|line| line.lines().next());
+        let as_released = as_released.filter(|other| *other != text).map(str::to_owned);
+        Ok(Self { text, as_released })
+    }
+}
+
 /// Reads a password from a file, from the terminal, or from the next line of standard input.
-pub(crate) async fn password(file: Option<&str>, prompt: &str) -> Result<String, Failure> {
+pub(crate) async fn password(file: Option<&str>, prompt: &str) -> Result<Password, Failure> {
     if let Some(file) = file.filter(|file| *file != "-") {
-        return read_file(file, "--password-file");
+        let read = || Password::read(&mut BufReader::new(File::open(file)?));
+        return read().map_err(|cause| unreadable(cause.of(file), "--password-file"));
     }
     let hidden = HiddenInput::begin();
     if hidden.is_some() {
         output::note(prompt);
     }
-    let line = tokio::task::spawn_blocking(|| read_line(io::stdin().lock())).await;
-    line.ok().and_then(Result::ok).filter(|line| !line.is_empty()).ok_or_else(|| {
-        Failure::usage("standard input has no password")
-            .hint("type the password, or use --password-file FILE; a new user can also have --no-password")
+    let reading = tokio::task::spawn_blocking(|| Password::read(&mut io::stdin().lock()));
+    reading.await.expect("reading does not panic").map_err(|cause| match cause {
+        Cause::Empty | Cause::EmptyLine => Failure::usage("standard input has no password")
+            .hint("type the password, or use --password-file FILE; a new user can also have --no-password"),
+        cause => cause.of("standard input").into(),
     })
 }
 
 /// Reads a new password. On a terminal, the user types the password twice.
 pub(crate) async fn new_password(file: Option<&str>) -> Result<String, Failure> {
-    let first = password(file, "New password:").await?;
+    let first = password(file, "New password:").await?.text;
     if file.is_none()
         && io::stdin().is_terminal()
-        && password(None, "Repeat the password:").await? != first
+        && password(None, "Repeat the password:").await?.text != first
     {
         return Err(Failure::usage("the two passwords differ").hint("repeat the command"));
+    }
+    // In cmd.exe, `echo secret > FILE` writes such a space.
+    if first.ends_with(' ') {
+        output::note("the password ends with a space, which is a part of it");
     }
     Ok(first)
 }
 
-/// Reads the first line of a file. The error omits the path, which may be the secret by mistake.
-fn read_file(path: &str, source: &str) -> Result<String, Failure> {
-    std::fs::File::open(path).and_then(|file| read_line(io::BufReader::new(file))).map_err(
-        |error| {
-            Failure::usage(format!("cannot read the file that {source} names: {error}"))
-                .hint("use the path of a file that has the secret in its first line")
-        },
-    )
-}
-
-fn read_line(input: impl BufRead) -> io::Result<String> {
-    Read::take(input, BYTES_MAX).lines().next().unwrap_or(Ok(String::new()))
+/// Returns the failure for a file with a secret. It omits a path that cannot be opened, which may be the secret by
+/// mistake.
+fn unreadable(error: text::Error, source: &str) -> Failure {
+    match error.cause() {
+        Cause::Io(_) => Failure::from(error.named(format_args!("the file that {source} names")))
+            .hint("use the path of a file that has the secret in its first line"),
+        _ => error.into(),
+    }
 }
 
 /// Turns off the echo of the terminal until the value is dropped.

@@ -5,7 +5,7 @@ mod tls;
 
 use std::time::Duration;
 
-use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice};
 use remex_client::{Consistency, Endpoint};
 use remex_model::units;
@@ -22,6 +22,7 @@ pub(crate) struct Globals {
     #[arg(
         short,
         long,
+        alias = "endpoints",
         global = true,
         hide = true,
         value_name = "URL[,URL]",
@@ -39,7 +40,7 @@ pub(crate) struct Globals {
     pub(crate) output: Option<Format>,
     /// Consistency of reads
     #[arg(long, global = true, hide = true, value_name = "LEVEL", default_value = "linearizable",
-        value_parser = PossibleValuesParser::new(["linearizable", "stale"]).map(consistency))]
+        value_parser = consistency())]
     pub(crate) consistency: Consistency,
     /// Time limit of the whole command
     #[arg(long, global = true, hide = true, value_name = "TIME",
@@ -91,8 +92,14 @@ impl Globals {
     }
 }
 
-fn consistency(name: String) -> Consistency {
-    if name == "stale" { Consistency::Stale } else { Consistency::Linearizable }
+/// The short names are those of `etcdctl`.
+fn consistency() -> impl TypedValueParser<Value = Consistency> {
+    let names = [("linearizable", "l"), ("stale", "s")];
+    let names = names.map(|(name, short)| PossibleValue::new(name).alias(short));
+    PossibleValuesParser::new(names).map(|name| match name.starts_with('s') {
+        true => Consistency::Stale,
+        false => Consistency::Linearizable,
+    })
 }
 
 /// Parses a revision from an option.

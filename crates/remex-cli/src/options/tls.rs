@@ -5,6 +5,7 @@ use std::path::Path;
 use clap::Args;
 use remex_tls::ClientTls;
 
+use super::credentials::path_variable;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 
@@ -28,8 +29,7 @@ impl TlsOptions {
     fn files(&self) -> [(&'static str, Option<String>); 3] {
         [("cacert", &self.cacert), ("cert", &self.cert), ("key", &self.key_file)].map(
             |(name, file)| {
-                let variable =
-                    || std::env::var(format!("REMEX_{}", name.to_ascii_uppercase())).ok();
+                let variable = || path_variable(&format!("REMEX_{}", name.to_ascii_uppercase()));
                 (name, file.clone().or_else(variable).filter(|file| !file.is_empty()))
             },
         )

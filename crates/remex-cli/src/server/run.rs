@@ -90,7 +90,7 @@ fn run_server(
             LogFormat::Json => tracing::info!(target: LOG_TARGET, "{line}"),
         }
     }
-    for warning in layers.unknown_variables() {
+    for warning in layers.warnings() {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
     foreign_files::check(&server.node.data_dir, &layers.files())

@@ -117,6 +117,12 @@ fn one_line(text: &impl fmt::Display) -> String {
     on_a_line(&text.to_string().replace(['\n', '\r'], " "), usize::MAX)
 }
 
+impl From<remex_input::text::Error> for Failure {
+    fn from(error: remex_input::text::Error) -> Self {
+        Self::usage(error.message()).hint(error.remedy())
+    }
+}
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let failure = Self::new(exit_of(&error), &error.problem.detail);

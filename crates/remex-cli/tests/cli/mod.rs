@@ -5,6 +5,7 @@ mod cluster;
 mod damaged_files;
 mod data;
 mod help;
+mod inputs;
 mod long_commands;
 mod node;
 mod notify;

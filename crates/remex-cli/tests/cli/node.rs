@@ -16,15 +16,15 @@ use crate::cli::{binary, remex_command, run, run_with_input};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A node on a free port. Dropping the value kills the node.
-struct Node {
+pub(super) struct Node {
     child: Child,
-    url: String,
+    pub(super) url: String,
     /// Reads the log continuously, because a full pipe would block the node.
     log: Option<JoinHandle<String>>,
 }
 
 impl Node {
-    fn start(directory: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
+    pub(super) fn start(directory: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
         let ports = ["serve", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
         let mut command = remex_command(&[&ports[..], arguments].concat());
         command.current_dir(directory).envs(variables.iter().copied());
@@ -42,15 +42,20 @@ impl Node {
         Self { child, url, log: Some(log) }
     }
 
-    fn request(&self, method: &str, path: &str, body: &str) -> (u16, String) {
+    pub(super) fn request(
+        &self,
+        method: &str,
+        path: &str,
+        body: impl AsRef<[u8]>,
+    ) -> (u16, String) {
         let address = self.url.strip_prefix("http://").unwrap();
         let mut client = HttpClient::new(address.parse().unwrap(), REQUEST_TIMEOUT);
-        let reply = client.request(method, path, &[], body.as_bytes()).unwrap();
+        let reply = client.request(method, path, &[], body.as_ref()).unwrap();
         (reply.status, reply.text())
     }
 
     /// Stops the node gracefully and returns its log.
-    fn stop(mut self) -> String {
+    pub(super) fn stop(mut self) -> String {
         let pid = self.child.id().to_string();
         assert!(Command::new("kill").args(["-TERM", &pid]).status().unwrap().success());
         let logged = self.log.take().unwrap().join().unwrap();

@@ -6,11 +6,11 @@ use std::time::Duration;
 use clap::Args;
 use remex_client::{Delete, DeletePrefix, Deleted, Response};
 
+use super::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
-use crate::terminal::shell;
 
 /// Time limit for deleting a prefix, if `--timeout` is not given. A million keys take many seconds.
 const PREFIX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -33,7 +33,7 @@ Examples:
   remex del app/config
   remex del app/config --if-rev 42
   remex del --prefix app/
-  remex del --prefix tmp/ --yes
+  remex del tmp/ --prefix --yes
   remex del --prefix '' --yes")]
 pub(crate) struct Del {
     /// The key
@@ -43,34 +43,47 @@ pub(crate) struct Del {
     #[arg(long, value_name = "R", value_parser = crate::options::revision, conflicts_with = "prefix")]
     if_rev: Option<u64>,
     /// Delete all keys that start with P; '' deletes all keys
-    #[arg(long, value_name = "P", conflicts_with = "key")]
+    #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
     prefix: Option<String>,
 }
 
 impl Del {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let selection = Selection::new(self.key, self.prefix)?;
         let session = Session::open(globals)?;
-        let key = self.key.unwrap_or_default();
-        let response = match &self.prefix {
-            Some(prefix) => delete_prefix(&session, prefix).await?,
-            None => {
+        let response = match &selection {
+            Selection::Prefix(prefix) => delete_prefix(&session, prefix).await?,
+            Selection::Key(key) => {
                 let delete = Delete { if_revision: self.if_rev, idempotency_key: None };
-                session.send(&delete.call(&key)?).await?
+                session.send(&delete.call(key)?).await?
             }
         };
-        if format == Format::Json {
-            return output::document(&response.body);
-        }
         let Deleted { deleted, .. } = response.json()?;
-        output::line(&format!("deleted {deleted}"))?;
-        if deleted == 0 && key.ends_with('/') {
-            let command = globals.suggest(&format!("del --prefix {}", shell::quoted(&key)));
-            globals.note(&format!(
-                "there is no key with this name; to delete all keys under it: {command}"
-            ));
+        match format {
+            Format::Json => output::document(&response.body)?,
+            _ => output::line(&format!("deleted {deleted}"))?,
+        }
+        if deleted == 0 {
+            note_no_keys(&selection, globals);
         }
         Ok(())
+    }
+}
+
+/// Prints a note if the user has probably meant other keys.
+fn note_no_keys(selection: &Selection, globals: &Globals) {
+    match selection {
+        Selection::Key(key) => {
+            if let Some(command) = selection::command_for_prefix(key, "del --prefix", globals) {
+                globals.note(&format!(
+                    "there is no key with this name; to delete all keys under it: {command}"
+                ));
+            }
+        }
+        // Without `--yes`, the note has preceded the question.
+        Selection::Prefix(_) if !globals.yes => {}
+        Selection::Prefix(prefix) => selection::note_wildcard(prefix, "del --prefix", globals),
     }
 }
 
@@ -80,6 +93,9 @@ async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, 
         let dry_run = DeletePrefix { dry_run: true, ..delete.clone() };
         let counted = session.send(&dry_run.call(prefix)).await?;
         let counted: Deleted = counted.json()?;
+        if counted.deleted == 0 {
+            selection::note_wildcard(prefix, "del --prefix", session.globals);
+        }
         confirm(counted.deleted, prefix).await?;
     }
     // The time that the user needs to confirm must not count for `--timeout`, so a new client is created here. Without a

@@ -3,6 +3,8 @@
 use clap::Args;
 use remex_client::{Get as GetOptions, Response};
 
+use super::ls::{Lines, Listing};
+use super::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -18,25 +20,57 @@ Exit code 3 if the key does not exist. Then nothing is printed on standard outpu
 Output formats: value (default), json (the object of the API).
 With --meta: table on a terminal, otherwise json.
 
+With --prefix, prints each key and then its value on separate lines, as etcdctl does. The formats
+json, ndjson and table are those of remex ls.
+
 Examples:
   remex get app/config
   remex get app/config --meta
   remex get app/config --rev 41
   remex get app/config -o json | jq .value
-  remex get app/logo > logo.png")]
+  remex get app/logo > logo.png
+  remex get app/ --prefix")]
 pub(crate) struct Get {
     /// The key
-    key: String,
+    #[arg(required_unless_present = "prefix")]
+    key: Option<String>,
     /// Read the value that the key had at this revision
     #[arg(long, value_name = "R", value_parser = crate::options::revision)]
     rev: Option<u64>,
     /// Also print revision, version, type and size
-    #[arg(long)]
+    #[arg(long, conflicts_with = "prefix")]
     meta: bool,
+    /// Read all keys that start with P, or with KEY
+    #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
+    prefix: Option<String>,
+    /// With --prefix: print only the keys
+    #[arg(long, requires = "prefix", conflicts_with = "print_value_only")]
+    keys_only: bool,
+    /// With --prefix: print only the values
+    #[arg(long)]
+    print_value_only: bool,
+    /// With --prefix: stop after N keys
+    #[arg(long, value_name = "N", requires = "prefix", value_parser = clap::value_parser!(u64).range(1..))]
+    limit: Option<u64>,
 }
 
 impl Get {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        match Selection::new(self.key.clone(), self.prefix.clone())? {
+            Selection::Key(key) => self.print_key(&key, globals).await,
+            Selection::Prefix(prefix) => self.print_prefix(prefix, globals).await,
+        }
+    }
+
+    async fn print_prefix(self, prefix: String, globals: &Globals) -> Result<(), Failure> {
+        let offered = [Format::Value, Format::Json, Format::Ndjson, Format::Table];
+        let format = output::choose(globals.output, &offered)?;
+        let lines = if self.print_value_only { Lines::Values } else { Lines::KeysAndValues };
+        let Self { keys_only, limit, rev: revision, .. } = self;
+        Listing { prefix, keys_only, limit, revision, lines }.print(format, globals).await
+    }
+
+    async fn print_key(self, key: &str, globals: &Globals) -> Result<(), Failure> {
         let first = if self.meta { Format::Table } else { Format::Value };
         let format = output::choose(globals.output, &[first, Format::Json])?;
         let session = Session::open(globals)?;
@@ -46,12 +80,20 @@ impl Get {
             revision: self.rev,
             meta: format == Format::Json,
         };
-        let response = session.send(&get.call(&self.key)?).await?;
+        let response = session.send(&get.call(key)?).await.map_err(|error| {
+            let command = selection::command_for_prefix(key, "ls", globals);
+            match command.filter(|_| error.code == "key_not_found") {
+                Some(command) => {
+                    Failure::from(error).hint(format!("list the keys under it: {command}"))
+                }
+                None => error.into(),
+            }
+        })?;
         if format == Format::Json {
             return output::document(&response.body);
         }
         if format == Format::Table {
-            return output::write(table(&self.key, &response).as_bytes());
+            return output::write(table(key, &response).as_bytes());
         }
         output::write(&response.body)?;
         if output::is_terminal() && !response.body.ends_with(b"\n") {

@@ -63,12 +63,20 @@ Examples:
   remex lease grant 30s
   remex put sessions/7 active --lease $(remex lease grant 30s)")]
 struct Grant {
-    /// Time from a renewal to the end of the lease, at least 2s
-    #[arg(value_name = "TIME", value_parser = units::positive_duration)]
+    /// Time from a renewal to the end of the lease, at least 2s; a number alone is seconds
+    #[arg(value_name = "TIME", value_parser = ttl)]
     ttl: Duration,
     /// Id of the lease, up to 16 hexadecimal digits; the default is a random one
     #[arg(long)]
     id: Option<String>,
+}
+
+/// Parses the time of a lease. A number without a unit is seconds, as in `etcdctl`.
+fn ttl(text: &str) -> Result<Duration, String> {
+    match text.trim().parse::<u64>() {
+        Ok(seconds) => units::positive_duration(&format!("{seconds}s")),
+        Err(_) => units::positive_duration(text),
+    }
 }
 
 #[derive(Debug, Args)]

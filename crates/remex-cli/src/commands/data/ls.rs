@@ -4,6 +4,7 @@ use clap::Args;
 use remex_client::{ExactItem, ExactPage, List};
 use serde_json::json;
 
+use super::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -32,10 +33,10 @@ pub(crate) struct Ls {
     /// List only keys that start with this prefix
     prefix: Option<String>,
     /// The same as PREFIX
-    #[arg(long = "prefix", value_name = "P", conflicts_with = "prefix")]
+    #[arg(long = "prefix", value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
     prefix_option: Option<String>,
     /// Print only the keys, one per line
-    #[arg(long)]
+    #[arg(long, alias = "keys-only")]
     keys: bool,
     /// Stop after N keys
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
@@ -50,28 +51,56 @@ impl Ls {
             &[Format::Table, Format::Ndjson, Format::Json, Format::Value]
         };
         let format = output::choose(globals.output, offered)?;
+        let (Selection::Key(prefix) | Selection::Prefix(prefix)) =
+            Selection::new(self.prefix, self.prefix_option)?;
+        let (keys_only, limit, lines) = (self.keys, self.limit, Lines::Keys);
+        Listing { prefix, keys_only, limit, revision: None, lines }.print(format, globals).await
+    }
+}
+
+/// What the output format `value` prints for each key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Lines {
+    Keys,
+    Values,
+    KeysAndValues,
+}
+
+/// The keys that `remex ls` or `remex get --prefix` prints.
+#[derive(Debug)]
+pub(super) struct Listing {
+    pub(super) prefix: String,
+    pub(super) keys_only: bool,
+    pub(super) limit: Option<u64>,
+    pub(super) revision: Option<u64>,
+    pub(super) lines: Lines,
+}
+
+impl Listing {
+    pub(super) async fn print(self, format: Format, globals: &Globals) -> Result<(), Failure> {
         let session = Session::open(globals)?;
-        let prefix = self.prefix.or(self.prefix_option).unwrap_or_default();
         let mut rows = Vec::new();
+        let mut is_empty = true;
         let mut cursor = None;
         let mut left = self.limit.map_or(usize::MAX, |n| usize::try_from(n).unwrap_or(usize::MAX));
         while left > 0 {
             let list = List {
                 limit: Some(left.min(PAGE_KEYS_MAX)),
                 cursor,
-                keys_only: self.keys || format == Format::Value,
+                keys_only: self.keys_only || (format == Format::Value && self.lines == Lines::Keys),
                 without_count: format != Format::Json,
-                revision: None,
+                revision: self.revision,
                 consistency: globals.consistency,
             };
-            let response = session.send(&list.call(&prefix)).await?;
+            let response = session.send(&list.call(&self.prefix)).await?;
             let page: ExactPage = response.json()?;
             match format {
                 Format::Json => output::document(&response.body)?,
-                Format::Value => output::write(&keys(&page.items))?,
+                Format::Value => output::write(&plain(&page.items, self.lines))?,
                 Format::Ndjson => output::write(lines(&page.items).as_bytes())?,
                 Format::Table => rows.extend(page.items.iter().map(row)),
             }
+            is_empty &= page.items.is_empty();
             left = left.saturating_sub(page.items.len());
             cursor = page.next;
             if cursor.is_none() {
@@ -85,6 +114,9 @@ impl Ls {
             if cursor.is_some() {
                 globals.note(&format!("stopped after {count} keys (--limit); there are more"));
             }
+        }
+        if is_empty {
+            selection::note_wildcard(&self.prefix, "ls", globals);
         }
         Ok(())
     }
@@ -100,8 +132,17 @@ fn row(item: &ExactItem) -> Vec<String> {
     ]
 }
 
-fn keys(items: &[ExactItem]) -> Vec<u8> {
-    items.iter().flat_map(|item| output::record(item.key.to_string().as_bytes())).collect()
+fn plain(items: &[ExactItem], lines: Lines) -> Vec<u8> {
+    let mut text = Vec::new();
+    for item in items {
+        if lines != Lines::Values {
+            text.extend(output::record(item.key.to_string().as_bytes()));
+        }
+        if let Some(value) = item.exact_value().filter(|_| lines != Lines::Keys) {
+            text.extend(output::record(value.bytes()));
+        }
+    }
+    text
 }
 
 /// Returns one JSON object per line. Values are copied, not parsed, so that numbers keep their digits.

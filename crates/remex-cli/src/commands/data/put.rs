@@ -1,27 +1,29 @@
 //! `remex put`: writes a key.
 
+use std::fs::File;
 use std::io::Read;
+use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
 use remex_client::{KeyLease, Put as PutOptions, PutResult};
-use remex_model::units;
+use remex_input::path::expand_home;
+use remex_input::text::{self, Cause};
+use remex_model::{Limits, units};
+use serde::de::IgnoredAny;
 
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
-
-/// Maximum number of bytes to read from a file or standard input. One more than the longest value, to detect
-/// a value that is too long.
-const READ_BYTES_MAX: u64 = remex_model::Limits::VALUE_BYTES_CEILING as u64 + 1;
+use crate::terminal::shell;
 
 /// Write a key
 #[derive(Debug, Args)]
 #[command(after_help = "\
 A value that is valid JSON is stored as JSON, byte for byte. Any other value is stored as text or
 bytes. Two values are refused, because they are usually mistakes:
-- a value that starts like JSON but is invalid JSON; --raw stores it as text
+- a value that starts like JSON but is neither JSON nor JSON Lines; --raw stores it as text
 - an empty file or empty standard input; --allow-empty stores the empty value
 
 Prints the new revision on standard error. Exit code 4 if a condition is not met, 9 if the input is
@@ -76,7 +78,8 @@ impl Put {
             content_type: self.raw.then(|| "application/octet-stream".to_owned()),
             idempotency_key: None,
         };
-        let value = read_value(self.value, self.allow_empty).await?;
+        let value = read_value(&self.value, self.allow_empty).await?;
+        let note = encoding_note(&value, &self.key, &self.value, globals).filter(|_| !self.raw);
         let session = Session::open(globals)?;
         let sent = session.send(&put.call(&self.key, value)?).await;
         let response = sent.map_err(|error| match error.code == "invalid_json" {
@@ -86,6 +89,9 @@ impl Put {
             }
             false => error.into(),
         })?;
+        if let Some(note) = note {
+            globals.note(&note);
+        }
         if format == Format::Json {
             return output::document(&response.body);
         }
@@ -97,19 +103,20 @@ impl Put {
 
 /// Returns the value that `remex put` writes: `text`, the file in `@FILE`, or standard input for `-`. A separate thread
 /// reads standard input, so that Ctrl-C works.
-async fn read_value(text: String, allow_empty: bool) -> Result<Vec<u8>, Failure> {
+async fn read_value(text: &str, allow_empty: bool) -> Result<Vec<u8>, Failure> {
     let (value, source) = if text == "-" {
         let read = || read(std::io::stdin().lock(), "standard input");
         let value = tokio::task::spawn_blocking(read).await;
         (value.expect("`read` does not panic")?, "standard input")
     } else if let Some(path) = text.strip_prefix('@') {
-        let file = std::fs::File::open(path).map_err(|error| {
+        let file = expand_home(Path::new(path)).map_err(Failure::usage)?;
+        let file = File::open(file).map_err(|error| {
             Failure::usage(format!("cannot read {path}: {error}"))
                 .hint("to store a value that starts with @, write it to a file or standard input")
         })?;
         (read(file, path)?, path)
     } else {
-        return Ok(text.into_bytes());
+        return Ok(text.into());
     };
     if value.is_empty() && !allow_empty {
         let message = format!("{source} is empty; nothing was written");
@@ -120,13 +127,39 @@ async fn read_value(text: String, allow_empty: bool) -> Result<Vec<u8>, Failure>
 }
 
 fn read(source: impl Read, name: &str) -> Result<Vec<u8>, Failure> {
-    let mut value = Vec::new();
-    let read = source.take(READ_BYTES_MAX).read_to_end(&mut value);
-    read.map_err(|error| Failure::new(Exit::Failure, format!("cannot read {name}: {error}")))?;
-    if value.len() as u64 == READ_BYTES_MAX {
-        let message = format!("{name} is longer than {} bytes", READ_BYTES_MAX - 1);
-        return Err(Failure::new(Exit::Failure, message)
-            .hint("no server accepts longer values; split the value into several keys"));
-    }
-    Ok(value)
+    text::take_bytes(source, Limits::VALUE_BYTES_CEILING as u64).map_err(|cause| {
+        let is_too_large = matches!(cause, Cause::TooLarge { .. });
+        let failure = Failure { exit: Exit::Failure, ..cause.of(name).into() };
+        match is_too_large {
+            true => {
+                failure.hint("no server accepts longer values; split the value into several keys")
+            }
+            false => failure,
+        }
+    })
+}
+
+/// Returns a note if the encoding of a value keeps conditions from seeing its JSON or its text. `argument` is the
+/// argument that names the value.
+fn encoding_note(value: &[u8], key: &str, argument: &str, globals: &Globals) -> Option<String> {
+    let text = text::decode(value).ok().filter(|text| text.as_bytes() != value)?;
+    let is_json = serde_json::from_str::<IgnoredAny>(&text).is_ok();
+    let (cause, convert) = match text::marked_encoding(value) {
+        Some("UTF-8") => ("starts with a byte-order mark (BOM)", "tail -c +4"),
+        Some(_) => ("is UTF-16 with a byte-order mark (BOM)", "iconv -f UTF-16 -t UTF-8"),
+        // Binary data can look like UTF-16.
+        None if !is_json || value.len() <= 2 => return None,
+        None if value.starts_with(&[0]) => ("is UTF-16", "iconv -f UTF-16BE -t UTF-8"),
+        None => ("is UTF-16", "iconv -f UTF-16LE -t UTF-8"),
+    };
+    let effect = match is_json {
+        true => "it is not stored as JSON, and conditions on its fields are false",
+        false => "it differs from the same text without this mark",
+    };
+    let file = argument.strip_prefix('@').map_or("FILE".to_owned(), shell::quoted);
+    let put = globals.suggest(&format!("put {} -", shell::quoted(key)));
+    Some(format!(
+        "the value {cause}, and its bytes are kept, so {effect}; to store it as plain UTF-8: \
+         {convert} {file} | {put}"
+    ))
 }

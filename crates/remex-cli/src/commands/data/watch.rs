@@ -10,6 +10,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 
 use super::known_keys::KnownKeys;
+use super::selection;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -38,7 +39,7 @@ pub(crate) struct Watch {
     #[arg(required_unless_present_any = ["prefix", "start"])]
     key: Vec<String>,
     /// Watch all keys that start with this prefix; can be repeated
-    #[arg(long, value_name = "P")]
+    #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
     prefix: Vec<String>,
     /// Watch the range of keys that begins with this key
     #[arg(long, value_name = "KEY", requires = "end")]
@@ -76,9 +77,10 @@ impl Watch {
         }
         let session = Session::open_long(globals)?;
         let mut known = KnownKeys::new(&self.types).filter(|_| self.initial);
+        let (keys, prefixes) = selection::resolve_for_watch(self.key, self.prefix, globals)?;
         let watch = WatchOptions {
-            keys: self.key,
-            prefixes: self.prefix,
+            keys,
+            prefixes,
             range: self.start.zip(self.end).map(|(start, end)| start..end),
             kinds: self.types,
             from: self.from,

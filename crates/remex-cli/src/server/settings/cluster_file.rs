@@ -8,10 +8,14 @@
 //! that create the cluster.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
+use remex_input::address::Address;
+use remex_input::text;
 use remex_model::check_node_name;
 use serde::{Deserialize, Serialize};
 
+use super::file;
 use super::texts::host_and_port;
 
 /// One node in the cluster file, with its name and addresses. `http://` before an address is optional.
@@ -22,6 +26,11 @@ pub(crate) struct Line {
     pub(crate) rpc_url: String,
     /// Address for clients.
     pub(crate) api_url: String,
+}
+
+/// Returns the text of the cluster file.
+pub(crate) fn load(path: &Path) -> Result<String, text::Error> {
+    text::read(path, file::BYTES_MAX)
 }
 
 /// Returns the settings of the node `name` from the text of the cluster file.
@@ -54,27 +63,22 @@ pub(super) fn read(text: &str, name: &str) -> Result<BTreeMap<&'static str, Stri
 
 /// Returns all nodes of the file, with their addresses as `host:port`. Names and addresses are unique.
 pub(crate) fn parse(text: &str) -> Result<Vec<Line>, String> {
-    let mut nodes: Vec<Line> = serde_json::from_str(text)
-        .map_err(|error| format!("the file is not a list of nodes: {error}"))?;
+    let mut nodes: Vec<Line> = serde_json::from_str(text).map_err(|error| {
+        let cause = text::explain_syntax(text, error.line());
+        format!("the file is not a list of nodes: {error}{cause}")
+    })?;
     for node in &mut nodes {
         check_node_name(&node.node_id)
             .map_err(|why| format!("node_id '{}' is invalid: {why}", node.node_id))?;
         let addresses = [("rpc_url", &mut node.rpc_url), ("api_url", &mut node.api_url)];
         for (field, address) in addresses {
-            *address = plain(address).map_err(|why| {
+            *address = Address::parse_peer(address).and_then(host_and_port).map_err(|why| {
                 format!("{field} '{address}' of {} is invalid: {why}", node.node_id)
             })?;
         }
     }
     check_unique(&nodes)?;
     Ok(nodes)
-}
-
-/// Removes the scheme and a final slash from an address.
-fn plain(url: &str) -> Result<String, String> {
-    let address =
-        url.strip_prefix("http://").or_else(|| url.strip_prefix("https://")).unwrap_or(url);
-    host_and_port(address.strip_suffix('/').unwrap_or(address))
 }
 
 /// Checks that no name or address occurs twice. `rpc_url` and `api_url` of one node can be equal: the node

@@ -12,7 +12,6 @@ use super::setting::{Group, Setting};
 use super::texts::{self, Dialects, Nodes};
 use crate::server::logs::{LogFilter, LogFormat};
 
-const ADDRESS: Text<SocketAddr> = Text("ADDR", texts::address);
 const DIRECTORY: Text<PathBuf> = Text("DIR", texts::path);
 const FILE: Text<PathBuf> = Text("FILE", texts::path);
 
@@ -66,7 +65,7 @@ settings! {
     .details("Without it, this directory is in `--data-dir`");
 
     LISTEN: Text<SocketAddr> = Setting::new(
-        Group::Node, "listen", ADDRESS,
+        Group::Node, "listen", Text("ADDR", texts::client_listen),
         "Address on which this node accepts requests of clients",
     )
     .default("127.0.0.1:7480");
@@ -79,13 +78,13 @@ settings! {
     .details("Other nodes give it to clients");
 
     PEER_LISTEN: Text<SocketAddr> = Setting::new(
-        Group::Node, "peer-listen", ADDRESS,
+        Group::Node, "peer-listen", Text("ADDR", texts::peer_listen),
         "Address on which this node accepts connections of the other nodes",
     )
     .default("127.0.0.1:7481");
 
     PEER_ADVERTISE: Text<String> = Setting::new(
-        Group::Node, "peer-advertise", Text("ADDR", texts::host_and_port),
+        Group::Node, "peer-advertise", Text("ADDR", texts::peer_advertise),
         "Address under which the other nodes reach this node",
     )
     .otherwise("--peer-listen")
@@ -120,11 +119,11 @@ settings! {
     .details("See [web pages](../how-to/users.md#web-pages)");
 
     JOIN: List<Nodes> = Setting::new(
-        Group::Cluster, "join", List("ADDRS", |text| texts::nodes(text, true)),
+        Group::Cluster, "join", List("ADDRS", texts::nodes),
         "Join the cluster of these nodes: peer addresses, or http:// URLs for clients, separated \
          by commas; the list can include this node",
     )
-    .details("Members ignore it");
+    .details("A host without a port has port 7481. Members ignore the list");
 
     EXPECT: Count = Setting::new(
         Group::Cluster, "expect", Count(1..=99),

@@ -2,11 +2,15 @@
 
 use std::collections::BTreeMap;
 
+use remex_input::text::explain_syntax;
 use toml::{Table, Value};
 
 use super::definitions::{ALL, find};
 use super::setting::Setting;
 use crate::terminal::suggest::closest;
+
+/// Maximum size of a settings file or a cluster file.
+pub(super) const BYTES_MAX: u64 = 1024 * 1024;
 
 /// Parses a settings file. Returns each value as the text that the option would have.
 ///
@@ -14,9 +18,12 @@ use crate::terminal::suggest::closest;
 /// Returns an error message in one line, without the name of the file.
 pub(crate) fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
     let table: Table = text.parse().map_err(|error: toml::de::Error| {
-        let line = error.span().map(|span| text[..span.start].lines().count().max(1));
+        let line = error
+            .span()
+            .map(|span| 1 + text.bytes().take(span.start).filter(|byte| *byte == b'\n').count());
         let place = line.map(|line| format!("line {line}: ")).unwrap_or_default();
-        format!("{place}{}", error.message())
+        let cause = line.map(|line| explain_syntax(text, line)).unwrap_or_default();
+        format!("{place}{}{cause}", error.message())
     })?;
     table.into_iter().map(|(key, value)| setting(key, value)).collect()
 }
@@ -33,6 +40,7 @@ fn setting(key: String, value: Value) -> Result<(String, String), String> {
     let text = match value {
         Value::String(text) => text,
         Value::Integer(number) => number.to_string(),
+        Value::Float(number) if setting.parser.range().is_some() => number.to_string(),
         Value::Boolean(is_on) if setting.is_switch() => is_on.to_string(),
         Value::Array(items) => {
             let texts = items.into_iter().map(|item| match item {
@@ -89,6 +97,8 @@ mod tests {
     #[test]
     fn parse_names_line_of_syntax_error_and_checks_types() {
         assert!(parse("expect = 3\nname = \n").unwrap_err().starts_with("line 2: "));
+        assert!(parse("expect = 3\n“name” = 1").unwrap_err().starts_with("line 2: "));
+        assert!(parse("name = “n1”").unwrap_err().contains("typographic quote “"));
         assert_eq!(
             parse("expect = true").unwrap_err(),
             "the setting 'expect' cannot have a value of type boolean"

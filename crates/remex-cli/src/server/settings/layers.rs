@@ -2,8 +2,11 @@
 //! the default.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::path::Path;
-use std::{env, fs};
+
+use remex_input::path::{expand_home, starts_with_home};
+use remex_input::text;
 
 use super::definitions::{
     ALL, CLUSTER_FILE, EXPECT, FIRST_START, JOIN, NAME, PEER_LISTEN, SINGLE_PORT, WAIT, find,
@@ -42,11 +45,11 @@ impl Layers {
         });
         let mut layers = Self::new(flags, variables);
         if let Some(path) = path {
+            let invalid = |why: String| Failure::usage(format!("--config: {why}"));
+            let path = expand_home(path).map_err(invalid)?;
             layers.path = path.display().to_string();
-            let text = fs::read_to_string(path).map_err(|error| {
-                Failure::usage(format!("cannot read the settings file {}: {error}", layers.path))
-                    .remedy("name a readable file with --config, or omit --config")
-            })?;
+            let text = text::read_or_empty(&path, file::BYTES_MAX)
+                .map_err(|error| invalid(error.to_string()))?;
             layers.file = file::parse(&text)
                 .map_err(|error| Failure::usage(format!("{}: {error}", layers.path)))?;
         }
@@ -68,10 +71,10 @@ impl Layers {
             ))
             .remedy("add --name with the node_id of this node"));
         };
-        let text = fs::read_to_string(&path).map_err(|error| {
-            Failure::usage(format!("{origin}: cannot read {path}: {error}"))
-                .remedy("use a file that you can read")
-        })?;
+        let file = self.value(&CLUSTER_FILE)?;
+        let path = file.display().to_string();
+        let text = cluster_file::load(&file)
+            .map_err(|error| Failure::usage(format!("{origin}: {error}")))?;
         let mut cluster = cluster_file::read(&text, &name)
             .map_err(|error| Failure::usage(format!("{origin}: {path}: {error}")))?;
         // `expect` is the number of nodes in the `join` list. If the user gives another list, the number from the
@@ -97,9 +100,25 @@ impl Layers {
         files.into_iter().filter(|file| !file.is_empty()).collect()
     }
 
+    /// Returns the warnings about settings that probably do not have the intended effect.
+    pub(crate) fn warnings(&self) -> Vec<String> {
+        let paths = ALL.iter().filter(|it| matches!(it.parser.placeholder(), Some("DIR" | "FILE")));
+        let literal =
+            paths.filter_map(|setting| self.given(setting)).filter_map(|(text, origin)| {
+                let path = Path::new(text);
+                (starts_with_home(path) && path.exists()).then(|| {
+                format!(
+                    "{origin}: using ./{text}, because it exists; to use the home directory, stop \
+                     the node and move it there"
+                )
+            })
+            });
+        literal.chain(self.unknown_variables()).collect()
+    }
+
     /// Returns a warning for every variable that starts with `REMEX_` and is not a setting. Its name is
     /// probably misspelled.
-    pub(crate) fn unknown_variables(&self) -> Vec<String> {
+    fn unknown_variables(&self) -> Vec<String> {
         let is_known = |name: &str| {
             OTHER_VARIABLES.contains(&name)
                 || name == JOIN_TOKEN_VARIABLE
@@ -156,8 +175,8 @@ impl Layers {
         self.given(setting).map(|(text, origin)| (text.to_owned(), origin)).or_else(default)
     }
 
-    /// Like [`Layers::optional`], for a setting whose syntax depends on another setting.
-    pub(super) fn parse_with<T>(
+    /// Parses the text of a setting. The error names the source of the text.
+    fn parse_with<T>(
         &self,
         setting: &Setting,
         parse: impl FnOnce(&str) -> Result<T, String>,
@@ -175,12 +194,12 @@ impl Layers {
         self.parse_with(setting, |text| setting.parser.parse(text))
     }
 
-    /// Parses a setting that has a default.
+    /// Parses a setting that is given or has a default.
     pub(super) fn value<P: Parser + 'static>(
         &self,
         setting: &Setting<P>,
     ) -> Result<P::Value, Failure> {
-        Ok(self.optional(setting)?.expect("the definition of the setting has a default"))
+        Ok(self.optional(setting)?.expect("the setting is given or has a default"))
     }
 
     /// Checks every setting, also one that the other settings make unnecessary.

@@ -59,11 +59,10 @@ impl Parser for Switch {
     type Value = bool;
 
     fn parse(&self, text: &str) -> Result<bool, String> {
-        match text {
-            "true" | "1" | "yes" => Ok(true),
-            "false" | "0" | "no" => Ok(false),
-            _ => Err("the value must be true or false".to_owned()),
-        }
+        let number = Unit::Switch.parse(text);
+        number
+            .map(|number| number != 0)
+            .map_err(|_on_or_off| "the value must be true or false".into())
     }
 }
 
@@ -123,7 +122,7 @@ impl Parser for Count {
 
     fn parse(&self, text: &str) -> Result<usize, String> {
         let (min, max) = (self.0.start(), self.0.end());
-        let count = text.parse().ok().filter(|count| self.0.contains(&(*count as u64)));
+        let count = text.trim().parse().ok().filter(|count| self.0.contains(&(*count as u64)));
         count.ok_or_else(|| format!("the value must be a number from {min} to {max}"))
     }
 }

@@ -10,7 +10,7 @@ use remex_model::Limits;
 
 use super::layers::Layers;
 use super::security::SecuritySettings;
-use super::{definitions as setting, ports, texts};
+use super::{definitions as setting, ports};
 use crate::server::logs::{LogFilter, LogFormat};
 use crate::terminal::exit::Failure;
 
@@ -57,11 +57,7 @@ impl Server {
         let (dialects, client_port_dialects) =
             layers.optional(&setting::DIALECT)?.unwrap_or_default();
         let security = SecuritySettings::from_layers(layers)?;
-        let nodes = match security.join_token {
-            Some(_) => layers.optional(&setting::JOIN)?,
-            None => layers.parse_with(&setting::JOIN, |text| texts::nodes(text, false))?,
-        };
-        let (join, join_urls) = nodes.unwrap_or_default();
+        let (join, join_urls) = layers.optional(&setting::JOIN)?.unwrap_or_default();
         node.join = join;
         node.expect = layers.optional(&setting::EXPECT)?;
         node.first_start = layers.is_on(&setting::FIRST_START)?;
@@ -263,6 +259,19 @@ mod tests {
     }
 
     #[test]
+    fn addresses_without_a_port_have_the_default_port() {
+        let flags = [
+            ("join", "a; b:1 [::1]"),
+            ("listen", "http://127.0.0.2"),
+            ("peer-listen", "127.0.0.2"),
+        ];
+        let server = read(&flags).unwrap();
+        assert_eq!(server.node.join, ["a:7481", "b:1", "[::1]:7481"]);
+        assert_eq!(server.listen, "127.0.0.2:7480".parse().unwrap());
+        assert_eq!(server.node.peer_listen, "127.0.0.2:7481".parse().unwrap());
+    }
+
+    #[test]
     fn dialect_has_own_address_or_client_port() {
         let text = "hraftd=127.0.0.1:11000,raftexample=localhost:0";
         let server = read(&[("dialect", text)]).unwrap();
@@ -294,10 +303,13 @@ mod tests {
     #[test]
     fn from_layers_rejects_invalid_settings() {
         for (flags, want) in [
-            (&[("listen", "nonsense")][..], "an address has a host and a port"),
+            (&[("listen", "non!sense")][..], "a host name or an IP address"),
             (&[("expect", "3")], "--expect needs --join"),
             (&[("expect", "0"), ("join", "a:1")], "a number from 1"),
-            (&[("join", "a:1,b")], "'b' is wrong: an address must be HOST:PORT"),
+            (&[("join", "a:1,b:x")], "'b:x' is wrong: the port must be a number"),
+            (&[("listen", ":80")], "the host is missing, as in 127.0.0.1:80"),
+            (&[("listen", "https://127.0.0.1:80")], "--tls"),
+            (&[("peer-advertise", "a")], "HOST:PORT"),
             (&[("join", "a:1"), ("peer-listen", "0.0.0.0:7481")], "cannot connect"),
             (&[("max-value-bytes", "2MiB")], "the size must be at most"),
             (&[("max-key-chars", "4097")], "from 1 to 4096"),

@@ -1,10 +1,12 @@
 //! Functions that parse paths, addresses, names and lists of them. An error says why the text is invalid.
 
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
+use remex_input::address::{Address, CLIENT_PORT, PEER_PORT, Scheme, split_list};
+use remex_input::path::expand_home;
 use remex_model::check_node_name;
 
 use crate::server::logs::LogFormat;
@@ -13,42 +15,62 @@ pub(super) fn path(text: &str) -> Result<PathBuf, String> {
     if text.is_empty() {
         Err("the name of a directory cannot be empty".to_owned())
     } else {
-        Ok(text.into())
+        expand_home(Path::new(text))
     }
 }
 
 pub(super) fn name(text: &str) -> Result<String, String> {
+    let text = text.trim_end_matches('\r');
     check_node_name(text).map(|()| text.to_owned())
 }
 
+pub(super) fn client_listen(text: &str) -> Result<SocketAddr, String> {
+    listen_address(text, Some(CLIENT_PORT))
+}
+
+pub(super) fn peer_listen(text: &str) -> Result<SocketAddr, String> {
+    listen_address(text, Some(PEER_PORT))
+}
+
 /// Parses an address to listen on. Host names are resolved.
-pub(super) fn address(text: &str) -> Result<SocketAddr, String> {
+fn listen_address(text: &str, default_port: Option<u16>) -> Result<SocketAddr, String> {
     const WANT: &str = "an address has a host and a port, such as 127.0.0.1:7480";
-    let mut found = text.to_socket_addrs().map_err(|error| format!("{WANT}: {error}"))?;
+    let address = without_tls(Address::parse_listen(text)?)?;
+    let address = address.authority(address.port.or(default_port).ok_or(WANT)?);
+    let mut found = address.to_socket_addrs().map_err(|error| format!("{WANT}: {error}"))?;
     found.next().ok_or_else(|| WANT.to_owned())
 }
 
-pub(super) fn host_and_port(text: &str) -> Result<String, String> {
-    let port = text.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port);
-    match port.and_then(|port| port.parse::<u16>().ok()) {
-        Some(port) if port != 0 && !text.contains('/') => Ok(text.to_owned()),
-        _ => Err("an address must be HOST:PORT".to_owned()),
+/// Refuses `https://`, which would suggest that the address turns on TLS.
+fn without_tls(address: Address<'_>) -> Result<Address<'_>, String> {
+    match address.scheme {
+        Some(Scheme::Https) => Err("leave out https://; the option --tls turns on TLS".to_owned()),
+        Some(Scheme::Http) | None => Ok(address),
     }
+}
+
+pub(super) fn peer_advertise(text: &str) -> Result<String, String> {
+    host_and_port(without_tls(Address::parse_peer(text)?)?)
+}
+
+/// Returns `host:port` for the address of one particular node, whose port has no default.
+pub(super) fn host_and_port(address: Address<'_>) -> Result<String, String> {
+    let port = address.port.ok_or("an address must be HOST:PORT")?;
+    Ok(address.authority(port))
 }
 
 /// Nodes: first those with a peer address, then those with a URL for clients.
 pub(super) type Nodes = (Vec<String>, Vec<Endpoint>);
 
-/// Parses a list of nodes. With `allows_host`, a host without a port has the default port for peers.
-pub(super) fn nodes(text: &str, allows_host: bool) -> Result<Nodes, String> {
+/// Parses a list of nodes. A host without a port has the default port for peers.
+pub(super) fn nodes(text: &str) -> Result<Nodes, String> {
     let (mut peers, mut urls) = (Vec::new(), Vec::new());
-    for part in parts(text) {
+    for part in split_list(text) {
         if part.contains("://") {
             urls.push(endpoint(part)?);
-        } else if allows_host && !part.contains([':', '/']) {
-            peers.push(format!("{part}:7481"));
         } else {
-            peers.push(host_and_port(part).map_err(|why| invalid_part(part, &why))?);
+            let address = Address::parse_peer(part).map_err(|why| invalid_part(part, &why))?;
+            peers.push(address.authority(PEER_PORT));
         }
     }
     Ok((peers, urls))
@@ -62,7 +84,7 @@ pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
 pub(super) fn url(text: &str) -> Result<String, String> {
     let endpoint = endpoint(text)?;
     if !text.contains("://") {
-        return Err(format!("a URL begins with http://; did you mean http://{text}?"));
+        return Err(format!("a URL begins with http://; did you mean http://{}?", text.trim()));
     }
     if endpoint.host().parse::<IpAddr>().is_ok_and(|address| address.is_unspecified()) {
         return Err("clients cannot connect to this address, which only means all addresses of a \
@@ -73,16 +95,16 @@ pub(super) fn url(text: &str) -> Result<String, String> {
 }
 
 pub(super) fn log_format(text: &str) -> Result<LogFormat, String> {
-    match text {
+    match text.trim().to_ascii_lowercase().as_str() {
         "text" => Ok(LogFormat::Text),
         "json" => Ok(LogFormat::Json),
         _ => Err("the format must be text or json".to_owned()),
     }
 }
 
-/// Returns the parts of a comma-separated list.
+/// Returns the parts of a list with commas or semicolons.
 fn parts(text: &str) -> impl Iterator<Item = &str> {
-    text.split(',').map(str::trim).filter(|part| !part.is_empty())
+    text.split([',', ';']).map(str::trim).filter(|part| !part.is_empty())
 }
 
 fn invalid_part(part: &str, why: &str) -> String {
@@ -100,7 +122,7 @@ pub(super) fn dialects(text: &str) -> Result<Dialects, String> {
         let (name, place) = (name.trim(), place.trim());
         let dialect: Dialect = name.parse().map_err(|why: String| invalid_part(name, &why))?;
         if part.contains('=') {
-            let address = address(place).map_err(|why| invalid_part(place, &why))?;
+            let address = listen_address(place, None).map_err(|why| invalid_part(place, &why))?;
             own_address.push((dialect, address));
         } else if dialect.fits_client_port() {
             client_port.push(dialect);

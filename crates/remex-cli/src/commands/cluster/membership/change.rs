@@ -8,7 +8,7 @@ use remex_client::{
 };
 
 use crate::options::Globals;
-use crate::session::{self, REQUEST_TIMEOUT, Session};
+use crate::session::{self, NodeAddress, REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -46,12 +46,12 @@ pub(crate) struct Add {
 impl Add {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let session = Session::open(globals)?;
-        let peer_address = match session::client_endpoint(&self.peer_addr)? {
-            Some(node) => {
+        let peer_address = match NodeAddress::parse(&self.peer_addr)? {
+            NodeAddress::Client(node) => {
                 session::peer_address(&session.secured(node), session.time_left(REQUEST_TIMEOUT))
                     .await?
             }
-            None => self.peer_addr,
+            NodeAddress::Peer(address) => address,
         };
         let add =
             AddMember { peer_address, name: self.name, learner: self.learner, force: self.force };

@@ -1,10 +1,11 @@
 //! `remex snapshot verify`: checks a snapshot.
 
-use std::io;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex::offline;
+use remex_input::text;
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
@@ -67,14 +68,25 @@ impl Verify {
 /// Checks that a snapshot can be read. A missing file is a usage error, not a damaged snapshot. A snapshot is
 /// read several times, so it cannot be a pipe.
 pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
+    let mut start = Vec::new();
     let opened = match std::fs::metadata(file) {
         Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
-        Ok(_) => std::fs::File::open(file).map(drop),
+        Ok(_) => std::fs::File::open(file).and_then(|file| file.take(8).read_to_end(&mut start)),
         Err(error) => Err(error),
     };
     opened.map_err(|error| {
         Failure::usage(format!("cannot read {}: {error}", file.display())).hint(
             "use the file of a saved snapshot; for examples, run: remex snapshot verify --help",
         )
-    })
+    })?;
+    let (message, remedy) = if let Some(compressed) = text::compression(&start) {
+        let error = compressed.of(file.display());
+        (error.message(), error.remedy())
+    } else if let Some(encoding) = text::marked_encoding(&start) {
+        let message = format!("{} is {encoding} text, not a snapshot", file.display());
+        (message, "save without an editor or the > of PowerShell: remex snapshot save FILE".into())
+    } else {
+        return Ok(());
+    };
+    Err(Failure::new(Exit::CheckFailed, message).hint(remedy))
 }

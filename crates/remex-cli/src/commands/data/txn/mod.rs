@@ -1,11 +1,11 @@
 //! `remex txn`: executes a transaction.
 
 mod lines;
-
-use std::io::Read;
+mod words;
 
 use clap::Args;
 use remex_client::{ExactItem, OperationResult, Transaction, TransactionResult};
+use remex_input::text::{self, Cause};
 use remex_model::Limits;
 
 use super::ls;
@@ -14,8 +14,8 @@ use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
-/// Maximum number of bytes to read. One more than the longest request, to detect a transaction that is too long.
-const READ_BYTES_MAX: u64 = Limits::REQUEST_BYTES_CEILING as u64 + 1;
+/// Maximum size of a transaction.
+const BYTES_MAX: u64 = Limits::REQUEST_BYTES_CEILING as u64;
 
 /// Write and read several keys at once, depending on conditions
 #[derive(Debug, Args)]
@@ -44,8 +44,9 @@ Operations, one per line:
   del KEY                         also: del --prefix P
   get KEY
   ls PREFIX
-Lines that start with # are comments. For keys with spaces and for nested transactions, write the
-transaction in the JSON format of the HTTP API.
+Keys and values can be in quotes: \"my key\" has the escapes of JSON, and 'my key' has none. A value in
+double quotes is a JSON string. Single quotes are removed, as in a shell.
+Lines that start with # are comments. For nested transactions, use the JSON format of the HTTP API.
 
 Exit code 4 if a condition does not hold. Prints the revision on standard error.
 Exit code 1 if `then` was applied, but the response with the values that were read is lost.
@@ -105,25 +106,16 @@ impl Txn {
 
 /// Reads the file, or standard input for `-`. A separate thread reads, so that Ctrl-C works.
 async fn read(file: String) -> Result<String, Failure> {
-    let reading = tokio::task::spawn_blocking(move || {
-        let (name, mut text) = (if file == "-" { "standard input" } else { &*file }, String::new());
-        let read = if file == "-" {
-            std::io::stdin().lock().take(READ_BYTES_MAX).read_to_string(&mut text)
-        } else {
-            std::fs::File::open(&file)
-                .and_then(|file| file.take(READ_BYTES_MAX).read_to_string(&mut text))
-        };
-        match read {
-            Err(error) => Err(Failure::usage(format!("cannot read {name}: {error}"))),
-            Ok(length) if length as u64 == READ_BYTES_MAX => {
-                let max = READ_BYTES_MAX - 1;
-                Err(Failure::usage(format!("{name} is longer than {max} bytes"))
-                    .hint("split the transaction"))
-            }
-            Ok(_) => Ok(text),
-        }
+    let reading = tokio::task::spawn_blocking(move || match file.as_str() {
+        "-" => text::take_text(std::io::stdin().lock(), BYTES_MAX)
+            .map_err(|cause| cause.of("standard input")),
+        file => text::read(file.as_ref(), BYTES_MAX),
     });
-    reading.await.expect("reading does not panic")
+    reading.await.expect("reading does not panic").map_err(|error| match error.cause() {
+        Cause::TooLarge { .. } => Failure::from(error).hint("split the transaction"),
+        Cause::Empty => Failure::from(error).hint("for an example, run: remex txn --help"),
+        _ => error.into(),
+    })
 }
 
 /// Parses a transaction in the format of the API, or in lines.
@@ -131,7 +123,8 @@ fn parse(text: &str) -> Result<Transaction, Failure> {
     let hint = "repeat the command with --help to see an example";
     if text.trim_start().starts_with('{') {
         return serde_json::from_str(text).map_err(|error| {
-            Failure::usage(format!("the transaction is invalid: {error}")).hint(hint)
+            let cause = text::explain_syntax(text, error.line());
+            Failure::usage(format!("the transaction is invalid: {error}{cause}")).hint(hint)
         });
     }
     lines::parse(text).map_err(|error| Failure::usage(error).hint(hint))

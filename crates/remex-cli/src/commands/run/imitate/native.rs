@@ -1,7 +1,6 @@
 //! Finds the command line of `remex serve` that is equivalent to a command line of another store. Checks it against the
 //! other settings of the server.
 
-use std::fs;
 use std::path::Path;
 
 use remex_dialects::{JoinRequest, Plan, RunMode};
@@ -39,7 +38,7 @@ pub(super) fn check_cluster_options(
 pub(super) fn check_ports(plan: &Plan, options: &ServeOptions) -> Result<(), Failure> {
     let path = plan.setting("cluster-file").unwrap_or_default();
     // The port check ignores an unreadable cluster file, because the server reports it when it starts.
-    let text = fs::read_to_string(path).unwrap_or_default();
+    let text = cluster_file::load(path.as_ref()).unwrap_or_default();
     let nodes = cluster_file::parse(&text).unwrap_or_default();
     let Some(own) = nodes.iter().find(|node| plan.setting("name") == Some(&node.node_id)) else {
         return Ok(());

@@ -8,6 +8,7 @@ use std::time::Duration;
 use remex::{Node, offline};
 use remex_client::{Call, Client, Method};
 use remex_dialects::{JoinRequest, OptionNames, Plan, RunMode};
+use remex_input::path::expand_home;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
 
@@ -52,7 +53,8 @@ pub(super) fn run(
         ..server::RunOptions::default()
     };
     let flags = Flags(plan.settings.clone());
-    let data_dir = PathBuf::from(plan.setting("data-dir").unwrap_or_default());
+    let data_dir = Path::new(plan.setting("data-dir").unwrap_or_default());
+    let data_dir = expand_home(data_dir).map_err(Failure::usage)?;
     match plan.run_mode {
         RunMode::Serve => {}
         RunMode::ServeUntilEnter { ready } => {

@@ -7,13 +7,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
 use clap::Args;
-use remex_client::{Call, Method, Response, Token};
+use remex_client::{Call, Error, Method, Response, Token};
 use remex_model::auth::{RECOVERY_FILE, TokenHash};
 use serde_json::{Value, json};
 
 use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction};
 use crate::options::Globals;
-use crate::options::credentials::{new_password, password};
+use crate::options::credentials::{Password, new_password, password};
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -44,13 +44,15 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Table, Format::Json])?;
-        let call = self.action.call().await?;
+        let request = self.action.request().await?;
         let response = match &self.action {
-            Action::Recover { data_dir } => recover(data_dir, &call, globals).await?,
-            _ => Session::open(globals)?.send(&call).await.map_err(|error| match error.status {
-                Some(400) => Failure { exit: Exit::Usage, ..error.into() },
-                Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
-                _ => error.into(),
+            Action::Recover { data_dir } => recover(data_dir, &request.call, globals).await?,
+            _ => request.send(&Session::open(globals)?).await.map_err(|error| {
+                match error.status {
+                    Some(400) => Failure { exit: Exit::Usage, ..error.into() },
+                    Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
+                    _ => error.into(),
+                }
             })?,
         };
         let body: Value = response.json()?;
@@ -62,9 +64,40 @@ impl Auth {
     }
 }
 
+/// The request of a subcommand.
+struct Request {
+    call: Call,
+    /// The same request with the password as earlier releases read it. They may have stored it in this form.
+    as_released: Option<Call>,
+}
+
+impl Request {
+    /// Returns a request whose body gets a `field` with a password that the node checks.
+    fn with_password(call: Call, mut body: Value, field: &str, password: Password) -> Self {
+        let mut with = |password: String| {
+            body[field] = password.into();
+            call.clone().secret_body(body.to_string())
+        };
+        Self { call: with(password.text), as_released: password.as_released.map(with) }
+    }
+
+    async fn send(&self, session: &Session<'_>) -> Result<Response, Error> {
+        match (session.send(&self.call).await, &self.as_released) {
+            (Err(error), Some(call)) if error.status == Some(401) => session.send(call).await,
+            (result, _) => result,
+        }
+    }
+}
+
+impl From<Call> for Request {
+    fn from(call: Call) -> Self {
+        Self { call, as_released: None }
+    }
+}
+
 impl Action {
-    async fn call(&self) -> Result<Call, Failure> {
-        Ok(match self {
+    async fn request(&self) -> Result<Request, Failure> {
+        Ok(Request::from(match self {
             Self::Enable => write(Method::POST, "enable"),
             Self::Disable => write(Method::POST, "disable"),
             Self::Recover { .. } => write(Method::POST, "recover"),
@@ -72,15 +105,16 @@ impl Action {
             Self::Whoami => Call::read("/v1/auth/whoami"),
             Self::Login { user, password_file, ttl } => {
                 let password = password(password_file.as_deref(), "Password:").await?;
-                let body = json!({ "user": user.as_str(), "password": password, "ttl": ttl });
-                write(Method::POST, "login").secret_body(body.to_string())
+                let body = json!({ "user": user.as_str(), "ttl": ttl });
+                let call = write(Method::POST, "login");
+                return Ok(Request::with_password(call, body, "password", password));
             }
             Self::Check { user, verb, keys } => {
                 let mut body = access(verb, keys);
                 body["user"] = user.as_str().into();
                 post("check", &body)
             }
-            Self::User(action) => action.call().await?,
+            Self::User(action) => return action.request().await,
             Self::Role(RoleAction::Add { role }) => {
                 post("roles", &json!({ "name": role.as_str() }))
             }
@@ -105,7 +139,7 @@ impl Action {
                 })?;
                 write(Method::DELETE, &format!("tokens/{id:016x}"))
             }
-        })
+        }))
     }
 
     fn print(&self, body: &Value, globals: &Globals) -> Result<(), Failure> {
@@ -167,13 +201,13 @@ impl Action {
 }
 
 impl UserAction {
-    async fn call(&self) -> Result<Call, Failure> {
-        Ok(match self {
+    async fn request(&self) -> Result<Request, Failure> {
+        Ok(Request::from(match self {
             Self::Add { user, roles, password_file, no_password } => {
                 let roles: Vec<_> = roles.iter().map(|role| role.as_str()).collect();
                 let mut body = json!({ "name": user.as_str(), "roles": roles });
                 if *no_password {
-                    return Ok(post("users", &body));
+                    return Ok(post("users", &body).into());
                 }
                 body["password"] = new_password(password_file.as_deref()).await?.into();
                 write(Method::POST, "users").secret_body(body.to_string())
@@ -181,18 +215,22 @@ impl UserAction {
             Self::Ls => Call::read("/v1/auth/users"),
             Self::Remove { user } => write(Method::DELETE, &format!("users/{user}")),
             Self::Passwd { user, password_file, current } => {
-                let mut body = json!({});
-                if *current {
-                    body["current_password"] = password(None, "Current password:").await?.into();
+                let current = match current {
+                    true => Some(password(None, "Current password:").await?),
+                    false => None,
+                };
+                let body = json!({ "password": new_password(password_file.as_deref()).await? });
+                let call = write(Method::PUT, &format!("users/{user}/password"));
+                if let Some(current) = current {
+                    return Ok(Request::with_password(call, body, "current_password", current));
                 }
-                body["password"] = new_password(password_file.as_deref()).await?.into();
-                write(Method::PUT, &format!("users/{user}/password")).secret_body(body.to_string())
+                call.secret_body(body.to_string())
             }
             Self::Grant { user, role } => write(Method::PUT, &format!("users/{user}/roles/{role}")),
             Self::Revoke { user, role } => {
                 write(Method::DELETE, &format!("users/{user}/roles/{role}"))
             }
-        })
+        }))
     }
 }
 

@@ -1,0 +1,103 @@
+//! What the argument KEY and the option `--prefix` select, and notes for a selection that is probably a mistake.
+//!
+//! `--prefix P` has a value. As in `etcdctl`, the option can also stand alone, and then makes KEY a prefix.
+
+use crate::options::Globals;
+use crate::terminal::exit::Failure;
+use crate::terminal::shell;
+
+/// The value of `--prefix` if it stands alone. No argument of a process can contain this character.
+pub(super) const NO_VALUE: &str = "\0";
+
+/// One key, or all keys with a prefix.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Selection {
+    Key(String),
+    Prefix(String),
+}
+
+impl Selection {
+    pub(super) fn new(key: Option<String>, prefix: Option<String>) -> Result<Self, Failure> {
+        let (mut keys, mut prefixes) = resolve(Vec::from_iter(key), Vec::from_iter(prefix))?;
+        match (keys.pop(), prefixes.pop()) {
+            (key, None) => Ok(Self::Key(key.unwrap_or_default())),
+            (None, Some(prefix)) => Ok(Self::Prefix(prefix)),
+            (Some(key), Some(prefix)) => {
+                Err(Failure::usage(format!("'{key}' cannot be used with '--prefix {prefix}'"))
+                    .hint("name either one key or one prefix"))
+            }
+        }
+    }
+}
+
+/// Returns the keys and the prefixes that the arguments and the `--prefix` options select.
+pub(super) fn resolve(
+    mut keys: Vec<String>,
+    mut prefixes: Vec<String>,
+) -> Result<(Vec<String>, Vec<String>), Failure> {
+    if prefixes.extract_if(.., |prefix| prefix == NO_VALUE).count() > 0 {
+        // An empty shell variable must not select all keys.
+        if keys.is_empty() {
+            return Err(Failure::usage("a value is required for '--prefix <P>'")
+                .hint("write --prefix app/, or --prefix '' for all keys"));
+        }
+        prefixes.append(&mut keys);
+    }
+    Ok((keys, prefixes))
+}
+
+/// Returns the command that `command` starts, such as `del --prefix`, for a key that looks like a directory or a
+/// pattern.
+pub(super) fn command_for_prefix(key: &str, command: &str, globals: &Globals) -> Option<String> {
+    let prefix = before_wildcard(key).or(key.ends_with('/').then_some(key))?;
+    Some(globals.suggest(&format!("{command} {}", shell::quoted(prefix))))
+}
+
+/// Prints a note if a prefix looks like a pattern.
+pub(super) fn note_wildcard(prefix: &str, command: &str, globals: &Globals) {
+    let Some(start) = before_wildcard(prefix) else { return };
+    let command = globals.suggest(&format!("{command} {}", shell::quoted(start)));
+    globals.note(&format!(
+        "a prefix has no wildcards, so * matches only itself; for all keys that start with \
+         '{start}': {command}"
+    ));
+}
+
+/// Like [`resolve`], with notes, because a watch of the wrong keys looks like one of keys that do not change.
+pub(super) fn resolve_for_watch(
+    keys: Vec<String>,
+    prefixes: Vec<String>,
+    globals: &Globals,
+) -> Result<(Vec<String>, Vec<String>), Failure> {
+    let (keys, prefixes) = resolve(keys, prefixes)?;
+    for key in &keys {
+        if let Some(command) = command_for_prefix(key, "watch --prefix", globals) {
+            globals.note(&format!(
+                "watching only the key '{key}'; to watch all keys under it: {command}"
+            ));
+        }
+    }
+    prefixes.iter().for_each(|prefix| note_wildcard(prefix, "watch --prefix", globals));
+    Ok((keys, prefixes))
+}
+
+fn before_wildcard(text: &str) -> Option<&str> {
+    text.split_once('*').map(|(start, _)| start)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefix_without_value_applies_to_the_key_and_never_to_all_keys() {
+        let select = |key: Option<&str>, prefix: Option<&str>| {
+            Selection::new(key.map(str::to_owned), prefix.map(str::to_owned)).ok()
+        };
+        assert_eq!(select(Some("a"), None), Some(Selection::Key("a".to_owned())));
+        assert_eq!(select(None, Some("a")), Some(Selection::Prefix("a".to_owned())));
+        assert_eq!(select(Some("a"), Some(NO_VALUE)), Some(Selection::Prefix("a".to_owned())));
+        assert_eq!(select(None, Some(NO_VALUE)), None);
+        assert_eq!(select(Some("a"), Some("b")), None);
+    }
+}

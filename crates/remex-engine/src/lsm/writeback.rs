@@ -2,15 +2,23 @@
 //!
 //! The storage library syncs a table only when it is complete. The sync then writes many megabytes
 //! at once, and the syncs of the Raft log on the same disk wait for up to 150 ms. So this module
-//! syncs a new table after each [`STEP_BYTES`].
+//! syncs a new table after each [`STEP_BYTES`]. On a disk that is slow even for a sync without data,
+//! small steps would only delay the flush, so the steps grow.
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use lsm_tree::TableId;
 
 /// Number of bytes between two syncs. A disk with 100 MB/s writes them in 10 ms.
 const STEP_BYTES: u64 = 1 << 20;
+
+/// The time in which such a disk writes one step.
+const STEP_TIME: Duration = Duration::from_millis(10);
+
+/// Steps grow if a sync without data takes at least this long.
+const SLOW_SYNC: Duration = Duration::from_millis(50);
 
 /// Syncs the tables of one flush or one compaction.
 ///
@@ -23,24 +31,35 @@ pub(super) struct Writeback {
     synced: Vec<u64>,
     /// Size of the rows since the last check of the tables.
     row_bytes: u64,
+    /// Duration of a sync without data. It is measured after the first slow sync.
+    latency: Option<Duration>,
 }
 
 impl Writeback {
     /// `first` is the number of the next table that the storage library creates.
     pub(super) fn new(directory: &Path, first: TableId) -> Self {
-        Self { tables: directory.join("tables"), first, synced: Vec::new(), row_bytes: 0 }
+        let tables = directory.join("tables");
+        Self { tables, first, synced: Vec::new(), row_bytes: 0, latency: None }
     }
 
-    /// Counts a written row, and syncs the tables that have grown by [`STEP_BYTES`].
+    /// Counts a written row, and syncs the tables that have grown by one step.
     pub(super) fn add(&mut self, row_bytes: usize) {
         self.row_bytes += row_bytes as u64;
         if self.row_bytes >= STEP_BYTES / 4 {
             self.row_bytes = 0;
             for path in self.grown_tables() {
-                // Errors are ignored, because the storage library syncs each complete table again.
-                File::open(path).and_then(|table| table.sync_data()).ok();
+                if sync(&path) >= SLOW_SYNC && self.latency.is_none() {
+                    self.latency = Some(sync(&path));
+                }
             }
         }
+    }
+
+    /// Returns the size of a step. Writing it takes no longer than the latency of a slow disk.
+    fn step_bytes(&self) -> u64 {
+        let latency = self.latency.filter(|latency| *latency >= SLOW_SYNC).unwrap_or(STEP_TIME);
+        let steps = u64::try_from(latency.as_millis() / STEP_TIME.as_millis()).unwrap_or(u64::MAX);
+        steps.saturating_mul(STEP_BYTES)
     }
 
     fn grown_tables(&mut self) -> Vec<PathBuf> {
@@ -50,10 +69,10 @@ impl Writeback {
         {
             self.synced.push(0);
         }
-        let mut grown = Vec::new();
+        let (mut grown, step_bytes) = (Vec::new(), self.step_bytes());
         for (path, synced) in (self.first..).map(path_of).zip(&mut self.synced) {
             let bytes = fs::metadata(&path).map_or(0, |table| table.len());
-            if bytes >= *synced + STEP_BYTES {
+            if bytes.saturating_sub(*synced) >= step_bytes {
                 *synced = bytes;
                 grown.push(path);
             }
@@ -62,9 +81,26 @@ impl Writeback {
     }
 }
 
+/// Syncs a table, and returns the duration.
+fn sync(path: &Path) -> Duration {
+    let started = Instant::now();
+    // Errors are ignored, because the storage library syncs each complete table again.
+    File::open(path).and_then(|table| table.sync_data()).ok();
+    started.elapsed()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn steps_grow_only_if_a_sync_without_data_is_slow() {
+        let step_mib = |latency_ms: Option<u64>| {
+            let latency = latency_ms.map(Duration::from_millis);
+            Writeback { latency, ..Writeback::new(Path::new(""), 0) }.step_bytes() >> 20
+        };
+        assert_eq!([None, Some(0), Some(49), Some(200)].map(step_mib), [1, 1, 1, 20]);
+    }
 
     #[test]
     fn table_of_compaction_is_still_synced_after_flushes_created_later_tables() {

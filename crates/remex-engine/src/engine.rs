@@ -65,6 +65,18 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns the rows between two keys. Later changes do not affect the iterator.
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows;
 
+    /// Like [`Engine::scan`], for work that is optional. The scan ends with an error once it has
+    /// read deleted rows with this [`crate::row_cost`].
+    fn scan_limited(
+        &self,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+        _deleted_cost_max: u64,
+    ) -> Rows {
+        self.scan(start, end, direction)
+    }
+
     /// Writes rows as one atomic sorted run. `fill` passes the rows to the sink. When this function
     /// returns, the rows are durable and visible. After a crash or an error, the store contains
     /// none of these rows. Sorted runs are written one after another, while reads and

@@ -10,7 +10,9 @@
 //! Invariants:
 //!
 //! - A run survives every crash after it was ingested. A failed run leaves no files.
-//! - A scan returns the rows that existed when it began.
+//! - A scan returns the rows that existed when it began. It skips long sequences of deleted keys
+//!   ([`Gaps`]).
+//! - Reads and sizes never wait for a sync, and never delete a file.
 //! - Damaged files lead to [`EngineError::Corrupt`], never to wrong or missing rows.
 //!   [`Engine::scrub`] searches for damage.
 //! - An operation that fails on a full disk can be retried.
@@ -20,10 +22,12 @@
 
 mod engine;
 mod error;
+mod gaps;
 mod lsm;
 mod memory;
 
 pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
 pub use error::EngineError;
+pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
 pub use lsm::{LsmEngine, LsmOptions};
 pub use memory::MemoryEngine;

@@ -96,3 +96,36 @@ fn node_is_not_ready_while_it_waits_for_its_engine() {
     disk.resume();
     node.wait_ready().unwrap();
 }
+
+#[test]
+fn node_serves_while_its_engine_writes_the_list_of_tables() {
+    let shim = Shim::build();
+    let mut cluster = prepare(1);
+    let node = cluster.node(0);
+    // The storage library holds the lock on its tables while it writes the file `v<n>`.
+    let disk = SlowDisk::attach_to(&shim, node, SYNC, "/engine/v");
+    node.set_flags(&["--buffer-bytes=1MiB".to_owned()]);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let files = |folder| std::fs::read_dir(node.data_directory().join(folder)).unwrap().count();
+    let tables = || files("engine/tables");
+    // The first compaction leaves `current`, `tables` and one list. If it hung, the flush would not begin.
+    wait_for("first compaction", || files("engine") == 3);
+    let put = |key: usize, bytes: usize| {
+        let path = format!("/v1/kv/{key}");
+        let response = node.client().request("PUT", &path, &[], &vec![b'v'; bytes]).unwrap();
+        assert_eq!(response.status, 201);
+    };
+    let tables_before = tables();
+    disk.hang();
+    (0..80).for_each(|key| put(key, 16 * 1024));
+    wait_for("flush", || tables() > tables_before);
+    for key in 80..180 {
+        put(key, 1);
+        for (path, status) in [("/v1/kv/missing", 404), ("/v1/kv?limit=1", 200), ("/metrics", 200)]
+        {
+            assert_eq!(node.get(path).unwrap().status, status);
+        }
+    }
+    disk.resume();
+}

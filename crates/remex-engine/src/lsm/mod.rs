@@ -9,7 +9,8 @@
 //!
 //! All rows of a sorted run have the same sequence number, which is higher than the numbers of all
 //! earlier runs. Reads always use the latest state, so compaction may remove every overwritten row.
-//! A scan keeps its files until it is dropped.
+//! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
+//! of the library. `tombstones` lets scans skip deleted keys.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -27,13 +28,17 @@ mod manifest;
 mod reclaim;
 mod scan;
 mod scrub;
+#[cfg(test)]
+mod tests;
+mod tombstones;
+mod view;
 mod writeback;
 
 use std::fs::{self, File};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, Once, PoisonError, RwLock};
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -50,8 +55,10 @@ use self::failed_writes::FailedWrites;
 use self::manifest::Manifest;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
+use self::tombstones::{GapChanges, TableGaps, find_stored_gaps};
+use self::view::{View, Views};
 use self::writeback::Writeback;
-use crate::engine::{END, assert_key, is_empty};
+use crate::engine::{END, assert_key};
 use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub};
 
 /// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
@@ -92,7 +99,10 @@ impl Default for LsmOptions {
 
 /// An [`Engine`] that stores its data in a directory.
 pub struct LsmEngine {
+    /// Only writes and the scrub may call the tree, because its calls can wait for syncs.
     tree: AnyTree,
+    views: Views,
+    stored_gaps_found: Once,
     pending_tables_max: u8,
     table_bytes: u64,
     hooks: Arc<Hooks>,
@@ -137,6 +147,8 @@ impl LsmEngine {
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
         Ok(Self {
+            views: Views::new(&tree),
+            stored_gaps_found: Once::new(),
             tree,
             pending_tables_max,
             table_bytes,
@@ -160,12 +172,20 @@ impl LsmEngine {
             .with_l0_threshold(tables.saturating_add(more_tables))
             .with_table_target_size(self.table_bytes);
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.close_gaps()?;
+        self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
+        self.pack_levels()?;
         self.compact_with(Arc::new(strategy))
     }
 
+    /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
+    fn rewrite<T>(&self, write: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
+        let result = self.failed_writes.write(&self.tree, write);
+        self.views.refresh(&self.tree);
+        result
+    }
+
     fn compact_with(&self, strategy: Strategy) -> Result<bool, EngineError> {
-        self.failed_writes.write(&self.tree, || {
+        self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let before = self.tree.current_version().id();
             let compacted = self.tree.compact(strategy, NEWEST);
@@ -178,13 +198,19 @@ impl LsmEngine {
         self.failed_writes.write(&self.tree, || {
             let writeback = Writeback::new(&self.hooks.directory, self.tree.next_table_id());
             let ingestion = self.tree.ingestion().map_err(convert_error)?;
-            let mut run = Run { ingestion, writeback };
+            let gap_changes = GapChanges::new(&self.views.current());
+            let mut run = Run { ingestion, writeback, gap_changes };
             fill(&mut run)?;
             // Every sorted run ends with this row, which reads never return. The storage library
             // merges a table down only if the next level has tables before and after it. Without
             // this row, the last table of each level would never be merged.
             run.ingestion.write(END, &[][..]).map_err(convert_error)?;
-            run.ingestion.finish().map_err(convert_error)
+            let mut publisher = self.views.publisher();
+            run.ingestion.finish().map_err(convert_error)?;
+            let view = View::new(&self.tree, TableGaps::default());
+            run.gap_changes.apply(&self.views.current(), &view);
+            publisher.publish(view);
+            Ok(())
         })
     }
 
@@ -237,26 +263,21 @@ impl fmt::Debug for LsmEngine {
 
 impl Engine for LsmEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let value = self.tree.get(key, NEWEST).map_err(|error| {
-            let version = self.tree.current_version();
-            let runs = version.iter_levels().flat_map(|level| level.iter());
-            locate_damage(convert_error(error), runs.filter_map(|run| run.get_for_key(key)))
-        })?;
-        // The copy prevents that a small value keeps a whole block in memory.
-        Ok(value.map(|value| Bytes::copy_from_slice(&value)))
+        self.views.current().get(key)
     }
 
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
-        if is_empty(start, end) {
-            return Box::new(std::iter::empty());
-        }
-        let end = if end == Bound::Unbounded { Bound::Excluded(END) } else { end };
-        let rows = self.tree.range::<&[u8], _>((start, end), NEWEST, None);
-        let tree = self.tree.clone();
-        match direction {
-            Direction::Forward => Box::new(Scan::new(rows, tree, start, direction)),
-            Direction::Backward => Box::new(Scan::new(rows.rev(), tree, end, direction)),
-        }
+        Box::new(Scan::new(self.views.current(), start, end, direction))
+    }
+
+    fn scan_limited(
+        &self,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+        deleted_cost_max: u64,
+    ) -> Rows {
+        Box::new(Scan::new(self.views.current(), start, end, direction).limit(deleted_cost_max))
     }
 
     fn ingest(
@@ -279,18 +300,19 @@ impl Engine for LsmEngine {
 
     fn reclaim(&self) -> Result<bool, EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        // A scan that has ended may have kept replaced files.
+        self.views.refresh(&self.tree);
         self.reclaim_step()
     }
 
     fn drop_range(&self, start: &[u8], end: &[u8]) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.failed_writes
-            .write(&self.tree, || self.tree.drop_range(start..end).map_err(convert_error))
+        self.rewrite(|| self.tree.drop_range(start..end).map_err(convert_error))
     }
 
     fn compact(&self) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.failed_writes.write(&self.tree, || {
+        self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let compacted = self.tree.major_compact(self.table_bytes, NEWEST);
             compacted.map_err(|error| self.locate_damage(error))
@@ -302,12 +324,11 @@ impl Engine for LsmEngine {
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.tree.disk_space()
+        self.views.current().level_bytes.iter().sum()
     }
 
     fn reclaimable_bytes(&self) -> u64 {
-        let version = self.tree.current_version();
-        let sizes: Vec<u64> = version.iter_levels().map(|level| level.size()).collect();
+        let sizes = &self.views.current().level_bytes;
         let last = sizes.iter().rposition(|&bytes| bytes > 0).unwrap_or(0);
         let merged = sizes.get(last).copied().unwrap_or(0);
         sizes.iter().take(last).sum::<u64>().min(merged)
@@ -316,6 +337,7 @@ impl Engine for LsmEngine {
 
 struct Run<'a> {
     ingestion: AnyIngestion<'a>,
+    gap_changes: GapChanges,
     writeback: Writeback,
 }
 
@@ -323,11 +345,13 @@ impl RowSink for Run<'_> {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
         assert_key(key);
         self.writeback.add(key.len() + value.len());
+        self.gap_changes.put(key);
         self.ingestion.write(key, value).map_err(convert_error)
     }
 
     fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
         assert_key(key);
+        self.gap_changes.delete(key);
         self.ingestion.write_tombstone(key).map_err(convert_error)
     }
 }

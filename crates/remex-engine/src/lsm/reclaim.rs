@@ -33,7 +33,7 @@ impl LsmEngine {
     /// Frees some disk space by compacting a part of the store. Returns whether the store has
     /// changed.
     pub(super) fn reclaim_step(&self) -> Result<bool, EngineError> {
-        self.close_gaps()?;
+        self.pack_levels()?;
         match (self.is_filled(ABOVE), self.is_filled(0)) {
             (true, _) => self.merge_above(),
             (false, true) => self.compact_with(self.merge_all()),
@@ -43,7 +43,7 @@ impl LsmEngine {
 
     /// Moves levels down until no empty level is below a filled one, as the storage library
     /// requires. Writes no rows.
-    pub(super) fn close_gaps(&self) -> Result<(), EngineError> {
+    pub(super) fn pack_levels(&self) -> Result<(), EngineError> {
         for level in (2..=LOWEST).rev().filter(|level| !self.is_filled(*level)) {
             let Some(above) = (1..level).rev().find(|above| self.is_filled(*above)) else { break };
             self.compact_with(Arc::new(MoveDown(above, level)))?;
@@ -75,7 +75,7 @@ impl LsmEngine {
     /// whole level, so both versions of the tables exist for some time. A crash during this time
     /// costs only disk space.
     fn split_above(&self, ranges: &[KeyRange]) -> Result<(), EngineError> {
-        self.failed_writes.write(&self.tree, || {
+        self.rewrite(|| {
             let mut tables = Vec::new();
             for table in self.tables(ABOVE) {
                 let mut rows = table.scan().map_err(convert_error)?.peekable();
@@ -94,7 +94,7 @@ impl LsmEngine {
         self.compact_with(Arc::new(MoveDown(0, SPARE)))?;
         self.compact_with(Arc::new(MoveDown(ABOVE, 0)))?;
         self.compact_with(Arc::new(Fifo::new(0, None)))?;
-        self.close_gaps()
+        self.pack_levels()
     }
 
     /// Writes a table that is not in any level yet.

@@ -1,77 +1,166 @@
 //! Iterator over the rows of a scan.
 
+use std::io;
+use std::iter::Peekable;
 use std::ops::Bound;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use lsm_tree::{AbstractTree, AnyTree, Guard, Table};
+use lsm_tree::{InternalValue, Table, UserKey};
 
 use super::damage::{convert_error, locate_damage};
-use crate::{Direction, EngineError, Row};
+use super::view::{Versions, View};
+use crate::engine::{END, is_empty};
+use crate::{Direction, EngineError, Row, SEEK_COST, range_through, row_cost};
+
+/// A sequence of tombstones becomes a gap if reading it has cost this much.
+const GAP_COST_MIN: u64 = 4 * SEEK_COST;
 
 /// An iterator that ends after the first read error, because the storage library does not define
 /// what follows. The error contains the name of the damaged file.
-pub(super) struct Scan<I> {
-    rows: Option<I>,
-    tree: AnyTree,
-    /// Key of the previous row, or the start of the scan.
-    position: Option<Bytes>,
+pub(super) struct Scan {
+    /// The rows of the tables. They are opened at the first read, and again after each gap. This
+    /// field is dropped before the view, so it never holds the last reference to a table.
+    versions: Option<Peekable<Versions>>,
+    view: Arc<View>,
+    /// The keys that remain to be read.
+    start: Bound<UserKey>,
+    end: Bound<UserKey>,
     direction: Direction,
+    has_ended: bool,
+    /// The scan fails after deleted rows with this cost.
+    deleted_cost_left: u64,
+    /// The sum of the [`row_cost`] of all rows that were read.
+    pub(super) cost: u64,
 }
 
-impl<I> Scan<I> {
-    /// Creates a scan. `start` is the first bound in scan order.
-    pub(super) fn new(rows: I, tree: AnyTree, start: Bound<&[u8]>, direction: Direction) -> Self {
-        let position = match start {
-            Bound::Included(key) | Bound::Excluded(key) => Some(Bytes::copy_from_slice(key)),
-            Bound::Unbounded => None,
+impl Scan {
+    pub(super) fn new(
+        view: Arc<View>,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+    ) -> Self {
+        let end = if end == Bound::Unbounded { Bound::Excluded(END) } else { end };
+        let (start, end) = (start.map(UserKey::from), end.map(UserKey::from));
+        Self {
+            versions: None,
+            view,
+            start,
+            end,
+            direction,
+            has_ended: false,
+            deleted_cost_left: u64::MAX,
+            cost: 0,
+        }
+    }
+
+    /// See [`crate::Engine::scan_limited`].
+    pub(super) fn limit(self, deleted_cost_max: u64) -> Self {
+        Self { deleted_cost_left: deleted_cost_max, ..self }
+    }
+
+    /// Returns the next row that is not deleted. Skips known gaps, and records new ones.
+    fn next_row(&mut self) -> lsm_tree::Result<Option<InternalValue>> {
+        // The first and the last tombstone before the row.
+        let mut deleted: Option<(UserKey, UserKey)> = None;
+        let (cost_before, mut cost_at_seek) = (self.cost, self.cost);
+        let mut deleted_cost = 0;
+        let row = loop {
+            if deleted_cost >= self.deleted_cost_left {
+                break Err(io::Error::other("the scan has reached its limit").into());
+            }
+            let key = match self.next_key()? {
+                Some(row) if row.is_tombstone() => row.key.user_key,
+                row => break Ok(row),
+            };
+            deleted_cost = self.cost - cost_before;
+            if self.cost - cost_at_seek >= SEEK_COST && self.skip_gap(&key) {
+                cost_at_seek = self.cost;
+            }
+            deleted = Some((deleted.map_or_else(|| key.clone(), |(first, _)| first), key));
         };
-        Self { rows: Some(rows), tree, position, direction }
+        self.deleted_cost_left = self.deleted_cost_left.saturating_sub(deleted_cost);
+        if let Some((first, last)) = deleted.filter(|_| deleted_cost >= GAP_COST_MIN) {
+            let gap = match self.direction {
+                Direction::Forward => range_through(&first, &last),
+                Direction::Backward => range_through(&last, &first),
+            };
+            self.view.gaps.insert(gap, deleted_cost);
+        }
+        row
+    }
+
+    /// Returns the newest version of the next key, which may be a tombstone.
+    fn next_key(&mut self) -> lsm_tree::Result<Option<InternalValue>> {
+        if self.versions.is_none() {
+            let (start, end) = self.bounds();
+            if is_empty(start, end) {
+                return Ok(None);
+            }
+            self.versions = Some(self.view.versions(start, end, self.direction).peekable());
+        }
+        let versions = self.versions.as_mut().expect("the tables were just opened");
+        let Some(mut newest) = versions.next().transpose()? else { return Ok(None) };
+        self.cost += row_cost(newest.value.len());
+        // An unreadable row could be a newer version of this key.
+        while let Some(other) = versions.next_if(|other| {
+            other.as_ref().ok().is_none_or(|other| other.key.user_key == newest.key.user_key)
+        }) {
+            let other = other?;
+            self.cost += row_cost(other.value.len());
+            if other.key.seqno > newest.key.seqno {
+                newest = other;
+            }
+        }
+        let passed = Bound::Excluded(newest.key.user_key.clone());
+        match self.direction {
+            Direction::Forward => self.start = passed,
+            Direction::Backward => self.end = passed,
+        }
+        Ok(Some(newest))
+    }
+
+    /// Continues after the gap that contains a key. Returns whether there is such a gap.
+    fn skip_gap(&mut self, key: &[u8]) -> bool {
+        let Some(gap) = self.view.gaps.find(key) else { return false };
+        match self.direction {
+            Direction::Forward => self.start = Bound::Included(gap.end[..].into()),
+            Direction::Backward => self.end = Bound::Excluded(gap.start[..].into()),
+        }
+        self.versions = None;
+        true
+    }
+
+    fn bounds(&self) -> (Bound<&[u8]>, Bound<&[u8]>) {
+        (self.start.as_ref().map(|key| &key[..]), self.end.as_ref().map(|key| &key[..]))
     }
 
     /// Searches for damage in the tables that could contain the next row.
     fn locate_damage(&self, error: lsm_tree::Error) -> EngineError {
-        let version = self.tree.current_version();
+        let ahead = |table: &&Table| table.metadata.key_range.overlaps_with_bounds(&self.bounds());
         let mut near: Vec<&Table> = Vec::new();
-        for run in version.iter_levels().flat_map(|level| level.iter()) {
-            // The unreadable row is in the table with the last returned key, or in the next table.
-            let ahead = |table: &&Table| self.is_ahead(table);
+        for run in &self.view.runs {
+            // The merge reads up to two rows ahead, and each of them can be in another table.
             match self.direction {
-                Direction::Forward => near.extend(run.iter().filter(ahead).take(2)),
-                Direction::Backward => near.extend(run.iter().rev().filter(ahead).take(2)),
+                Direction::Forward => near.extend(run.iter().filter(ahead).take(3)),
+                Direction::Backward => near.extend(run.iter().rev().filter(ahead).take(3)),
             }
         }
         locate_damage(convert_error(error), near)
     }
-
-    /// Whether the table may contain further rows of the scan.
-    fn is_ahead(&self, table: &Table) -> bool {
-        let Some(position) = &self.position else { return true };
-        let range = &table.metadata.key_range;
-        match self.direction {
-            Direction::Forward => range.max()[..] >= position[..],
-            Direction::Backward => range.min()[..] <= position[..],
-        }
-    }
 }
 
-impl<G: Guard, I: Iterator<Item = G>> Iterator for Scan<I> {
+impl Iterator for Scan {
     type Item = Row;
 
     fn next(&mut self) -> Option<Row> {
-        let Some(guard) = self.rows.as_mut()?.next() else {
-            self.rows = None;
+        if self.has_ended {
             return None;
-        };
-        match guard.into_inner() {
-            Ok((key, value)) => {
-                let key = Bytes::copy_from_slice(&key);
-                self.position = Some(key.clone());
-                Some(Ok((key, Bytes::copy_from_slice(&value))))
-            }
-            Err(error) => {
-                self.rows = None;
-                Some(Err(self.locate_damage(error)))
-            }
         }
+        let row = self.next_row().map_err(|error| self.locate_damage(error)).transpose();
+        self.has_ended = !matches!(row, Some(Ok(_)));
+        let copy = Bytes::copy_from_slice;
+        Some(row?.map(|row| (copy(&row.key.user_key), copy(&row.value))))
     }
 }

@@ -277,7 +277,8 @@ fn scan_keeps_its_files_after_failed_run() {
     assert!(engine.ingest(&mut fill).unwrap_err().is_full());
     assert_eq!(scan.map(|row| row.unwrap().1[0]).collect::<Vec<_>>(), [3; 49]);
     assert_eq!(values(&engine), [3; 50]);
-    // The directory contains only files that belong to the store.
+    // After the next maintenance, the directory contains only files that belong to the store.
+    engine.maintain().unwrap();
     let left = files(&directory.path().join("tables"));
     drop(engine);
     drop(open(directory.path()).unwrap());

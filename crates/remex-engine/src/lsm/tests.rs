@@ -1,0 +1,215 @@
+//! Tests the work of scans after deletes, and that reads are independent of writes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use tempfile::TempDir;
+
+use super::*;
+
+const KEYS: u32 = 10_000;
+
+/// The highest cost of a scan that skips the tombstones. Reading them all costs twice [`KEYS`].
+const COST_MAX: u64 = 1000;
+
+fn open() -> (TempDir, LsmEngine) {
+    let directory = tempfile::tempdir().unwrap();
+    let engine = reopen(&directory);
+    (directory, engine)
+}
+
+fn reopen(directory: &TempDir) -> LsmEngine {
+    let options = LsmOptions { table_bytes: 20_000, ..LsmOptions::default() };
+    LsmEngine::open(directory.path(), options).unwrap()
+}
+
+fn write(engine: &LsmEngine, rows: impl IntoIterator<Item = (u32, Option<Vec<u8>>)>) {
+    let rows: BTreeMap<_, _> = rows.into_iter().collect();
+    let mut fill = |sink: &mut dyn RowSink| {
+        rows.iter().try_for_each(|(key, value)| match value {
+            Some(value) => sink.put(&key.to_be_bytes(), value),
+            None => sink.delete(&key.to_be_bytes()),
+        })
+    };
+    engine.ingest(&mut fill).unwrap();
+}
+
+fn put(engine: &LsmEngine, keys: impl IntoIterator<Item = u32>) {
+    write(engine, keys.into_iter().map(|key| (key, Some(vec![1]))));
+}
+
+fn delete(engine: &LsmEngine, keys: impl IntoIterator<Item = u32>) {
+    write(engine, keys.into_iter().map(|key| (key, None)));
+}
+
+/// Returns the keys of a range, and the cost of the scan.
+fn scan(engine: &LsmEngine, keys: Range<u32>, direction: Direction) -> (Vec<u32>, u64) {
+    let (start, end) = (keys.start.to_be_bytes(), keys.end.to_be_bytes());
+    let (start, end) = (Bound::Included(&start[..]), Bound::Excluded(&end[..]));
+    let mut scan = Scan::new(engine.views.current(), start, end, direction);
+    let number = |row: crate::Row| u32::from_be_bytes(row.unwrap().0[..].try_into().unwrap());
+    let mut found: Vec<_> = scan.by_ref().map(number).collect();
+    if direction == Direction::Backward {
+        found.reverse();
+    }
+    (found, scan.cost)
+}
+
+#[track_caller]
+fn assert_cheap(engine: &LsmEngine, keys: Range<u32>, expected: &[u32]) {
+    for direction in [Direction::Forward, Direction::Backward] {
+        let (found, cost) = scan(engine, keys.clone(), direction);
+        assert_eq!(found, expected);
+        assert!(cost <= COST_MAX, "{direction:?} scan has cost {cost}");
+    }
+}
+
+/// Returns a store in which only the first and the last key remain.
+fn drained() -> (TempDir, LsmEngine) {
+    let (directory, engine) = open();
+    put(&engine, 0..=KEYS);
+    engine.compact().unwrap();
+    delete(&engine, 1..KEYS);
+    (directory, engine)
+}
+
+#[test]
+fn first_scan_skips_deleted_keys() {
+    let (_directory, engine) = drained();
+    assert_cheap(&engine, 0..KEYS + 1, &[0, KEYS]);
+    assert_cheap(&engine, 10..KEYS - 10, &[]);
+}
+
+#[test]
+fn first_scan_after_a_start_skips_deleted_keys_without_a_rewrite() {
+    let (directory, engine) = drained();
+    drop(engine);
+    let engine = reopen(&directory);
+    assert!(!engine.maintain().unwrap());
+    assert_cheap(&engine, 0..KEYS + 1, &[0, KEYS]);
+}
+
+#[test]
+fn scan_records_the_gap_that_it_has_read_even_during_a_write() {
+    let (directory, engine) = drained();
+    drop(engine);
+    let engine = reopen(&directory);
+    let mut fill = |sink: &mut dyn RowSink| {
+        assert!(scan(&engine, 0..KEYS, Direction::Forward).1 > COST_MAX);
+        assert_cheap(&engine, 0..KEYS, &[0]);
+        sink.put(&(KEYS - 5).to_be_bytes(), &[])
+    };
+    engine.ingest(&mut fill).unwrap();
+    assert_cheap(&engine, 0..KEYS, &[0, KEYS - 5]);
+}
+
+#[test]
+fn limited_scan_fails_instead_of_ending_early() {
+    let (directory, engine) = drained();
+    drop(engine);
+    let engine = reopen(&directory);
+    let rows = engine.scan_limited(Bound::Unbounded, Bound::Unbounded, Direction::Forward, 100);
+    assert_eq!(rows.map(|row| row.is_ok()).collect::<Vec<_>>(), [true, false]);
+}
+
+#[test]
+fn slowly_drained_queue_stays_cheap() {
+    let (_directory, engine) = open();
+    put(&engine, 0..2000);
+    for first in (0..2000).step_by(40) {
+        delete(&engine, first..first + 40);
+    }
+    assert_cheap(&engine, 0..2000, &[]);
+}
+
+#[test]
+fn few_deleted_large_values_are_skipped() {
+    let (_directory, engine) = open();
+    write(&engine, (0..20).map(|key| (key, Some(vec![1; 200_000]))));
+    delete(&engine, 0..20);
+    assert_cheap(&engine, 0..20, &[]);
+}
+
+#[test]
+fn keys_that_return_into_a_gap_are_found_and_the_rest_is_skipped() {
+    let (_directory, engine) = drained();
+    put(&engine, [1, 5000, KEYS - 1]);
+    assert_cheap(&engine, 1..KEYS, &[1, 5000, KEYS - 1]);
+    put(&engine, 1..2000);
+    assert_cheap(&engine, 1999..KEYS, &[1999, 5000, KEYS - 1]);
+    delete(&engine, (1..2000).chain([5000]));
+    assert_cheap(&engine, 1..KEYS, &[KEYS - 1]);
+}
+
+#[test]
+fn gaps_never_hide_a_key() {
+    let (mut rng, mut expected) = (fastrand::Rng::with_seed(1), BTreeSet::new());
+    let (_directory, engine) = open();
+    for _ in 0..120 {
+        let first = rng.u32(..2000);
+        let keys = (first..first + rng.u32(1..1000)).step_by([1, 1, 7, 200][rng.usize(..4)]);
+        if rng.u8(..3) == 0 {
+            put(&engine, keys.clone());
+            expected.extend(keys);
+        } else {
+            delete(&engine, keys.clone());
+            keys.for_each(|key| _ = expected.remove(&key));
+        }
+        if rng.u8(..8) == 0 {
+            engine.maintain().unwrap();
+        }
+        let range = rng.u32(..1500)..rng.u32(1500..3000);
+        let direction = if rng.bool() { Direction::Forward } else { Direction::Backward };
+        let found = scan(&engine, range.clone(), direction).0;
+        assert!(found.iter().eq(expected.range(range)));
+    }
+}
+
+#[test]
+fn compaction_does_not_publish_a_run_with_old_gaps() {
+    let (_directory, engine) = drained();
+    thread::scope(|scope| {
+        let writer = scope.spawn(|| (1..20).for_each(|step| put(&engine, [step * 500])));
+        while !writer.is_finished() {
+            engine.maintain().unwrap();
+            let stored = (1..20_u32).map(|step| engine.get(&(step * 500).to_be_bytes()).unwrap());
+            let count = stored.flatten().count();
+            assert!(scan(&engine, 1..KEYS, Direction::Forward).0.len() >= count);
+        }
+    });
+}
+
+#[test]
+fn reads_do_not_take_the_lock_of_the_storage_library() {
+    let (_directory, engine) = drained();
+    let (done, finished) = mpsc::channel();
+    thread::scope(|scope| {
+        let lock = engine.tree.get_version_history_lock();
+        scope.spawn(|| {
+            assert!(engine.get(&[0; 4]).unwrap().is_some());
+            assert_cheap(&engine, 0..KEYS, &[0]);
+            assert!(engine.disk_bytes() > engine.reclaimable_bytes());
+            done.send(()).unwrap();
+        });
+        let result = finished.recv_timeout(Duration::from_secs(60));
+        drop(lock);
+        result.unwrap();
+    });
+}
+
+#[test]
+fn end_of_a_scan_leaves_the_deletion_of_files_to_maintenance() {
+    let (directory, engine) = drained();
+    let files = || fs::read_dir(directory.path().join("tables")).unwrap().count();
+    let mut rows = engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward);
+    rows.next().unwrap().unwrap();
+    engine.compact().unwrap();
+    let before = files();
+    drop(rows);
+    assert_eq!(files(), before);
+    engine.maintain().unwrap();
+    assert!(before > 1 && files() == 1);
+}

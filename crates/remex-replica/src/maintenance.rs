@@ -12,8 +12,8 @@ use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
 };
 
-/// If at least this many bytes of changes are in memory, they are written to the engine after
-/// [`FLUSH_AGE`].
+/// If at least this many bytes of changes or many deletes are in memory, they are written to the
+/// engine after [`FLUSH_AGE`].
 const FLUSH_BYTES_MIN: usize = 4 * 1024 * 1024;
 const FLUSH_AGE: Duration = Duration::from_secs(5);
 
@@ -171,6 +171,7 @@ impl<S: Storage, R> Replica<S, R> {
             || state.has_unflushed_rules()
             || (state.should_flush() && self.may_flush(state.buffer_bytes()))
             || (age >= FLUSH_AGE && state.buffer_bytes() >= FLUSH_BYTES_MIN)
+            || (age >= FLUSH_AGE && state.has_many_unflushed_deletes())
             || age >= FLUSH_AGE_MAX
             || (space.drops_history
                 && age >= FULL_AGE

@@ -11,9 +11,10 @@
 use std::borrow::Borrow;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::RangeBounds;
+use std::ops::{Range, RangeBounds};
 
 use bytes::{Bytes, BytesMut};
+use remex_engine::{Gaps, range_through, row_cost};
 use remex_model::{Record, Revision};
 
 use crate::audit::CLASSES;
@@ -96,6 +97,17 @@ impl Chain {
             // The buffer does not contain the record at this revision. An earlier buffer or the
             // engine may contain it.
             (None, _) => Lookup::Unknown,
+        }
+    }
+
+    /// Returns the work of reading over the key if it is deleted, and otherwise 0. The read also
+    /// meets the replaced record in a lower layer.
+    pub(crate) fn deleted_cost(&self) -> u64 {
+        match self.latest {
+            Version::Put(_) => 0,
+            Version::Deleted(_) => {
+                row_cost(self.base.as_ref().map_or(0, |base| base.value.bytes.len()))
+            }
         }
     }
 
@@ -216,6 +228,12 @@ pub(crate) struct Buffer {
     positions: BTreeMap<ChainKey, usize>,
     chains: Vec<Chain>,
     bases: ValueArena,
+    /// Ranges without an existing key in this buffer and the layers below it, each with the
+    /// revision from which on this holds.
+    pub(crate) gaps: Gaps<Revision>,
+    /// The number of deletes of keys that a lower layer contains, and that of the previous buffer.
+    pub(crate) deletes: usize,
+    pub(crate) deletes_before: usize,
     /// The keys that each revision has changed, in the order of their first writes.
     pub(crate) log: Vec<ChangeLine>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
@@ -279,17 +297,25 @@ impl Buffer {
         let is_repeated = match entry {
             Entry::Occupied(entry) => {
                 self.bytes += VERSION_BYTES;
-                self.chains[*entry.get()].push(latest)
+                let chain = &mut self.chains[*entry.get()];
+                self.deletes += usize::from(kind == ChangeKind::Deleted && chain.base.is_some());
+                chain.push(latest)
             }
             Entry::Vacant(entry) => {
                 let base = previous.clone();
                 self.bytes += CHAIN_BYTES + base.as_ref().map_or(0, |base| base.value.bytes.len());
+                self.deletes += usize::from(kind == ChangeKind::Deleted);
                 entry.insert(self.chains.len());
                 self.chains.push(Chain { base, earlier: Vec::new(), latest });
                 false
             }
         };
         self.attach(&line_key, old_lease, new_lease);
+        if kind == ChangeKind::Put {
+            self.change_gaps(|gaps| gaps.exclude(&line_key));
+        } else if self.gaps.touches(&line_key) {
+            self.add_gap(range_through(&line_key, &line_key), revision);
+        }
         if !is_repeated {
             assert!(
                 self.log.last().is_none_or(|last| last.revision <= revision),
@@ -299,6 +325,17 @@ impl Buffer {
             self.bytes += LINE_BYTES;
         }
         Ok(Some(Effect { previous, is_repeated }))
+    }
+
+    /// Records that a range has no existing key from a revision on.
+    pub(crate) fn add_gap(&mut self, range: Range<Bytes>, revision: Revision) {
+        self.change_gaps(|gaps| gaps.insert(range, revision, Revision::max));
+    }
+
+    fn change_gaps(&mut self, change: impl FnOnce(&mut Gaps<Revision>)) {
+        self.bytes -= self.gaps.bytes();
+        change(&mut self.gaps);
+        self.bytes += self.gaps.bytes();
     }
 
     /// Moves a key from one lease to another. 0 means that the key has no lease.

@@ -130,6 +130,7 @@ impl<E: Engine> State<E> {
             buffer.log.last().is_none_or(|line| line.revision == self.meta.revision),
             "a frozen buffer ends with the revision of the store"
         );
+        self.active.deletes_before = buffer.deletes;
         self.lower.frozen = Some(Arc::clone(&buffer));
         let tables = Box::new(SmallTables {
             requests: self.requests.take_unwritten(),

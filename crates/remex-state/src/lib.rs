@@ -44,6 +44,7 @@
 mod apply;
 mod audit;
 mod buffer;
+mod deleted_keys;
 mod digest;
 mod error;
 mod flush;

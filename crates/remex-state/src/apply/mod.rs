@@ -117,6 +117,7 @@ impl<E: Engine> State<E> {
                     applied.outcomes.push((*id, outcome));
                 }
             }
+            self.find_gaps(&applied.changes);
             self.count_older_keys()?;
             self.trim_audit(&audit)?;
             let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);

@@ -1,6 +1,6 @@
 //! The range of keys that a read includes.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 use remex_model::{Key, KeyRange, Order};
@@ -18,6 +18,23 @@ impl Bounds {
         let start = Bound::Included(range.start.clone());
         let end = range.end.clone().map_or(Bound::Unbounded, Bound::Excluded);
         Self { start, end }
+    }
+
+    /// Returns the bounds that contain `first` and all keys that follow it in the requested order.
+    pub(crate) fn starting_at(first: &Bytes, order: Order) -> Self {
+        let first = Bound::Included(first.clone());
+        match order {
+            Order::Ascending => Self { start: first, end: Bound::Unbounded },
+            Order::Descending => Self { start: Bound::Unbounded, end: first },
+        }
+    }
+
+    /// Limits the bounds to the keys that follow a gap, which must overlap them.
+    pub(super) fn skip(&mut self, gap: Range<Bytes>, order: Order) {
+        match order {
+            Order::Ascending => self.start = Bound::Included(gap.end),
+            Order::Descending => self.end = Bound::Excluded(gap.start),
+        }
     }
 
     /// Limits the bounds to the keys that follow `after` in the requested order.
@@ -51,6 +68,7 @@ impl Bounds {
     /// Returns whether the bounds cannot contain a key.
     pub(super) fn is_empty(&self) -> bool {
         match (&self.start, &self.end) {
+            (Bound::Included(start), Bound::Included(end)) => start > end,
             (
                 Bound::Included(start) | Bound::Excluded(start),
                 Bound::Included(end) | Bound::Excluded(end),

@@ -2,13 +2,14 @@
 //!
 //! The merged list needs access to the state only when it is created: it copies keys from the write
 //! buffers, and opens a consistent view of the engine. So the caller can release its lock on the
-//! state before it reads the first key.
+//! state before it reads the first key. It leaves out the gaps of each buffer, in this buffer and
+//! in the layers below it.
 
 use std::iter::Peekable;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_engine::{Direction, Engine};
+use remex_engine::{Direction, Engine, SEEK_COST};
 use remex_model::{Key, KeyRange, Order, Record, Revision};
 
 use super::bounds::Bounds;
@@ -60,10 +61,22 @@ impl<E: Engine> State<E> {
     /// most `buffered_max` keys from each buffer. If a buffer has more keys, the merge ends early.
     pub(crate) fn merge(
         &self,
+        bounds: Bounds,
+        order: Order,
+        at: Option<Revision>,
+        buffered_max: usize,
+    ) -> Merge {
+        self.merge_limited(bounds, order, at, buffered_max, u64::MAX)
+    }
+
+    /// Like [`Self::merge`], with the limit of [`Engine::scan_limited`].
+    pub(crate) fn merge_limited(
+        &self,
         mut bounds: Bounds,
         order: Order,
         at: Option<Revision>,
         buffered_max: usize,
+        deleted_cost_max: u64,
     ) -> Merge {
         if bounds.is_empty() {
             return Merge { layers: Vec::new(), order, covered: None };
@@ -71,8 +84,10 @@ impl<E: Engine> State<E> {
         let mut covered = None;
         let mut layers: Vec<Layer> = Vec::with_capacity(4);
         let mut add = |layer: Box<dyn Iterator<Item = Found> + Send>| layers.push(layer.peekable());
+        let mut parts = vec![bounds.clone()];
         for buffer in [Some(&self.active), self.lower.frozen.as_deref()].into_iter().flatten() {
-            let (found, last) = copy(buffer, &bounds, order, at, buffered_max);
+            let Copied { found, below, last } = copy(buffer, parts, order, at, buffered_max);
+            parts = below;
             if let Some(last) = last {
                 bounds.end_with(last.clone(), order);
                 covered = Some(last);
@@ -84,41 +99,82 @@ impl<E: Engine> State<E> {
             Order::Ascending => Direction::Forward,
             Order::Descending => Direction::Backward,
         };
-        add(Box::new(stored_current(&**engine, &bounds, direction, at)));
-        if let Some(at) = at {
+        // All scans begin now, because a later flush must not change their rows.
+        let scans = parts
+            .iter()
+            .map(|part| stored_current(&**engine, part, direction, at, deleted_cost_max));
+        add(Box::new(scans.collect::<Vec<_>>().into_iter().flatten()));
+        if let Some(at) = at.filter(|at| !self.buffers_changes_after(*at)) {
             add(Box::new(StoredHistory::new(Arc::clone(engine), &bounds, direction, at)));
         }
         Merge { layers, order, covered }
     }
+
+    /// Returns whether the buffers contain all changes after a revision, and so all records that
+    /// these changes have replaced.
+    fn buffers_changes_after(&self, revision: Revision) -> bool {
+        let buffers = self.lower.frozen.as_deref().into_iter().chain([&self.active]);
+        buffers.flat_map(|it| &it.log).next().is_some_and(|it| it.revision <= revision.next())
+    }
 }
 
-/// Copies at most `keys_max` keys from a buffer. Also returns the last copied key if the buffer has
-/// more keys within the bounds.
+/// The keys that were copied from a buffer.
+#[derive(Default)]
+struct Copied {
+    found: Vec<(Bytes, Lookup<Record>)>,
+    /// The parts of the range that must be read in the lower layers, in order.
+    below: Vec<Bounds>,
+    /// The last copied key, if the buffer may have more keys within the range.
+    last: Option<Bytes>,
+}
+
+/// Copies at most `keys_max` keys from the parts of a range in a buffer.
 fn copy(
     buffer: &Buffer,
-    bounds: &Bounds,
+    mut parts: Vec<Bounds>,
     order: Order,
     at: Option<Revision>,
     keys_max: usize,
-) -> (Vec<(Bytes, Lookup<Record>)>, Option<Bytes>) {
-    let mut chains = buffer.chains((bounds.start.as_ref(), bounds.end.as_ref()));
-    let mut found = Vec::new();
-    for number in 1.. {
-        let next = match order {
+) -> Copied {
+    let (mut copied, mut keys) = (Copied::default(), 0);
+    parts.reverse();
+    while let Some(mut part) = parts.pop() {
+        let mut chains = buffer.chains((part.start.clone(), part.end.clone()));
+        let mut deleted_cost = 0;
+        while let Some((key, chain)) = match order {
             Order::Ascending => chains.next(),
             Order::Descending => chains.next_back(),
-        };
-        let Some((key, chain)) = next else { break };
-        match chain.at(at) {
-            Lookup::Record(record) => found.push((key.clone(), Lookup::Record(record.clone()))),
-            Lookup::Absent => found.push((key.clone(), Lookup::Absent)),
-            Lookup::Unknown => {}
+        } {
+            match chain.at(at) {
+                Lookup::Record(it) => copied.found.push((key.clone(), Lookup::Record(it.clone()))),
+                Lookup::Absent => copied.found.push((key.clone(), Lookup::Absent)),
+                Lookup::Unknown => {}
+            }
+            keys += 1;
+            if keys == keys_max {
+                part.end_with(key.clone(), order);
+                copied.last = Some(key.clone());
+                parts.clear();
+                break;
+            }
+            deleted_cost = match chain.deleted_cost() {
+                0 => 0,
+                cost => deleted_cost + cost,
+            };
+            if deleted_cost >= SEEK_COST
+                && let Some((gap, since)) = buffer.gaps.find(key)
+                && at.is_none_or(|at| since <= at)
+            {
+                let mut rest = part.clone();
+                rest.skip(gap, order);
+                parts.extend(Some(rest).filter(|rest| !rest.is_empty()));
+                part.end_with(key.clone(), order);
+                break;
+            }
         }
-        if number == keys_max {
-            return (found, Some(key.clone()));
-        }
+        copied.below.push(part);
     }
-    (found, None)
+    copied
 }
 
 impl Merge {

@@ -20,6 +20,7 @@ use crate::buffer::Lookup;
 use crate::error::ReadError;
 use crate::state::State;
 
+pub(crate) use bounds::Bounds;
 pub use changes::ChangePage;
 pub use list::list;
 

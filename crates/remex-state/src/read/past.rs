@@ -28,6 +28,7 @@ pub(super) fn stored_current<E: Engine>(
     bounds: &Bounds,
     direction: Direction,
     at: Option<Revision>,
+    deleted_cost_max: u64,
 ) -> impl Iterator<Item = Found> + Send + use<E> {
     let row_key = |key: &Bytes| {
         let mut out = Vec::new();
@@ -42,7 +43,7 @@ pub(super) fn stored_current<E: Engine>(
         Bound::Unbounded => Bound::Excluded(vec![rows::CURRENT + 1]),
         bound => bound.as_ref().map(row_key),
     };
-    scan(engine, &start, &end, direction).map(move |row| {
+    engine.scan_limited(slice(&start), slice(&end), direction, deleted_cost_max).map(move |row| {
         let (key, value) = row?;
         let record = rows::decode_record("current", value)?;
         let is_old = at.is_none_or(|at| record.mod_revision <= at);
@@ -146,6 +147,9 @@ fn scan<E: Engine>(
     end: &Bound<Vec<u8>>,
     direction: Direction,
 ) -> Rows {
-    let slice = |bound| Bound::map(Bound::as_ref(bound), Vec::as_slice);
     engine.scan(slice(start), slice(end), direction)
+}
+
+fn slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {
+    bound.as_ref().map(Vec::as_slice)
 }

@@ -3,16 +3,19 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use remex_engine::MemoryEngine;
+use remex_engine::{Engine, MemoryEngine};
 use remex_model::{Command, Key, KeyRange, List, Order, ReadOptions, Revision, Term, Value, Write};
 use remex_state::{Options, ReadError, Retention, State};
 
 use crate::batch;
 
-/// Number of deleted keys in the write buffer. A list request copies fewer keys at a time.
-const DELETED: usize = 3000;
+/// Number of changed keys in the write buffer. A list request copies fewer keys at a time.
+const CHANGED: usize = 3000;
 
-pub(crate) fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) {
+/// Number of these keys that are not deleted. They prevent that a list skips the deleted ones.
+const KEPT: usize = CHANGED / 10;
+
+pub(crate) fn apply(state: &mut State<impl Engine>, writes: Vec<Write>) {
     let command = Command { writes, ..Command::default() };
     state.apply(state.applied().next(), Term(1), batch(0, &[command])).unwrap();
 }
@@ -21,20 +24,18 @@ pub(crate) fn put(key: &str, value: &str) -> Write {
     Write::Put { key: key.into(), value: Value::raw(value.to_owned()), lease: 0 }
 }
 
-/// Returns a state with the keys `a` and `z`, and many deleted keys in between.
+/// Returns a state with the keys `a` and `z`, and many keys with the prefix `m`, most of them deleted.
 fn state(retention: Retention) -> State<MemoryEngine> {
     let options = Options { retention, ..Options::default() };
     let mut state = State::open(Arc::new(MemoryEngine::new()), options, None).unwrap();
-    let names: Vec<String> = (0..DELETED).map(|number| format!("m{number:04}")).collect();
+    let names: Vec<String> = (0..CHANGED).map(|number| format!("m{number:04}")).collect();
     apply(&mut state, names.iter().map(|name| put(name, "1")).collect());
     apply(&mut state, vec![put("a", "1"), put("z", "1")]);
     let frozen = state.freeze().unwrap();
     frozen.write().unwrap();
     drop(state.finish_flush(frozen));
-    apply(
-        &mut state,
-        names.iter().map(|name| Write::Delete { key: name.as_str().into() }).collect(),
-    );
+    let deleted = names.chunks(CHANGED / KEPT).flat_map(|names| &names[1..]);
+    apply(&mut state, deleted.map(|name| Write::Delete { key: name.as_str().into() }).collect());
     state
 }
 
@@ -42,16 +43,16 @@ fn request(order: Order) -> List {
     List {
         range: KeyRange::all(),
         after: None,
-        limit: 10,
+        limit: KEPT + 10,
         order,
         keys_only: false,
-        count_max: 10,
+        count_max: KEPT as u64 + 10,
         options: ReadOptions::default(),
     }
 }
 
-/// Lists all keys. Before each access to the state, other writes are applied. Returns the keys,
-/// their revision, and the number of accesses.
+/// Lists all keys. Before each access to the state, other writes are applied. Returns the keys
+/// without the prefix `m`, their revision, and the number of accesses.
 fn list_while_writing(retention: Retention, order: Order) -> (Vec<Key>, Revision, u32) {
     let (state, accesses) = (RefCell::new(state(retention)), Cell::new(0));
     let access = || {
@@ -67,7 +68,10 @@ fn list_while_writing(retention: Retention, order: Order) -> (Vec<Key>, Revision
     let first = page.items.first().map(|item| item.record.value.clone());
     let last = page.items.last().map(|item| item.record.value.clone());
     assert_eq!(first, last, "both values were written by the same command");
-    (page.items.into_iter().map(|item| item.key).collect(), page.revision, accesses.get())
+    let keys = page.items.into_iter().map(|item| item.key);
+    let (kept, others): (Vec<_>, _) = keys.partition(|key| key.as_bytes().starts_with(b"m"));
+    assert_eq!(kept.len(), KEPT);
+    (others, page.revision, accesses.get())
 }
 
 #[test]
@@ -105,7 +109,8 @@ fn later_page_has_a_count_without_history() {
     };
     let request = List { after: Some("a".into()), ..request(Order::Ascending) };
     let page = remex_state::list(access, &request, || true).unwrap();
-    assert_eq!((page.items.len(), page.count), (1, Some(2)), "z, and a before the page");
+    let expected = (KEPT + 1, Some(KEPT as u64 + 2));
+    assert_eq!((page.items.len(), page.count), expected, "with z, and a before the page");
 }
 
 #[test]

@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "an unwrap on an error fails the test")]
 
 mod auth;
+mod deleted_keys;
 mod etcd;
 mod faults;
 mod format;

@@ -32,6 +32,7 @@ mod scrub;
 mod tests;
 mod tombstones;
 mod view;
+mod view_gaps;
 mod writeback;
 
 use std::fs::{self, File};
@@ -55,8 +56,9 @@ use self::failed_writes::FailedWrites;
 use self::manifest::Manifest;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
-use self::tombstones::{GapChanges, TableGaps, find_stored_gaps};
+use self::tombstones::{GapChanges, find_stored_gaps};
 use self::view::{View, Views};
+use self::view_gaps::ViewGaps;
 use self::writeback::Writeback;
 use crate::engine::{END, assert_key};
 use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub};
@@ -207,7 +209,7 @@ impl LsmEngine {
             run.ingestion.write(END, &[][..]).map_err(convert_error)?;
             let mut publisher = self.views.publisher();
             run.ingestion.finish().map_err(convert_error)?;
-            let view = View::new(&self.tree, TableGaps::default());
+            let view = View::new(&self.tree, ViewGaps::default());
             run.gap_changes.apply(&self.views.current(), &view);
             publisher.publish(view);
             Ok(())

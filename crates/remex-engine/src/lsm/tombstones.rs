@@ -6,7 +6,7 @@
 
 use std::cmp::Reverse;
 use std::ops::{Bound, Range};
-use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
+use std::sync::Arc;
 
 use bytes::Bytes;
 use lsm_tree::Table;
@@ -22,45 +22,6 @@ const SAMPLE_INTERVAL: u64 = 128;
 
 /// The first tombstones are always in the sample, because a few can hide large values.
 const SAMPLED_FIRST: usize = 64;
-
-/// Memory limit for the gaps of a view, in bytes.
-const GAPS_BYTES_MAX: usize = 1 << 20;
-
-/// The gaps of one view. The mark of a gap estimates the cost of reading its tombstones.
-#[derive(Default)]
-pub(super) struct TableGaps(RwLock<Gaps<u64>>);
-
-impl Clone for TableGaps {
-    fn clone(&self) -> Self {
-        Self(RwLock::new(self.read().clone()))
-    }
-}
-
-impl TableGaps {
-    /// Returns the gap that contains a key.
-    pub(super) fn find(&self, key: &[u8]) -> Option<Range<Bytes>> {
-        self.read().find(key).map(|(gap, _)| gap)
-    }
-
-    /// Adds a gap. At the memory limit, forgets the gaps that save the least work.
-    pub(super) fn insert(&self, gap: Range<Bytes>, cost: u64) {
-        let mut gaps = self.0.write().unwrap_or_else(PoisonError::into_inner);
-        gaps.insert(gap, cost, u64::saturating_add);
-        if gaps.bytes() > GAPS_BYTES_MAX {
-            let mut by_cost: Vec<_> = gaps.iter().map(|(gap, cost)| (cost, gap.start)).collect();
-            by_cost.sort_unstable();
-            for (_, start) in by_cost {
-                if gaps.bytes() > GAPS_BYTES_MAX / 2 {
-                    gaps.remove(&start);
-                }
-            }
-        }
-    }
-
-    fn read(&self) -> RwLockReadGuard<'_, Gaps<u64>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
-    }
-}
 
 /// The effect of a new sorted run on the gaps.
 pub(super) struct GapChanges {
@@ -149,22 +110,5 @@ fn find_gap_around(view: &Arc<View>, key: &[u8]) {
         let (key, open) = (Bound::Included(key), Bound::Unbounded);
         Scan::new(Arc::clone(view), key, open, Direction::Forward).next();
         Scan::new(Arc::clone(view), open, key, Direction::Backward).next();
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::range_through;
-
-    #[test]
-    fn memory_limit_keeps_the_gap_that_saves_most() {
-        let gaps = TableGaps::default();
-        for number in 0..1000_u32 {
-            let key = [&number.to_be_bytes()[..], &[7; 1000]].concat();
-            gaps.insert(range_through(&key, &key), if number == 0 { 200_000 } else { 200 });
-            assert!(gaps.read().bytes() <= GAPS_BYTES_MAX);
-        }
-        assert!(gaps.find(&[&[0; 4][..], &[7; 1000]].concat()).is_some());
     }
 }

@@ -14,7 +14,7 @@ use lsm_tree::{AbstractTree, AnyTree, InternalValue, Table, UserKey};
 
 use super::NEWEST;
 use super::damage::{convert_error, locate_damage};
-use super::tombstones::TableGaps;
+use super::view_gaps::ViewGaps;
 use crate::{Direction, EngineError};
 
 /// All versions and tombstones of a range of keys, ordered by key.
@@ -28,12 +28,12 @@ pub(super) struct View {
     pub(super) runs: Vec<Arc<[Table]>>,
     /// The size of each level in bytes.
     pub(super) level_bytes: Vec<u64>,
-    pub(super) gaps: TableGaps,
+    pub(super) gaps: ViewGaps,
 }
 
 impl View {
     /// Returns a view of the current tables. Waits for the lock of the storage library.
-    pub(super) fn new(tree: &AnyTree, gaps: TableGaps) -> Arc<Self> {
+    pub(super) fn new(tree: &AnyTree, gaps: ViewGaps) -> Arc<Self> {
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
         Arc::new(Self {
@@ -103,7 +103,7 @@ pub(super) struct Publisher<'a> {
 
 impl Views {
     pub(super) fn new(tree: &AnyTree) -> Self {
-        let current = RwLock::new(View::new(tree, TableGaps::default()));
+        let current = RwLock::new(View::new(tree, ViewGaps::default()));
         Self { current, replaced: Mutex::default() }
     }
 

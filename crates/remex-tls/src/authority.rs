@@ -2,18 +2,21 @@
 
 use std::fmt;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, PublicKeyData, SubjectPublicKeyInfo,
+    KeyPair, KeyUsagePurpose, PublicKeyData, SubjectPublicKeyInfo,
 };
 use ring::hmac;
 use rustls::pki_types::CertificateDer;
+use rustls::sign::SigningKey;
+use x509_parser::certificate::X509Certificate;
 
-use crate::certificate::{CLOCK_TOLERANCE, NODE_UNIT};
+use crate::certificate::{CLOCK_TOLERANCE, NODE_UNIT, parse_x509};
 use crate::files::{self, Chain};
-use crate::{Certificate, Error, Files, Kind, Subject, failed, nonce};
+use crate::{Certificate, Error, Files, Kind, Subject, failed, nonce, pem, signing, validation};
 
 /// Validity of a new CA, and the longest validity of other certificates.
 pub const CA_VALIDITY: Duration = Duration::from_secs(3650 * 86_400);
@@ -25,7 +28,7 @@ pub const VALIDITY: Duration = Duration::from_secs(365 * 86_400);
 const HOSTS_MAX: usize = 64;
 
 /// A private key (ECDSA P-256) that has no certificate yet.
-pub struct NewKey(KeyPair);
+pub struct NewKey(pub(crate) KeyPair);
 
 impl fmt::Debug for NewKey {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -60,7 +63,7 @@ impl NewKey {
 
 /// A CA with its private key.
 pub struct Authority {
-    issuer: Issuer<'static, KeyPair>,
+    key: Arc<dyn SigningKey>,
     certificate: CertificateDer<'static>,
     /// All trusted CAs, including this CA.
     pub(crate) trusted: Chain,
@@ -81,7 +84,7 @@ impl Authority {
     /// Fails if the directory already has a CA, or cannot be written.
     pub fn create(directory: &Path) -> Result<Self, Error> {
         if Self::exists(directory) {
-            return Err(Error(format!("{} already has a CA", directory.display())));
+            return Err(Error::new(format!("{} already has a CA", directory.display())));
         }
         Self::create_beside(directory, Chain::new())
     }
@@ -97,7 +100,7 @@ impl Authority {
     /// # Errors
     /// Fails if the directory has no CA, or cannot be written.
     pub fn add(directory: &Path) -> Result<Self, Error> {
-        Self::create_beside(directory, files::read_chain(&Files::of_ca(directory).cert)?)
+        Self::create_beside(directory, pem::read_chain(&Files::of_ca(directory).cert)?)
     }
 
     fn create_beside(directory: &Path, mut trusted: Chain) -> Result<Self, Error> {
@@ -116,56 +119,100 @@ impl Authority {
     /// Reads the CA of a directory.
     ///
     /// # Errors
-    /// Fails if a file is missing, or the key belongs to no trusted CA.
+    /// Fails if a file is missing, or the key is unsupported or belongs to no trusted CA.
     pub fn open(directory: &Path) -> Result<Self, Error> {
         let files = Files::of_ca(directory);
         Self::read(&files.cert, &files.key)
     }
 
     pub(crate) fn read(cacert: &Path, key_file: &Path) -> Result<Self, Error> {
-        let trusted = files::read_chain(cacert)?;
-        let key = KeyPair::try_from(&files::read_key(key_file)?);
-        let key = key.map_err(failed(format!("{} is not a PKCS #8 key", key_file.display())))?;
-        let public_key = key.subject_public_key_info();
-        let has_key =
-            |der: &[u8]| Certificate::parse(der).is_ok_and(|it| it.public_key == public_key);
-        let certificate = trusted.iter().find(|der| has_key(der)).cloned().ok_or_else(|| {
-            Error(format!("{} belongs to no CA in {}", key_file.display(), cacert.display()))
+        let trusted = pem::read_chain(cacert)?;
+        let (file, der) = (key_file.display(), pem::read_key(key_file)?);
+        let token_key = hmac::Key::new(hmac::HMAC_SHA256, der.secret_der());
+        let mut cas = trusted.iter().filter_map(|der| Some((der, parse_x509(der).ok()?)));
+        // Only the certificate shows which type an unsupported key has.
+        let key = pem::load_key(der, key_file).map_err(|error| {
+            let cause = cas.find_map(|(_, ca)| validation::check_key(&ca).err());
+            cause.map_or(error, |cause| cause.context(format!("cannot use {file}")))
         })?;
-        let token_key = hmac::Key::new(hmac::HMAC_SHA256, key.serialized_der());
-        let issuer =
-            Issuer::from_ca_cert_der(&certificate, key).map_err(failed(cacert.display()))?;
-        Ok(Self { issuer, certificate, trusted, token_key })
+        let public_key = key.public_key().map(|it| it.to_vec());
+        let own = cas.filter(|(_, ca)| Some(ca.public_key().raw) == public_key.as_deref());
+        let Some((certificate, ca)) = own.max_by_key(|(_, ca)| ca.validity().not_after) else {
+            return Err(Error::new(format!(
+                "{file} belongs to no CA in {0}; use the key of one of these CAs, or if it is the key \
+                 of an intermediate CA, add the certificate of that CA to {0}",
+                cacert.display()
+            )));
+        };
+        validation::check_ca(&ca).map_err(failed(format!("cannot use {}", cacert.display())))?;
+        let certificate = certificate.clone();
+        Ok(Self { key, certificate, trusted, token_key })
     }
 
-    /// Returns whether a certificate names this CA as its issuer.
+    fn parsed(&self) -> X509Certificate<'_> {
+        parse_x509(&self.certificate).expect("the certificate was parsed when it was read")
+    }
+
+    /// Returns whether this CA has signed a certificate.
     pub fn has_issued(&self, certificate: &Certificate) -> bool {
-        Certificate::parse(&self.certificate).is_ok_and(|it| it.subject.name == certificate.issuer)
+        parse_x509(&certificate.der).is_ok_and(|it| signing::has_signed(&self.parsed(), &it))
     }
 
-    /// Returns whether a certificate names any trusted CA as its issuer.
+    /// Returns whether any trusted CA has signed a certificate, or is named as its issuer.
     pub fn knows_issuer(&self, certificate: &Certificate) -> bool {
-        let mut trusted = self.trusted.iter().filter_map(|der| Certificate::parse(der).ok());
-        trusted.any(|ca| ca.subject.name == certificate.issuer)
+        let Ok(it) = parse_x509(&certificate.der) else { return false };
+        // An unsupported signature cannot be verified, and earlier releases could write a wrong issuer.
+        let mut trusted = self.trusted.iter().filter_map(|der| parse_x509(der).ok());
+        trusted.any(|ca| {
+            ca.subject().as_raw() == it.issuer().as_raw() || signing::has_signed(&ca, &it)
+        })
     }
 
-    /// Returns whether other CAs are trusted too.
+    /// Returns whether other CAs are trusted too. The CAs above an intermediate CA do not count.
     pub fn has_others(&self) -> bool {
-        self.trusted.len() > 1
+        let own = self.chain();
+        self.trusted.iter().any(|der| !own.contains(der))
     }
 
-    /// Makes this CA the only trusted CA of a directory.
+    /// Returns whether this CA is replacing other CAs, which are still trusted: the state after [`Authority::add`].
+    pub fn is_replacing(&self) -> bool {
+        // `add` puts the new CA first. In a file that was joined by hand, the first CA can be an older one.
+        let start_s = |ca: &X509Certificate<'_>| ca.validity().not_before.timestamp();
+        let is_older = |ca: X509Certificate<'_>| {
+            start_s(&ca).saturating_add_unsigned(CLOCK_TOLERANCE.as_secs())
+                < start_s(&self.parsed())
+        };
+        let first = &self.trusted[0];
+        self.has_others() && (self.chain().contains(first) || parse_x509(first).is_ok_and(is_older))
+    }
+
+    /// Returns the certificate of this CA, followed by those of the trusted CAs above it.
+    fn chain(&self) -> Chain {
+        let (mut chain, mut last) = (vec![self.certificate.clone()], self.parsed());
+        while last.issuer().as_raw() != last.subject().as_raw() {
+            let others = self.trusted.iter().filter(|der| !chain.contains(der));
+            let mut others = others.filter_map(|der| Some((der, parse_x509(der).ok()?)));
+            let Some((der, parent)) = others.find(|(_, ca)| signing::has_signed(ca, &last)) else {
+                break;
+            };
+            chain.push(der.clone());
+            last = parent;
+        }
+        chain
+    }
+
+    /// Removes all CAs from a directory, except this CA and those above it.
     ///
     /// # Errors
     /// Fails if the file cannot be written.
     pub fn drop_others(&self, directory: &Path) -> Result<(), Error> {
-        files::write_chain(&Files::of_ca(directory).cert, std::slice::from_ref(&self.certificate))
+        files::write_chain(&Files::of_ca(directory).cert, &self.chain())
     }
 
     /// Creates a key and its certificate in a directory. Replaces earlier files of the same subject.
     ///
     /// # Errors
-    /// Fails if the subject is invalid, or a file cannot be written.
+    /// Fails like [`Authority::sign`], and then changes no file. Also fails if a file cannot be written.
     pub fn issue(
         &self,
         directory: &Path,
@@ -184,7 +231,8 @@ impl Authority {
     /// Returns the certificate of a node or a client for a public key.
     ///
     /// # Errors
-    /// Fails if the subject or the key is invalid.
+    /// Fails if the subject or the key is invalid, if the CA is not valid now, or if the certificate would be
+    /// unusable.
     pub fn sign(
         &self,
         subject: &Subject,
@@ -195,15 +243,28 @@ impl Authority {
         let is_reserved =
             subject.kind != Kind::Client && (name == "ca" || name.starts_with("client-"));
         if is_reserved || name.is_empty() || name.contains(|c: char| c == '/' || c.is_control()) {
-            return Err(Error(format!(
+            return Err(Error::new(format!(
                 "a certificate file cannot have the name {:?}; choose another name",
                 subject.name
             )));
         }
         let key =
             SubjectPublicKeyInfo::from_der(public_key).map_err(failed("invalid public key"))?;
-        let signed = parameters(subject, validity)?.signed_by(&key, &self.issuer);
-        Ok(signed.map_err(failed("cannot sign the certificate"))?.der().to_vec())
+        let ca = self.parsed();
+        validation::check_period(&ca)?;
+        let certificate = signing::sign(parameters(subject, validity)?, &key, &ca, &*self.key)?;
+        if subject.kind != Kind::Ca {
+            validation::verify_new(
+                &certificate,
+                std::slice::from_ref(&self.certificate),
+                subject.kind,
+            )
+            .map_err(failed(format!(
+                "the new certificate of {} would be unusable",
+                subject.name
+            )))?;
+        }
+        Ok(certificate)
     }
 }
 
@@ -211,10 +272,15 @@ fn parameters(subject: &Subject, validity: Duration) -> Result<CertificateParams
     use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
     let Subject { kind, name, hosts } = subject;
     if hosts.len() > HOSTS_MAX {
-        return Err(Error(format!("{name} has {} hosts; the limit is {HOSTS_MAX}", hosts.len())));
+        return Err(Error::new(format!(
+            "{name} has {} hosts; the limit is {HOSTS_MAX}",
+            hosts.len()
+        )));
     }
     if let Some(host) = hosts.iter().find(|host| !Subject::is_host(host)) {
-        return Err(Error(format!("{host:?} is not a host name or an IP address without a port")));
+        return Err(Error::new(format!(
+            "{host:?} is not a host name or an IP address without a port"
+        )));
     }
     let mut parameters = CertificateParams::new(hosts.clone()).map_err(failed("invalid host"))?;
     parameters.not_before = (SystemTime::now() - CLOCK_TOLERANCE).into();

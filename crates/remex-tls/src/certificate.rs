@@ -5,9 +5,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use rustls::pki_types::UnixTime;
+use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
-use crate::{Error, failed, files};
+use crate::{Error, failed, pem};
 
 /// The organizational unit in the subject of every node certificate.
 pub(crate) const NODE_UNIT: &str = "remex-node";
@@ -76,7 +77,7 @@ pub struct Certificate {
     pub expires_s: i64,
     /// Time from the creation to the end of the validity.
     pub validity: Duration,
-    pub(crate) public_key: Vec<u8>,
+    pub(crate) der: Vec<u8>,
 }
 
 impl Certificate {
@@ -85,13 +86,12 @@ impl Certificate {
     /// # Errors
     /// Fails if the file cannot be read or is not a certificate file.
     pub fn read(path: &Path) -> Result<Vec<Self>, Error> {
-        let chain = files::read_chain(path)?;
+        let chain = pem::read_chain(path)?;
         chain.iter().map(|der| Self::parse(der).map_err(failed(path.display()))).collect()
     }
 
     pub(crate) fn parse(der: &[u8]) -> Result<Self, Error> {
-        let (_, parsed) = x509_parser::parse_x509_certificate(der)
-            .map_err(failed("the certificate is invalid"))?;
+        let parsed = parse_x509(der)?;
         let mut units = parsed.subject().iter_organizational_unit();
         let kind = match units.any(|unit| unit.as_str() == Ok(NODE_UNIT)) {
             _ if parsed.is_ca() => Kind::Ca,
@@ -107,9 +107,14 @@ impl Certificate {
             issuer: common_name(parsed.issuer()),
             expires_s,
             validity: Duration::from_secs(validity_s).saturating_sub(CLOCK_TOLERANCE),
-            public_key: parsed.public_key().raw.to_vec(),
+            der: der.to_vec(),
         })
     }
+}
+
+pub(crate) fn parse_x509(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
+    let parsed = x509_parser::parse_x509_certificate(der);
+    parsed.map(|(_, parsed)| parsed).map_err(failed("the certificate is invalid"))
 }
 
 fn common_name(name: &x509_parser::x509::X509Name<'_>) -> String {

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 use crate::client_files::{Certificates, ClientFiles, system_authorities};
 use crate::files::Chain;
 use crate::verifier::{client_builder, roots};
-use crate::{Error, Stream};
+use crate::{Error, Stream, validation};
 
 /// The CAs that a client trusts, and its own certificate. The default trusts the CAs of the operating system.
 #[derive(Clone)]
@@ -116,7 +116,9 @@ pub fn explain_refusal(error: &(dyn std::error::Error + 'static)) -> Option<Stri
         InvalidCertificate(rustls::CertificateError::UnknownIssuer) => {
             "the certificate of the node is from an unknown CA".to_owned()
         }
-        InvalidCertificate(reason) => format!("the certificate of the node is invalid: {reason}"),
+        InvalidCertificate(reason) => {
+            format!("the certificate of the node is invalid: {}", validation::explain(reason))
+        }
         AlertReceived(Alert::CertificateRequired) => {
             "the node requires a client certificate".to_owned()
         }

@@ -1,12 +1,15 @@
 //! The certificate files of a client.
 
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use rustls::ClientConfig;
+use rustls::sign::SingleCertAndKey;
 
-use crate::files::{self, Chain};
+use crate::certificate::parse_x509;
+use crate::files::Chain;
 use crate::verifier::{client_builder, roots};
-use crate::{Error, failed};
+use crate::{Error, failed, pem, validation};
 
 /// The files with the public CAs on Debian, Red Hat, and macOS or Alpine.
 const SYSTEM_FILES: [&str; 3] =
@@ -27,8 +30,8 @@ pub(crate) struct Certificates {
 
 impl ClientFiles {
     pub(crate) fn read(&self) -> Result<Certificates, Error> {
-        let trusted = self.cacert.as_deref().map(files::read_chain).transpose()?;
-        let own = self.identity.as_ref().map(|(cert, _)| files::read_chain(cert)).transpose()?;
+        let trusted = self.cacert.as_deref().map(pem::read_chain).transpose()?;
+        let own = self.identity.as_ref().map(|(cert, _)| pem::read_chain(cert)).transpose()?;
         Ok(Certificates { trusted, own: own.unwrap_or_default() })
     }
 
@@ -37,9 +40,9 @@ impl ClientFiles {
         let trusted = certificates.trusted.clone().unwrap_or_else(system_authorities);
         let builder = client_builder().with_root_certificates(roots(&trusted));
         let Some((cert, key)) = &self.identity else { return Ok(builder.with_no_client_auth()) };
-        builder
-            .with_client_auth_cert(certificates.own.clone(), files::read_key(key)?)
-            .map_err(failed(format!("cannot use {} with {}", cert.display(), key.display())))
+        let key = validation::certified_key(certificates.own.clone(), cert, key)?;
+        check_usage(&key.cert[0]).map_err(failed(format!("cannot use {}", cert.display())))?;
+        Ok(builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(key))))
     }
 
     /// Returns the paths for later reads. Returns `None` if a file can be read only once, like a pipe.
@@ -57,8 +60,18 @@ impl ClientFiles {
     }
 }
 
+/// A server refuses a certificate for another usage with an alert that does not name the cause.
+fn check_usage(der: &[u8]) -> Result<(), Error> {
+    match parse_x509(der)?.extended_key_usage() {
+        Ok(Some(usage)) if !usage.value.client_auth => Err(Error::new(
+            "the extended key usage of the certificate lacks clientAuth; issue it again with this usage",
+        )),
+        _ => Ok(()),
+    }
+}
+
 pub(crate) fn system_authorities() -> Chain {
     let chosen = std::env::var_os("SSL_CERT_FILE").map(PathBuf::from);
     let mut paths = chosen.into_iter().chain(SYSTEM_FILES.map(PathBuf::from));
-    paths.find_map(|path| files::read_chain(&path).ok()).unwrap_or_default()
+    paths.find_map(|path| pem::read_chain(&path).ok()).unwrap_or_default()
 }

@@ -1,19 +1,18 @@
 //! The names of certificate files, and reading and writing them.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
-use std::io::{self, Read, Write};
+use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use rustls::pki_types::pem::PemObject;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::pki_types::CertificateDer;
 
 use crate::{Error, failed};
 
 /// Maximum size of a file. The list of all public CAs has about 250 KiB.
-const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
+pub(crate) const FILE_BYTES_MAX: u64 = 4 * 1024 * 1024;
 
 pub(crate) type Chain = Vec<CertificateDer<'static>>;
 
@@ -66,32 +65,9 @@ impl Files {
         write(&self.joined_marker(), text, 0o644)?;
         let copy = self.cacert.with_file_name(format!("{name}.crt"));
         // An existing certificate must keep matching its key.
-        if copy.exists() { Ok(()) } else { write_chain(&copy, &[certificate.into()]) }
+        let has_key = copy.exists() && copy.with_extension("key").exists();
+        if has_key { Ok(()) } else { write_chain(&copy, &[certificate.into()]) }
     }
-}
-
-pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
-    let mut bytes = Vec::new();
-    let read = File::open(path).and_then(|it| it.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes));
-    if read.map_err(failed(format!("cannot read {}", path.display())))? as u64 > FILE_BYTES_MAX {
-        return Err(Error(format!("{} has more than {FILE_BYTES_MAX} bytes", path.display())));
-    }
-    Ok(bytes)
-}
-
-/// Returns at least one certificate.
-pub(crate) fn read_chain(path: &Path) -> Result<Chain, Error> {
-    let chain = CertificateDer::pem_slice_iter(&read(path)?).collect::<Result<Chain, _>>();
-    chain.ok().filter(|chain| !chain.is_empty()).ok_or_else(|| {
-        Error(format!("{} is not a complete certificate file in PEM format", path.display()))
-    })
-}
-
-pub(crate) fn read_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    // The error of the parser can quote a line of the key.
-    PrivateKeyDer::from_pem_slice(&read(path)?).map_err(|_quotes_key| {
-        Error(format!("{} contains no unencrypted private key in PEM format", path.display()))
-    })
 }
 
 pub(crate) fn write_chain(path: &Path, chain: &[CertificateDer<'_>]) -> Result<(), Error> {

@@ -20,7 +20,9 @@ use tokio::net::TcpStream;
 use crate::certificate::now_s;
 use crate::files::{self, Chain};
 use crate::verifier::{self, NodeVerifier};
-use crate::{Authority, Certificate, ClientTls, Error, Files, Stream, failed};
+use crate::{
+    Authority, Certificate, ClientTls, Error, Files, Kind, Stream, failed, pem, validation,
+};
 
 const PREFIX: &str = "remex-join-1.";
 
@@ -57,11 +59,12 @@ impl JoinToken {
     /// Fails if the file cannot be read or contains no token.
     pub fn read(path: &Path) -> Result<Self, Error> {
         if path.to_string_lossy().starts_with(PREFIX) {
-            return Err(Error(
+            return Err(Error::new(
                 "expected the name of a file, but got the join token itself".to_owned(),
             ));
         }
-        String::from_utf8_lossy(&files::read(path)?).parse().map_err(failed(path.display()))
+        let text = remex_input::text::read(path, files::FILE_BYTES_MAX);
+        text.map_err(|error| Error::new(error.message()))?.parse().map_err(failed(path.display()))
     }
 
     /// Returns whether this CA has created the token for this scope, and the token has not expired.
@@ -96,6 +99,16 @@ impl JoinToken {
         ClientTls::trusting(&self.trusted)
     }
 
+    /// Checks the certificate that a member has returned for this token.
+    ///
+    /// # Errors
+    /// Fails unless other nodes can verify the certificate with the CAs in the token.
+    pub fn verify_certificate(&self, certificate: &[u8]) -> Result<(), Error> {
+        validation::verify_new(certificate, &self.trusted, Kind::Node).map_err(failed(
+            "the member with ca.key has issued an unusable certificate, so upgrade that member",
+        ))
+    }
+
     /// Writes the file with the trusted CAs, unless the file exists.
     ///
     /// # Errors
@@ -104,11 +117,13 @@ impl JoinToken {
         if !files.cacert.exists() {
             return files::write_chain(&files.cacert, &self.trusted);
         }
-        if files::read_chain(&files.cacert)?.iter().any(|ca| self.trusted.contains(ca)) {
+        if pem::read_chain(&files.cacert)?.iter().any(|ca| self.trusted.contains(ca)) {
             return Ok(());
         }
         let file = files.cacert.display();
-        Err(Error(format!("{file} does not contain the CA of the join token; delete this file")))
+        Err(Error::new(format!(
+            "{file} does not contain the CA of the join token; delete this file"
+        )))
     }
 }
 
@@ -130,7 +145,7 @@ impl FromStr for JoinToken {
                 trusted,
             })
         };
-        parse().ok_or_else(|| Error("the text is not a complete join token".to_owned()))
+        parse().ok_or_else(|| Error::new("the text is not a complete join token".to_owned()))
     }
 }
 

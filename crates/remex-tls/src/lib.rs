@@ -4,6 +4,7 @@
 //! - A certificate belongs to a node if its subject has `OU=remex-node`. Its common name is then the name of the node.
 //!   Every other certificate belongs to a client, and its common name is the name of a user.
 //! - A node replaces its certificates only by files that are complete and valid together.
+//! - A new certificate is verified against its CA before it is written.
 //! - No error and no `Debug` output contains a key, a token or the peer secret.
 //!
 //! Revocation lists and session resumption are not supported.
@@ -17,11 +18,14 @@ mod join_token;
 mod keepalive;
 mod node;
 mod peer_failure;
+mod pem;
 mod secret;
+mod signing;
 mod stream;
 mod tcp;
 #[cfg(test)]
 mod tests;
+mod validation;
 mod verifier;
 
 pub use authority::{Authority, CA_VALIDITY, NewKey, VALIDITY};
@@ -38,10 +42,34 @@ pub use tcp::connect_tcp;
 
 /// Why a certificate, a key or a token cannot be used. The message is one line.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{0}")]
-pub struct Error(String);
+#[error("{message}")]
+pub struct Error {
+    message: String,
+    depends_on_clock: bool,
+}
+
+impl Error {
+    fn new(message: impl Into<String>) -> Self {
+        Self { message: message.into(), depends_on_clock: false }
+    }
+
+    fn of_clock(message: String) -> Self {
+        Self { message, depends_on_clock: true }
+    }
+
+    /// Returns whether a certificate is not valid yet or has expired. The same files can work at another time, for
+    /// example once the clock of a starting machine is set.
+    pub fn depends_on_clock(&self) -> bool {
+        self.depends_on_clock
+    }
+
+    /// Adds the failed action.
+    fn context(self, action: impl std::fmt::Display) -> Self {
+        Self { message: format!("{action}: {}", self.message), ..self }
+    }
+}
 
 /// Returns a function that adds the failed action to an error.
 fn failed<E: std::fmt::Display>(action: impl std::fmt::Display) -> impl FnOnce(E) -> Error {
-    move |error| Error(format!("{action}: {error}"))
+    move |error| Error::new(error.to_string()).context(action)
 }

@@ -8,14 +8,17 @@ use rustls::client::Resumption;
 use rustls::pki_types::UnixTime;
 use rustls::server::danger::ClientCertVerifier;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
-use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::net::TcpStream;
 use tokio::sync::watch;
 
-use crate::files::{self, Chain};
+use crate::certificate::parse_x509;
+use crate::files::Chain;
 use crate::verifier::{self, NodeVerifier, client_builder, provider};
-use crate::{Authority, Certificate, ClientTls, Error, Files, Kind, Stream, Subject, failed};
+use crate::{
+    Authority, Certificate, ClientTls, Error, Files, Kind, Stream, Subject, failed, pem, validation,
+};
 
 /// Interval of the check whether the certificate of an open connection has expired.
 const EXPIRY_CHECK: Duration = Duration::from_secs(60);
@@ -75,13 +78,13 @@ impl NodeTls {
     pub fn reload(&self) -> Result<(), Error> {
         let _reloading = self.reloading.lock().unwrap_or_else(PoisonError::into_inner);
         let (old, Files { cert, cacert, .. }) = (self.current(), &self.files);
-        if files::read_chain(cert)? == old.chain && files::read_chain(cacert)? == old.trusted {
+        if pem::read_chain(cert)? == old.chain && pem::read_chain(cacert)? == old.trusted {
             return Ok(());
         }
         let new = Loaded::read(&self.files)?;
         let (name, own) = (&new.subject.name, &old.subject.name);
         if name != own {
-            return Err(Error(format!("{} belongs to {name}, not to {own}", cert.display())));
+            return Err(Error::new(format!("{} belongs to {name}, not to {own}", cert.display())));
         }
         let (days_left, trusted_cas) = (crate::days_until(new.expiry.node_s), new.trusted.len());
         self.loaded.send_replace(Arc::new(new));
@@ -110,9 +113,20 @@ impl NodeTls {
 
     /// Reads the CA. Returns `None` if this node does not have the key of a trusted CA.
     pub fn authority(&self) -> Option<Authority> {
-        let authority = Authority::read(&self.files.cacert, self.files.ca_key.as_ref()?).ok()?;
+        self.try_authority().ok().flatten()
+    }
+
+    /// Like [`NodeTls::authority`], but tells a missing key from an unusable one.
+    ///
+    /// # Errors
+    /// Fails if the file with the key of the CA exists, and cannot sign certificates.
+    pub fn try_authority(&self) -> Result<Option<Authority>, Error> {
+        let Some(key) = self.files.ca_key.as_ref().filter(|key| key.exists()) else {
+            return Ok(None);
+        };
+        let authority = Authority::read(&self.files.cacert, key)?;
         // Until the next reload, this node may accept certificates of a CA that the file no longer contains.
-        (authority.trusted == self.current().trusted).then_some(authority)
+        Ok((authority.trusted == self.current().trusted).then_some(authority))
     }
 
     /// Returns the settings for requests to the client ports of other nodes.
@@ -216,26 +230,27 @@ impl Verified {
 
 impl Loaded {
     fn read(files: &Files) -> Result<Self, Error> {
-        let (chain, trusted) = (files::read_chain(&files.cert)?, files::read_chain(&files.cacert)?);
+        let (chain, trusted) = (pem::read_chain(&files.cert)?, pem::read_chain(&files.cacert)?);
         let (cert, cacert) = (files.cert.display(), files.cacert.display());
         let Certificate { subject, expires_s, .. } =
             Certificate::parse(&chain[0]).map_err(failed(&cert))?;
         if subject.kind != Kind::Node {
-            return Err(Error(format!(
-                "{cert} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA"
+            return Err(Error::new(format!(
+                "{cert} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA; \
+                 in a file with several certificates, it must be the first one"
             )));
+        }
+        let key = validation::certified_key(chain.clone(), &files.cert, &files.key)?;
+        validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
+            .map_err(|error| error.context(format!("cannot use {cert} with {cacert}")))?;
+        if let Some(reason) = check_issuer(&chain, &trusted) {
+            tracing::warn!(file = %cacert, %reason, "some clients cannot verify this node");
         }
         let nodes = NodeVerifier::new(&trusted);
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&nodes.roots), provider());
         let optional = clients.clone().allow_unauthenticated().build().map_err(failed(&cacert))?;
         let verifier = clients.build().map_err(failed(&cacert))?;
-        nodes
-            .verify(&chain[0], &chain[1..])
-            .and_then(|()| verifier.verify_client_cert(&chain[0], &chain[1..], UnixTime::now()))
-            .map_err(failed(format!("{cert} is not valid for the CAs in {cacert}")))?;
-        let key = CertifiedKey::from_der(chain.clone(), files::read_key(&files.key)?, &provider());
-        let key = key.map_err(failed(format!("cannot use {cert} with {}", files.key.display())))?;
         let key = Arc::new(SingleCertAndKey::from(key));
         let to_client_ports = client_builder()
             .with_root_certificates(Arc::clone(&nodes.roots))
@@ -260,6 +275,13 @@ impl Loaded {
             verifier,
         })
     }
+}
+
+/// Returns why programs other than Remex would refuse the CA of a chain.
+fn check_issuer(chain: &Chain, trusted: &Chain) -> Option<Error> {
+    let last = parse_x509(chain.last()?).ok()?;
+    let mut cas = trusted.iter().filter_map(|der| parse_x509(der).ok());
+    validation::check_ca(&cas.find(|ca| ca.subject().as_raw() == last.issuer().as_raw())?).err()
 }
 
 /// Returns the earliest expiry of the intermediate certificates and the CA of a chain.

@@ -55,7 +55,7 @@ impl PeerSecret {
         let forms = text::saved_forms(secret);
         let secret = secret.trim_ascii();
         if secret.len() < SECRET_BYTES_MIN {
-            return Err(Error(format!(
+            return Err(Error::new(format!(
                 "the peer secret has {} bytes, but needs at least {SECRET_BYTES_MIN}",
                 secret.len()
             )));
@@ -72,7 +72,7 @@ impl PeerSecret {
     /// Fails if the file cannot be read, or the secret is too short.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let secret = text::read_bytes(path, SECRET_BYTES_MAX);
-        Self::new(&secret.map_err(|error| Error(error.message()))?).map_err(failed(path.display()))
+        Self::new(&secret.map_err(|error| Error::new(error.message()))?).map_err(failed(path.display()))
     }
 
     /// Returns the proof that one end knows the secret. `nonces` contains a new nonce from each end.

@@ -60,7 +60,7 @@ impl NodeVerifier {
         client_builder().dangerous().with_custom_certificate_verifier(self)
     }
 
-    pub(crate) fn verify(
+    fn verify(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],

@@ -30,7 +30,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         reason: "the storage library is known to remex-engine alone",
     },
     LibraryRule {
-        libraries: &["rustls", "tokio-rustls", "rcgen", "x509-parser"],
+        libraries: &["rustls", "tokio-rustls", "rcgen", "x509-parser", "yasna"],
         crates: &["remex-tls"],
         allowed_in_tests: false,
         reason: "the TLS libraries are known to remex-tls alone",

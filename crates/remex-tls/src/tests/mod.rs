@@ -6,6 +6,8 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
+mod own_ca;
+
 async fn sockets() -> (TcpStream, TcpStream) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let client = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();

@@ -72,7 +72,8 @@ impl PeerSecret {
     /// Fails if the file cannot be read, or the secret is too short.
     pub fn read(path: &Path) -> Result<Self, Error> {
         let secret = text::read_bytes(path, SECRET_BYTES_MAX);
-        Self::new(&secret.map_err(|error| Error::new(error.message()))?).map_err(failed(path.display()))
+        Self::new(&secret.map_err(|error| Error::new(error.message()))?)
+            .map_err(failed(path.display()))
     }
 
     /// Returns the proof that one end knows the secret. `nonces` contains a new nonce from each end.

@@ -198,10 +198,10 @@ async fn open(server: &Server, client: SocketAddr) -> Result<(Node, Config), Fai
     if config.single_port {
         config.peer_listen = client;
     }
-    secure::warn_if_open(server, &config);
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
-    let mut node = Node::open(resolved).await.map_err(not_opened)?;
+    let mut node = Node::open_with(resolved, &server.security.options).await.map_err(not_opened)?;
+    secure::warn_if_open(server, &config);
     join::resolve_later(&mut node, &server.join_urls, tls.as_ref());
     Ok((node, config))
 }
@@ -277,11 +277,17 @@ async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
 
 async fn bind(address: SocketAddr, clients: &str, option: &str) -> Result<TcpListener, Failure> {
     TcpListener::bind(address).await.map_err(|error| {
-        let why = match error.kind() {
-            io::ErrorKind::AddrInUse => "the port is in use".to_owned(),
-            _ => error.to_string(),
+        let (why, remedy) = match error.kind() {
+            io::ErrorKind::AddrNotAvailable => (
+                "this machine does not have the address".to_owned(),
+                "wait until the network is up",
+            ),
+            io::ErrorKind::AddrInUse => {
+                ("the port is in use".to_owned(), "stop the program that uses the port")
+            }
+            _ => (error.to_string(), "check the permissions of this process"),
         };
         Failure::new(Exit::Failure, format!("cannot listen for {clients} on {address}: {why}"))
-            .remedy(format!("stop the program that uses the port, or change {option}"))
+            .remedy(format!("{remedy}, or change {option}"))
     })
 }

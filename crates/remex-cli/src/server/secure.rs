@@ -20,11 +20,12 @@ const LOG_TARGET: &str = "remex::commands::secure";
 /// Pause between two requests for a certificate.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
-const NEW_TOKEN: &str = "create a new token on a member: remex cluster join-token";
-
 /// Reads the certificates and the peer secret. Gets a missing certificate with the join token or the key of the CA.
 pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
     let settings = &server.security;
+    for variable in &settings.empty_variables {
+        tracing::warn!(target: LOG_TARGET, %variable, "variable is empty, so it turns no protection on");
+    }
     let from_token = server.node.data_dir.join("tls");
     let files = match &settings.certificates {
         Some(Certificates::Files(files)) => Some(files.clone()),
@@ -36,8 +37,17 @@ pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
         None => None,
     };
     let tls = files.map(NodeTls::load).transpose().map_err(|error| {
-        Failure::usage(error).remedy("to create or renew certificates, see: remex cert --help")
+        Failure::new(exit_of(&error), error)
+            .remedy("to create or renew certificates, see: remex cert --help")
     })?;
+    if let Some(tls) = tls.as_ref().filter(|tls| tls.subject().hosts.is_empty()) {
+        tracing::warn!(
+            target: LOG_TARGET,
+            file = %tls.files().cert.display(),
+            "certificate has no subject alternative names, so most clients refuse it; issue it again with \
+             the hosts of this node in subjectAltName"
+        );
+    }
     let peer_secret = settings.peer_secret_file.as_deref().map(PeerSecret::read).transpose();
     let peer_secret = peer_secret.map_err(|error| {
         Failure::usage(error)
@@ -53,6 +63,11 @@ pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
         (None, None) if settings.transition => needs_tls("--security-transition"),
         _ => Ok(Security { tls, peer_secret, transition: settings.transition }),
     }
+}
+
+/// A service manager does not restart a node after a usage error, but a wrong clock can become right.
+fn exit_of(error: &remex_tls::Error) -> Exit {
+    if error.depends_on_clock() { Exit::Failure } else { Exit::Usage }
 }
 
 /// Returns the files of this node in a directory. Creates its certificate if the certificate is missing, or lacks an
@@ -80,9 +95,9 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
             target: LOG_TARGET,
             %file, %hosts, "issued a certificate for this node"
         ),
-        Err(_) if exists => tracing::warn!(
+        Err(reason) if exists => tracing::warn!(
             target: LOG_TARGET,
-            %file,
+            %file, %reason,
             "certificate lacks an address of this node, so clients may refuse it; on the machine with ca.key, run: {command}"
         ),
         Err(error) => {
@@ -91,7 +106,7 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
                 false => format!("run: remex cert init {quoted}"),
             };
             let message = format!("{file} does not exist and cannot be created ({error})");
-            return Err(Failure::usage(message).remedy(remedy));
+            return Err(Failure::new(exit_of(&error), message).remedy(remedy));
         }
     }
     Ok(files)
@@ -127,7 +142,8 @@ async fn enroll(
             text.parse().map_err(|error| format!("{JOIN_TOKEN_VARIABLE}: {error}"))
         }
     };
-    let token = token.map_err(|message| Failure::usage(message).remedy(NEW_TOKEN))?;
+    let new_token = new_token_remedy(source, &subject.name);
+    let token = token.map_err(|message| Failure::usage(message).remedy(&new_token))?;
     let mut config = server.node.clone();
     join::resolve(&mut config, &server.join_urls, Some(token.client())).await;
     if config.join.is_empty() {
@@ -157,13 +173,26 @@ async fn enroll(
                 ErrorCode::Internal => return Err(Failure::new(Exit::Failure, message)),
                 _ => {
                     return Err(Failure::new(Exit::Denied, message)
-                        .remedy(error.hint.as_deref().unwrap_or(NEW_TOKEN)));
+                        .remedy(error.hint.as_deref().unwrap_or(&new_token)));
                 }
             }
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
-    Err(Failure::new(Exit::Denied, "the join token has expired").remedy(NEW_TOKEN))
+    Err(Failure::new(Exit::Denied, "the join token has expired").remedy(new_token))
+}
+
+fn new_token_remedy(source: &TokenSource, name: &str) -> String {
+    let place = match source {
+        TokenSource::File(file) if file.exists() => file.display().to_string(),
+        // The user may have typed the token itself, which no message may repeat.
+        TokenSource::File(_) => "the file of --token-file".to_owned(),
+        TokenSource::Variable => JOIN_TOKEN_VARIABLE.to_owned(),
+    };
+    format!(
+        "run `remex cluster join-token` on a member, put its output into {place}, and start this \
+         node again with the same command; if {name} has lost its disk, it then replaces its old member"
+    )
 }
 
 /// Warns once if other machines can reach a port of this node without TLS.

@@ -28,6 +28,7 @@ mod partitions;
 mod recovery;
 mod restore;
 mod rolling_restart;
+mod security_accidents;
 mod sessions;
 mod settings;
 mod shutdown;

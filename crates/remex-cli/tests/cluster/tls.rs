@@ -17,7 +17,7 @@ pub(super) fn remex(line: &str) -> CommandOutput {
 }
 
 /// Runs a client command with the CA in `dir`.
-fn remex_on(node: &Node, dir: &str, line: &str) -> CommandOutput {
+pub(super) fn remex_on(node: &Node, dir: &str, line: &str) -> CommandOutput {
     remex(&format!("{line} -e https://{} --cacert {dir}/ca.crt", node.address()))
 }
 
@@ -41,7 +41,7 @@ pub(super) fn start_with(node: &mut Node, flags: &str) {
     wait_for("banner", || banners(node) > before);
 }
 
-fn launch(node: &mut Node, flags: &str) {
+pub(super) fn launch(node: &mut Node, flags: &str) {
     node.set_flags(&flags.split_whitespace().map(str::to_owned).collect::<Vec<_>>());
     node.start().unwrap();
 }

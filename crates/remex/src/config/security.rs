@@ -1,5 +1,7 @@
 //! How a node authenticates other nodes, and the task that keeps its certificates current.
 
+use std::fmt;
+use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -24,6 +26,77 @@ pub struct Security {
     pub peer_secret: Option<PeerSecret>,
     /// Whether the node also uses its second strongest method, so that a running cluster can change node by node.
     pub transition: bool,
+}
+
+impl Security {
+    /// Returns whether a node without any authentication can connect.
+    pub(crate) fn accepts_strangers(&self) -> bool {
+        let methods = usize::from(self.tls.is_some()) + usize::from(self.peer_secret.is_some());
+        methods <= usize::from(self.transition)
+    }
+}
+
+/// A protection that the data directory remembers. The node refuses a start that would weaken it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Protection {
+    /// TLS for other nodes and for clients.
+    Tls,
+    /// The peer secret. TLS replaces it.
+    PeerSecret,
+    /// The refusal of clients without a certificate.
+    ClientCert,
+}
+
+impl Protection {
+    pub(crate) const ALL: &[Self] = &[Self::Tls, Self::PeerSecret, Self::ClientCert];
+
+    /// Returns the option of the server that turns the protection on.
+    pub(crate) fn option(self) -> &'static str {
+        match self {
+            Self::Tls => "--tls DIR (or --cert, --key and --cacert)",
+            Self::PeerSecret => "--peer-secret-file FILE",
+            Self::ClientCert => "--require-client-cert",
+        }
+    }
+
+    pub(crate) fn description(self) -> &'static str {
+        match self {
+            Self::Tls => "TLS",
+            Self::PeerSecret => "a peer secret",
+            Self::ClientCert => "client certificates",
+        }
+    }
+}
+
+impl fmt::Display for Protection {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(match self {
+            Self::Tls => "tls",
+            Self::PeerSecret => "peer-secret",
+            Self::ClientCert => "client-cert",
+        })
+    }
+}
+
+impl FromStr for Protection {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let found = Self::ALL.iter().copied().find(|it| it.to_string() == text);
+        found.ok_or_else(|| "a protection is tls, peer-secret or client-cert".to_owned())
+    }
+}
+
+/// What [`Node::open_with`](crate::Node::open_with) needs besides [`Security`] to compare a start with the last one.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct SecurityOptions {
+    /// Whether the server of the caller refuses clients without a certificate. `None` if the caller has no port for
+    /// clients: the data directory then keeps its record.
+    pub requires_client_cert: Option<bool>,
+    /// The protections that this start weakens or turns off on purpose.
+    pub dropped: Vec<Protection>,
 }
 
 /// Reloads the certificates when their files change, and warns once a day before they expire. Never returns.

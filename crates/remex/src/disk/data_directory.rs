@@ -6,6 +6,7 @@
 //! places      separate parent directories of log, engine and snapshots
 //! owner       random number of the node, which all its parent directories contain
 //! restored    marks a restored node that other nodes have not joined yet
+//! protections TLS, peer secret and client certificates of the last start
 //! log/        the log
 //! engine/     the storage engine
 //! snapshots/  snapshots that are created, downloaded or about to be installed

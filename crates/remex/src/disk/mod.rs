@@ -1,8 +1,8 @@
 //! The files of a node. `docs/reference/data-format.md` describes their formats.
 //!
-//! The [`data_directory`] holds the [`identity`] of the node, its [`peer_marks`] and its [`applied_file`]. The
-//! [`placement`] decides which directories hold the log, the engine and the snapshots, and [`replica_storage`]
-//! opens them for the replica.
+//! The [`data_directory`] holds the [`identity`] of the node, its [`protections`], its [`peer_marks`] and its
+//! [`applied_file`]. The [`placement`] decides which directories hold the log, the engine and the snapshots, and
+//! [`replica_storage`] opens them for the replica.
 
 pub(crate) mod applied_file;
 pub(crate) mod data_directory;
@@ -11,5 +11,6 @@ mod folder_lock;
 pub(crate) mod identity;
 pub(crate) mod peer_marks;
 pub(crate) mod placement;
+pub(crate) mod protections;
 pub(crate) mod random;
 pub(crate) mod replica_storage;

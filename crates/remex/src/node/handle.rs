@@ -9,11 +9,12 @@ use remex_replica::Step;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
-use crate::config::security::watch_certificates;
+use crate::config::security::{SecurityOptions, watch_certificates};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::holds_anything;
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::placement;
+use crate::disk::protections::Protections;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::listener;
 use crate::membership::service::{MembershipService, REJOIN};
@@ -67,13 +68,25 @@ impl Node {
     ///
     /// # Errors
     /// Returns an error if the settings contradict each other, if the data directory cannot be used or
-    /// recovered, or if the peer port is in use. The message is one line that ends with a solution.
+    /// recovered, if the node would have less security than at its last start, or if the peer port is in use.
+    /// The message is one line that ends with a solution.
     pub async fn open(config: Config) -> Result<Self, OpenError> {
+        Self::open_with(config, &SecurityOptions::default()).await
+    }
+
+    /// Like [`Node::open`], for a server that can require client certificates, or to drop a protection.
+    ///
+    /// # Errors
+    /// Fails like [`Node::open`].
+    pub async fn open_with(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
         config.check()?;
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
+        let protections = Protections::check(&directory, &config.security, options)?;
         let (socket, peer_address) = listen(&config).await?;
         let identity = identity(&config, &directory)?;
+        // Earlier releases refuse a directory that has an unknown file and no identity.
+        protections.map_or(Ok(()), |changed| changed.store(&directory))?;
         let is_single = identity.phase == Phase::Fresh && config.join.is_empty() && !config.wait;
         let advertised = config.peer_advertise.clone().unwrap_or_else(|| peer_address.to_string());
         let ours = Arc::clone(&directory);

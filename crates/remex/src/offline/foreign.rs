@@ -8,12 +8,13 @@ use std::path::Path;
 use super::{RECOVERING, RECOVERY_SNAPSHOT};
 use crate::disk::data_directory::RESTORED;
 use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
+use crate::disk::protections::PROTECTIONS;
 
 /// Start of an identity file of any version.
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 16] = [
+const OWN: [&str; 17] = [
     "lock",
     "identity",
     RECOVERING,
@@ -22,6 +23,7 @@ const OWN: [&str; 16] = [
     "members",
     RESTORED,
     "applied",
+    PROTECTIONS,
     "log",
     "engine",
     "snapshots",

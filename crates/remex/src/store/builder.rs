@@ -9,7 +9,7 @@ use remex_tls::{NodeTls, PeerSecret};
 
 use super::Store;
 use super::handle::Deadlines;
-use crate::{Config, Node, OpenError};
+use crate::{Config, Node, OpenError, Protection, SecurityOptions};
 
 /// Settings of a node. All of them are optional. By default, [`Builder::open`] creates a cluster of one
 /// node in an empty directory, and starts the existing node in any other one.
@@ -22,12 +22,14 @@ use crate::{Config, Node, OpenError};
 pub struct Builder {
     config: Config,
     listen: Option<String>,
+    security: SecurityOptions,
     pub(super) deadlines: Deadlines,
 }
 
 impl Builder {
     pub(super) fn new(directory: PathBuf) -> Self {
-        Self { config: Config::new(directory), listen: None, deadlines: Deadlines::default() }
+        let (config, security) = (Config::new(directory), SecurityOptions::default());
+        Self { config, listen: None, security, deadlines: Deadlines::default() }
     }
 
     /// Sets the name of the node. The default is the host name. Nodes of one cluster that run on the same
@@ -87,6 +89,13 @@ impl Builder {
         self
     }
 
+    /// Permits a start without a protection that the node had at its last start. Without this call,
+    /// [`Builder::open`] refuses such a start. Later starts do not need it.
+    pub fn drop_security(mut self, protection: Protection) -> Self {
+        self.security.dropped.push(protection);
+        self
+    }
+
     /// Sets the limits for keys, values and batches.
     pub fn limits(mut self, limits: Limits) -> Self {
         self.config.limits = limits;
@@ -117,7 +126,7 @@ impl Builder {
     /// recovered, or if the node cannot listen on the address. The message is one line that ends with a
     /// solution.
     pub async fn open(self) -> Result<Store, OpenError> {
-        let Self { mut config, listen, deadlines } = self;
+        let Self { mut config, listen, security, deadlines } = self;
         if let Some(listen) = listen {
             let found = tokio::net::lookup_host(&listen).await;
             config.peer_listen =
@@ -128,7 +137,7 @@ impl Builder {
                     ))
                 })?;
         }
-        let node = Node::open(config).await?;
+        let node = Node::open_with(config, &security).await?;
         Ok(Store::new(node, deadlines))
     }
 }

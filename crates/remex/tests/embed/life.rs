@@ -74,6 +74,18 @@ async fn closing_store_ends_calls_of_all_tasks() {
 }
 
 #[tokio::test]
+async fn store_does_not_open_without_its_peer_secret_by_accident() {
+    let folder = tempfile::tempdir().unwrap();
+    let secret = remex::tls::PeerSecret::new(b"0123456789abcdef").unwrap();
+    builder(folder.path()).peer_secret(secret).open().await.unwrap().close().await.unwrap();
+    let error = builder(folder.path()).open().await.unwrap_err();
+    assert!(matches!(error, OpenError::Config(_)) && error.to_string().contains("peer secret"));
+    let dropped = builder(folder.path()).drop_security(remex::Protection::PeerSecret);
+    dropped.open().await.unwrap().close().await.unwrap();
+    alone(folder.path()).await.close().await.unwrap();
+}
+
+#[tokio::test]
 async fn debug_output_of_store_is_short() {
     let folder = tempfile::tempdir().unwrap();
     let store = alone(folder.path()).await;

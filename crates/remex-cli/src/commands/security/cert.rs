@@ -78,6 +78,7 @@ After each step, copy the changed files to all nodes and clients. No node needs 
   add-ca    creates a new CA; ca.crt then contains the old and the new CA
   renew     replaces all keys and certificates; this step alone renews expiring certificates
   drop-ca   removes the old CA from ca.crt, so that all its certificates become invalid
+Exit code 9 if an earlier step is missing.
 
 Examples:
   remex cert rotate add-ca
@@ -204,32 +205,65 @@ impl Subjects {
 }
 
 fn rotate(step: Step, dir: &Path, globals: &Globals) -> Result<(), Failure> {
-    let mut issued = certificates(dir)?;
-    issued.retain(|(_, certificate)| certificate.subject.kind != Kind::Ca);
-    let renew = format!("remex cert rotate renew {}", quoted(dir));
+    let (ca, mut issued) = (Files::of_ca(dir), certificates(dir)?);
+    issued.retain(|(file, certificate)| certificate.subject.kind != Kind::Ca && *file != ca.cert);
+    let command = |step: &str| format!("remex cert rotate {step} {}", quoted(dir));
+    let refused =
+        |reason: &str| Failure::new(Exit::Protected, format!("{reason}; nothing was changed"));
+    let from_old_ca =
+        |authority: &Authority| issued.iter().find(|(_, it)| !authority.has_issued(it));
     match step {
         Step::AddCa => {
+            // This step also replaces a CA whose key is lost or unsupported.
+            if let Ok(authority) = Authority::open(dir)
+                && authority.is_replacing()
+            {
+                let next = if from_old_ca(&authority).is_some() { "renew" } else { "drop-ca" };
+                let reason = format!("ca.crt already has a new CA, and the step {next} is missing");
+                return Err(refused(&reason).hint(format!("run: {}", command(next))));
+            }
             Authority::add(dir)?;
-            print_written(&Files::of_ca(dir), globals);
+            print_written(&ca, globals);
+            let renew = command("renew");
             globals.note(&format!("Copy ca.crt to all nodes and clients. Then run: {renew}"));
         }
         Step::Renew => {
             let authority = Authority::open(dir)?;
-            for (file, old) in issued {
-                if authority.knows_issuer(&old) {
+            for (file, old) in &issued {
+                if authority.knows_issuer(old) {
                     print_written(&authority.issue(dir, &old.subject, old.validity)?, globals);
                 } else {
                     globals.note(&format!("skipped {}: its CA is not in ca.crt", file.display()));
                 }
             }
             globals.note("Copy each certificate and its key to their node or client.");
+            if authority.is_replacing() {
+                globals.note(&format!("Then run: {}", command("drop-ca")));
+            }
         }
         Step::DropCa => {
             let authority = Authority::open(dir)?;
-            if let Some((file, _)) = issued.iter().find(|(_, it)| !authority.has_issued(it)) {
-                let message = format!("{} is from the old CA; nothing was changed", file.display());
-                return Err(Failure::new(Exit::Protected, message)
-                    .hint(format!("delete the file, or run: {renew}")));
+            if !authority.has_others() {
+                return Err(refused(
+                    "ca.crt has no old CA to drop, because the step add-ca is missing",
+                )
+                .hint(format!("to replace the CA, first run: {}", command("add-ca"))));
+            }
+            if !authority.is_replacing() {
+                return Err(refused(
+                    "ca.key belongs to the old CA, so the new CA would be dropped",
+                )
+                .hint(format!(
+                    "use the ca.key that add-ca has written, or run: {}",
+                    command("add-ca")
+                )));
+            }
+            if let Some((file, _)) = from_old_ca(&authority) {
+                let reason =
+                    format!("{} is from the old CA, so the step renew is missing", file.display());
+                return Err(
+                    refused(&reason).hint(format!("delete the file, or run: {}", command("renew")))
+                );
             }
             authority.drop_others(dir)?;
             globals.note("ca.crt contains only the new CA. Copy ca.crt to all nodes and clients.");

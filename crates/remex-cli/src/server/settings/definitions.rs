@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use remex::Config;
+use remex::{Config, Protection};
 use remex_dialects::Dialect;
 use remex_model::{Limits, SettingId};
 
@@ -200,6 +200,14 @@ settings! {
         "While a running cluster changes to --tls or --peer-secret-file: also accept nodes and \
          clients that have not changed yet",
     );
+
+    DROP_SECURITY: List<Vec<Protection>> = Setting::new(
+        Group::Security, "drop-security", List("NAMES", texts::protections),
+        "Start without a protection that the node had at its last start: tls, peer-secret or \
+         client-cert, separated by commas; needed only once",
+    )
+    .per_node(false)
+    .details("See [Turn a protection off](../how-to/tls.md#turn-a-protection-off)");
 
     AUDIT_FILE: Text<PathBuf> = Setting::new(
         Group::Security, "audit-file", FILE,

@@ -15,7 +15,7 @@ use super::flags::Flags;
 use super::parsers::{Parser, Switch};
 use super::setting::Setting;
 use super::{cluster_file, file};
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 
 /// The variable that contains a join token. A token is never an argument, because other users can read arguments.
 pub(crate) const JOIN_TOKEN_VARIABLE: &str = "REMEX_JOIN_TOKEN";
@@ -164,6 +164,13 @@ impl Layers {
             .is_some_and(|it| self.given(it).is_some_and(|(_, origin)| origin == it.variable()))
     }
 
+    /// Returns the variable of a setting, if that variable is empty and the setting has no other value.
+    pub(super) fn empty_variable(&self, setting: &Setting) -> Option<String> {
+        let variable = setting.variable();
+        (self.variables.contains_key(&variable) && self.given(setting).is_none())
+            .then_some(variable)
+    }
+
     pub(super) fn has_variable(&self, variable: &str) -> bool {
         self.variables.get(variable).is_some_and(|text| !text.is_empty())
     }
@@ -182,7 +189,11 @@ impl Layers {
         parse: impl FnOnce(&str) -> Result<T, String>,
     ) -> Result<Option<T>, Failure> {
         let Some((text, origin)) = self.text(setting) else { return Ok(None) };
-        let invalid = |why| Failure::usage(format!("{origin}: '{text}' is invalid: {why}"));
+        let invalid = |why: String| match why.contains(super::texts::UNRESOLVED) {
+            // A service manager does not restart a node after a usage error.
+            true => Failure::new(Exit::Failure, format!("{origin}: '{text}': {why}")),
+            false => Failure::usage(format!("{origin}: '{text}' is invalid: {why}")),
+        };
         parse(&text).map(Some).map_err(invalid)
     }
 
@@ -216,7 +227,7 @@ impl Layers {
 mod tests {
     use super::super::definitions::{LISTEN, REQUEST_TIMEOUT};
     use super::*;
-    use crate::terminal::exit::Exit;
+
     fn layers(flags: &[(&'static str, &str)], variables: &[(&str, &str)], file: &str) -> Layers {
         let flags = flags.iter().map(|&(name, text)| (name, text.to_owned())).collect();
         let variables = variables.iter().map(|&(name, text)| (name.to_owned(), text.to_owned()));

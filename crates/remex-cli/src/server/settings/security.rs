@@ -2,13 +2,16 @@
 
 use std::path::PathBuf;
 
+use remex::SecurityOptions;
 use remex_http::TlsClients;
 use remex_tls::Files;
 
 use super::definitions::{
-    CACERT, CERT, KEY, PEER_SECRET_FILE, REQUIRE_CLIENT_CERT, SECURITY_TRANSITION, TLS, TOKEN_FILE,
+    CACERT, CERT, DROP_SECURITY, KEY, PEER_SECRET_FILE, REQUIRE_CLIENT_CERT, SECURITY_TRANSITION,
+    TLS, TOKEN_FILE,
 };
 use super::layers::{JOIN_TOKEN_VARIABLE, Layers};
+use super::setting::Setting;
 use crate::terminal::exit::Failure;
 
 /// Where the certificates of a node are.
@@ -33,6 +36,9 @@ pub(crate) struct SecuritySettings {
     pub(crate) join_token: Option<TokenSource>,
     pub(crate) transition: bool,
     pub(crate) clients: TlsClients,
+    pub(crate) options: SecurityOptions,
+    /// Variables that would turn a protection on, but are empty.
+    pub(crate) empty_variables: Vec<String>,
 }
 
 impl SecuritySettings {
@@ -57,12 +63,19 @@ impl SecuritySettings {
                 file.filter(|file| remex_tls::JoinToken::read(file).is_ok()).map(TokenSource::File)
             }
         };
+        let mut options = SecurityOptions::default();
+        options.requires_client_cert = Some(clients == TlsClients::WithCertificate);
+        options.dropped = layers.optional(&DROP_SECURITY)?.unwrap_or_default();
+        let protections: [&Setting; 4] = [&TLS, &CERT, &PEER_SECRET_FILE, &REQUIRE_CLIENT_CERT];
+        let empty_variables = protections.iter().filter_map(|it| layers.empty_variable(it));
         Ok(Self {
             certificates: certificates(layers, join_token.is_some())?,
             peer_secret_file: layers.optional(&PEER_SECRET_FILE)?,
             join_token,
             transition,
             clients,
+            options,
+            empty_variables: empty_variables.collect(),
         })
     }
 }

@@ -3,6 +3,7 @@
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
 use std::path::{Path, PathBuf};
 
+use remex::Protection;
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
 use remex_input::address::{Address, CLIENT_PORT, PEER_PORT, Scheme, split_list};
@@ -32,12 +33,17 @@ pub(super) fn peer_listen(text: &str) -> Result<SocketAddr, String> {
     listen_address(text, Some(PEER_PORT))
 }
 
+/// Part of the error for a host name without an address. The name server of a starting machine may know it soon.
+pub(super) const UNRESOLVED: &str = "cannot resolve the host name";
+
 /// Parses an address to listen on. Host names are resolved.
 fn listen_address(text: &str, default_port: Option<u16>) -> Result<SocketAddr, String> {
     const WANT: &str = "an address has a host and a port, such as 127.0.0.1:7480";
     let address = without_tls(Address::parse_listen(text)?)?;
     let address = address.authority(address.port.or(default_port).ok_or(WANT)?);
-    let mut found = address.to_socket_addrs().map_err(|error| format!("{WANT}: {error}"))?;
+    let mut found = address
+        .to_socket_addrs()
+        .map_err(|error| format!("{UNRESOLVED}: {error}; check the name, or use an IP address"))?;
     found.next().ok_or_else(|| WANT.to_owned())
 }
 
@@ -100,6 +106,10 @@ pub(super) fn log_format(text: &str) -> Result<LogFormat, String> {
         "json" => Ok(LogFormat::Json),
         _ => Err("the format must be text or json".to_owned()),
     }
+}
+
+pub(super) fn protections(text: &str) -> Result<Vec<Protection>, String> {
+    parts(text).map(str::parse).collect()
 }
 
 /// Returns the parts of a list with commas or semicolons.

@@ -29,9 +29,15 @@ impl MembershipService {
         }
         let replica = self.running_replica().ok_or_else(unavailable)?;
         let cluster = &replica.cluster;
-        if let Some(authority) = self.authority() {
-            return self.carry_out(&authority, cluster, request);
-        }
+        let failure = match self.authority() {
+            Ok(Some(authority)) => return self.carry_out(&authority, cluster, request),
+            // A stranger can request a certificate, and must not learn the names of files.
+            Err(error) if matches!(request, CaRequest::CreateToken { .. }) => {
+                Error::new(ErrorCode::Conflict, error.to_string())
+                    .hint("to list the files of the CA, run: remex cert --help")
+            }
+            Ok(None) | Err(_) => unavailable(),
+        };
         // A token must never travel without encryption.
         let only_tls = Security { transition: false, ..self.security.clone() };
         let (request, limit) = (PeerRequest::Ca(request), self.timeouts.request);
@@ -54,7 +60,7 @@ impl MembershipService {
                 }
             }
         }
-        Err(unavailable())
+        Err(failure)
     }
 
     /// Handles a request that another member has passed on. The listener has verified the certificate of the sender.
@@ -68,8 +74,8 @@ impl MembershipService {
         if membership.get(from.node.id).is_none_or(|(member, _)| member.name != from.node.name) {
             return Err(unavailable());
         }
-        let (authority, cluster) = (self.authority().ok_or_else(unavailable)?, &replica.cluster);
-        self.carry_out(&authority, cluster, request)
+        let authority = self.authority().ok().flatten().ok_or_else(unavailable)?;
+        self.carry_out(&authority, &replica.cluster, request)
     }
 
     fn carry_out(
@@ -106,11 +112,19 @@ impl MembershipService {
         if cluster.leader().is_none() || membership.is_empty() {
             return Err(unavailable());
         }
-        if membership.named(&name).is_some() {
-            let detail = format!("the cluster already has a member with the name {name}");
-            return Err(Error::new(ErrorCode::MemberExists, detail).hint(format!(
-                "choose another --name, or remove the member first: remex cluster remove {name}"
-            )));
+        // A stopped member may have lost its certificate with its disk. The leader checks again that the member is
+        // stopped, before the new node replaces it.
+        if let Some((member, _)) = membership.named(&name) {
+            let is_alive = cluster.peers().get(&member.id).is_some_and(|it| cluster.is_alive(it));
+            if is_alive || member.id == cluster.local_member.id {
+                let detail = format!("the cluster already has a member {name}, which is running");
+                return Err(Error::new(ErrorCode::MemberExists, detail)
+                    .hint("choose another --name; to replace the member, stop it first"));
+            }
+            if !cluster.has_observed_peers() {
+                let detail = format!("the cluster does not know yet whether {name} is running");
+                return Err(Error::new(ErrorCode::NotReady, detail).retry_after(1000));
+            }
         }
         let subject = Subject::node(&name, hosts);
         let certificate = authority.sign(&subject, &public_key, VALIDITY);
@@ -130,8 +144,8 @@ impl MembershipService {
         Ok(PeerResponse::Certificate(certificate))
     }
 
-    fn authority(&self) -> Option<Authority> {
-        self.security.tls.as_ref()?.authority()
+    fn authority(&self) -> Result<Option<Authority>, remex_tls::Error> {
+        self.security.tls.as_ref().map_or(Ok(None), |tls| tls.try_authority())
     }
 }
 

@@ -9,6 +9,7 @@ use super::{JoinedCluster, MembershipService, REJOIN};
 use crate::OpenError;
 use crate::config::timeouts::{JOIN_RESPONSE_MAX, NAME_TAKEN_MAX, START_MAX};
 use crate::disk::identity::Phase;
+use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::client::{RequestError, send_request_to_leader};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 
@@ -255,6 +256,10 @@ impl MembershipService {
 fn describe_request_error(error: &RequestError) -> String {
     match error.source.kind() {
         io::ErrorKind::TimedOut => "the node did not respond in time".to_owned(),
+        _ if error.to_string().ends_with(REFUSAL) => format!(
+            "{error}; a node without a certificate needs --token-file with a token of `remex cluster \
+             join-token`"
+        ),
         _ => error.to_string(),
     }
 }

@@ -47,10 +47,6 @@ impl Security {
         let all = [tls.map(Method::Tls), secret.map(Method::Secret), Some(Method::None)];
         all.into_iter().flatten().take(1 + usize::from(self.transition)).collect()
     }
-
-    pub(crate) fn accepts_strangers(&self) -> bool {
-        matches!(self.methods().last(), Some(Method::None))
-    }
 }
 
 fn prefix(method: u8) -> Vec<u8> {

@@ -19,8 +19,8 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// certificate and the trusted CAs to `files`.
 ///
 /// # Errors
-/// [`ErrorCode::NotReady`] if a retry or another member can succeed. Another code if the token is invalid, a member
-/// has the name, or a file cannot be written.
+/// [`ErrorCode::NotReady`] if a retry or another member can succeed. Another code if the token is invalid, a running
+/// member has the name, the certificate is unusable, or a file cannot be written.
 pub async fn enroll(
     address: &str,
     token: &JoinToken,
@@ -44,7 +44,8 @@ pub async fn enroll(
     };
     match frame::within(TIMEOUT, exchange).await {
         Ok(PeerResponse::Certificate(certificate)) => token
-            .store_trusted(files)
+            .verify_certificate(&certificate)
+            .and_then(|()| token.store_trusted(files))
             .and_then(|()| key.store(files, &certificate))
             .map_err(internal),
         Ok(PeerResponse::Error(error)) => Err(error),

@@ -18,6 +18,9 @@ The new node needs no other file: it creates its key, gets its certificate, and 
 token expires, it admits any number of nodes, and every node can read all data. So keep the token
 secret. One running member must have ca.key in its --tls directory.
 
+A node that has lost its disk needs a valid token again. Start it with its usual command: it replaces
+the stopped member of the same name.
+
 Output formats: value (default): the token; json (the object of the API).
 
 Examples:

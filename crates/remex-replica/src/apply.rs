@@ -2,7 +2,7 @@
 
 use std::sync::PoisonError;
 
-use remex_consensus::{ChangeRefusal, Entry, EntryKind};
+use remex_consensus::{ChangeRefusal, Effect, Entry, EntryKind};
 use remex_engine::Engine;
 use remex_model::ProposalId;
 use remex_state::{Applied, AppliedMembership, State};
@@ -30,7 +30,42 @@ pub enum EntryEffect {
 }
 
 impl<S: Storage, R> Replica<S, R> {
+    /// Carries out effects in order. If entries must wait for a flush, all later effects wait too.
+    pub(crate) fn carry_out_all(
+        &mut self,
+        effects: Vec<Effect>,
+        host: &mut impl Host<S, R>,
+    ) -> Result<(), Ending> {
+        let mut effects = effects.into_iter();
+        while self.postponed.is_empty()
+            && let Some(effect) = effects.next()
+        {
+            self.carry_out(effect, host)?;
+        }
+        self.postponed.extend(effects);
+        host.deliver();
+        if self.is_blocked() {
+            self.flush_if_due(host);
+        }
+        Ok(())
+    }
+
+    /// Unless the replica is blocked: carries out the postponed effects, and lets the time of leases pass.
+    pub(crate) fn resume(&mut self, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+        if !self.is_blocked() && !self.postponed.is_empty() {
+            let effects = std::mem::take(&mut self.postponed);
+            self.carry_out_all(effects, host)?;
+        }
+        if !self.is_blocked() {
+            self.lease_clock.advance(self.now);
+        }
+        Ok(())
+    }
+
     /// Applies entries while the state is locked. Sends the responses after the lock is released.
+    ///
+    /// Postpones the remaining entries at the memory limit, because a node that catches up gets many short entries at
+    /// once, and each of them can delete megabytes.
     pub(crate) fn apply(
         &mut self,
         entries: Vec<Entry>,
@@ -39,8 +74,13 @@ impl<S: Storage, R> Replica<S, R> {
         let mut applied = Vec::with_capacity(entries.len());
         {
             let mut state = self.state.write().unwrap_or_else(PoisonError::into_inner);
-            for entry in entries {
+            let mut entries = entries.into_iter();
+            while let Some(entry) = entries.next() {
                 applied.push(apply_entry(&mut state, entry)?);
+                if entries.len() > 0 && state.buffer_bytes() > self.settings.buffer_bytes_max {
+                    self.postponed.push(Effect::Apply { entries: entries.collect() });
+                    break;
+                }
             }
             assert!(
                 state.applied() <= self.core.commit(),

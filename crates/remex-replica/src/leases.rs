@@ -8,14 +8,68 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use remex_consensus::{Event, Role};
-use remex_model::Command;
+use remex_model::{BatchTime, Command};
 
 use crate::{Bug, Host, Replica, Storage};
 
 /// After this time without a result, the leader proposes a new empty write.
 const TIMEOUT: Duration = Duration::from_secs(5);
 
+/// A longer time between two turns is a stall. An idle replica has a turn every 50 ms.
+const STALL: Duration = Duration::from_millis(250);
+
+/// Stalls with less time between them belong to a node that is permanently slow.
+const STALL_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The monotonic clock without the stalls of the replica. Renewals wait during a stall, and the next batch ends leases
+/// before it applies them. So a stall must not count.
+#[derive(Debug)]
+pub(crate) struct LeaseClock {
+    time: Duration,
+    /// The monotonic clock at the last turn in which the replica was not blocked.
+    last_turn: Duration,
+    /// Until this value of `time`, a stall counts as [`STALL`]. Otherwise a slow leader would never end a lease.
+    is_slow_until: Duration,
+}
+
+impl LeaseClock {
+    pub(crate) fn new(now: Duration) -> Self {
+        Self { time: now, last_turn: now, is_slow_until: Duration::ZERO }
+    }
+
+    pub(crate) fn advance(&mut self, now: Duration) {
+        let passed = now.saturating_sub(std::mem::replace(&mut self.last_turn, now));
+        if passed > STALL && self.time >= self.is_slow_until {
+            self.is_slow_until = self.time + STALL_INTERVAL;
+        } else {
+            self.time += passed.min(STALL);
+        }
+    }
+}
+
 impl<S: Storage, R> Replica<S, R> {
+    /// Returns the time for the batches of this turn.
+    pub(crate) fn batch_time(&mut self, host: &impl Host<S, R>) -> BatchTime {
+        let time = self.clock.read(self.wall_ms, self.millis(self.now, host));
+        BatchTime { steady_ms: self.millis(self.lease_clock.time, host), ..time }
+    }
+
+    /// Converts the time of a monotonic clock.
+    fn millis(&self, time: Duration, host: &impl Host<S, R>) -> u64 {
+        if host.has_bug(Bug::LeasesUseWallClock) {
+            return self.wall_ms;
+        }
+        u64::try_from(time.as_millis()).unwrap_or(u64::MAX)
+    }
+
+    /// Proposes the next empty write without waiting for a tick, unless expired keys fill the memory faster than
+    /// flushes free it.
+    pub(crate) fn continue_leases(&mut self, host: &impl Host<S, R>) {
+        if !self.state.read().unwrap_or_else(PoisonError::into_inner).is_crowded() {
+            self.advance_leases(host);
+        }
+    }
+
     /// Proposes an empty write if this node is the leader and the leases need the time of a batch.
     pub(crate) fn advance_leases(&mut self, host: &impl Host<S, R>) {
         let leadership = self.core.leadership();
@@ -27,7 +81,7 @@ impl<S: Storage, R> Replica<S, R> {
         }
         let is_due = {
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            state.needs_lease_batch(leadership.term, self.steady_ms(host))
+            state.needs_lease_batch(leadership.term, self.millis(self.lease_clock.time, host))
         };
         if is_due {
             let (sequence, ttl_ticks) = (self.next_sequence(), self.ticks(TIMEOUT));
@@ -35,5 +89,31 @@ impl<S: Storage, R> Replica<S, R> {
             let command = Command::default().to_bytes();
             self.events.push(Event::Propose { sequence, command, ttl_ticks });
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the time that the clock has counted after turns with these distances, in milliseconds.
+    fn counted_ms(distances_ms: &[u64]) -> u128 {
+        let (mut now, mut clock) = (Duration::ZERO, LeaseClock::new(Duration::ZERO));
+        for &ms in distances_ms {
+            now += Duration::from_millis(ms);
+            clock.advance(now);
+        }
+        clock.time.as_millis()
+    }
+
+    #[test]
+    fn stall_does_not_count_for_leases() {
+        assert_eq!(counted_ms(&[50, 200, 15_000, 50]), 300);
+        assert_eq!(counted_ms(&[15_000, 250, 250, 250, 250, 15_000]), 1000);
+    }
+
+    #[test]
+    fn leases_of_a_permanently_slow_leader_still_end() {
+        assert_eq!(counted_ms(&[300; 10]), 2000);
     }
 }

@@ -9,6 +9,7 @@ use remex_consensus::{BatchClock, Core, Effect, Event, Role};
 use remex_model::{Index, NodeId};
 use remex_state::State;
 
+use crate::leases::LeaseClock;
 use crate::maintenance::Maintenance;
 use crate::{
     Bug, Checkpoint, Checkpoints, Damage, Damaged, Difference, Ending, Host, Input, Job, LogDone,
@@ -67,7 +68,8 @@ pub struct Replica<S: Storage, R> {
     /// For each peer that has sent its status: whether its disk is full.
     pub(crate) full_peers: BTreeMap<NodeId, bool>,
     pub(crate) maintenance: Maintenance<S>,
-    clock: BatchClock,
+    pub(crate) clock: BatchClock,
+    pub(crate) lease_clock: LeaseClock,
     pub(crate) now: Duration,
     /// The wall clock in the last turn, in milliseconds since 1970.
     pub(crate) wall_ms: u64,
@@ -94,6 +96,8 @@ pub struct Replica<S: Storage, R> {
     pub(crate) lease_write: Option<u64>,
     /// Events for the next call of the consensus core.
     pub(crate) events: Vec<Event>,
+    /// Effects that wait for a flush. The first one has the entries that did not fit into memory.
+    pub(crate) postponed: Vec<Effect>,
 }
 
 impl<S: Storage, R> fmt::Debug for Replica<S, R> {
@@ -124,6 +128,7 @@ impl<S: Storage, R> Replica<S, R> {
             full_peers: BTreeMap::new(),
             maintenance: Maintenance::new(engine, now),
             clock: BatchClock::default(),
+            lease_clock: LeaseClock::new(now),
             now,
             wall_ms: 0,
             next_tick: now + settings.tick,
@@ -137,6 +142,7 @@ impl<S: Storage, R> Replica<S, R> {
             stops_after: None,
             lease_write: None,
             events: Vec::new(),
+            postponed: Vec::new(),
         }
     }
 
@@ -195,6 +201,7 @@ impl<S: Storage, R> Replica<S, R> {
         for input in inputs.drain(..) {
             self.take(input, host)?;
         }
+        self.resume(host)?;
         if self.now >= self.next_maintenance {
             self.next_maintenance = self.now + self.settings.tick.min(MAINTENANCE_PAUSE);
             self.maintain(host);
@@ -210,7 +217,7 @@ impl<S: Storage, R> Replica<S, R> {
         if self.events.is_empty() || self.is_blocked() {
             return Ok(());
         }
-        self.run_core(now, host)
+        self.run_core(host)
     }
 
     /// Applies the entries of the recovered log that are known to be committed. The host calls this before it
@@ -220,26 +227,19 @@ impl<S: Storage, R> Replica<S, R> {
     /// Returns an error if the replica has ended. The caller must drop it then.
     pub fn replay(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
         (self.now, self.wall_ms) = (now.monotonic, now.wall_ms);
-        self.run_core(now, host)
+        self.run_core(host)
     }
 
     /// Passes the waiting events to the consensus core, and carries out its effects.
-    fn run_core(&mut self, now: Now, host: &mut impl Host<S, R>) -> Result<(), Ending> {
-        let time = self.clock.read(now.wall_ms, self.steady_ms(host));
+    fn run_core(&mut self, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+        let time = self.batch_time(host);
         let mut effects = Vec::new();
         self.core.handle(self.events.drain(..), time, &mut effects);
         host.publish(&self.core);
         if host.has_bug(Bug::ReadBeforeApplied) {
             effects.sort_by_key(|effect| !matches!(effect, Effect::ReadReady { .. }));
         }
-        for effect in effects {
-            self.carry_out(effect, host)?;
-        }
-        host.deliver();
-        if self.is_blocked() {
-            self.flush_if_due(host);
-        }
-        Ok(())
+        self.carry_out_all(effects, host)
     }
 
     fn take(&mut self, input: Input<S, R>, host: &mut impl Host<S, R>) -> Result<(), Ending> {
@@ -289,14 +289,6 @@ impl<S: Storage, R> Replica<S, R> {
             }
         }
         Ok(())
-    }
-
-    /// Returns the monotonic clock in milliseconds.
-    pub(crate) fn steady_ms(&self, host: &impl Host<S, R>) -> u64 {
-        if host.has_bug(Bug::LeasesUseWallClock) {
-            return self.wall_ms;
-        }
-        u64::try_from(self.now.as_millis()).unwrap_or(u64::MAX)
     }
 
     pub(crate) fn next_sequence(&mut self) -> u64 {
@@ -389,7 +381,11 @@ impl<S: Storage, R> Replica<S, R> {
         Ok(())
     }
 
-    fn carry_out(&mut self, effect: Effect, host: &mut impl Host<S, R>) -> Result<(), Ending> {
+    pub(crate) fn carry_out(
+        &mut self,
+        effect: Effect,
+        host: &mut impl Host<S, R>,
+    ) -> Result<(), Ending> {
         match effect {
             Effect::Send { to, message } => host.send(to, &message),
             Effect::Persist { number, hard_state, entries } => {
@@ -463,7 +459,7 @@ impl<S: Storage, R> Replica<S, R> {
         host: &mut impl Host<S, R>,
     ) {
         if self.lease_write.take_if(|write| *write == sequence).is_some() {
-            return self.advance_leases(host);
+            return self.continue_leases(host);
         }
         let reply = self.requests.remove(&sequence);
         // A write can be applied after it has timed out. Its client already has a response then.

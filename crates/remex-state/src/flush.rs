@@ -85,6 +85,11 @@ impl<E: Engine> State<E> {
         self.active.bytes >= self.options.buffer_bytes_max
     }
 
+    /// Returns whether the changes in memory exceed one buffer by half. Large deletes then wait for a flush.
+    pub fn is_crowded(&self) -> bool {
+        self.buffer_bytes() >= self.options.buffer_bytes_max.saturating_mul(3) / 2
+    }
+
     /// Returns whether a change of the rules should be flushed at once, because it may withdraw access.
     pub fn has_unflushed_rules(&self) -> bool {
         self.rules.needs_flush

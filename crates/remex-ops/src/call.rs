@@ -8,13 +8,13 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
-    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Revision, Service, Watch,
-    Watcher, Write, Written,
+    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Revision, SESSION_ID_MIN,
+    Service, Watch, Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
 
-/// Maximum time for a range delete. Deleting a million keys takes less than a minute.
+/// Maximum time for a range delete or a revoke. Deleting a million keys takes less than a minute.
 const RANGE_DELETE_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 
 /// Decides whether a request may write. The result can change while the request waits.
@@ -207,8 +207,8 @@ impl Call {
         within(context.deadline, self.service.watch(&context, watch), || self.late_read()).await
     }
 
-    /// Executes a command. A range delete may take longer than the deadline, because the deadline applies to each of
-    /// its steps.
+    /// Executes a command. A range delete or a revoke may take longer than the deadline, because the deadline applies
+    /// to each of its steps.
     ///
     /// # Errors
     /// See [`Service::write`] and [`Call::check_writable`].
@@ -226,12 +226,15 @@ impl Call {
         wants_previous: bool,
     ) -> Result<Outcome, Error> {
         self.check_writable()?;
-        let is_range_delete = matches!(command.writes[..], [Write::DeleteRange { .. }]);
+        let has_steps = matches!(
+            command.writes[..],
+            [Write::DeleteRange { .. } | Write::RevokeLease { lease: ..SESSION_ID_MIN }]
+        );
         let is_read = matches!(&command.writes[..],
             [Write::Transaction(transaction)] if transaction.is_read_only());
         let context = Context { wants_previous, ..self.context() };
         let write = self.service.write(&context, command);
-        if is_range_delete {
+        if has_steps {
             let start = now();
             let end = self.deadline.after(start, RANGE_DELETE_MAX);
             return within(end, write, || late_range_delete(end - start)).await;
@@ -281,7 +284,7 @@ impl Call {
         self.late().retry_after(1_000)
     }
 
-    fn late_write(&self) -> Error {
+    pub(crate) fn late_write(&self) -> Error {
         self.late().effect_unknown().hint(
             "the write may still be applied: read the key, or retry with the same Idempotency-Key",
         )

@@ -5,6 +5,7 @@
 //!
 //! - [`lock`]: locks and elections.
 //! - [`lease`]: renews a lease in the background.
+//! - [`pool`]: how users share a limit of a node or of the cluster.
 //!
 //! Invariants:
 //! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
@@ -16,6 +17,7 @@ mod deadline;
 mod fake;
 pub mod lease;
 pub mod lock;
+pub mod pool;
 
 pub use call::{Call, WriteCheck};
 pub use deadline::within;

@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use http::Extensions;
-use remex_model::auth::Need;
+use remex_model::auth::{Need, Users};
 use remex_model::{Admin, Caller, Error, Metric, Service};
 use remex_ops::Call;
 use tokio::sync::Notify;
@@ -103,9 +103,14 @@ impl Server {
     /// stream too for a response that waits for an event.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open.
+    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open, in total or
+    /// by the same user.
     pub fn open_stream(&self, request: &Extensions) -> Result<Stream, Error> {
-        self.streams.open(request)
+        let users = self.admin.users().filter(|users| users.is_enabled());
+        // The request is authorized, so the time at which its token expires does not matter.
+        let identify =
+            |(users, call): (&dyn Users, &Call)| users.rules().identify(&call.context().caller, 0);
+        self.streams.open(request, users.zip(request.get::<Call>()).map(identify))
     }
 
     /// Begins the shutdown.

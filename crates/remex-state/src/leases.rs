@@ -6,11 +6,14 @@
 //! remaining time of a lease survives a change of the leader and a restart, and a leader without a quorum ends
 //! no lease.
 //!
+//! From cluster version 4 on, an ended lease stays in the table until its last key is deleted: see `apply::lease`.
+//!
 //! The row keys are in `rows`. Values, after the version byte:
 //!
 //! ```text
 //! clock   u64 lease clock in ms, u64 term of the last batch, u64 monotonic clock in this batch
-//! lease   u64 time to live in ms, u64 end on the lease clock in ms, u8 ends without keys, [u64 owner]
+//! lease   u64 time to live in ms, u64 end on the lease clock in ms, u8 stage, [u64 owner]
+//! stage   0 live, 1 live and ends without keys, 2 expired, 3 partly expired, 4 partly revoked
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,12 +42,25 @@ const STEP_MS_MAX: u64 = 60_000;
 pub(crate) struct Lease {
     /// Time from a renewal to the end of the lease.
     pub(crate) ttl_ms: u64,
-    /// The end of the lease, on the lease clock.
+    /// The end of the lease, on the lease clock. After the end: the time at which the next step is due.
     pub(crate) end_ms: u64,
     /// Whether the lease also ends as soon as no key is attached to it.
     pub(crate) ends_without_keys: bool,
     /// The id of the user that has granted the lease, or 0.
     pub(crate) owner: u64,
+    pub(crate) stage: Stage,
+}
+
+/// Whether a lease has ended. Clients see only live leases.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Stage {
+    Live,
+    /// The time of the lease has passed, and it still has all its keys.
+    Expired,
+    /// The time of the lease has passed, and some of its keys are deleted.
+    PartlyExpired,
+    /// The lease was revoked, and some of its keys are deleted.
+    PartlyRevoked,
 }
 
 /// The lease clock.
@@ -71,12 +87,16 @@ pub(crate) struct Leases {
     by_id: BTreeMap<u64, Lease>,
     /// Number of client sessions in `by_id`.
     sessions: usize,
-    /// The end of each lease with its id.
+    /// The end of each live lease with its id.
     by_end: BTreeSet<(u64, u64)>,
+    /// For each ended lease that still has keys: the time of its next step, and its id.
+    unfinished: BTreeSet<(u64, u64)>,
+    /// The last deleted key of unfinished leases. It only saves reading the tombstones of earlier steps.
+    pub(crate) deleted_through: BTreeMap<u64, Bytes>,
     /// The owner and the id of each lease that has an owner.
     by_owner: BTreeSet<(u64, u64)>,
-    /// Number of leases of each owner, without client sessions.
-    counts: BTreeMap<u64, u64>,
+    /// Number of leases (`false`) and of client sessions (`true`) of each owner.
+    counts: BTreeMap<(u64, bool), u64>,
     /// Leases that have changed since the last call of [`Leases::take_unwritten`].
     unwritten: BTreeSet<u64>,
     /// The clock of this node when it applied the last entry. It is only used to show the remaining time.
@@ -104,16 +124,12 @@ impl Leases {
         self.by_id.get(&lease).copied()
     }
 
-    /// Returns the leases of a user with a higher id than `after`, without client sessions.
-    pub(crate) fn owned_by(&self, owner: u64, after: u64) -> impl Iterator<Item = u64> {
-        let later = self.by_owner.range((Bound::Excluded((owner, after)), Bound::Unbounded));
-        later.take_while(move |entry| **entry < (owner, SESSION_ID_MIN)).map(|(_, id)| *id)
+    /// Returns a lease unless it has ended.
+    pub(crate) fn live(&self, lease: u64) -> Option<Lease> {
+        self.get(lease).filter(|lease| lease.stage == Stage::Live)
     }
 
-    pub(crate) fn count_of(&self, owner: u64) -> u64 {
-        self.counts.get(&owner).copied().unwrap_or_default()
-    }
-
+    /// Returns whether the id is in use, by a live or an unfinished lease.
     pub(crate) fn exists(&self, lease: u64) -> bool {
         self.by_id.contains_key(&lease)
     }
@@ -145,45 +161,66 @@ impl Leases {
     ) -> Lease {
         self.remove(id);
         let end_ms = self.clock.now_ms.saturating_add(ttl_ms);
-        let lease = Lease { ttl_ms, end_ms, ends_without_keys, owner };
+        let lease = Lease { ttl_ms, end_ms, ends_without_keys, owner, stage: Stage::Live };
         self.insert(id, lease);
         lease
     }
 
-    /// Starts the time to live of a lease again. Returns `None` if the lease does not exist.
+    /// Starts the time to live of a lease again. Returns `None` if the lease has ended.
     pub(crate) fn renew(&mut self, id: u64) -> Option<Lease> {
-        let lease = self.get(id)?;
+        let lease = self.live(id)?;
         Some(self.grant(id, lease.ttl_ms, lease.ends_without_keys, lease.owner))
+    }
+
+    /// Ends a lease that still has keys. Its next step is due after `pause_ms`. Returns that time.
+    pub(crate) fn leave_unfinished(&mut self, id: u64, stage: Stage, pause_ms: u64) -> u64 {
+        let end_ms = self.clock.now_ms + pause_ms;
+        let deleted_through = self.deleted_through.remove(&id);
+        if let Some(lease) = self.remove(id) {
+            self.insert(id, Lease { end_ms, ends_without_keys: false, stage, ..lease });
+            self.deleted_through.extend(deleted_through.map(|key| (id, key)));
+        }
+        end_ms
+    }
+
+    fn by_time(&mut self, stage: Stage) -> &mut BTreeSet<(u64, u64)> {
+        if stage == Stage::Live { &mut self.by_end } else { &mut self.unfinished }
     }
 
     fn insert(&mut self, id: u64, lease: Lease) {
         let replaced = self.by_id.insert(id, lease);
         assert!(replaced.is_none(), "a lease is removed before its id is used again");
-        self.sessions += usize::from(id >= SESSION_ID_MIN);
-        self.by_end.insert((lease.end_ms, id));
+        let is_session = id >= SESSION_ID_MIN;
+        self.sessions += usize::from(is_session);
+        self.by_time(lease.stage).insert((lease.end_ms, id));
         if lease.owner != 0 {
             self.by_owner.insert((lease.owner, id));
-            if id < SESSION_ID_MIN {
-                *self.counts.entry(lease.owner).or_default() += 1;
-            }
+            *self.counts.entry((lease.owner, is_session)).or_default() += 1;
         }
         self.unwritten.insert(id);
     }
 
     pub(crate) fn remove(&mut self, id: u64) -> Option<Lease> {
         let lease = self.by_id.remove(&id)?;
-        self.sessions -= usize::from(id >= SESSION_ID_MIN);
-        let had_end = self.by_end.remove(&(lease.end_ms, id));
+        let is_session = id >= SESSION_ID_MIN;
+        self.sessions -= usize::from(is_session);
+        let had_end = self.by_time(lease.stage).remove(&(lease.end_ms, id));
         let had_owner = self.by_owner.remove(&(lease.owner, id));
         assert!(had_end, "every lease is listed by its end");
         assert_eq!(had_owner, lease.owner != 0, "every lease of a user is listed by its owner");
-        if id < SESSION_ID_MIN
-            && let Some(count @ 2..) = self.counts.remove(&lease.owner)
-        {
-            self.counts.insert(lease.owner, count - 1);
+        if let Some(count @ 2..) = self.counts.remove(&(lease.owner, is_session)) {
+            self.counts.insert((lease.owner, is_session), count - 1);
         }
+        self.deleted_through.remove(&id);
         self.unwritten.insert(id);
         Some(lease)
+    }
+
+    /// Returns the time since the last batch. If the next batch is late, the cluster may have no leader, so the
+    /// time stops.
+    fn passed_ms(&self, now: Duration) -> u64 {
+        let passed = now.saturating_sub(self.applied_at).as_millis();
+        u64::try_from(passed).map_or(BATCH_INTERVAL_MS, |ms| ms.min(BATCH_INTERVAL_MS))
     }
 
     /// Returns the lease with the earliest end. `None` if the time of no lease has passed.
@@ -201,7 +238,7 @@ impl Leases {
         );
         debug_assert_eq!(
             self.counts.values().sum::<u64>(),
-            self.by_owner.iter().filter(|(_, id)| *id < SESSION_ID_MIN).count() as u64,
+            self.by_owner.len() as u64,
             "the counts of the users match their leases"
         );
         let changed = std::mem::take(&mut self.unwritten);
@@ -244,7 +281,7 @@ impl<E: Engine> State<E> {
 
     /// Returns a lease. `None` if it does not exist.
     pub fn lease(&self, lease: u64) -> Option<LeaseTime> {
-        let Lease { ttl_ms, end_ms, .. } = self.leases.get(lease)?;
+        let Lease { ttl_ms, end_ms, .. } = self.leases.live(lease)?;
         let remaining_ms = end_ms.saturating_sub(self.leases.clock.now_ms);
         Some(LeaseTime { lease, ttl_ms, remaining_ms })
     }
@@ -270,10 +307,7 @@ impl<E: Engine> State<E> {
         owner: Option<u64>,
         now: Duration,
     ) -> Result<LeasePage, Fatal> {
-        // If the next batch is late, the cluster may have no leader. Then the remaining time does not decrease.
-        let passed = now.saturating_sub(self.leases.applied_at).as_millis();
-        let passed_ms =
-            u64::try_from(passed).map_or(BATCH_INTERVAL_MS, |ms| ms.min(BATCH_INTERVAL_MS));
+        let passed_ms = self.leases.passed_ms(now);
         let lease = |LeaseTime { lease, ttl_ms, remaining_ms }, keys| remex_model::Lease {
             id: lease,
             ttl_ms,
@@ -284,7 +318,9 @@ impl<E: Engine> State<E> {
             ReadLeases::All { after, limit } => {
                 let mut found: Box<dyn Iterator<Item = LeaseTime>> = match owner {
                     Some(owner) => Box::new(
-                        self.leases.owned_by(owner, *after).filter_map(|id| self.lease(id)),
+                        self.leases_of(owner, *after)
+                            .take_while(|id| *id < SESSION_ID_MIN)
+                            .filter_map(|id| self.lease(id)),
                     ),
                     None => Box::new(self.leases_after(*after)),
                 };
@@ -293,8 +329,9 @@ impl<E: Engine> State<E> {
             }
             ReadLeases::One { lease: id, after, limit } => match self.lease(*id) {
                 Some(found) => {
-                    let after = after.as_ref().map_or(&[][..], Key::as_bytes);
-                    let mut keys = self.lease_keys_after(*id, after, limit.saturating_add(1))?;
+                    let start =
+                        after.as_ref().map_or(Bound::Unbounded, |key| Bound::Excluded(key.bytes()));
+                    let mut keys = self.lease_keys_from(*id, start, limit.saturating_add(1))?;
                     let more = keys.len() > *limit;
                     if more {
                         keys.pop_last();
@@ -314,54 +351,51 @@ impl<E: Engine> State<E> {
         if self.usage.next_step().is_some() {
             return true;
         }
-        let Some((end_ms, _)) = self.leases.by_end.first() else { return false };
+        if self.leases.by_id.is_empty() {
+            return false;
+        }
+        let end_ms = self.leases.by_end.first().map_or(u64::MAX, |(end_ms, _)| *end_ms);
         let clock = &self.leases.clock;
         let (last_term, last_ms) = clock.last;
         term != last_term
             || steady_ms >= last_ms.saturating_add(BATCH_INTERVAL_MS)
-            || *end_ms <= clock.at(term, steady_ms)
+            || end_ms <= clock.at(term, steady_ms)
     }
 
-    /// Returns the keys that are attached to a lease, in order.
-    ///
-    /// # Errors
-    /// Returns an error if the engine fails.
-    pub fn lease_keys(&self, lease: u64) -> Result<BTreeSet<Bytes>, Fatal> {
-        self.lease_keys_after(lease, &[], usize::MAX)
+    /// Returns the time of the lease clock after `ahead_ms`, and the leases that expire after `after_ms` and up to that
+    /// time. Omits client sessions. `now` is the clock of [`State::set_applied_at`].
+    pub fn leases_expiring(&self, after_ms: u64, ahead_ms: u64, now: Duration) -> (u64, Vec<u64>) {
+        let through_ms = self.leases.clock.now_ms + self.leases.passed_ms(now) + ahead_ms;
+        let later = self.leases.by_end.range((after_ms, u64::MAX)..);
+        let ids = later.take_while(|(end_ms, _)| *end_ms <= through_ms).map(|(_, id)| *id);
+        (through_ms.max(after_ms), ids.filter(|id| *id < SESSION_ID_MIN).collect())
     }
 
-    /// Returns up to `limit` keys of a lease, starting after a key.
-    pub(crate) fn lease_keys_after(
-        &self,
-        lease: u64,
-        after: &[u8],
-        limit: usize,
-    ) -> Result<BTreeSet<Bytes>, Fatal> {
-        let mut changed = BTreeMap::new();
-        let first = Bound::Excluded((lease, Bytes::copy_from_slice(after)));
-        for buffer in [self.lower.frozen.as_deref(), Some(&self.active)].into_iter().flatten() {
-            let changes = buffer.leased.range((first.clone(), Bound::Unbounded));
-            let changes = changes.take_while(|((other, _), _)| *other == lease);
-            changed.extend(changes.map(|((_, key), is_attached)| (key, *is_attached)));
-        }
-        let (start, end) = (rows::leased_key(lease, after), rows::leased_end(lease));
-        let (start, end) = (Bound::Excluded(&start[..]), Bound::Excluded(&end[..]));
-        let mut keys = BTreeSet::new();
-        for row in self.lower.engine.scan(start, end, Direction::Forward) {
-            if keys.len() >= limit {
-                break;
-            }
-            let key = row?.0.slice(rows::LEASED_PREFIX..);
-            if !changed.contains_key(&key) {
-                keys.insert(key);
-            }
-        }
-        let attached = changed.into_iter().filter(|(_, is_attached)| *is_attached);
-        keys.extend(attached.take(limit).map(|(key, _)| key.clone()));
-        while keys.len() > limit {
-            keys.pop_last();
-        }
-        Ok(keys)
+    /// Returns whether a lease has ended, but still has keys.
+    pub fn has_remaining_keys(&self, lease: u64) -> bool {
+        self.leases.get(lease).is_some_and(|lease| lease.stage != Stage::Live)
+    }
+
+    /// Returns the ended lease for which the leader must propose the next step, which is a revoke.
+    pub fn next_unfinished_lease(&self) -> Option<u64> {
+        let (due_ms, lease) = *self.leases.unfinished.first()?;
+        (due_ms <= self.leases.clock.now_ms).then_some(lease)
+    }
+
+    /// Returns the number of leases or of client sessions that a user has.
+    pub fn count_owned(&self, owner: u64, is_session: bool) -> u64 {
+        self.leases.counts.get(&(owner, is_session)).copied().unwrap_or_default()
+    }
+
+    /// Returns the ids of all users that have a lease or a client session, including removed users.
+    pub fn lease_owners(&self) -> BTreeSet<u64> {
+        self.leases.counts.keys().map(|(owner, _)| *owner).collect()
+    }
+
+    /// Returns the leases and client sessions of a user with a higher id than `after`.
+    pub fn leases_of(&self, owner: u64, after: u64) -> impl Iterator<Item = u64> {
+        let later = (Bound::Excluded((owner, after)), Bound::Included((owner, u64::MAX)));
+        self.leases.by_owner.range(later).map(|(_, id)| *id)
     }
 }
 

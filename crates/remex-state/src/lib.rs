@@ -35,7 +35,7 @@
 //!   node. It must stop, or replace its state if [`Fatal::is_damage`] is true.
 //! - Memory is limited by the buffers ([`Options::buffer_bytes_max`]), the record cache
 //!   ([`Options::recent_bytes_max`]) and the stored idempotency keys. All changes of one command are in
-//!   memory at once, so range deletes have a limit too.
+//!   memory at once, so the [`work`] of a command has a limit too.
 //!
 //! # What is missing
 //!
@@ -51,6 +51,7 @@ mod flush;
 mod gaps;
 mod history;
 mod layers;
+mod lease_keys;
 mod leases;
 mod meta;
 mod prefetch;
@@ -64,6 +65,7 @@ mod settings;
 pub mod snapshot;
 mod state;
 mod usage;
+pub mod work;
 
 pub use apply::{Applied, AppliedMembership, Change};
 pub use error::{Fatal, ReadError};

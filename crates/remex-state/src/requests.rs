@@ -21,7 +21,7 @@
 //!     u8 2 (lease), u64 lease, u64 time to live in ms
 //!     u8 3 (transaction), u8 succeeded, u32 number of results, each: u8 0 (read), or u8 1 and a result
 //!     u8 4 (setting changed)
-//! u8 2 (range delete with steps left), u64 revision before the delete, u64 keys deleted so far
+//! u8 2 (range delete or revoke with steps left), u64 revision before the delete, u64 keys deleted so far
 //! u8 3 (failed), u64 revision, u8 0 (no such lease), 1 (lease exists), 2 (no such key), 3 (too many
 //!     keys), bytes: the lease as u64, or the key
 //! ```
@@ -46,7 +46,7 @@ const ENTRY_BYTES: usize = 160;
 pub(crate) enum StoredResult {
     /// The command was applied, with this outcome.
     Done(Outcome),
-    /// The command is a range delete, and its last step was not applied yet.
+    /// The command is a range delete or a revoke, and its last step was not applied yet.
     Deleting(Progress),
     /// The idempotency key belongs to another command.
     OtherCommand,
@@ -161,6 +161,11 @@ impl Requests {
         let number = *self.by_key.get(key)?;
         let position = usize::try_from(number - self.first).expect("the table fits into memory");
         Some((number, self.entries[position].result(fingerprint)))
+    }
+
+    /// Returns whether any command is stored with this idempotency key.
+    pub(crate) fn has_key(&self, key: &Bytes) -> bool {
+        self.by_key.contains_key(key)
     }
 
     /// Returns whether this command is stored with this idempotency key.

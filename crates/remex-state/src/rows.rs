@@ -34,7 +34,7 @@ use remex_model::{DecodeError, Decoder, Encoder, Record, Revision, SettingId, Te
 
 use crate::buffer::ChangeKind;
 use crate::error::Fatal;
-use crate::leases::{Clock, Lease};
+use crate::leases::{Clock, Lease, Stage};
 use crate::settings::{PrefixLimits, oldest_of_key};
 
 /// The first byte of the row keys in each table.
@@ -194,7 +194,12 @@ pub(crate) fn encode_lease(lease: &Lease, out: &mut Vec<u8>) {
     let mut encoder = value_encoder(out);
     encoder.u64(lease.ttl_ms);
     encoder.u64(lease.end_ms);
-    encoder.bool(lease.ends_without_keys);
+    encoder.u8(match lease.stage {
+        Stage::Live => u8::from(lease.ends_without_keys),
+        Stage::Expired => 2,
+        Stage::PartlyExpired => 3,
+        Stage::PartlyRevoked => 4,
+    });
     if lease.owner != 0 {
         encoder.u64(lease.owner);
     }
@@ -203,12 +208,17 @@ pub(crate) fn encode_lease(lease: &Lease, out: &mut Vec<u8>) {
 /// Decodes the value of a row in `leases`.
 pub(crate) fn decode_lease(row: Bytes) -> Result<Lease, Fatal> {
     decode_value("leases", row, |decoder| {
-        Ok(Lease {
-            ttl_ms: decoder.u64("time to live")?,
-            end_ms: decoder.u64("end")?,
-            ends_without_keys: decoder.bool("ends without keys")?,
-            owner: if decoder.remaining() > 0 { decoder.u64("owner")? } else { 0 },
-        })
+        let (ttl_ms, end_ms) = (decoder.u64("time to live")?, decoder.u64("end")?);
+        let (stage, ends_without_keys) = match decoder.u8("stage of the lease")? {
+            0 => (Stage::Live, false),
+            1 => (Stage::Live, true),
+            2 => (Stage::Expired, false),
+            3 => (Stage::PartlyExpired, false),
+            4 => (Stage::PartlyRevoked, false),
+            other => return Err(DecodeError::unknown("stage of the lease", other)),
+        };
+        let owner = if decoder.remaining() > 0 { decoder.u64("owner")? } else { 0 };
+        Ok(Lease { ttl_ms, end_ms, ends_without_keys, owner, stage })
     })
 }
 

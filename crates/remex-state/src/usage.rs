@@ -197,7 +197,7 @@ impl<E: Engine> State<E> {
         let amount = match scope {
             Scope::Prefix(prefix) => self.usage.prefixes.get(prefix).map(|count| count.amount),
             Scope::User(name) => self.rules().users.get(name).map(|user| Amount {
-                leases: self.leases.count_of(user.id),
+                leases: self.count_owned(user.id, false),
                 ..self.usage.users.get(&user.id).copied().unwrap_or_default()
             }),
         };

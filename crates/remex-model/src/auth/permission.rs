@@ -39,7 +39,8 @@ impl Verb {
         })
     }
 
-    pub(super) fn includes(self, other: Self) -> bool {
+    /// Returns whether a permission with this verb also allows `other`.
+    pub fn includes(self, other: Self) -> bool {
         self == other || self == Self::Admin
     }
 }

@@ -5,6 +5,7 @@
 //! | 1 | all features of the releases before nodes negotiated versions |
 //! | 2 | the cluster version in the membership; conditions on the value of a key |
 //! | 3 | leases, transactions, sessions, settings, users, quotas and the audit log; the leader's monotonic clock in log entries |
+//! | 4 | the keys of a large lease are deleted in steps |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -25,6 +26,9 @@ impl ClusterVersion {
 
     /// The first version with leases.
     pub const LEASES: Self = Self(3);
+
+    /// The first version that deletes the keys of a large lease in steps.
+    pub const LARGE_LEASES: Self = Self(4);
 
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
@@ -56,7 +60,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::LEASES.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::LARGE_LEASES.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

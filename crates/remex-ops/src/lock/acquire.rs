@@ -14,7 +14,7 @@ use super::LockName;
 use super::queue::{LockKey, Place, Queue, QueueReader};
 use super::wait::wait_for_turn;
 use crate::Call;
-use crate::deadline::now;
+use crate::deadline::{now, within};
 use crate::lease::Renewal;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -243,7 +243,10 @@ impl Attempt {
             (Lease::Existing(_), Some(removal)) => removal.clone(),
             (Lease::Existing(_), None) => return Ok(()),
         };
-        match self.call.write(command).await {
+        // This revoke needs no steps, so an attempt without a response must leave time for the next one.
+        match within(self.call.deadline(), self.call.write(command), || self.call.late_write())
+            .await
+        {
             Err(error) if error.code.kind() == ErrorKind::Denied => {
                 // The client has lost its access while it waited. Its key must not block the other clients.
                 let Some(removal) = self.removal.clone() else { return Ok(()) };

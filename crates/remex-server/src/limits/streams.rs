@@ -4,19 +4,23 @@
 //! - [`Options::streams_max`](crate::Options::streams_max) limits the number of streams. Connections with a stream
 //!   do not count for [`Options::connections_max`](crate::Options::connections_max), so that other clients can
 //!   connect.
+//! - While users are enabled, each user gets only its share of this limit.
 //! - The source of a stream produces more bytes only after the client has read most of the earlier ones. So this
 //!   process has at most [`UNREAD_BYTES_MAX`] unsent bytes of a stream.
 
+use std::collections::BTreeMap;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use bytes::Bytes;
 use http::Extensions;
 use http_body::{Frame, SizeHint};
+use remex_model::auth::Identity;
 use remex_model::{Error, ErrorCode, Metric};
+use remex_ops::pool::Pool;
 
 use super::activity::Activity;
 
@@ -35,9 +39,16 @@ pub const UNREAD_BYTES_MAX: usize = WRITE_BYTES_MAX + PART_BYTES_MAX;
 #[derive(Debug, Default)]
 pub(crate) struct Streams {
     max: usize,
-    open: AtomicUsize,
+    open: Mutex<OpenStreams>,
     /// Number of connections with at least one stream.
     connections: AtomicUsize,
+}
+
+#[derive(Debug, Default)]
+struct OpenStreams {
+    total: usize,
+    /// Number of streams for the id of each user that has some. 0 stands for all clients without a user.
+    by_user: BTreeMap<u64, usize>,
 }
 
 impl Streams {
@@ -48,7 +59,7 @@ impl Streams {
     /// Returns the metric for the number of open streams.
     pub(crate) fn metric(&self) -> Metric {
         #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^53 streams")]
-        let count = self.open.load(Ordering::Relaxed) as f64;
+        let count = self.lock().total as f64;
         Metric::gauge("remex_http_streams", "Number of open HTTP streams, such as watches.", count)
     }
 
@@ -58,23 +69,49 @@ impl Streams {
     }
 
     /// Opens a stream on the connection of a request. `request` are the extensions of the request.
+    /// `identity` is its sender while users are enabled.
     ///
     /// # Errors
     /// [`ErrorCode::Overloaded`] if too many streams are open.
-    pub(crate) fn open(self: &Arc<Self>, request: &Extensions) -> Result<Stream, Error> {
-        let max = self.max;
-        let next = |open: usize| (open < max).then_some(open + 1);
-        if self.open.fetch_update(Ordering::Relaxed, Ordering::Relaxed, next).is_err() {
-            let detail = format!("this node already has {max} open streams, which is the limit");
-            return Err(Error::new(ErrorCode::Overloaded, detail)
-                .hint("close unused streams, or use another node")
-                .retry_after(5_000));
-        }
+    pub(crate) fn open(
+        self: &Arc<Self>,
+        request: &Extensions,
+        identity: Option<Identity>,
+    ) -> Result<Stream, Error> {
+        let user_id = self.count(identity)?;
         let activity = request.get::<Arc<Activity>>().cloned();
         if activity.as_ref().is_some_and(|activity| activity.begin_stream()) {
             self.connections.fetch_add(1, Ordering::Relaxed);
         }
-        Ok(Stream { streams: Arc::clone(self), activity })
+        Ok(Stream { streams: Arc::clone(self), user_id, activity })
+    }
+
+    /// Counts a new stream if the limits allow it. Returns the id of its user.
+    fn count(&self, identity: Option<Identity>) -> Result<u64, Error> {
+        let refuse = |detail| {
+            Error::new(ErrorCode::Overloaded, detail)
+                .hint("close unused streams, or use another node")
+                .retry_after(5_000)
+        };
+        let (max, mut open) = (self.max, self.lock());
+        if open.total >= max {
+            return Err(refuse(format!(
+                "this node already has {max} open streams, which is the limit"
+            )));
+        }
+        let user_id = identity.map_or(0, |identity| identity.user_id);
+        if let Some(identity) = identity {
+            let own = open.by_user.get(&user_id).copied().unwrap_or_default();
+            let places = "watches and waiting requests of this node";
+            Pool::new(max, open.total).check_share(&identity, own, places).map_err(refuse)?;
+        }
+        open.total += 1;
+        *open.by_user.entry(user_id).or_default() += 1;
+        Ok(user_id)
+    }
+
+    fn lock(&self) -> MutexGuard<'_, OpenStreams> {
+        self.open.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -82,6 +119,7 @@ impl Streams {
 #[derive(Debug)]
 pub struct Stream {
     streams: Arc<Streams>,
+    user_id: u64,
     /// Activity of the connection. `None` if another server accepted the connection.
     activity: Option<Arc<Activity>>,
 }
@@ -98,7 +136,11 @@ impl Drop for Stream {
         if self.activity.as_ref().is_some_and(|activity| activity.end_stream()) {
             self.streams.connections.fetch_sub(1, Ordering::Relaxed);
         }
-        self.streams.open.fetch_sub(1, Ordering::Relaxed);
+        let mut open = self.streams.lock();
+        open.total -= 1;
+        if let Some(count @ 2..) = open.by_user.remove(&self.user_id) {
+            open.by_user.insert(self.user_id, count - 1);
+        }
     }
 }
 
@@ -166,5 +208,31 @@ impl http_body::Body for StreamBody {
 impl Drop for StreamBody {
     fn drop(&mut self) {
         self.set_waiting(false);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use remex_model::auth::Name;
+
+    use super::*;
+
+    #[test]
+    fn user_leaves_streams_to_others_but_a_client_without_users_does_not() {
+        let streams = Arc::new(Streams::new(10));
+        let open = |user_id: Option<u64>| {
+            let user = Name::new("ada").ok();
+            let identity =
+                user_id.map(|user_id| Identity { user, user_id, is_unrestricted: false });
+            streams.open(&Extensions::new(), identity)
+        };
+        let open_all = |user_id| std::iter::from_fn(|| open(user_id).ok()).collect::<Vec<_>>();
+        assert_eq!(open_all(None).len(), 10);
+        let first = open_all(Some(1));
+        assert_eq!((first.len(), open_all(Some(2)).len()), (8, 1));
+        let detail = open(Some(1)).unwrap_err().detail;
+        assert!(detail.starts_with("the user `ada` has 8 of the 10 watches"), "{detail}");
+        drop(first);
+        assert_eq!(open_all(Some(1)).len(), 8);
     }
 }

@@ -1,5 +1,6 @@
 //! Checks a command against the rules at its position in the log, and applies changes of the rules.
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -44,7 +45,7 @@ impl<E: Engine> State<E> {
             let needs_keys =
                 owner == 0 || (owner == identity.user_id && usage == LeaseUse::Control);
             let keys: Vec<Key> = match needs_keys {
-                true => self.lease_keys(lease)?.into_iter().map(Key::new).collect(),
+                true => self.keys_to_authorize(lease, &identity)?,
                 false => Vec::new(),
             };
             if let Err(error) =
@@ -54,6 +55,32 @@ impl<E: Engine> State<E> {
             }
         }
         Ok(Ok(identity))
+    }
+
+    /// Returns some keys of a lease: if the user may write these, it may write all. One key stands for all later keys
+    /// of the same permission, so the cost of a renewal does not grow with the number of keys.
+    fn keys_to_authorize(&self, lease: u64, identity: &Identity) -> Result<Vec<Key>, Fatal> {
+        let (rules, mut keys, mut start) = (self.rules(), Vec::new(), Bound::Unbounded);
+        let user = identity.user.and_then(|name| rules.users.get(&name));
+        while let Some(key) = self.lease_keys_from(lease, start, 1)?.pop_first() {
+            let mut permissions = user.into_iter().flat_map(|user| rules.permissions(user));
+            let covering = permissions
+                .find(|(_, it)| it.verb.includes(Verb::Write) && it.range.contains(&key));
+            keys.push(Key::new(key));
+            let Some(end) = covering.and_then(|(_, it)| it.range.end.as_ref()) else { break };
+            start = Bound::Included(end);
+        }
+        Ok(keys)
+    }
+
+    /// Returns whether a command with this idempotency key gets a stored result, and is not executed.
+    pub fn knows_request(&self, user_id: u64, key: &RequestKey) -> bool {
+        match key {
+            RequestKey::Text(text) if user_id == 0 => self.requests.has_key(text),
+            RequestKey::Text(text) => self.requests.has_key(&key_of_user(user_id, text)),
+            // A wrong fingerprint changes only which stored result is found.
+            RequestKey::Session(_) => self.find(key, 0).is_some(),
+        }
     }
 
     /// Returns the outcome of a command that is not applied.
@@ -87,12 +114,16 @@ impl<E: Engine> State<E> {
         match &key {
             // The first attempt may have been applied before the client had a user.
             RequestKey::Text(text) if user_id != 0 && !self.requests.has(text, fingerprint) => {
-                // HTTP headers cannot contain the byte 1, so no client can choose this key.
-                RequestKey::Text(Bytes::from([&[1][..], &user_id.to_le_bytes(), text].concat()))
+                RequestKey::Text(key_of_user(user_id, text))
             }
             RequestKey::Text(_) | RequestKey::Session(_) => key,
         }
     }
+}
+
+/// HTTP headers cannot contain the byte 1, so no client can choose the resulting key.
+fn key_of_user(user_id: u64, text: &[u8]) -> Bytes {
+    Bytes::from([&[1][..], &user_id.to_le_bytes(), text].concat())
 }
 
 /// Removes the replaced records from a result, for a caller whose read permission was not checked.

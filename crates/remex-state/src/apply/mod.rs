@@ -37,6 +37,8 @@ use condition::Fetched;
 use transaction::Reads;
 
 pub use membership::AppliedMembership;
+pub(crate) use transaction::holds;
+
 /// If the clock of a new leader is late by at most this many milliseconds, the store keeps its
 /// previous time.
 const CLOCK_DIFFERENCE_MS: u64 = 60_000;
@@ -226,7 +228,7 @@ impl<E: Engine> State<E> {
         reads: Reads,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
-        let Command { request_key, conditions, writes, delete_step, origin: _ } = command;
+        let Command { request_key, conditions, mut writes, delete_step, origin: _ } = command;
         let named = request_key.map(|key| {
             let fingerprint = match &delete_step {
                 Some(step) => fingerprint_of_request(&key, step),
@@ -234,8 +236,11 @@ impl<E: Engine> State<E> {
             };
             (self.request_key_of(identity.user_id, key, fingerprint), fingerprint)
         });
-        let mut progress =
-            delete_step.as_ref().map(|it| Progress { through: it.through, count: 0 });
+        let revoked =
+            if let [Write::RevokeLease { lease }] = writes[..] { Some(lease) } else { None };
+        let through = delete_step.as_ref().map(|step| step.through);
+        let through = through.or(revoked.map(|_| Revision(u64::MAX)));
+        let mut progress = through.map(|through| Progress { through, count: 0 });
         let revision = self.meta.revision;
         let known = named.as_ref().and_then(|(key, fingerprint)| self.find(key, *fingerprint));
         if let Some((number, known)) = known {
@@ -245,6 +250,10 @@ impl<E: Engine> State<E> {
                 StoredResult::Failed(failure) => Some(Outcome::Failed { revision, failure }),
                 StoredResult::Deleting(so_far) => {
                     progress = Some(so_far);
+                    if revoked.is_some_and(|lease| !self.has_remaining_keys(lease)) {
+                        // Other commands have finished the lease, and a new lease may have its id.
+                        writes.clear();
+                    }
                     None
                 }
             };
@@ -266,7 +275,8 @@ impl<E: Engine> State<E> {
         };
         let is_rejected = matches!(outcome, Outcome::Failed { failure: Failure::Rejected(_), .. });
         if !is_rejected && let Some((key, fingerprint)) = &named {
-            let has_more_steps = delete_step.is_some_and(|step| !step.is_last);
+            let has_more_steps = delete_step.is_some_and(|step| !step.is_last)
+                || revoked.is_some_and(|lease| self.expect_next_revoke(lease));
             let progress = progress.filter(|_| has_more_steps);
             self.store(key, *fingerprint, &outcome, progress);
         }
@@ -315,7 +325,7 @@ impl<E: Engine> State<E> {
         Outcome::Written(Written { revision: self.meta.revision, results, repeated: false })
     }
 
-    /// Applies the writes of a command. A step of a range delete adds to its `progress`.
+    /// Applies the writes of a command. A step of a range delete or of a revoke adds to its `progress`.
     fn apply_writes(
         &mut self,
         writes: Vec<Write>,

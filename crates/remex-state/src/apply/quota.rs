@@ -109,7 +109,7 @@ impl<E: Engine> State<E> {
                 .leases
                 .get(effect.old_lease)
                 .is_some_and(|it| it.ends_without_keys && it.owner == user_id)
-            && self.lease_keys_after(effect.old_lease, &[], 2)?.len() == 1)
+            && self.first_lease_keys(effect.old_lease, 2)?.len() == 1)
     }
 
     fn add_effects(

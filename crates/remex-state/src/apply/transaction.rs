@@ -173,7 +173,7 @@ impl<E: Engine> State<E> {
         preparation: &mut Preparation,
     ) -> Result<Result<(), Failure>, Fatal> {
         let lease_exists = |lease: u64| {
-            let exists = lease == 0 || self.leases.exists(lease);
+            let exists = lease == 0 || self.leases.live(lease).is_some();
             if exists { Ok(()) } else { Err(Failure::LeaseNotFound(lease)) }
         };
         Ok(match write {
@@ -194,9 +194,10 @@ impl<E: Engine> State<E> {
                 Err(Failure::LeaseExists(*lease))
             }
             Write::GrantLease { lease, .. } => self.leases.check_capacity(*lease),
-            Write::RenewLease { lease } | Write::RevokeLease { lease }
-                if !self.leases.exists(*lease) =>
-            {
+            Write::RenewLease { lease } if self.leases.live(*lease).is_none() => {
+                Err(Failure::LeaseNotFound(*lease))
+            }
+            Write::RevokeLease { lease } if !self.leases.exists(*lease) => {
                 Err(Failure::LeaseNotFound(*lease))
             }
             Write::RenewLease { .. } | Write::RevokeLease { .. } => Ok(()),
@@ -278,7 +279,7 @@ impl<E: Engine> State<E> {
 }
 
 /// Returns whether a comparison is true for a key. `record` is `None` if the key does not exist.
-fn holds(comparison: &Comparison, record: Option<&Record>) -> bool {
+pub(crate) fn holds(comparison: &Comparison, record: Option<&Record>) -> bool {
     let number = |field: fn(&Record) -> u64, operand| record.map_or(0, field).cmp(operand);
     let order = match &comparison.field {
         Field::Value(operand) => match record {

@@ -87,7 +87,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
             results.push(self.write(write, &mut branches)?);
         }
         for lease in std::mem::take(&mut self.detached) {
-            if self.state.lease_keys_after(lease, &[], 1)?.is_empty() {
+            if self.state.first_lease_keys(lease, 1)?.is_empty() {
                 self.end_lease(lease);
             }
         }
@@ -158,7 +158,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
         WriteResult::Lease { lease, ttl_ms }
     }
 
-    fn end_lease(&mut self, lease: u64) {
+    pub(super) fn end_lease(&mut self, lease: u64) {
         self.state.sessions.remove(lease);
         if self.state.leases.remove(lease).is_some() {
             self.state.meta.digest.lease(lease, 0);
@@ -174,16 +174,6 @@ impl<E: Engine> RevisionWriter<'_, E> {
         if self.state.leases.get(old).is_some_and(|old| old.ends_without_keys) {
             self.detached.insert(old);
         }
-    }
-
-    /// Ends a lease, and deletes its keys.
-    pub(super) fn revoke(&mut self, lease: u64) -> Result<WriteResult, Fatal> {
-        let mut count = 0;
-        for key in self.state.lease_keys(lease)? {
-            count += u64::from(self.delete(key, None)?.is_some());
-        }
-        self.end_lease(lease);
-        Ok(WriteResult::Deleted { count, previous: None })
     }
 
     /// Corrects the recorded changes of keys that were written more than once, or that have expired.
@@ -252,7 +242,11 @@ impl<E: Engine> RevisionWriter<'_, E> {
 
     /// Deletes a key and returns its record. `stored` is the record in the layers below the active
     /// buffer, if the caller has read it already.
-    fn delete(&mut self, key: Bytes, stored: Option<Record>) -> Result<Option<Record>, Fatal> {
+    pub(super) fn delete(
+        &mut self,
+        key: Bytes,
+        stored: Option<Record>,
+    ) -> Result<Option<Record>, Fatal> {
         let (revision, through) = (self.revision, self.deletes_through);
         let make = |previous: Option<&Record>| {
             previous.filter(|it| it.mod_revision <= through).map(|_| Version::Deleted(revision))

@@ -116,7 +116,8 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
             break;
         }
         if request.keys_only {
-            record.value.bytes.clear();
+            // `clear` would keep the memory of the value.
+            record.value.bytes = Bytes::new();
         }
         bytes += record.value.bytes.len();
         items.push(Item { key: Key::new(key), record });

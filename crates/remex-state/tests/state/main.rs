@@ -10,6 +10,7 @@ mod faults;
 mod format;
 mod gaps;
 mod generate;
+mod large_leases;
 mod listing;
 mod membership;
 mod model;

@@ -172,7 +172,11 @@ impl<E: Engine> Run<'_, E> {
         for lease in 0..10 {
             let attached = records.iter().filter(|(_, record)| record.lease == lease && lease > 0);
             let attached: BTreeSet<Bytes> = attached.map(|(key, _)| key.clone()).collect();
-            assert_eq!(self.state().lease_keys(lease).unwrap(), attached, "lease {lease}");
+            assert_eq!(
+                self.state().first_lease_keys(lease, usize::MAX).unwrap(),
+                attached,
+                "lease {lease}"
+            );
         }
     }
 

@@ -143,7 +143,7 @@ impl Runner {
             "write" => self.write(text),
             "txn" => self.transaction(text.strip_prefix("txn").unwrap()),
             "leases" => lines(self.state.leases().map(|lease| {
-                let keys = self.state.lease_keys(lease.lease).unwrap();
+                let keys = self.state.first_lease_keys(lease.lease, usize::MAX).unwrap();
                 let keys: Vec<_> = keys.iter().map(|key| String::from_utf8_lossy(key)).collect();
                 let (remaining_ms, ttl_ms) = (lease.remaining_ms, lease.ttl_ms);
                 format!("{}: {remaining_ms} of {ttl_ms} ms, {}", lease.lease, keys.join(" "))

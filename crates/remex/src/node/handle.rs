@@ -25,6 +25,7 @@ use crate::requests::audit::record_in_background;
 use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
+use crate::requests::lease_cleanup::clean_up_leases;
 use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
@@ -297,8 +298,9 @@ fn unlock(node_context: &NodeContext, stopped: bool) {
 async fn send_own_requests(node_context: Arc<NodeContext>) {
     let settings = store_first_values(Arc::clone(&node_context));
     let audit = record_in_background(Arc::clone(&node_context));
+    let leases = clean_up_leases(&node_context);
     tokio::select! {
-        ((), ()) = async { tokio::join!(settings, audit) } => {}
+        ((), (), ()) = async { tokio::join!(settings, audit, leases) } => {}
         () = node_context.requests.drained() => {}
     }
 }

@@ -164,7 +164,7 @@ impl ReplicaHandle {
     }
 
     /// Reads the state in a separate thread, because a range with many deleted keys takes long.
-    async fn read_in_thread<T: Send + 'static>(
+    pub(crate) async fn read_in_thread<T: Send + 'static>(
         self: &Arc<Self>,
         execute: impl FnOnce(&Self) -> Result<T, ReadError> + Send + 'static,
     ) -> Result<T, Error> {

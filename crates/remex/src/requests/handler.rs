@@ -19,6 +19,7 @@ use crate::disk::identity::Phase;
 use crate::membership::service::MembershipService;
 use crate::peers::no_leader::no_leader;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
+use crate::requests::bulk::Pacer;
 use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 use crate::shared::driver_inbox::{Input, ResponseSender};
 use crate::shared::limits::NodeLimits;
@@ -62,10 +63,11 @@ pub(crate) struct RequestHandler {
     draining: watch::Sender<bool>,
     replica: ArcSwapOption<ReplicaHandle>,
     started: Notify,
-    membership_service: Arc<MembershipService>,
+    pub(crate) membership_service: Arc<MembershipService>,
     waits: bool,
     measurements: Arc<Measurements>,
     pub(crate) large_deletes: Semaphore,
+    pub(crate) pacer: Pacer,
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) password_queue: Semaphore,
     pub(crate) password_thread: Arc<Semaphore>,
@@ -93,6 +95,7 @@ impl RequestHandler {
             waits: config.wait,
             measurements,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
+            pacer: Pacer::default(),
             password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
             password_thread: Arc::new(Semaphore::new(1)),
             recovery_thread: Arc::new(Semaphore::new(1)),

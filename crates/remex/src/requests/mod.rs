@@ -2,16 +2,21 @@
 //!
 //! The [`context`] of a node implements these traits in [`service`], [`admin`] and [`users`]. Reads and writes
 //! go through the [`handler`], which checks limits and waits in the [`queue`] while the replica is busy. Each
-//! open watch is a [`watcher`].
+//! open watch is a [`watcher`]. Writes that replace much data follow the limits in [`bulk`].
 
 mod admin;
 pub(crate) mod audit;
+mod bulk;
 pub(crate) mod cluster_settings;
 pub(crate) mod context;
 pub(crate) mod handler;
+pub(crate) mod lease_cleanup;
+mod leases;
 mod metrics;
 mod queue;
 mod range_delete;
 mod service;
+#[cfg(test)]
+mod tests;
 pub(crate) mod users;
 pub(crate) mod watcher;

@@ -5,7 +5,8 @@
 //! grows only with the number of keys. [`DeleteStep`] describes how the steps of one delete belong
 //! together, also after a crash, on another node, and in a retry.
 //!
-//! A range with more keys than one step takes is a large delete. A node carries out few of them at a
+//! Steps are bounded in keys and in bytes, because each node copies the deleted values to its history. A
+//! range that is too large for one step is a large delete. A node carries out few of them at a
 //! time, because each one slows down all other writes.
 
 use std::time::{Duration, Instant};
@@ -15,6 +16,7 @@ use remex_model::{
     Command, Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List,
     Outcome, ReadOptions, RequestKey, Revision, Write, WriteResult,
 };
+use remex_state::work::{ATOMIC_BYTES_MAX, STEP_BYTES};
 use tokio::sync::SemaphorePermit;
 
 use crate::replica::handle::stopped;
@@ -40,8 +42,29 @@ struct Progress<'d> {
     after: Option<Key>,
     deleted: u64,
     /// Permit of the semaphore that limits the number of large deletes. `None` until the range is known to
-    /// contain more than [`STEP_KEYS`] keys.
+    /// contain more than [`STEP_KEYS`] keys or [`ATOMIC_BYTES_MAX`].
     permit: Option<SemaphorePermit<'d>>,
+}
+
+/// The next keys of the range, which are deleted in one step or several.
+#[derive(Default)]
+struct Page {
+    /// The keys to delete, each with the size of its name and value.
+    keys: Vec<(Key, usize)>,
+    /// Size of all these keys and values.
+    bytes: usize,
+    /// Number of listed keys, including those that were written after the delete began.
+    listed: usize,
+    last: Option<Key>,
+    /// Whether the range has keys after `last`.
+    more: bool,
+}
+
+/// The keys that one command deletes, and the size of their names and values.
+#[derive(Default)]
+struct Step {
+    keys: Vec<Key>,
+    bytes: usize,
 }
 
 impl Progress<'_> {
@@ -93,40 +116,31 @@ impl RequestHandler {
         request: &Context<'_>,
         progress: &mut Progress<'d>,
     ) -> Result<Option<Outcome>, Error> {
-        let consistency = match progress.through {
-            None => Consistency::Linearizable,
-            // The first list of keys was a linearizable read, so this node has reached the revision
-            // `through`. It can list the remaining keys without a leader.
-            Some(_) => Consistency::Stale,
+        let mut page = Page { more: true, last: progress.after.clone(), ..Page::default() };
+        let through = loop {
+            let through = self.list_keys(request, progress, &mut page).await?;
+            let is_large = page.listed > STEP_KEYS
+                || (page.listed == STEP_KEYS && page.more)
+                || page.bytes > ATOMIC_BYTES_MAX;
+            if is_large && progress.permit.is_none() {
+                progress.permit = Some(self.permit_large_delete(request).await?);
+            }
+            if !page.more || page.listed >= ATOMIC_KEYS_MAX || page.bytes > ATOMIC_BYTES_MAX {
+                break through;
+            }
         };
-        let list = List {
-            range: progress.range.clone(),
-            after: progress.after.clone(),
-            limit: if progress.permit.is_some() { ATOMIC_KEYS_MAX } else { STEP_KEYS },
-            keys_only: true,
-            options: ReadOptions { min_revision: progress.through, at: None },
-            ..List::default()
+        let is_whole = progress.after.is_none() && !page.more && page.bytes <= ATOMIC_BYTES_MAX;
+        let mut steps = match is_whole {
+            true => self.split(page.keys, ATOMIC_KEYS_MAX, ATOMIC_BYTES_MAX),
+            false => self.split(page.keys, STEP_KEYS, STEP_BYTES),
         };
-        let context = progress.context(request).with(consistency);
-        let replica = self.wait_readable(&context, list.options.min_revision).await?;
-        let page = replica.list(&context, list).await?;
-        let through = *progress.through.get_or_insert(page.revision);
-        if page.more && progress.permit.is_none() {
-            progress.permit = Some(self.permit_large_delete(request).await?);
-            return Ok(None);
-        }
-        let is_whole = progress.after.is_none() && !page.more;
-        let last = page.items.last().map(|item| item.key.clone());
-        let old = page.items.into_iter().filter(|item| item.record.mod_revision <= through);
-        let keys_max = if is_whole { ATOMIC_KEYS_MAX } else { STEP_KEYS };
-        let mut steps = self.split(old.map(|item| item.key), keys_max);
         if steps.is_empty() && !page.more {
             // Every delete ends with a step whose `is_last` is set, even if no keys are left. Without that
             // step, a retry would not know that the request is complete.
-            steps.push(Vec::new());
+            steps.push(Step::default());
         }
         let count = steps.len();
-        for (number, keys) in (1..).zip(steps) {
+        for (number, Step { keys, bytes }) in (1..).zip(steps) {
             let is_last = number == count && !page.more;
             let command = Command {
                 request_key: Some(progress.request_key.clone()),
@@ -134,7 +148,7 @@ impl RequestHandler {
                 delete_step: Some(DeleteStep { range: progress.range.clone(), through, is_last }),
                 ..Command::default()
             };
-            let outcome = self.commit(&progress.context(request), command).await?;
+            let outcome = self.commit_step(&progress.context(request), command, bytes).await?;
             let Outcome::Written(written) = &outcome else { return Ok(Some(outcome)) };
             if is_last || written.repeated {
                 return Ok(Some(outcome));
@@ -143,8 +157,43 @@ impl RequestHandler {
                 progress.deleted = count;
             }
         }
-        progress.after = last;
+        progress.after = page.last;
         Ok(None)
+    }
+
+    /// Adds further keys of the range to `page`. Returns the revision at which the delete began.
+    async fn list_keys(
+        &self,
+        request: &Context<'_>,
+        progress: &mut Progress<'_>,
+        page: &mut Page,
+    ) -> Result<Revision, Error> {
+        let consistency = match progress.through {
+            None => Consistency::Linearizable,
+            // The first list of keys was a linearizable read, so this node has reached the revision
+            // `through`. It can list the remaining keys without a leader.
+            Some(_) => Consistency::Stale,
+        };
+        let keys_max = if progress.permit.is_some() { ATOMIC_KEYS_MAX } else { STEP_KEYS };
+        let list = List {
+            range: progress.range.clone(),
+            after: page.last.clone(),
+            limit: keys_max - page.listed,
+            options: ReadOptions { min_revision: progress.through, at: None },
+            ..List::default()
+        };
+        let context = progress.context(request).with(consistency);
+        let replica = self.wait_readable(&context, list.options.min_revision).await?;
+        let found = replica.list(&context, list).await?;
+        let through = *progress.through.get_or_insert(found.revision);
+        (page.more, page.listed) = (found.more, page.listed + found.items.len());
+        page.last = found.items.last().map(|item| item.key.clone());
+        for item in found.items.into_iter().filter(|item| item.record.mod_revision <= through) {
+            let bytes = item.key.as_bytes().len() + item.record.value.bytes.len();
+            page.bytes += bytes;
+            page.keys.push((item.key, bytes));
+        }
+        Ok(through)
     }
 
     /// Waits for a permit for a large delete.
@@ -155,7 +204,8 @@ impl RequestHandler {
         let late = || {
             let detail = format!(
                 "this node carries out at most {LARGE_DELETES_MAX} delete of more than {STEP_KEYS} \
-                 keys at a time, and another one is still running"
+                 keys or {} MiB at a time, and another one is still running",
+                ATOMIC_BYTES_MAX >> 20
             );
             Error::new(ErrorCode::Overloaded, detail)
                 .hint("repeat the request after the time in the header Retry-After")
@@ -165,19 +215,26 @@ impl RequestHandler {
         Ok(permit.expect("the semaphore is never closed"))
     }
 
-    /// Divides keys into steps. Each step fits into one request.
-    fn split(&self, keys: impl Iterator<Item = Key>, keys_max: usize) -> Vec<Vec<Key>> {
-        let bytes_max = self.limits.get().request_bytes_max;
-        let mut steps: Vec<Vec<Key>> = Vec::new();
-        let mut bytes = 0;
-        for key in keys {
+    /// Divides keys with their work into steps. Each step fits into one request.
+    fn split(&self, keys: Vec<(Key, usize)>, keys_max: usize, work_max: usize) -> Vec<Step> {
+        let command_bytes_max = self.limits.get().request_bytes_max;
+        let mut steps: Vec<Step> = Vec::new();
+        let mut command_bytes = 0;
+        for (key, bytes) in keys {
             let key_bytes = KEY_FRAMING_BYTES + key.as_bytes().len();
-            bytes += key_bytes;
+            command_bytes += key_bytes;
             match steps.last_mut() {
-                Some(step) if step.len() < keys_max && bytes <= bytes_max => step.push(key),
+                Some(step)
+                    if step.keys.len() < keys_max
+                        && step.bytes + bytes <= work_max
+                        && command_bytes <= command_bytes_max =>
+                {
+                    step.keys.push(key);
+                    step.bytes += bytes;
+                }
                 _ => {
-                    steps.push(vec![key]);
-                    bytes = key_bytes;
+                    steps.push(Step { keys: vec![key], bytes });
+                    command_bytes = key_bytes;
                 }
             }
         }
@@ -187,7 +244,7 @@ impl RequestHandler {
 
 /// Returns a random idempotency key for a delete without one, so that its steps can be retried. It starts
 /// with a byte that HTTP headers cannot contain, so no client can use the same key.
-fn fresh_key() -> Result<RequestKey, Error> {
+pub(crate) fn fresh_key() -> Result<RequestKey, Error> {
     let mut key = [0; 17];
     getrandom::fill(&mut key[1..]).map_err(|error| {
         let detail = format!("the system returned no random numbers: {error}");

@@ -6,10 +6,12 @@ use bytes::Bytes;
 use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse, Key,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Revision, Service,
-    SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Revision,
+    SESSION_ID_MIN, Service, SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort,
+    Write,
 };
 
+use crate::requests::bulk::may_be_bulk;
 use crate::requests::cluster_settings::default_value;
 use crate::requests::context::NodeContext;
 use crate::requests::watcher::{Watcher, compacted};
@@ -127,8 +129,10 @@ impl Service for NodeContext {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
             let wants_previous = context.wants_previous;
-            requests.admit(context, Need::Command { command: &command, wants_previous }).await?;
-            if let Err(error) = requests.limits.get().admit_command(&command) {
+            let need = Need::Command { command: &command, wants_previous };
+            let identity = requests.admit(context, need).await?;
+            let limits = requests.limits.get();
+            if let Err(error) = limits.admit_command(&command) {
                 let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;
             }
@@ -137,7 +141,14 @@ impl Service for NodeContext {
                     self.admit_prefix(setting.id(), prefix)?;
                 }
             }
+            if let [Write::GrantLease { lease, .. }, ..] = command.writes[..] {
+                requests.check_lease_share(&identity, lease)?;
+            }
             // The boxes keep the future of a put small, which is copied several times.
+            let _permit = match may_be_bulk(&command, &limits) {
+                true => Box::pin(requests.admit_bulk(context, &identity, &command)).await?,
+                false => None,
+            };
             match &mut command.writes[..] {
                 [Write::Transaction(transaction)] if transaction.is_read_only() => {
                     let transaction = (**transaction).clone();
@@ -149,6 +160,9 @@ impl Service for NodeContext {
                 [Write::DeleteRange { range }] => {
                     Box::pin(requests.delete_range(context, range.clone(), command.request_key))
                         .await
+                }
+                &mut [Write::RevokeLease { lease: lease @ ..SESSION_ID_MIN }] => {
+                    Box::pin(requests.revoke_lease(context, &identity, lease, command)).await
                 }
                 [Write::Set { setting, prefix, value }] if prefix.is_empty() => {
                     // Without a stored value, each node would use its own option.

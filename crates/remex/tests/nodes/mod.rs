@@ -2,6 +2,7 @@
 
 mod authentication;
 mod basics;
+mod bulk;
 mod cluster;
 mod conflict;
 mod data_dirs;

@@ -4,7 +4,7 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Delete, DeletePrefix, Deleted, Response};
+use remex_client::{Call, Delete, DeletePrefix, Deleted, Response};
 
 use super::selection::{self, Selection};
 use crate::options::Globals;
@@ -12,9 +12,9 @@ use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
-/// Time limit for deleting a prefix, if `--timeout` is not given. A million keys take many seconds.
+/// Time limit for deleting a prefix or revoking a lease, if `--timeout` is not given. A million keys take many seconds.
 const PREFIX_TIMEOUT: Duration = Duration::from_secs(600);
-/// Maximum number of retries when a prefix is deleted.
+/// Maximum number of retries of these requests.
 const PREFIX_RETRIES_MAX: u32 = 2;
 
 /// Delete a key, or all keys under a prefix
@@ -98,12 +98,17 @@ async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, 
         }
         confirm(counted.deleted, prefix).await?;
     }
-    // The time that the user needs to confirm must not count for `--timeout`, so a new client is created here. Without a
-    // quorum, the default number of retries would take a minute, because every attempt waits for a leader.
-    let mut globals = session.globals.clone();
+    // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
+    send_large_delete(session.globals, &delete.call(prefix)).await
+}
+
+/// Sends a request that can delete any number of keys.
+pub(super) async fn send_large_delete(globals: &Globals, call: &Call) -> Result<Response, Failure> {
+    // Without a quorum, the default number of retries would take a minute, because every attempt waits for a leader.
+    let mut globals = globals.clone();
     globals.retries = globals.retries.min(PREFIX_RETRIES_MAX);
     let session = Session::open(&globals)?;
-    Ok(session.send_within(&delete.call(prefix), PREFIX_TIMEOUT).await?)
+    Ok(session.send_within(call, PREFIX_TIMEOUT).await?)
 }
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.

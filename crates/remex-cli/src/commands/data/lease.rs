@@ -116,8 +116,12 @@ impl Lease {
                 Ok(())
             }
             Command::Revoke(Named { id }) => {
+                let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
                 let call = LeaseObject::revoke_call(&id);
-                let Some(response) = send(globals, &call).await? else { return Ok(()) };
+                let response = super::del::send_large_delete(globals, &call).await?;
+                if format == Format::Json {
+                    return output::document(&response.body);
+                }
                 output::line(&format!("deleted {}", response.json::<Deleted>()?.deleted))
             }
             Command::Ls(ls) => ls.run(globals).await,

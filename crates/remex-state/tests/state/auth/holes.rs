@@ -200,3 +200,21 @@ fn logins_displace_only_own_logins_and_end_with_the_password() {
     assert_eq!(store.apply(login(100)).map(drop), UNAUTHENTICATED);
     assert_eq!(store.state.rules().tokens.len(), 3);
 }
+
+#[test]
+fn renewal_needs_the_keys_after_and_between_the_permissions() {
+    let mut store = Store::new();
+    let ranges = [("c", "d"), ("d", "e"), ("g", "h")];
+    let range = |(start, end): (&'static str, &'static str)| {
+        (Verb::Write, KeyRange { start: start.into(), end: Some(end.into()) })
+    };
+    store.add_user("eve", &ranges.map(range));
+    for (lease, key) in (1..).zip(["c3", "b", "e", "f", "h"]) {
+        store.write("eve", grant(lease)).unwrap();
+        for key in ["c1", "c2", "d", "g1", key] {
+            store.write("root", put(key, lease)).unwrap();
+        }
+        let expected = if key == "c3" { Ok(()) } else { DENIED };
+        assert_eq!(store.write("eve", Write::RenewLease { lease }), expected, "{key}");
+    }
+}

@@ -64,7 +64,7 @@ impl Remex {
 
     fn time_to_live(&self, lease: u64) -> Json {
         let granted_ms = self.state.lease(lease).map_or(0, |lease| lease.ttl_ms);
-        let keys = self.state.lease_keys(lease).unwrap();
+        let keys = self.state.first_lease_keys(lease, usize::MAX).unwrap();
         message([
             header(self.state.revision()),
             ("ID", text(lease)),

@@ -1,0 +1,210 @@
+//! Measures the work of a command before it is proposed.
+//!
+//! Applying a command reads each record that it compares, replaces or deletes, and keeps the replaced records in the
+//! write buffer. So a short command can stop all other requests for seconds. The unit of work is one replaced byte.
+//!
+//! The functions lock the state only for short times, like [`list`], so they delay no writes. They stop soon after
+//! [`ATOMIC_BYTES_MAX`].
+
+use std::ops::{Bound, Deref};
+
+use remex_engine::Engine;
+use remex_model::{
+    Command, Comparison, Key, KeyRange, List, Operation, Order, Record, Transaction, Write,
+};
+
+use crate::apply::holds;
+use crate::error::ReadError;
+use crate::read::list;
+use crate::state::State;
+
+/// Maximum work of one revision. For leases, it is part of the log format.
+pub const ATOMIC_BYTES_MAX: usize = 32 << 20;
+
+/// Work of one step of a larger delete. For leases, it is part of the log format.
+pub const STEP_BYTES: usize = 4 << 20;
+
+/// Work for a key of a lease in addition to its name and value. Unlike a batch or a range, a lease has no limit for the
+/// number of its keys. It is part of the log format.
+pub(crate) const LEASED_KEY_BYTES: usize = 1024;
+
+/// Work for a key that a transaction lists, in addition to its name and value.
+const LISTED_KEY_BYTES: usize = 512;
+
+/// Maximum number of keys that are read with one access to the state.
+const PAGE_KEYS_MAX: usize = 1024;
+
+/// Which branches of transactions count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Branches {
+    /// Both, because the comparisons may have another result when the command is applied.
+    Both,
+    /// The branch that the comparisons select now.
+    Selected,
+}
+
+/// Returns the work of a command without a revoke.
+///
+/// # Errors
+/// Returns an error if the engine fails.
+pub fn of_command<E: Engine, S: Deref<Target = State<E>>>(
+    state: impl Fn() -> S,
+    command: &Command,
+    branches: Branches,
+) -> Result<usize, ReadError> {
+    let mut meter = Meter { state, branches, bytes: 0 };
+    for condition in &command.conditions {
+        meter.visit(&KeyRange::single(&condition.key), Access::Compare, |_| true)?;
+    }
+    command.writes.iter().try_for_each(|write| meter.write(write))?;
+    Ok(meter.bytes)
+}
+
+/// Returns the work of deleting all keys of a lease.
+///
+/// # Errors
+/// Returns an error if the engine fails.
+pub fn of_lease<E: Engine, S: Deref<Target = State<E>>>(
+    state: impl Fn() -> S,
+    lease: u64,
+) -> Result<usize, ReadError> {
+    let (mut bytes, mut start) = (0, Bound::Unbounded);
+    loop {
+        let keys = state().lease_keys_from(lease, start.as_ref(), PAGE_KEYS_MAX)?;
+        let is_last_page = keys.len() < PAGE_KEYS_MAX;
+        for key in keys {
+            let record = state().get(&Key::new(key.clone()), None)?.record;
+            bytes += leased_bytes(&key, record.as_ref());
+            if bytes > ATOMIC_BYTES_MAX {
+                return Ok(bytes);
+            }
+            start = Bound::Excluded(key);
+        }
+        if is_last_page {
+            return Ok(bytes);
+        }
+    }
+}
+
+/// Returns the work of deleting one key of a lease.
+pub(crate) fn leased_bytes(key: &[u8], record: Option<&Record>) -> usize {
+    LEASED_KEY_BYTES + key.len() + record.map_or(0, |record| record.value.bytes.len())
+}
+
+/// What a command does with a record.
+#[derive(Clone, Copy, Debug)]
+enum Access {
+    /// All nodes read the record, and write it to the history.
+    Replace,
+    /// All nodes read the record.
+    Compare,
+    /// The responding node reads at most this number of records.
+    List(Order, u64),
+}
+
+impl Access {
+    fn bytes(self, key: &Key, record: &Record) -> usize {
+        let bytes = key.as_bytes().len() + record.value.bytes.len();
+        match self {
+            Self::Replace => bytes,
+            Self::Compare => bytes / 2,
+            Self::List(..) => (LISTED_KEY_BYTES + bytes) / 4,
+        }
+    }
+}
+
+/// Adds up the work of one command.
+struct Meter<G> {
+    state: G,
+    branches: Branches,
+    bytes: usize,
+}
+
+impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
+    fn write(&mut self, write: &Write) -> Result<(), ReadError> {
+        match write {
+            Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
+                self.visit(&KeyRange::single(key), Access::Replace, |_| true)
+            }
+            Write::DeleteRange { range } => self.visit(range, Access::Replace, |_| true),
+            Write::Transaction(transaction) => self.transaction(transaction),
+            Write::GrantLease { .. }
+            | Write::RenewLease { .. }
+            | Write::RevokeLease { .. }
+            | Write::Set { .. }
+            | Write::SetFirst { .. }
+            | Write::Auth(_)
+            | Write::Admin(_) => Ok(()),
+        }
+    }
+
+    fn transaction(&mut self, transaction: &Transaction) -> Result<(), ReadError> {
+        let (counts_both, mut succeeded) = (self.branches == Branches::Both, true);
+        for comparison in &transaction.comparisons {
+            if succeeded || counts_both {
+                succeeded &= self.compare(comparison)?;
+            }
+        }
+        let then = transaction.then.iter().filter(|_| succeeded || counts_both);
+        let otherwise = transaction.otherwise.iter().filter(|_| !succeeded || counts_both);
+        then.chain(otherwise).try_for_each(|operation| match operation {
+            Operation::Write(write) => self.write(write),
+            Operation::Read(read) => {
+                // The values of a result have their own limit. Beyond it, a read still visits two keys.
+                let listed = if read.keys_only { read.limit as u64 } else { 1 };
+                let keys_max = listed.max(read.count_max).saturating_add(1);
+                self.visit(&read.range, Access::List(read.order, keys_max), |_| true)
+            }
+        })
+    }
+
+    fn compare(&mut self, comparison: &Comparison) -> Result<bool, ReadError> {
+        let mut result = None;
+        self.visit(&comparison.range, Access::Compare, |record| {
+            *result.insert(holds(comparison, Some(record)))
+        })?;
+        Ok(result.unwrap_or_else(|| holds(comparison, None)))
+    }
+
+    /// Adds the work for the keys of a range, until `should_continue` returns false.
+    fn visit(
+        &mut self,
+        range: &KeyRange,
+        access: Access,
+        mut should_continue: impl FnMut(&Record) -> bool,
+    ) -> Result<(), ReadError> {
+        if self.bytes > ATOMIC_BYTES_MAX {
+            return Ok(());
+        }
+        if let Some(key) = range.as_key() {
+            let found = (self.state)().get(&key, None)?;
+            if let Some(record) = found.record {
+                self.bytes += access.bytes(&key, &record);
+                should_continue(&record);
+            }
+            return Ok(());
+        }
+        let (order, mut keys_left) = match access {
+            Access::List(order, keys_max) => (order, keys_max),
+            // Applying the transaction fails at the next key.
+            Access::Replace | Access::Compare => (Order::Ascending, Write::DELETE_RANGE_KEYS_MAX),
+        };
+        let mut request = List { range: range.clone(), order, limit: 2, ..List::default() };
+        loop {
+            let page = list(&self.state, &request, || true)?;
+            for item in page.items {
+                self.bytes += access.bytes(&item.key, &item.record);
+                keys_left -= 1;
+                if !should_continue(&item.record) || keys_left == 0 || self.bytes > ATOMIC_BYTES_MAX
+                {
+                    return Ok(());
+                }
+                request.after = Some(item.key);
+            }
+            if !page.more {
+                return Ok(());
+            }
+            request.limit = PAGE_KEYS_MAX.min(8 * request.limit);
+        }
+    }
+}

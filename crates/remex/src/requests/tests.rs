@@ -1,0 +1,108 @@
+//! Tests of the limits that users share. They need commands that no client may send.
+
+use std::time::{Duration, Instant};
+
+use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
+use remex_model::{
+    Caller, Command, Context, ErrorCode, KeyRange, Outcome, SESSION_ID_MIN, Value, Write, lock_key,
+};
+
+use crate::unpoisoned::read;
+use crate::{Config, Node};
+
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+fn context(user: &str) -> Context<'static> {
+    let caller = Caller::Token(TokenHash::of(user.as_bytes()));
+    Context { caller, ..Context::until(Instant::now() + TIMEOUT) }
+}
+
+fn command(writes: Vec<Write>) -> Command {
+    Command { writes, ..Command::default() }
+}
+
+fn grant(lease: u64) -> Write {
+    Write::GrantLease { lease, ttl_ms: 3_600_000 }
+}
+
+/// Proposes writes without the checks of the receiving node.
+async fn commit(node: &Node, user: &str, writes: Vec<Write>) {
+    let outcome = node.node_context.requests.commit(&context(user), command(writes)).await;
+    assert!(matches!(outcome, Ok(Outcome::Written(_))), "{outcome:?}");
+}
+
+async fn change(node: &Node, change: RuleChange) {
+    commit(node, "root", vec![Write::Auth(Box::new(change))]).await;
+}
+
+/// Enables the users `root`, `ada` and `bob`. The token of each is its name.
+async fn enable_users(node: &Node) {
+    let (role, ttl_ms) = (Name::new("all").unwrap(), 3_600_000);
+    change(node, RuleChange::AddRootToken { hash: TokenHash::of(b"root"), ttl_ms }).await;
+    change(node, RuleChange::AddRole(role)).await;
+    let permissions = vec![Permission { verb: Verb::Admin, range: KeyRange::all() }];
+    change(node, RuleChange::SetPermissions { role, permissions, is_granted: true }).await;
+    for name in ["ada", "bob"] {
+        let (user, hash) = (Name::new(name).unwrap(), TokenHash::of(name.as_bytes()));
+        change(node, RuleChange::AddUser { user, password: None, roles: [role].into() }).await;
+        change(node, RuleChange::AddToken { user, hash, ttl_ms, is_login: false }).await;
+    }
+    change(node, RuleChange::SetEnabled(true)).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn user_leaves_sessions_to_others_while_users_are_enabled() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::open(Config::new(directory.path())).await.unwrap();
+    enable_users(&node).await;
+    let sessions = (1..79_200).map(|number| grant(SESSION_ID_MIN + number));
+    let first = Write::Delete { key: "a first grant would end without keys".into() };
+    commit(&node, "ada", std::iter::once(first).chain(sessions).collect()).await;
+
+    let service = node.service();
+    let open = async |user, number: u64| {
+        service.write(&context(user), command(vec![grant(u64::MAX - number)])).await
+    };
+    open("ada", 0).await.unwrap();
+    let error = open("ada", 1).await.unwrap_err();
+    assert_eq!(error.code, ErrorCode::Conflict);
+    assert!(error.detail.starts_with("the user `ada` has 79200 of the 100000 sessions"), "{error}");
+    open("bob", 2).await.unwrap();
+    open("root", 3).await.unwrap();
+    change(&node, RuleChange::SetEnabled(false)).await;
+    open("ada", 1).await.unwrap();
+    node.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn removed_user_loses_sessions_and_locks_but_no_data() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::open(Config::new(directory.path())).await.unwrap();
+    enable_users(&node).await;
+    let put = |key, lease| Write::Put { key, value: Value::raw("v"), lease };
+    commit(&node, "ada", vec![grant(1), put("data".into(), 1)]).await;
+    let mut writes = vec![grant(2), put(lock_key("job", 2), 2)];
+    writes.extend((0..600).map(|number| SESSION_ID_MIN + number).chain([3]).map(grant));
+    commit(&node, "ada", writes).await;
+    for lease in [4, u64::MAX] {
+        commit(&node, "bob", vec![grant(lease)]).await;
+    }
+
+    let user = Name::new("ada").unwrap();
+    change(&node, RuleChange::RemoveUser(user)).await;
+    change(&node, RuleChange::AddUser { user, password: None, roles: [].into() }).await;
+    let (replica, begin) = (node.node_context.requests.replica().unwrap(), Instant::now());
+    while read(&replica.state).session_count() > 1 {
+        assert!(begin.elapsed() < TIMEOUT, "the sessions of the removed user remain");
+        tokio::time::sleep(Duration::from_millis(10)).await;
+    }
+    {
+        let state = read(&replica.state);
+        assert_eq!(state.leases().map(|it| it.lease).collect::<Vec<_>>(), [1, 4]);
+        assert!(state.lease(u64::MAX).is_some());
+        let exists = |key| state.get(&key, None).unwrap().record.is_some();
+        assert!(exists("data".into()) && !exists(lock_key("job", 2)));
+    }
+    drop(replica);
+    node.shutdown().await.unwrap();
+}

@@ -68,7 +68,7 @@ impl Client {
 
     /// Deletes the keys that have the prefix when the delete begins. Keys that are written later stay.
     ///
-    /// Up to 10,000 keys and 32 MiB are deleted at one revision, more at several revisions. After a timeout,
+    /// Up to 10,000 keys and 20 MiB are deleted at one revision, more at several revisions. After a timeout,
     /// repeat the delete with the same [`DeletePrefix::idempotency_key`] to complete it.
     ///
     /// # Errors

@@ -18,8 +18,8 @@ use crate::error::ReadError;
 use crate::read::list;
 use crate::state::State;
 
-/// Maximum work of one revision. For leases, it is part of the log format.
-pub const ATOMIC_BYTES_MAX: usize = 32 << 20;
+/// Maximum work of one revision. A batch within the default limits always fits. For leases, it is part of the log format.
+pub const ATOMIC_BYTES_MAX: usize = 20 << 20;
 
 /// Work of one step of a larger delete. For leases, it is part of the log format.
 pub const STEP_BYTES: usize = 4 << 20;

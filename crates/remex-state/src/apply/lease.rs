@@ -5,11 +5,14 @@
 //!
 //! - A lease that expires loses its keys at once only if they are small. Otherwise it stays *unfinished*: it has ended
 //!   for all clients, and the leader revokes it as soon as its write buffer has space.
-//! - The first revoke deletes [`ATOMIC_BYTES_MAX`], which is nearly always all keys. If keys remain, the lease stays
-//!   unfinished, and each further revoke deletes [`STEP_BYTES`].
+//! - A revoke deletes all keys if they have at most [`ATOMIC_BYTES_MAX`]. Otherwise the lease stays unfinished, and
+//!   each revoke deletes [`STEP_BYTES`].
 //!
 //! All limits in this file are part of the log format.
 
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{ClusterVersion, WriteResult};
 
@@ -80,6 +83,21 @@ impl<E: Engine> State<E> {
         stage != Stage::Live
     }
 
+    /// Returns whether these keys of a lease are too large for one revision. Keeps no value in memory.
+    fn needs_steps(&self, keys: &BTreeSet<Bytes>) -> Result<bool, Fatal> {
+        if keys.len() <= 1 {
+            return Ok(false);
+        }
+        let mut bytes = keys.len() * LEASED_KEY_BYTES;
+        for key in keys {
+            if bytes > ATOMIC_BYTES_MAX {
+                break;
+            }
+            bytes += leased_bytes(key, self.current(key, &mut Fetched::new())?) - LEASED_KEY_BYTES;
+        }
+        Ok(bytes > ATOMIC_BYTES_MAX)
+    }
+
     fn deletes_in_steps(&self) -> bool {
         self.meta.membership.version() >= ClusterVersion::LARGE_LEASES
     }
@@ -93,15 +111,22 @@ impl<E: Engine> State<E> {
 impl<E: Engine> RevisionWriter<'_, E> {
     /// Ends a lease, and deletes as many of its keys as one command may.
     pub(super) fn revoke(&mut self, lease: u64) -> Result<WriteResult, Fatal> {
-        let (bytes_max, next_stage) = match self.state.leases.get(lease).map(|lease| lease.stage) {
-            None | Some(Stage::Live) => (ATOMIC_BYTES_MAX, Stage::PartlyRevoked),
-            Some(Stage::Expired) => (ATOMIC_BYTES_MAX, Stage::PartlyExpired),
-            Some(stage @ (Stage::PartlyExpired | Stage::PartlyRevoked)) => (STEP_BYTES, stage),
+        let (is_whole, next_stage) = match self.state.leases.get(lease).map(|lease| lease.stage) {
+            None | Some(Stage::Live) => (true, Stage::PartlyRevoked),
+            Some(Stage::Expired) => (true, Stage::PartlyExpired),
+            Some(stage @ (Stage::PartlyExpired | Stage::PartlyRevoked)) => (false, stage),
         };
-        let bytes_max = if self.state.deletes_in_steps() { bytes_max } else { usize::MAX };
         self.is_expiry |= next_stage == Stage::PartlyExpired;
-        let mut keys =
-            self.state.first_lease_keys(lease, bytes_max / LEASED_KEY_BYTES + 1)?.into_iter();
+        let mut bytes_max = match (self.state.deletes_in_steps(), is_whole) {
+            (false, _) => usize::MAX,
+            (true, true) => ATOMIC_BYTES_MAX,
+            (true, false) => STEP_BYTES,
+        };
+        let keys = self.state.first_lease_keys(lease, bytes_max / LEASED_KEY_BYTES + 1)?;
+        if bytes_max == ATOMIC_BYTES_MAX && self.state.needs_steps(&keys)? {
+            bytes_max = STEP_BYTES;
+        }
+        let mut keys = keys.into_iter();
         let (mut count, mut bytes) = (0, 0);
         while let Some(key) = keys.next() {
             let previous = self.delete(key.clone(), None)?;

@@ -92,13 +92,13 @@ impl Store {
 
 #[test]
 fn version_3_deletes_all_keys_of_a_lease_at_once() {
-    assert_eq!(Store::new(ClusterVersion::LEASES, 34).pass(TTL_MS).changes.len(), 34);
-    assert_eq!(Store::new(ClusterVersion::LEASES, 34).revoke(), (34, false));
+    assert_eq!(Store::new(ClusterVersion::LEASES, 22).pass(TTL_MS).changes.len(), 22);
+    assert_eq!(Store::new(ClusterVersion::LEASES, 22).revoke(), (22, false));
 }
 
 #[test]
 fn large_lease_ends_at_once_and_loses_its_keys_in_steps() {
-    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 38);
+    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 22);
     store.grant(2, 3, 10);
     store.grant(3, 31, 100_000);
     assert!(store.pass(TTL_MS).changes.is_empty());
@@ -110,19 +110,19 @@ fn large_lease_ends_at_once_and_loses_its_keys_in_steps() {
         let outcome = store.write(write).outcomes.remove(0).1;
         assert!(matches!(outcome, Outcome::Failed { failure: Failure::LeaseNotFound(LARGE), .. }));
     }
-    store.write(Write::Put { key: "1/000037".into(), value: Value::raw("kept"), lease: 0 });
+    store.write(Write::Put { key: "1/000021".into(), value: Value::raw("kept"), lease: 0 });
 
-    assert_eq!(store.finish(), [(32, true), (4, true), (1, true), (31, true)]);
+    assert_eq!(store.finish(), [4, 4, 4, 4, 4, 1, 31].map(|count| (count, true)));
     assert_eq!(store.state.lease_count(), 0);
-    assert!(store.state.get(&"1/000037".into(), None).unwrap().record.is_some());
+    assert!(store.state.get(&"1/000021".into(), None).unwrap().record.is_some());
 }
 
 #[test]
 fn lease_with_many_small_keys_ends_in_steps() {
     let mut store = Store::new(ClusterVersion::LARGE_LEASES, 0);
-    store.grant(2, 33_000, 1);
-    assert_eq!(store.write(Write::RevokeLease { lease: 2 }).changes.len(), 32_483);
-    assert_eq!(store.finish(), [(517, false)]);
+    store.grant(2, 21_000, 1);
+    assert_eq!(store.write(Write::RevokeLease { lease: 2 }).changes.len(), 4061);
+    assert_eq!(store.finish(), [4061, 4061, 4061, 4061, 695].map(|count| (count, false)));
 }
 
 #[test]
@@ -134,21 +134,22 @@ fn leases_that_expire_together_are_spread_over_batches() {
 
 #[test]
 fn steps_of_a_revoke_count_as_one_request() {
-    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 38);
-    let outcomes = [(); 4].map(|()| store.revoke());
-    assert_eq!(outcomes, [(32, false), (36, false), (38, false), (38, true)]);
+    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 22);
+    let outcomes = [(); 6].map(|()| store.revoke());
+    assert_eq!(outcomes, [4, 8, 12, 16, 20, 22].map(|count| (count, false)));
+    assert_eq!(store.revoke(), (22, true));
 }
 
 #[test]
 fn leader_completes_an_abandoned_revoke_and_its_retry_keeps_a_new_lease() {
-    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 34);
-    assert_eq!(store.revoke(), (32, false));
+    let mut store = Store::new(ClusterVersion::LARGE_LEASES, 22);
+    assert_eq!(store.revoke(), (4, false));
     assert_eq!(store.finish(), []);
     assert!(store.state.needs_lease_batch(Term(1), store.now_ms + 5_000));
     store.pass(5_000);
-    assert_eq!(store.finish(), [(2, false)]);
+    assert_eq!(store.finish(), [4, 4, 4, 4, 2].map(|count| (count, false)));
 
     store.grant(LARGE, 1, 1);
-    assert_eq!(store.revoke(), (32, false));
+    assert_eq!(store.revoke(), (4, false));
     assert!(store.state.lease(LARGE).is_some());
 }

@@ -89,21 +89,22 @@ async fn revisions(mut watcher: Box<dyn Watcher>, count: usize) -> Vec<usize> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn prefix_delete_is_atomic_up_to_32_mib_and_has_small_steps_above() {
+async fn prefix_delete_is_atomic_up_to_20_mib_and_has_small_steps_above() {
     let store = Store::new().await;
-    store.fill(32, 0).await;
-    assert_eq!(store.steps(delete_prefix(), 32).await, [32]);
-    store.fill(33, 0).await;
-    assert_eq!(store.steps(delete_prefix(), 33).await, [4, 4, 4, 4, 4, 4, 4, 4, 1]);
+    store.fill(20, 0).await;
+    assert_eq!(store.steps(delete_prefix(), 20).await, [20]);
+    store.fill(21, 0).await;
+    assert_eq!(store.steps(delete_prefix(), 21).await, [4, 4, 4, 4, 4, 1]);
     store.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn only_the_revoke_of_a_large_lease_has_steps_and_raises_the_version() {
     let store = Store::new().await;
-    for (count, steps, version) in
-        [(20, &[20][..], ClusterVersion::LEASES), (38, &[32, 4, 2], ClusterVersion::LARGE_LEASES)]
-    {
+    for (count, steps, version) in [
+        (19, &[19][..], ClusterVersion::LEASES),
+        (22, &[4, 4, 4, 4, 4, 2], ClusterVersion::LARGE_LEASES),
+    ] {
         store.write(Write::GrantLease { lease: 1, ttl_ms: 600_000 }).await;
         store.fill(count, 1).await;
         assert_eq!(store.steps(Write::RevokeLease { lease: 1 }, count).await, steps);
@@ -116,8 +117,8 @@ async fn only_the_revoke_of_a_large_lease_has_steps_and_raises_the_version() {
 async fn large_lease_expires_in_steps() {
     let store = Store::new().await;
     store.write(Write::GrantLease { lease: 1, ttl_ms: 3_000 }).await;
-    store.fill(38, 1).await;
-    assert_eq!(revisions(store.watch().await, 38).await, [32, 4, 2]);
+    store.fill(22, 1).await;
+    assert_eq!(revisions(store.watch().await, 22).await, [4, 4, 4, 4, 4, 2]);
     store.stop().await;
 }
 
@@ -132,7 +133,7 @@ async fn atomic_writes_of_too_much_stored_data_are_refused() {
     let request_key = Some(RequestKey::Text("before".into()));
     let earlier = Command { request_key, ..transaction(Vec::new(), delete()) };
     write(&store.service, earlier.clone()).await.unwrap();
-    store.fill(33, 0).await;
+    store.fill(21, 0).await;
 
     let versions =
         |relation| Comparison { range: KeyRange::prefix("k"), relation, field: Field::Version(0) };
@@ -141,22 +142,22 @@ async fn atomic_writes_of_too_much_stored_data_are_refused() {
     let overwrite = |number| Write::Put { key: key(number), value: Value::raw("v"), lease: 0 };
     let deletes = |count| command((0..count).map(|it| Write::Delete { key: key(it) }).collect());
     for refused in [
-        deletes(33),
-        command((0..33).map(overwrite).collect()),
+        deletes(21),
+        command((0..21).map(overwrite).collect()),
         transaction(Vec::new(), delete()),
         transaction(vec![versions(Relation::Greater); 2], Vec::new()),
         transaction(Vec::new(), vec![list_keys; 4]),
     ] {
         let error = write(&store.service, refused).await.unwrap_err();
         assert_eq!((error.code, error.effect), (ErrorCode::RequestTooLarge, Effect::None));
-        assert!(error.detail.contains("32 MiB"), "{error}");
+        assert!(error.detail.contains("20 MiB"), "{error}");
     }
     for accepted in [
         earlier,
         // The comparison is false at the first key, so the delete is not selected.
         transaction(vec![versions(Relation::Equal)], delete()),
         transaction(vec![versions(Relation::Greater)], vec![Operation::Read(list); 4]),
-        deletes(32),
+        deletes(20),
     ] {
         assert!(matches!(write(&store.service, accepted).await, Ok(Outcome::Written(_))));
     }

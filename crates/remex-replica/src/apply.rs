@@ -30,19 +30,20 @@ pub enum EntryEffect {
 }
 
 impl<S: Storage, R> Replica<S, R> {
-    /// Carries out effects in order. If entries must wait for a flush, all later effects wait too.
+    /// Carries out effects in order. If entries must wait for a flush, so do the later effects that need them.
     pub(crate) fn carry_out_all(
         &mut self,
         effects: Vec<Effect>,
         host: &mut impl Host<S, R>,
     ) -> Result<(), Ending> {
-        let mut effects = effects.into_iter();
-        while self.postponed.is_empty()
-            && let Some(effect) = effects.next()
-        {
-            self.carry_out(effect, host)?;
+        for effect in effects {
+            let needs_state =
+                matches!(effect, Effect::Apply { .. } | Effect::ReadReady { .. } | Effect::Removed);
+            match needs_state && !self.postponed.is_empty() {
+                true => self.postponed.push(effect),
+                false => self.carry_out(effect, host)?,
+            }
         }
-        self.postponed.extend(effects);
         host.deliver();
         if self.is_blocked() {
             self.flush_if_due(host);

@@ -1,3 +1,5 @@
+//! Tests of certificates, connections and tokens, with files in temporary directories.
+
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;

@@ -2,8 +2,8 @@
 //!
 //! - It raises the cluster version before large leases expire, so that their keys are deleted in steps.
 //! - It proposes these steps.
-//! - It ends the sessions, locks and unused leases of removed users. A lease with other keys keeps its time to live,
-//!   because removing a user deletes no data.
+//! - It ends the sessions, long locks and unused leases of removed users. A lease with other keys keeps its time to
+//!   live, because removing a user deletes no data.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -40,6 +40,10 @@ const LEASES_PER_COMMAND: usize = 256;
 
 /// A lease with more keys counts as data, not as locks.
 const LOCKS_PER_LEASE_MAX: usize = 64;
+
+/// A lock of a removed user is left to expire if that takes at most this long. Its holder cannot learn of an earlier
+/// release, and would continue to work beside the next holder.
+const LOCK_EXPIRY_MS_MAX: u64 = 60_000;
 
 /// Runs until the future is dropped.
 pub(crate) async fn clean_up_leases(node: &NodeContext) {
@@ -138,7 +142,7 @@ struct RemovedUsers {
     rules_revision: u64,
     /// The id of the current user, and its last examined lease. Users are examined in the order of their ids.
     position: (u64, u64),
-    /// Removed users that have only leases with data left.
+    /// Removed users that have only leases left that must expire.
     complete: BTreeSet<u64>,
 }
 
@@ -156,7 +160,7 @@ impl RemovedUsers {
                 read(&replica.state).leases_of(owner, after).take(LEASES_PER_COMMAND).collect();
             let mut unneeded = Vec::new();
             for &lease in &page {
-                unneeded.extend((!has_data(&read(&replica.state), lease)?).then_some(lease));
+                unneeded.extend((!must_expire(&read(&replica.state), lease)?).then_some(lease));
             }
             Ok((page.last().copied(), unneeded))
         };
@@ -192,9 +196,13 @@ impl RemovedUsers {
     }
 }
 
-/// Returns whether a lease has a key that does not belong to a lock.
-fn has_data(state: &State<LsmEngine>, lease: u64) -> Result<bool, ReadError> {
+/// Returns whether a lease of a removed user keeps its time to live: it has data, or locks that end soon.
+fn must_expire(state: &State<LsmEngine>, lease: u64) -> Result<bool, ReadError> {
     let keys = state.first_lease_keys(lease, LOCKS_PER_LEASE_MAX + 1)?;
+    let ends_soon = state.lease(lease).is_some_and(|it| it.remaining_ms <= LOCK_EXPIRY_MS_MAX);
+    if ends_soon && !keys.is_empty() {
+        return Ok(true);
+    }
     let is_lock = |key: Key| {
         let name = key.as_text().and_then(|text| text.rsplit_once('/'));
         name.is_some_and(|(name, _)| is_lock_key(name, &key, lease))

@@ -75,7 +75,7 @@ async fn user_leaves_sessions_to_others_while_users_are_enabled() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn removed_user_loses_sessions_and_locks_but_no_data() {
+async fn removed_user_loses_sessions_and_long_locks_but_no_data() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::open(Config::new(directory.path())).await.unwrap();
     enable_users(&node).await;
@@ -84,6 +84,8 @@ async fn removed_user_loses_sessions_and_locks_but_no_data() {
     let mut writes = vec![grant(2), put(lock_key("job", 2), 2)];
     writes.extend((0..600).map(|number| SESSION_ID_MIN + number).chain([3]).map(grant));
     commit(&node, "ada", writes).await;
+    let short = Write::GrantLease { lease: 5, ttl_ms: 60_000 };
+    commit(&node, "ada", vec![short, put(lock_key("short", 5), 5)]).await;
     for lease in [4, u64::MAX] {
         commit(&node, "bob", vec![grant(lease)]).await;
     }
@@ -98,10 +100,11 @@ async fn removed_user_loses_sessions_and_locks_but_no_data() {
     }
     {
         let state = read(&replica.state);
-        assert_eq!(state.leases().map(|it| it.lease).collect::<Vec<_>>(), [1, 4]);
+        assert_eq!(state.leases().map(|it| it.lease).collect::<Vec<_>>(), [1, 4, 5]);
         assert!(state.lease(u64::MAX).is_some());
         let exists = |key| state.get(&key, None).unwrap().record.is_some();
         assert!(exists("data".into()) && !exists(lock_key("job", 2)));
+        assert!(exists(lock_key("short", 5)), "its holder may still be working");
     }
     drop(replica);
     node.shutdown().await.unwrap();

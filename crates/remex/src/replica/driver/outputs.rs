@@ -240,11 +240,11 @@ impl OutputHandler {
             (snapshot.waits_for_space, snapshot.turned_at) = (replica.waits_for_space(), Some(now));
             snapshot.pending = replica.pending() as u64;
             snapshot.write_pause = replica.write_pause();
+            (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();
             snapshot.blocked_since =
                 replica.is_blocked().then(|| snapshot.blocked_since.unwrap_or_else(Instant::now));
             if let Some(progress) = progress {
                 snapshot.progress = progress;
-                (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();
             }
         });
         if at_tick {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use remex_client::{Call, Client, Code, Endpoint, Error, Options, Response, Token};
-use remex_input::address::Address;
+use remex_input::address::{Address, PEER_PORT};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::options::Globals;
@@ -182,8 +182,10 @@ impl NodeAddress {
             Failure::usage(format!("the address '{text}' is invalid: {why}")).hint(hint)
         })?;
         // A single word is probably the name of a member, so it gets no default port.
-        let no_port = || Failure::usage(format!("the address '{text}' has no port")).hint(hint);
-        Ok(Self::Peer(address.authority(address.port.ok_or_else(no_port)?)))
+        if address.port.is_none() && !address.host.contains(['.', ':']) {
+            return Err(Failure::usage(format!("the address '{text}' has no port")).hint(hint));
+        }
+        Ok(Self::Peer(address.authority(PEER_PORT)))
     }
 }
 

@@ -7,6 +7,7 @@ mod cluster;
 mod data;
 mod run;
 mod security;
+mod selection;
 mod version;
 
 use clap::{Parser, Subcommand};

@@ -6,10 +6,10 @@ use std::path::Path;
 use std::sync::OnceLock;
 
 use remex_client::Token;
-use remex_input::path::expand_home;
 use remex_input::text::{self, Cause};
 use rustix::termios::{LocalModes, OptionalActions, Termios, tcgetattr, tcsetattr};
 
+use super::variables::{path_variable, variable};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
@@ -23,7 +23,6 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
     if let Some(token) = TOKEN.get() {
         return Ok(token.clone());
     }
-    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let (text, file) = match (option, variable("REMEX_TOKEN"), path_variable("REMEX_TOKEN_FILE")) {
         (Some(file), ..) => (read_token(file, "--token-file")?, Some(file.to_owned())),
         (None, Some(text), _) => (text, None),
@@ -34,13 +33,6 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
     let token = (!text.is_empty()).then(|| Token::new(&text)).transpose()?;
     let token = token.map(|token| file.into_iter().fold(token, Token::with_file));
     Ok(TOKEN.get_or_init(|| token).clone())
-}
-
-/// Returns the path in a variable, with `~` expanded. An empty variable counts as not set.
-pub(super) fn path_variable(name: &str) -> Option<String> {
-    let text = std::env::var(name).ok().filter(|text| !text.is_empty())?;
-    // Without a home directory, the error of the read names the path.
-    Some(expand_home(Path::new(&text)).map_or(text.clone(), |path| path.display().to_string()))
 }
 
 /// Returns the first line of a token file, which may be empty.

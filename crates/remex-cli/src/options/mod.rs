@@ -2,6 +2,7 @@
 
 pub(crate) mod credentials;
 mod tls;
+pub(crate) mod variables;
 
 use std::time::Duration;
 
@@ -29,7 +30,7 @@ pub(crate) struct Globals {
         env = "REMEX_ENDPOINTS",
         default_value = DEFAULT_ENDPOINT
     )]
-    pub(crate) endpoint: String,
+    endpoint: Vec<String>,
     /// File with the token of a user
     #[arg(id = "token-file", long = "token-file", global = true, hide = true, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
@@ -74,14 +75,15 @@ impl Globals {
     /// Returns the command line `remex {command}` with the `--endpoint` option of this command line.
     /// The option is left out if `REMEX_ENDPOINTS` or the default has the same value.
     pub(crate) fn suggest(&self, command: &str) -> String {
-        let is_known = std::env::var("REMEX_ENDPOINTS").is_ok_and(|known| known == self.endpoint);
-        let option = if is_known { String::new() } else { shell::endpoint_option(&self.endpoint) };
+        let list = self.endpoint.join(",");
+        let is_known = std::env::var("REMEX_ENDPOINTS").is_ok_and(|known| known == list);
+        let option = if is_known { String::new() } else { shell::endpoint_option(&list) };
         format!("remex {command}{option}{}", self.tls.as_arguments())
     }
 
     /// Parses `--endpoint`. With a TLS option, every endpoint uses TLS.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
-        let list = Endpoint::parse_list(&self.endpoint).map_err(|error| {
+        let list = Endpoint::parse_list(&self.endpoint.join(",")).map_err(|error| {
             Failure::usage(error)
                 .hint("add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS")
         })?;

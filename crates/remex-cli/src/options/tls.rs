@@ -5,7 +5,7 @@ use std::path::Path;
 use clap::Args;
 use remex_tls::ClientTls;
 
-use super::credentials::path_variable;
+use super::variables::path_variable;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 

@@ -11,6 +11,7 @@ use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, S
 
 use super::join;
 use super::settings::{Certificates, JOIN_TOKEN_VARIABLE, Server, TokenSource};
+use crate::options::variables::variable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
 
@@ -138,12 +139,21 @@ async fn enroll(
     let token = match source {
         TokenSource::File(file) => JoinToken::read(file).map_err(|error| error.to_string()),
         TokenSource::Variable => {
-            let text = std::env::var(JOIN_TOKEN_VARIABLE).unwrap_or_default();
+            let text = variable(JOIN_TOKEN_VARIABLE).unwrap_or_default();
             text.parse().map_err(|error| format!("{JOIN_TOKEN_VARIABLE}: {error}"))
         }
     };
     let new_token = new_token_remedy(source, &subject.name);
-    let token = token.map_err(|message| Failure::usage(message).remedy(&new_token))?;
+    let token = token.map_err(|message| match source {
+        // The user may have named the wrong file, such as a key, and must not be told to overwrite it.
+        TokenSource::File(file) if file.metadata().is_ok_and(|file| file.len() > 0) => {
+            Failure::usage(message).remedy(
+                "check that --token-file names a file with the output of `remex cluster \
+                 join-token`, in one line",
+            )
+        }
+        TokenSource::File(_) | TokenSource::Variable => Failure::usage(message).remedy(&new_token),
+    })?;
     let mut config = server.node.clone();
     join::resolve(&mut config, &server.join_urls, Some(token.client())).await;
     if config.join.is_empty() {

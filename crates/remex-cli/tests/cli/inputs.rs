@@ -87,6 +87,8 @@ fn habits_from_etcdctl_work_and_patterns_get_a_note() {
     let endpoints = format!("--endpoints={0};{0}", node.url);
     run(&[&endpoints, "get", "other"]).expect(0, "3");
     run(&["get", "other", &endpoints]).expect(0, "3");
+    let both = run(&["health", "-e", &node.url, "-e", &node.url.replace("127.0.0.1", "localhost")]);
+    assert_eq!((both.code, both.stdout().lines().count()), (Some(0), 2), "{both:?}");
     assert!(remex("lease grant 60 -o json").stdout().contains("\"ttl_ms\":60000"));
 
     assert_note(&remex("get app/"), 3, "", " ls app/");
@@ -95,6 +97,17 @@ fn habits_from_etcdctl_work_and_patterns_get_a_note() {
     assert_note(&remex("ls app/*"), 0, "", "no wildcards");
     assert_note(&remex("del app/*"), 0, "deleted 0\n", " del --prefix app/");
     assert_note(&remex("del --prefix app/* --yes"), 0, "deleted 0\n", "no wildcards");
+    remex("auth role add app").expect(0, "");
+    for line in [
+        "auth role grant app read --prefix app/*",
+        "auth role grant app read app/*",
+        "auth role grant app read app/",
+        "quota set app --keys 9 --prefix app/*",
+        "settings history-age 1h --prefix app/*",
+    ] {
+        let output = remex(line);
+        assert!(output.code == Some(0) && output.stderr.contains("--prefix app/\n"), "{output:?}");
+    }
     assert_note(&remex("del --prefix --yes"), 2, "", "a value is required");
     remex("del app/ --prefix --yes").expect(0, "deleted 2\n");
     remex("ls --keys").expect(0, "other\n");
@@ -182,6 +195,40 @@ fn tilde_in_settings_file_is_the_home_directory_unless_the_path_exists() {
     run(&["get", "a", "-e", &node.url]).expect(0, "1");
     let log = node.stop();
     assert!(log.contains("using ./~/data, because it exists"), "{log}");
+}
+
+#[test]
+fn quotes_and_line_ends_of_an_environment_file_are_not_part_of_a_value() {
+    let directory = tempfile::tempdir().unwrap();
+    let variables = [("REMEX_DATA_DIR", "\"data\"\r"), ("REMEX_REQUEST_TIMEOUT", "'9s'")];
+    let start = || Node::start(directory.path(), &[], &variables);
+    let node = start();
+    run(&["put", "a", "1", "-e", &node.url]).expect(0, "");
+    let token = format!("\"{}\"", run(&["auth", "enable", "-e", &node.url]).stdout().trim());
+    node.stop();
+
+    // An earlier release has created its data directory under the name as it is written.
+    fs::rename(directory.path().join("data"), directory.path().join(variables[0].1)).unwrap();
+    let node = start();
+    let mut get = remex_command(&["get", "a", "-e", &node.url]);
+    CommandOutput::from(get.env("REMEX_TOKEN", token).output().unwrap()).expect(0, "1");
+}
+
+#[test]
+fn host_in_cluster_add_has_the_default_port() {
+    let server = ScriptedServer::start(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
+    run(&["cluster", "add", "n4.example", "-e", &server.url]);
+    let requests = server.finish();
+    assert!(requests[0].contains("n4.example:7481"), "{requests:?}");
+}
+
+#[test]
+fn advice_never_overwrites_a_file_that_is_not_a_join_token() {
+    let directory = tempfile::tempdir().unwrap();
+    fs::write(directory.path().join("ca.key"), "-----BEGIN PRIVATE KEY-----").unwrap();
+    let mut serve = remex_command(&["serve", "--join", "127.0.0.1:1", "--token-file", "ca.key"]);
+    let output = serve.current_dir(directory.path()).output().unwrap().into();
+    assert_note(&output, 2, "", "join token; check that --token-file names");
 }
 
 #[test]

@@ -5,6 +5,7 @@ use remex_client::{Call, SettingAction};
 use remex_model::SettingId;
 use serde_json::Value;
 
+use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -53,6 +54,7 @@ impl Settings {
                 false => error.into(),
             }
         })?;
+        selection::note_wildcard_in_rule(self.prefix.as_deref().filter(|_| is_shown), globals);
         match format {
             _ if !is_shown => Ok(()),
             Format::Json => output::document(&response.body),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use clap::Args;
 use remex_client::{Call, Delete, DeletePrefix, Deleted, Response};
 
-use super::selection::{self, Selection};
+use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};

@@ -4,7 +4,7 @@ use clap::Args;
 use remex_client::{Get as GetOptions, Response};
 
 use super::ls::{Lines, Listing};
-use super::selection::{self, Selection};
+use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;

@@ -4,7 +4,7 @@ use clap::Args;
 use remex_client::{ExactItem, ExactPage, List};
 use serde_json::json;
 
-use super::selection::{self, Selection};
+use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;

@@ -8,7 +8,6 @@ pub(super) mod lease;
 pub(super) mod lock;
 pub(super) mod ls;
 pub(super) mod put;
-mod selection;
 pub(super) mod touch;
 pub(super) mod txn;
 pub(super) mod watch;

@@ -7,6 +7,7 @@ use remex_model::units;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -96,6 +97,9 @@ impl Quota {
                 Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
                 _ => error.into(),
             })?;
+        if let Action::Set(set) = &self.action {
+            selection::note_wildcard_in_rule(set.prefix.as_deref(), globals);
+        }
         match (self.action, format) {
             (Action::Set(_) | Action::Ls, Format::Json) => output::document(&response.body),
             (Action::Set(_) | Action::Remove { .. }, _) => Ok(()),

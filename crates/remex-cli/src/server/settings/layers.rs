@@ -15,6 +15,7 @@ use super::flags::Flags;
 use super::parsers::{Parser, Switch};
 use super::setting::Setting;
 use super::{cluster_file, file};
+use crate::options::variables::as_meant;
 use crate::terminal::exit::{Exit, Failure};
 
 /// The variable that contains a join token. A token is never an argument, because other users can read arguments.
@@ -58,7 +59,8 @@ impl Layers {
     }
 
     fn new(flags: Flags, variables: impl Iterator<Item = (String, String)>) -> Self {
-        let variables = variables.filter(|(name, _)| name.starts_with("REMEX_")).collect();
+        let variables = variables.filter(|(name, _)| name.starts_with("REMEX_"));
+        let variables = variables.map(|(name, text)| (name, as_meant(&text).to_owned())).collect();
         Self { flags, variables, ..Self::default() }
     }
 

@@ -7,7 +7,9 @@ use remex_input::text::explain_syntax;
 use remex_model::Value;
 use serde_json::value::RawValue;
 
-use super::words::{check_unquoted_value, split_name, split_prefix, split_quoted, split_word};
+use super::words::{
+    check_unquoted_value, split_key, split_name, split_prefix, split_quoted, split_word,
+};
 
 /// A section of the transaction.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +87,11 @@ fn operation(operations: Operations, line: &str) -> Result<Operations, String> {
     if is_option(first) {
         return Err(format!("{name} has no option {first} in a transaction"));
     }
-    let (key, rest) = if name == "ls" { split_prefix(arguments)? } else { split_name(arguments)? };
+    let (key, rest) = match name {
+        "ls" => split_prefix(arguments)?,
+        "del" => split_key(arguments)?,
+        _ => split_name(arguments)?,
+    };
     match (name, key.is_empty(), rest) {
         ("put", false, value) if !value.is_empty() => put(operations, &key, value),
         ("del", false, "") => Ok(operations.delete(&key)),
@@ -134,13 +140,15 @@ fn value<'a>(text: &'a str, keywords: &[&str]) -> Result<Cow<'a, str>, String> {
 /// Rejects text outside of quotes that is probably a mistake. The `keywords` must not follow the first word.
 fn check_value(value: &str, keywords: &[&str]) -> Result<(), String> {
     let words: Vec<&str> = value.split_whitespace().collect();
-    let is_section =
-        |pair: &[&str]| matches!(pair, ["then" | "else", "put" | "del" | "get" | "ls"]);
+    let starts_operation = |pair: &[&str]| {
+        matches!(pair, [before, "put" | "del" | "get" | "ls"]
+            if matches!(*before, "then" | "else") || before.ends_with(';'))
+    };
     let mistake = if value.starts_with('@') || value == "-" {
         "a transaction cannot read a value from a file or from standard input"
     } else if value.starts_with("# ") || words.iter().skip(1).any(|word| word.starts_with('#')) {
         "a comment needs its own line"
-    } else if words.windows(2).any(is_section)
+    } else if words.windows(2).any(starts_operation)
         || words.iter().skip(1).any(|word| keywords.contains(word))
     {
         "each condition and each operation needs its own line"
@@ -164,7 +172,7 @@ fn condition(transaction: Transaction, line: &str) -> Result<Transaction, String
         ("--prefix", after) => {
             split_prefix(after).map(|(prefix, rest)| (Keys::Prefix(prefix.into()), rest))?
         }
-        _ => split_name(line).map(|(key, rest)| (Keys::Key(key.into()), rest))?,
+        _ => split_key(line).map(|(key, rest)| (Keys::Key(key.into()), rest))?,
     };
     if keys == Keys::from("") {
         return Err("the key is empty".to_owned());
@@ -330,6 +338,9 @@ mod tests {
             ("if \"\" absent", "the key is empty"),
             ("if \"a\"b absent", "a space must follow"),
             ("if --prefix app/* absent", "no wildcards"),
+            ("if app/* absent", "--prefix \"app/\""),
+            ("then del app/*", "no wildcards"),
+            ("then put a 1; put b 2", "its own line"),
             ("if a != ‘b’", "typographic"),
             ("if a != \"b\" and c = 1", "its own line"),
             ("value(\"a\") = \"b\"", "etcdctl"),

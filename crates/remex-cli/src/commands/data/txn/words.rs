@@ -48,6 +48,19 @@ pub(super) fn split_prefix(line: &str) -> Result<(Cow<'_, str>, &str), String> {
     Ok((prefix, rest))
 }
 
+/// Like [`split_name`], for the key of a condition or a delete, which would silently match nothing as a pattern.
+pub(super) fn split_key(line: &str) -> Result<(Cow<'_, str>, &str), String> {
+    let (key, rest) = split_name(line)?;
+    match key.strip_suffix('*').filter(|_| !line.starts_with(['"', '\''])) {
+        Some(start) => Err(format!(
+            "a key has no wildcards; write --prefix {} instead of {key}, or write the key in \
+             quotes if it has this character",
+            serde_json::json!(start)
+        )),
+        None => Ok((key, rest)),
+    }
+}
+
 /// Splits a line that starts with a quote after the closing quote, and returns the text between the quotes.
 pub(super) fn split_quoted(line: &str) -> Result<(Cow<'_, str>, &str), String> {
     let (text, rest) = match line.strip_prefix('\'') {

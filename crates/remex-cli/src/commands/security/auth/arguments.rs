@@ -282,10 +282,10 @@ Examples:
 #[command(group = ArgGroup::new("selection").required(true).args(["key", "prefix", "start"]))]
 pub(super) struct Keys {
     /// One key
-    key: Option<String>,
+    pub(super) key: Option<String>,
     /// All keys with this prefix; '' selects all keys
     #[arg(long)]
-    prefix: Option<String>,
+    pub(super) prefix: Option<String>,
     /// First key of a range
     #[arg(long, value_name = "KEY")]
     start: Option<String>,

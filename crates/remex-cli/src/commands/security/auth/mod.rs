@@ -12,6 +12,7 @@ use remex_model::auth::{RECOVERY_FILE, TokenHash};
 use serde_json::{Value, json};
 
 use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction};
+use crate::commands::selection;
 use crate::options::Globals;
 use crate::options::credentials::{Password, new_password, password};
 use crate::session::Session;
@@ -55,6 +56,10 @@ impl Auth {
                 }
             })?,
         };
+        if let Action::Role(RoleAction::Grant { keys, .. }) = &self.action {
+            selection::note_wildcard_in_rule(keys.prefix.as_deref(), globals);
+            selection::note_single_key(keys.key.as_deref().unwrap_or_default(), globals);
+        }
         let body: Value = response.json()?;
         match format {
             Format::Json => output::document(&response.body)?,

@@ -49,17 +49,39 @@ pub(super) fn resolve(
 /// Returns the command that `command` starts, such as `del --prefix`, for a key that looks like a directory or a
 /// pattern.
 pub(super) fn command_for_prefix(key: &str, command: &str, globals: &Globals) -> Option<String> {
-    let prefix = before_wildcard(key).or(key.ends_with('/').then_some(key))?;
-    Some(globals.suggest(&format!("{command} {}", shell::quoted(prefix))))
+    Some(globals.suggest(&format!("{command} {}", shell::quoted(meant_prefix(key)?))))
+}
+
+/// Prints a note if the key of a permission looks like a directory or a pattern.
+pub(super) fn note_single_key(key: &str, globals: &Globals) {
+    if let Some(prefix) = meant_prefix(key) {
+        globals.note(&format!(
+            "the permission is only for the key '{key}'; for all keys under it: --prefix {}",
+            shell::quoted(prefix)
+        ));
+    }
+}
+
+fn meant_prefix(key: &str) -> Option<&str> {
+    before_wildcard(key).or(key.ends_with('/').then_some(key))
 }
 
 /// Prints a note if a prefix looks like a pattern.
 pub(super) fn note_wildcard(prefix: &str, command: &str, globals: &Globals) {
+    note_with_remedy(prefix, globals, |start| globals.suggest(&format!("{command} {start}")));
+}
+
+/// Like [`note_wildcard`], for a permission, a quota or a setting, which would silently apply to no key.
+pub(super) fn note_wildcard_in_rule(prefix: Option<&str>, globals: &Globals) {
+    note_with_remedy(prefix.unwrap_or_default(), globals, |start| format!("--prefix {start}"));
+}
+
+fn note_with_remedy(prefix: &str, globals: &Globals, remedy: impl Fn(&str) -> String) {
     let Some(start) = before_wildcard(prefix) else { return };
-    let command = globals.suggest(&format!("{command} {}", shell::quoted(start)));
     globals.note(&format!(
         "a prefix has no wildcards, so * matches only itself; for all keys that start with \
-         '{start}': {command}"
+         '{start}': {}",
+        remedy(&shell::quoted(start))
     ));
 }
 

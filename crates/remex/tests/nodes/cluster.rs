@@ -88,12 +88,14 @@ impl TestCluster {
         self.nodes.insert(name, node);
     }
 
-    /// Starts a node. Retries while its port is still in use by a node that was dropped.
+    /// Starts a node. Retries while a node that was dropped still uses its port or its directory.
     pub(crate) async fn try_start(&self, config: Config) -> Result<Node, OpenError> {
         let begin = Instant::now();
         loop {
             match Node::open(config.clone()).await {
-                Err(OpenError::Listen { .. }) if begin.elapsed() < TIMEOUT => {
+                Err(OpenError::Listen { .. } | OpenError::Locked { .. })
+                    if begin.elapsed() < TIMEOUT =>
+                {
                     tokio::task::yield_now().await;
                 }
                 opened => return opened,

@@ -17,6 +17,9 @@ use crate::shared::driver_inbox::{Input, ResponseSender};
 /// Pause between two checks of the acknowledgements.
 const PAUSE: Duration = Duration::from_millis(10);
 
+/// Time that a node which has just started gets to connect, before a change is refused because of it.
+const CONNECT_WAIT: Duration = Duration::from_secs(1);
+
 impl Proposer<'_> {
     /// Checks that the old and the new voters have a quorum that can take entries, unless the change is forced.
     ///
@@ -27,6 +30,7 @@ impl Proposer<'_> {
             return Ok(());
         }
         let (cluster, begun) = (&self.replica.cluster, Instant::now());
+        let cause = |id| cluster.obstacle(id).map(|obstacle| obstacle.cause);
         let mut last_before_probe = None;
         loop {
             let values = cluster.status.values();
@@ -35,9 +39,10 @@ impl Proposer<'_> {
             }
             let (error, limit) = match cluster.membership().after(changes) {
                 Ok(after) if !after.is_joint() => return Ok(()),
+                Ok(after) if let Err(quorum) = check_causes(&after, cause) => {
+                    (explain(cluster, &after, quorum), CONNECT_WAIT)
+                }
                 Ok(after) => {
-                    let cause = |id| cluster.obstacle(id).map(|obstacle| obstacle.cause);
-                    check_causes(&after, cause).map_err(|it| explain(cluster, &after, it))?;
                     let last = *last_before_probe.get_or_insert_with(|| {
                         self.write_empty_entry();
                         values.last

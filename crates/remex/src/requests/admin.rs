@@ -210,7 +210,10 @@ impl Admin for NodeContext {
             let (code, hint) = (obstacle.cause.code(), obstacle.cause.hint(&cluster.name(id)));
             Some(ClusterProblem::new(Some(id), code, obstacle.detail, hint))
         });
-        lost_quorum(cluster).into_iter().chain(members).collect()
+        let restored = self.membership_service.check_restored(&membership).err().map(|error| {
+            ClusterProblem::new(None, "not_ready", error.detail, error.hint.unwrap_or_default())
+        });
+        lost_quorum(cluster).or(restored).into_iter().chain(members).collect()
     }
 
     fn readiness(&self) -> Vec<HealthCheck> {

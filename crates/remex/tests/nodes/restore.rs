@@ -119,6 +119,8 @@ async fn nodes_restored_from_one_snapshot_accept_no_write_until_the_others_are_e
         assert!(refused.hint.unwrap().contains("on one node only"));
         let checks = cluster.node(name).admin().readiness();
         assert!(checks.iter().any(|it| !it.ok && it.detail.contains("on one node only")));
+        let problems = cluster.node(name).admin().problems();
+        assert!(problems.iter().any(|it| it.code == "not_ready" && it.detail.contains("restored")));
         cluster.stop(name).await;
     }
     fs::remove_dir_all(cluster.directory("n2")).unwrap();

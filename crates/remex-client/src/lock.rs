@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep};
 
 use crate::list::present;
-use crate::{Call, Client, Code, Error, ExactValue, KeptLease, KeyLease, Outcome, Put};
+use crate::{Call, Client, Code, Error, ExactValue, Get, KeptLease, KeyLease, Outcome, Put};
 
 /// Maximum time for which one request waits. Then the client repeats the request, on another node if necessary.
 const POLL_MAX: Duration = Duration::from_secs(10);
@@ -186,8 +186,8 @@ impl Client {
     /// If the future is dropped, the client keeps its place in the queue until [`Lock::ttl`] has passed. To leave the queue
     /// at once, use [`Client::lock_until`].
     ///
-    /// The wait continues through an outage of any length. If the lease has expired meanwhile, the client joins the queue
-    /// again at its end.
+    /// The wait continues through an outage of any length. If the lease has expired meanwhile, or a restore has rolled back
+    /// the key of the client, the client joins the queue again at its end.
     ///
     /// # Errors
     /// [`Code::LOCK_HELD`] if another client still holds the lock. For other errors, see [`Client::send`].
@@ -248,7 +248,8 @@ impl Client {
         }
     }
 
-    /// Takes the lock like [`Client::take`], and starts again whenever the lease was not renewed in time.
+    /// Takes the lock like [`Client::take`], and starts again whenever the lease was not renewed in time, or
+    /// a restore has rolled back the key.
     async fn wait_in_queue(
         &self,
         name: &str,
@@ -258,12 +259,24 @@ impl Client {
     ) -> Result<(String, u64), Error> {
         let mut is_last = false;
         loop {
+            let (key, mut queued_at) = (key_of(name, lease), None);
             let result = tokio::select! {
                 biased;
-                () = lease.lost() => Err(deleted(&key_of(name, lease))),
-                taken = self.take(name, lock, lease, end) => taken,
+                () = lease.lost() => Err(deleted(&key)),
+                taken = self.take(name, lock, lease, end, &mut queued_at) => taken,
             };
-            if lease.loss() != Some(Loss::NotRenewed) {
+            let starts_again = match (&result, queued_at) {
+                _ if lease.loss() == Some(Loss::NotRenewed) => true,
+                (Err(error), _) if error.code == "compacted" => true,
+                // A key that another client has deleted is still in the history.
+                (Err(error), Some(_)) if error.code == Code::CONFLICT => {
+                    let get = Get { revision: queued_at, ..Get::default() };
+                    let read = self.repeat(end, || self.get_with(&key, &get)).await;
+                    read.is_err_and(|error| error.code == "compacted")
+                }
+                _ => false,
+            };
+            if !starts_again {
                 return result;
             }
             if is_last {
@@ -276,13 +289,15 @@ impl Client {
         }
     }
 
-    /// Writes the key of this client, and waits until it holds the lock. Returns the key and its revision.
+    /// Writes the key of this client, and waits until it holds the lock. Returns the key and its revision, which
+    /// it also stores in `queued_at` before the wait.
     async fn take(
         &self,
         name: &str,
         lock: &Lock,
         lease: &KeptLease,
         end: Option<Instant>,
+        queued_at: &mut Option<u64>,
     ) -> Result<(String, u64), Error> {
         let key = key_of(name, lease);
         let put = Put {
@@ -291,7 +306,7 @@ impl Client {
             ..Put::default()
         };
         let written = self.repeat(end, || self.put(&key, lock.value.clone(), &put)).await?;
-        let revision = written.create_revision;
+        let revision = *queued_at.insert(written.create_revision);
         loop {
             let left = || end.map_or(POLL_MAX, |end| end.saturating_duration_since(Instant::now()));
             let is_last = left().is_zero();

@@ -3,6 +3,7 @@
 //! Like a connection, a session has one write at a time, and the client keeps idle sessions for later writes. So the cluster
 //! stores only one outcome for each session, and other writes never displace the outcome of a slow write.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use http::Method;
 use serde::Deserialize;
 use tokio::time::Instant;
 
-use crate::{Call, Client, Code, Error, Response};
+use crate::{Call, Client, Code, Error, Outcome, Response};
 
 /// A session is not used again after this time without a confirmed write.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
@@ -78,30 +79,48 @@ impl Client {
     }
 
     /// Sends a write as the next request of a session. Uses a random idempotency key if the cluster has no sessions.
+    ///
+    /// An idle session can have ended, for example by a restore. If no attempt can have been applied, the write continues
+    /// in a new session.
     pub(crate) async fn write_in_session(
         &self,
         call: &Call,
         deadline: Instant,
     ) -> Result<Response, Error> {
-        let Some(mut session) = self.take_session(deadline).await? else {
-            // 128 random bits, from a different seed in each process, are practically unique.
-            let key = format!("rx-{:032x}", fastrand::u128(..));
-            return self.send_until(&call.clone().idempotency_key(&key), deadline).await;
-        };
-        session.number += 1;
-        // Older nodes with cluster version 3 require the field `first`.
-        let key = format!("session={0}; request={1}; first={1}", session.id, session.number);
-        let sent_at = Instant::now();
-        let result = self.send_until(&call.clone().idempotency_key(&key), deadline).await;
-        match &result {
-            Ok(_) => self.sessions().keep_idle(Session { renewed_at: sent_at, ..session }),
-            // The other sessions have probably ended too, for example because the cluster was restored from a backup.
-            Err(error) if error.code == Code::REQUEST_TOO_OLD => {
-                self.sessions().lock().idle.clear()
+        loop {
+            let Some(mut session) = self.take_session(deadline).await? else {
+                // 128 random bits, from a different seed in each process, are practically unique.
+                let key = format!("rx-{:032x}", fastrand::u128(..));
+                return self.send_until(&call.clone().idempotency_key(&key), deadline).await;
+            };
+            session.number += 1;
+            // Older nodes with cluster version 3 require the field `first`.
+            let key = format!("session={0}; request={1}; first={1}", session.id, session.number);
+            let (call, is_in_doubt) =
+                (&call.clone().idempotency_key(&key), &AtomicBool::new(false));
+            let attempt = |pool, deadline| async move {
+                self.attempt(pool, call, deadline).await.inspect_err(|error| {
+                    if error.outcome == Outcome::Unknown && error.code != Code::REQUEST_TOO_OLD {
+                        is_in_doubt.store(true, Ordering::Relaxed);
+                    }
+                })
+            };
+            let sent_at = Instant::now();
+            let left = deadline.saturating_duration_since(sent_at);
+            let result = self.send_with_retries(call, left, attempt).await;
+            match &result {
+                Ok(_) => self.sessions().keep_idle(Session { renewed_at: sent_at, ..session }),
+                Err(error) if error.code == Code::REQUEST_TOO_OLD => {
+                    // The other sessions have probably ended too.
+                    self.sessions().lock().idle.clear();
+                    if session.number > 1 && !is_in_doubt.load(Ordering::Relaxed) {
+                        continue;
+                    }
+                }
+                Err(_) => self.sessions().keep_idle(session),
             }
-            Err(_) => self.sessions().keep_idle(session),
+            return result;
         }
-        result
     }
 
     /// Returns an idle session, or opens a new one. Returns `None` if the client or the cluster uses no sessions.

@@ -3,14 +3,24 @@
 use std::fs;
 use std::time::Duration;
 
-use remex_client::{Client, Lock};
+use remex_client::{Client, Lock, LockGuard};
 use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
+use tokio::task::JoinHandle;
 
 use crate::cluster::{binary, expect_success, put, run, run_on, start, wait_for};
 
 fn revision(node: &Node) -> u64 {
     node.get("/v1/kv/app/color?meta").unwrap().json().unwrap()["revision"].as_u64().unwrap()
+}
+
+/// Starts to wait for a lock that has a holder, and returns once the client is in the queue.
+fn queue(runtime: &Runtime, client: &Client, name: &'static str) -> JoinHandle<LockGuard> {
+    let (own, options) = (client.clone(), Lock { wait: TEST_TIMEOUT, ..Lock::default() });
+    let waiter = runtime.spawn(async move { own.lock(name, &options).await.unwrap() });
+    let state = || runtime.block_on(client.lock_state(name)).unwrap();
+    wait_for("a waiting client", || state().waiters.len() == 1);
+    waiter
 }
 
 #[test]
@@ -27,7 +37,7 @@ fn clients_of_former_cluster_notice_the_restore() {
     };
     put(node, "app/color", "saved");
     let saved_holder = lock("job");
-    let saved_fence = saved_holder.revision();
+    let (saved_fence, saved_lease) = (saved_holder.revision(), saved_holder.lease().to_owned());
     expect_success(run_on(node, &["snapshot", "save", &file]));
     runtime.block_on(saved_holder.release()).unwrap();
     let lost_holder = lock("job");
@@ -44,6 +54,10 @@ fn clients_of_former_cluster_notice_the_restore() {
     let watch = Process::start(binary(), &arguments, &Logs::new(&folder, "watch")).unwrap();
     let printed = || watch.logs().stdout().unwrap();
     wait_for("first keys", || printed().contains("app/vanishes") && color().is_some());
+
+    // The first lock is free after the restore, and the second one has the holder of the snapshot.
+    let _lost_holder = lock("new");
+    let [first_waiter, second_waiter] = ["new", "job"].map(|name| queue(&runtime, &client, name));
 
     node.kill().unwrap();
     fs::remove_dir_all(node.data_directory()).unwrap();
@@ -80,10 +94,9 @@ fn clients_of_former_cluster_notice_the_restore() {
     };
     let holder = runtime.block_on(async { tokio::time::timeout(TEST_TIMEOUT, holder).await });
     assert_eq!(holder.unwrap().revision, saved_fence);
-    let new_client = Client::connect(&url).unwrap();
-    assert!(
-        runtime.block_on(new_client.lock("other", &Lock::default())).unwrap().revision() > lost
-    );
+    assert!(runtime.block_on(first_waiter).unwrap().revision() > lost);
+    runtime.block_on(client.revoke_lease(&saved_lease)).unwrap();
+    assert!(runtime.block_on(second_waiter).unwrap().revision() > lost);
 
     expect_success(run_on(node, &["settings", "max-txn-ops", "11"]));
     let followed = run_on(node, &["audit", "--from", &(next_record + 10).to_string()]);

@@ -64,6 +64,23 @@ async fn write_of_ended_session_is_not_repeated_in_the_next_session() {
 }
 
 #[tokio::test]
+async fn write_leaves_an_ended_idle_session_unless_an_attempt_may_have_been_applied() {
+    const ENDED: Step =
+        Step::Reply("409 Conflict", r#"{"code":"request_too_old","outcome":"unknown"}"#);
+    let next = Step::Reply("201 Created", r#"{"id":"b2"}"#);
+    let script = Script::start(vec![OPENED, DONE, ENDED, next, DONE, Step::Hang, ENDED]);
+    let client = Client::connect(&script.address).unwrap();
+    for _ in 0..2 {
+        client.send(&put()).await.unwrap();
+    }
+    assert_eq!(client.send(&put()).await.unwrap_err().code, Code::REQUEST_TOO_OLD);
+    assert_eq!(
+        keys(script).await[2..5],
+        ["session=a1; request=2; first=2", OPEN, "session=b2; request=1; first=1"]
+    );
+}
+
+#[tokio::test]
 async fn client_uses_random_key_if_cluster_has_no_sessions() {
     for refusal in [
         Step::Reply("404 Not Found", r#"{"code":"not_found"}"#),

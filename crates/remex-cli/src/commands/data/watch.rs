@@ -89,9 +89,12 @@ impl Watch {
         };
         session.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
+        let failure = |error| failure(error, self.from.is_some());
         let mut stream =
             session.begin(|| session.client.watch(watch.clone())).await.map_err(failure)?;
-        while let Some(mut event) = next(&mut stream, self.initial, end, globals).await? {
+        while let Some(mut event) =
+            next(&mut stream, self.initial, end, globals).await.map_err(failure)?
+        {
             if let Some(known) = &mut known {
                 known.update(&mut event);
             }
@@ -120,7 +123,7 @@ async fn next(
     reloads: bool,
     end: Option<Instant>,
     globals: &Globals,
-) -> Result<Option<WatchEvent>, Failure> {
+) -> Result<Option<WatchEvent>, remex_client::Error> {
     /// Longer than any process runs.
     const FOREVER: Duration = Duration::from_secs(100 * 365 * 86_400);
     let end = end.unwrap_or_else(|| Instant::now() + FOREVER);
@@ -137,22 +140,27 @@ async fn next(
                 globals.note(&format!("loading the existing keys again: {}", error.problem.detail));
                 stream.reload();
             }
-            Ok(Err(error)) => return Err(failure(error)),
+            Ok(Err(error)) => return Err(error),
             Err(_elapsed) => {
                 let error = last_error.filter(|_| stream.endpoint().is_none());
-                return error.map_or(Ok(None), |error| Err(failure(error)));
+                return error.map_or(Ok(None), Err);
             }
         }
     }
 }
 
-fn failure(error: remex_client::Error) -> Failure {
+fn failure(error: remex_client::Error, has_from: bool) -> Failure {
     let is_compacted = error.code == "compacted";
     let failure = Failure::from(error);
-    if is_compacted {
-        return failure.hint("to start with the existing keys, use --initial instead of --from");
+    match (is_compacted, has_from) {
+        (true, true) => {
+            failure.hint("to start with the existing keys, use --initial instead of --from")
+        }
+        (true, false) => {
+            failure.hint("to load the keys again and continue in this case, add --initial")
+        }
+        (false, _) => failure,
     }
-    failure
 }
 
 fn print(event: &WatchEvent, format: Format) -> Result<(), Failure> {

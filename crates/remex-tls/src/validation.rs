@@ -15,11 +15,9 @@ use x509_parser::x509::X509Version;
 
 use crate::certificate::{CLOCK_TOLERANCE, now_s, parse_x509};
 use crate::files::Chain;
+use crate::pem::SUPPORTED_KEYS;
 use crate::verifier::{provider, roots};
 use crate::{Error, Kind, failed, pem};
-
-pub(crate) const SUPPORTED_KEYS: &str =
-    "use ECDSA with the named curve P-256 or P-384, Ed25519, or RSA with 2048 to 4096 bits";
 
 /// Verifies a chain of at least one certificate as the other end of a connection will do at `time`.
 pub(crate) fn verify(

@@ -15,8 +15,10 @@ const CRATES: &[&str] = &[
     "remex-dialects",
     "remex-engine",
     "remex-http",
+    "remex-input",
     "remex-ops",
     "remex-server",
+    "remex-tls",
 ];
 
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {

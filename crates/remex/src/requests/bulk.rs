@@ -14,7 +14,7 @@ use remex_model::{
     Command, Consistency, Context, Error, ErrorCode, Limits, Operation, Outcome, Transaction, Write,
 };
 use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, STEP_BYTES};
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::SemaphorePermit;
 
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::handler::RequestHandler;
@@ -23,24 +23,11 @@ use crate::unpoisoned::read;
 /// A command with less work never waits.
 const PACED_BYTES_MIN: usize = 256 * 1024;
 
-/// Work of the bulk commands that a node proposes at the same time. A larger command runs alone.
-const CONCURRENT_BYTES_MAX: u32 = 8 << 20;
-
 /// Longest wait for a flush. Other clients may keep the buffer crowded, and the disk may be full.
 const FLUSH_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Time between two checks whether the flush has ended.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
-
-/// Has one permit for each byte of work that may be in progress.
-#[derive(Debug)]
-pub(crate) struct Pacer(Semaphore);
-
-impl Default for Pacer {
-    fn default() -> Self {
-        Self(Semaphore::new(CONCURRENT_BYTES_MAX as usize))
-    }
-}
 
 /// The keys that a command names, in all branches.
 #[derive(Debug, Default)]
@@ -168,9 +155,8 @@ impl RequestHandler {
                 .hint("repeat the request after the time in the header Retry-After")
                 .retry_after(1000)
         };
-        let permits = u32::try_from(bytes).unwrap_or(u32::MAX).min(CONCURRENT_BYTES_MAX);
         let waiting = Context { deadline: begin + time * 3 / 4, ..*context };
-        let permit = self.wait(&waiting, self.pacer.0.acquire_many(permits), late).await?;
+        let permit = self.wait(&waiting, self.pacer.acquire(bytes), late).await?;
         let turn = Instant::now();
         let end = waiting.deadline.min(turn + FLUSH_WAIT_MAX);
         let is_crowded = || self.replica().is_some_and(|it| read(&it.state).is_crowded());
@@ -181,7 +167,7 @@ impl RequestHandler {
             // The other nodes flush the same changes, and may need longer.
             tokio::time::sleep_until(end.min(turn + 2 * turn.elapsed()).into()).await;
         }
-        Ok(Some(permit.expect("the semaphore is never closed")))
+        Ok(Some(permit))
     }
 
     /// Waits until this node has a state to read, which may be outdated.

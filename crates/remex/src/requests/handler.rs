@@ -19,7 +19,7 @@ use crate::disk::identity::Phase;
 use crate::membership::service::MembershipService;
 use crate::peers::no_leader::no_leader;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
-use crate::requests::bulk::Pacer;
+use crate::requests::pacer::Pacer;
 use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 use crate::shared::driver_inbox::{Input, ResponseSender};
 use crate::shared::limits::NodeLimits;

@@ -13,6 +13,7 @@ pub(crate) mod handler;
 pub(crate) mod lease_cleanup;
 mod leases;
 mod metrics;
+mod pacer;
 mod queue;
 mod range_delete;
 mod service;

@@ -116,13 +116,14 @@ fn habits_from_etcdctl_work_and_patterns_get_a_note() {
 #[test]
 fn watch_takes_prefix_after_key_and_notes_other_selections() {
     for (arguments, query, note) in [
-        (&["app/", "--prefix"][..], "prefix=app", ""),
-        (&["app/"], "key=app", " watch --prefix app/"),
-        (&["--prefix", "app/*"], "prefix=app", "no wildcards"),
+        (&["app/", "--prefix"][..], "prefix=app", None),
+        (&["app/"], "key=app", Some("watching only the key")),
+        (&["--prefix", "app/*"], "prefix=app", Some("no wildcards")),
     ] {
         let server = ScriptedServer::start(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
         let output = run(&[&["watch", "-e", &server.url], arguments].concat());
-        assert!(output.stderr.contains(note), "{output:?}");
+        assert!(note.is_none_or(|note| output.stderr.contains(note)), "{output:?}");
+        assert_eq!(output.stderr.contains(" watch --prefix app/"), note.is_some(), "{output:?}");
         let requests = server.finish();
         assert!(requests[0].contains(query), "{requests:?}");
     }
@@ -229,6 +230,24 @@ fn advice_never_overwrites_a_file_that_is_not_a_join_token() {
     let mut serve = remex_command(&["serve", "--join", "127.0.0.1:1", "--token-file", "ca.key"]);
     let output = serve.current_dir(directory.path()).output().unwrap().into();
     assert_note(&output, 2, "", "join token; check that --token-file names");
+}
+
+#[test]
+fn reports_of_compare_from_windows_are_understood() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    let directory = serde_json::json!({
+        "directory": "/data", "cluster_id": "c", "node": "n1", "node_id": "1", "last_term": 1,
+        "last_index": 1, "commit_index": 1, "revision": 1, "voters": ["n1"], "damage": null,
+    });
+    let report =
+        serde_json::json!({ "recover": null, "directories": [directory], "unreadable": [] });
+    for bytes in windows_forms(&format!("{report}\n")) {
+        fs::write(file.path(), &bytes).unwrap();
+        let path = file.path().to_str().unwrap();
+        run(&["cluster", "compare", path, "-o", "value"]).expect(0, "/data\n");
+        run_with_input(&["cluster", "compare", "-", "-o", "value"], &bytes.repeat(2))
+            .expect(0, "/data\n");
+    }
 }
 
 #[test]

@@ -5,19 +5,22 @@
 //! enough: a leader that lost its followers may have a long log of entries that were never committed.
 
 use std::collections::BTreeMap;
-use std::fs::File;
-use std::io::{self, BufReader, Read};
+use std::io;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex::OpenError;
 use remex::offline::{self, Survivor};
+use remex_input::text::{self, Cause};
 use serde::{Deserialize, Serialize};
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
+
+/// Maximum size of a file with reports.
+const REPORTS_BYTES_MAX: u64 = 16 << 20;
 
 /// Find the stopped node with the newest data
 #[derive(Debug, Args)]
@@ -126,13 +129,17 @@ impl Report {
             ))
             .hint("to create a report: remex cluster compare DIR -o json > FILE")
         };
-        let input: Box<dyn Read> = match is_stdin {
-            true => Box::new(io::stdin()),
-            false => Box::new(File::open(source).map_err(|error| invalid(&error))?),
+        let input = match is_stdin {
+            true => text::take_text(io::stdin().lock(), REPORTS_BYTES_MAX)
+                .map_err(|cause| cause.of("standard input")),
+            false => text::read(source, REPORTS_BYTES_MAX),
         };
-        // Standard input can contain the JSON output of several runs of `remex cluster compare`. The parser stops at
-        // the first invalid byte, so a large file of another kind fails at once.
-        let reports = serde_json::Deserializer::from_reader(BufReader::new(input));
+        let input = match input {
+            Err(error) if matches!(error.cause(), Cause::Empty) => return Ok(()),
+            input => input.map_err(|error| invalid(&error.message()))?,
+        };
+        // Standard input can contain the JSON output of several runs of `remex cluster compare`.
+        let reports = serde_json::Deserializer::from_str(&input);
         for report in reports.into_iter::<Self>() {
             let report = report.map_err(|error| invalid(&error))?;
             let file = Some(name.clone());

@@ -46,7 +46,7 @@ fn read_token(path: &str, source: &str) -> Result<String, Failure> {
     }
 }
 
-/// Replaces the advice to use a token file, if the command has one that is empty.
+/// Replaces the advice to use a token file, if the token file of the command is empty.
 pub(crate) fn explain_empty_token_file(failure: Failure) -> Failure {
     let needs_token = failure.exit == Exit::Denied
         && failure.hint.as_ref().is_some_and(|hint| hint.contains("--token-file"));

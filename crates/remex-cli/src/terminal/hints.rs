@@ -50,9 +50,9 @@ pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
         "member_not_found" | "member_exists" | "change_in_progress" => {
             run("list the members", "cluster members")
         }
-        "would_lose_quorum" => {
-            "start the members that are not reachable, or repeat the command with --force"
-                .to_owned()
+        "would_lose_quorum" => run("find the voters that cannot take writes", "status"),
+        "request_too_large" => {
+            run("split the request; to delete any amount of data in steps", "del --prefix P")
         }
         "overloaded" => "retry later, or send fewer requests at a time".to_owned(),
         "timeout" | "no_leader" | "not_ready" | "draining" | "internal" => {

@@ -23,8 +23,8 @@ const PREFIX_RETRIES_MAX: u32 = 2;
 Deleting a key that does not exist succeeds and prints: deleted 0
 
 --prefix counts the keys, asks for confirmation, and deletes the keys that exist at that time. Keys
-that are written during the deletion are kept. Without a terminal, --yes is required. The time limit
-is 10 minutes, or --timeout.
+that are written during the deletion are kept. Above 10,000 keys or 20 MiB, the keys are deleted in
+steps. Without a terminal, --yes is required. The time limit is 10 minutes, or --timeout.
 
 Exit code 4 if the condition is not met, 9 if the deletion of a prefix was not confirmed.
 Output formats: value (default), json (the object of the API).

@@ -123,7 +123,7 @@ settings! {
         "Join the cluster of these nodes: peer addresses, or http:// URLs for clients, separated \
          by commas; the list can include this node",
     )
-    .details("A host without a port has port 7481. Members ignore the list");
+    .details("A host without a port has port 7481. A member uses the list only to find members that have moved");
 
     EXPECT: Count = Setting::new(
         Group::Cluster, "expect", Count(1..=99),

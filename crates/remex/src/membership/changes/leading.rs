@@ -91,7 +91,7 @@ impl MembershipService {
 }
 
 /// Names the cause if a change does not finish, or must wait for another one, because the quorum is lost. No
-/// entry can be committed then, not even one that removes the voter which causes the loss.
+/// entry can be committed then, not even the removal of the voter that causes the loss.
 fn explain_blocked(replica: &RunningReplica, error: LeaderError) -> LeaderError {
     let LeaderError::Error(error) = error else { return error };
     let is_blocked = matches!(error.code, ErrorCode::ChangeInProgress | ErrorCode::Timeout);

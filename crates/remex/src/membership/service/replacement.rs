@@ -1,5 +1,5 @@
-//! Reports the repair of a member whose data directory was lost. Its node cannot tell that from a first start, so
-//! the leader tells it.
+//! Reports the repair of a member whose data directory was lost. Its node cannot distinguish that from a first start, so
+//! the leader notifies it.
 
 use remex_model::{ClusterId, Member, NodeId};
 use remex_replica::{Damage, Damaged};

@@ -79,8 +79,8 @@ impl Cluster {
             return Some(obstacle);
         }
         // The driver thread receives the messages, so silence proves nothing while it waits for a disk.
-        let is_deaf = || self.status.read(|values| has_waited(values, VITALS_INTERVAL));
-        if !peer.accepts_messages() || !(self.is_alive(peer) || is_deaf()) {
+        let is_stalled = || self.status.read(|values| has_waited(values, VITALS_INTERVAL));
+        if !peer.accepts_messages() || !(self.is_alive(peer) || is_stalled()) {
             return Some(self.unreachable(peer.id));
         }
         let is_full = peer.vitals().is_some_and(|vitals| vitals.disk.full);

@@ -38,7 +38,7 @@ pub(crate) struct Add {
     /// Keep the node a learner
     #[arg(long)]
     learner: bool,
-    /// Add the node even if too few voters would be reachable for a quorum
+    /// Add the node even if too few voters could take writes for a quorum
     #[arg(long)]
     force: bool,
 }
@@ -72,7 +72,7 @@ impl Add {
 pub(crate) struct Change {
     /// Name or id of the member
     name: String,
-    /// Change the member even if too few voters would be reachable for a quorum
+    /// Change the member even if too few voters could take writes for a quorum
     #[arg(long)]
     force: bool,
 }

@@ -19,7 +19,7 @@ pub(crate) use members::{ago, table};
     disable_help_subcommand = true,
     after_help = "\
 The cluster makes one membership change at a time, and refuses a change after which too few voters
-would be reachable for a quorum.
+could take writes for a quorum.
 
 Exit code 3 if the member does not exist, 9 if the change was refused to protect data.
 
@@ -45,8 +45,8 @@ enum Command {
 The node exits with code 9, unless it runs with --wait-after-removal. It cannot rejoin with its
 data, but it can join again with an empty data directory. A leader hands over leadership first.
 
-Refused with exit code 9 if too few voters would be reachable for a quorum. --force removes the
-member anyway. Then the cluster accepts no writes until enough members are back.
+Refused with exit code 9 if too few voters could take writes for a quorum. --force removes the
+member anyway. Then the cluster accepts no writes until enough voters work again.
 
 Output formats: value (default): name, id and previous role; json (the object of the API).
 

@@ -95,7 +95,7 @@ async fn request(session: &Session<'_>, timeout: Duration) -> Result<(Cluster, R
     Ok((response.json()?, response))
 }
 
-/// Asks the members for their leader, if the responding node knows none although it has not lost the quorum. A node
+/// Gets the leader from the members, if the responding node knows none although it has not lost the quorum. A node
 /// whose disk hangs, or that repairs its data, does not learn the result of an election.
 async fn find_leader(cluster: &Cluster, session: &Session<'_>) -> Option<(Cluster, Response)> {
     let is_lost = cluster.quorum.voters > 0 && cluster.quorum.reachable < cluster.quorum.needed;
@@ -262,10 +262,10 @@ fn silence(member: &Member) -> Option<String> {
 /// Describes how many voters can take writes.
 fn count_voters(cluster: &Cluster, cause: &Cause) -> String {
     let mut voters = cluster.members.iter().filter(|member| member.role == "voter");
-    let is_sick = |member: &Member| {
+    let has_problem = |member: &Member| {
         cause.problem(Some(&member.id)).is_some_and(cause::Problem::is_of_running_member)
     };
-    let state = if voters.any(is_sick) { "can take writes" } else { "reachable" };
+    let state = if voters.any(has_problem) { "can take writes" } else { "reachable" };
     format!("{} of {} voters {state}", cluster.quorum.reachable, cluster.quorum.voters)
 }
 

@@ -51,7 +51,7 @@ pub(super) fn run(cluster: &Cluster, data_note: &str, color: ColorChoice) -> Res
         let (mut nodes, mut process_ids) = (JoinSet::new(), Vec::new());
         for (number, member) in members.iter().enumerate() {
             let child = start(member, &launch::arguments(member, cluster))?;
-            process_ids.push(child.id().expect("nobody has waited for the child yet"));
+            process_ids.push(child.id().expect("the child was not awaited yet"));
             let code = COLORS[number % COLORS.len()];
             let label = Label::new(&format!("{} |", member.name), code, color);
             nodes.spawn(supervise(label, child, orders.clone()));

@@ -135,7 +135,7 @@ Examples:
   remex auth user ls"
     )]
     Ls,
-    /// Remove a user with all tokens
+    /// Remove a user with all tokens, sessions and locks
     #[command(aliases = ["rm", "del", "delete"], after_help = "\
 Examples:
   remex auth user remove ada")]

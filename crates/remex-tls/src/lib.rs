@@ -19,6 +19,7 @@ mod keepalive;
 mod node;
 mod peer_failure;
 mod pem;
+mod provider;
 mod secret;
 mod signing;
 mod stream;

@@ -15,7 +15,8 @@ use tokio::sync::watch;
 
 use crate::certificate::parse_x509;
 use crate::files::Chain;
-use crate::verifier::{self, NodeVerifier, client_builder, provider};
+use crate::provider::provider;
+use crate::verifier::{self, NodeVerifier, client_builder};
 use crate::{
     Authority, Certificate, ClientTls, Error, Files, Kind, Stream, Subject, failed, pem, validation,
 };

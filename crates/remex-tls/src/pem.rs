@@ -10,7 +10,7 @@ use rustls::sign::SigningKey;
 
 use crate::Error;
 use crate::files::{Chain, FILE_BYTES_MAX};
-use crate::verifier::provider;
+use crate::provider::provider;
 
 pub(crate) const SUPPORTED_KEYS: &str =
     "use ECDSA with the named curve P-256 or P-384, Ed25519, or RSA with 2048 to 4096 bits";

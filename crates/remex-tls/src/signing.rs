@@ -4,7 +4,7 @@
 //! value of each field. With ring, it also reads only keys in PKCS #8. So rcgen writes a draft, and this module
 //! replaces the issuer and the signature.
 
-use rcgen::{CertificateParams, Issuer, KeyIdMethod, PublicKeyData};
+use rcgen::{CertificateParams, Issuer, KeyIdMethod, KeyPair, PublicKeyData};
 use rustls::SignatureScheme;
 use rustls::pki_types::{AlgorithmIdentifier, alg_id};
 use rustls::sign::SigningKey;
@@ -12,8 +12,8 @@ use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::ParsedExtension;
 
 use crate::certificate::parse_x509;
-use crate::verifier::provider;
-use crate::{Error, NewKey, failed};
+use crate::provider::provider;
+use crate::{Error, failed};
 
 /// The signature for each type of key.
 const ALGORITHMS: [(SignatureScheme, AlgorithmIdentifier); 4] = [
@@ -45,7 +45,8 @@ pub(crate) fn sign(
     parameters.use_authority_key_identifier_extension = key_id.is_some();
     let mut issuer = CertificateParams::default();
     issuer.key_identifier_method = KeyIdMethod::PreSpecified(key_id.unwrap_or_default());
-    let draft = parameters.signed_by(public_key, &Issuer::new(issuer, NewKey::generate()?.0));
+    let draft_key = KeyPair::generate().map_err(failed("cannot create a key"))?;
+    let draft = parameters.signed_by(public_key, &Issuer::new(issuer, draft_key));
     let draft = draft.map_err(failed("cannot create the certificate"))?;
 
     // The fields of `TBSCertificate`: RFC 5280, section 4.1.

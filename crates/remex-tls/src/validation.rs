@@ -16,7 +16,8 @@ use x509_parser::x509::X509Version;
 use crate::certificate::{CLOCK_TOLERANCE, now_s, parse_x509};
 use crate::files::Chain;
 use crate::pem::SUPPORTED_KEYS;
-use crate::verifier::{provider, roots};
+use crate::provider::provider;
+use crate::verifier::roots;
 use crate::{Error, Kind, failed, pem};
 
 /// Verifies a chain of at least one certificate as the other end of a connection will do at `time`.

@@ -16,6 +16,7 @@ use rustls::{
 };
 use tokio::net::TcpStream;
 
+use crate::provider::provider;
 use crate::{Certificate, Kind, Stream};
 
 /// Accepts the node certificates of the trusted CAs.
@@ -29,15 +30,6 @@ pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted.iter().cloned());
     Arc::new(roots)
-}
-
-/// Returns the cryptography for all connections. A program that embeds Remex may have another default.
-#[expect(deprecated, reason = "ring has no post-quantum key exchange, but needs only a C compiler")]
-pub(crate) fn provider() -> Arc<crypto::CryptoProvider> {
-    let mut provider = crypto::ring::default_provider();
-    // A key exchange with P-384 needs several times the processor time of the other groups.
-    provider.kx_groups.sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
-    Arc::new(provider)
 }
 
 pub(crate) fn client_builder() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {

@@ -65,7 +65,7 @@ impl<S: Storage, R> Replica<S, R> {
     /// Proposes the next empty write without waiting for a tick, unless expired keys fill the memory faster than
     /// flushes free it.
     pub(crate) fn continue_leases(&mut self, host: &impl Host<S, R>) {
-        if !self.state.read().unwrap_or_else(PoisonError::into_inner).is_crowded() {
+        if !self.is_crowded() {
             self.advance_leases(host);
         }
     }

@@ -1,7 +1,7 @@
 //! Bounds the [`work`] of *bulk* commands, which replace or read much more data than their own size.
 //!
 //! - The node refuses a batch or a transaction with more than [`ATOMIC_BYTES_MAX`] of work.
-//! - Bulk commands of one node take turns, and wait while the write buffer is crowded. Otherwise they would fill it
+//! - Bulk commands of one node take turns, and wait while the write buffer of any node is crowded. Otherwise they would fill it
 //!   faster than flushes empty it, and the replica would block all clients.
 //!
 //! The node that receives the request decides, so all versions of Remex apply the same entries.
@@ -157,15 +157,12 @@ impl RequestHandler {
         };
         let waiting = Context { deadline: begin + time * 3 / 4, ..*context };
         let permit = self.wait(&waiting, self.pacer.acquire(bytes), late).await?;
-        let turn = Instant::now();
-        let end = waiting.deadline.min(turn + FLUSH_WAIT_MAX);
-        let is_crowded = || self.replica().is_some_and(|it| read(&it.state).is_crowded());
-        if is_crowded() {
-            while is_crowded() && Instant::now() < end {
-                tokio::time::sleep(FLUSH_POLL).await;
-            }
-            // The other nodes flush the same changes, and may need longer.
-            tokio::time::sleep_until(end.min(turn + 2 * turn.elapsed()).into()).await;
+        let end = waiting.deadline.min(Instant::now() + FLUSH_WAIT_MAX);
+        let is_crowded = |replica: Arc<ReplicaHandle>| {
+            replica.cluster.has_crowded_peer() || read(&replica.state).is_crowded()
+        };
+        while self.replica().is_some_and(is_crowded) && Instant::now() < end {
+            tokio::time::sleep(FLUSH_POLL).await;
         }
         Ok(Some(permit))
     }

@@ -28,6 +28,8 @@ pub(crate) struct StatusValues {
     pub(crate) write_pause: Duration,
     /// Since when the replica waits for a flush. See [`remex_replica::Replica::is_blocked`].
     pub(crate) blocked_since: Option<Instant>,
+    /// See [`remex_replica::Replica::is_crowded`].
+    pub(crate) is_crowded: bool,
     /// See [`remex_replica::Replica::waits_for_space`].
     pub(crate) waits_for_space: bool,
     /// When the driver began its last complete turn.
@@ -116,7 +118,7 @@ impl PublishedStatus {
             snapshot.leadership =
                 Leadership { term: snapshot.leadership.term, ..Leadership::default() };
             snapshot.progress.clear();
-            (snapshot.pending, snapshot.blocked_since) = (0, None);
+            (snapshot.pending, snapshot.blocked_since, snapshot.is_crowded) = (0, None, false);
             (snapshot.waits_for_space, snapshot.turned_at) = (false, None);
         });
     }

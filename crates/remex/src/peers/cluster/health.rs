@@ -50,6 +50,12 @@ impl Cluster {
         QuorumView { reachable: working.reachable.min(working.needed), ..working }
     }
 
+    /// Returns whether a large delete should wait for the flush of a peer. It never waits for a peer that takes no entries.
+    pub(crate) fn has_crowded_peer(&self) -> bool {
+        let is_crowded = |peer: &Peer| self.report_of(peer).is_some_and(|it| it.is_crowded);
+        self.peers().values().any(|peer| is_crowded(peer) && self.takes_entries(peer.id))
+    }
+
     /// Returns what keeps this node from taking entries, as far as it knows by itself.
     fn own_obstacle(&self) -> Option<Obstacle> {
         let name = &self.local_member.name;
@@ -106,15 +112,15 @@ impl Cluster {
 
     /// Returns the report of this node for its peers.
     pub(crate) fn report(&self) -> Report {
-        let local = self.local_member.id;
+        let (local, is_crowded) = (self.local_member.id, self.status.read(|it| it.is_crowded));
         if self.leader() != Some(local) {
             let obstacles = self.own_obstacle().map(|own| (local, own)).into_iter().collect();
-            return Report { leads: false, obstacles };
+            return Report { leads: false, is_crowded, obstacles };
         }
         let membership = self.membership();
         let obstacles = membership.members().map(|(member, _)| member.id);
         let obstacles = obstacles.filter_map(|id| Some((id, self.obstacle(id)?))).collect();
-        Report { leads: true, obstacles }
+        Report { leads: true, is_crowded, obstacles }
     }
 
     /// Stores the report of a peer. The leader passes a change on at once.
@@ -193,7 +199,8 @@ mod tests {
 
     fn report(cluster: &Cluster, from: u64, leads: bool, stuck: &[u64]) {
         let hangs = |id: &u64| (NodeId(*id), Obstacle::new(Cause::DiskHangs, "hangs"));
-        let report = Report { leads, obstacles: stuck.iter().map(hangs).collect() };
+        let report =
+            Report { leads, is_crowded: true, obstacles: stuck.iter().map(hangs).collect() };
         cluster.receive_report(&cluster.peers()[&NodeId(from)], report);
     }
 
@@ -207,6 +214,16 @@ mod tests {
         assert!(cluster.report().obstacles.keys().eq([&NodeId(3)]));
         report(&cluster, 3, false, &[]);
         assert_eq!(margin(&cluster), Some(1));
+    }
+
+    #[test]
+    fn large_deletes_wait_for_a_crowded_peer_unless_it_is_stuck() {
+        let cluster = cluster(1);
+        assert!(!cluster.has_crowded_peer());
+        report(&cluster, 3, false, &[]);
+        assert!(cluster.has_crowded_peer());
+        report(&cluster, 3, false, &[3]);
+        assert!(!cluster.has_crowded_peer());
     }
 
     #[test]

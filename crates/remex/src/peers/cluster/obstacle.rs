@@ -3,7 +3,7 @@
 //! A report follows each status message, if the handshake of the receiver has announced that it reads reports:
 //!
 //! ```text
-//! u8 0xf1, u8 version = 1, u8 is leader, u32 obstacles, each: u64 member, u8 cause, bytes detail
+//! u8 0xf1, u8 version = 1, u8 is leader, u8 is crowded, u32 obstacles, each: u64 member, u8 cause, bytes detail
 //! ```
 
 use std::collections::BTreeMap;
@@ -112,6 +112,8 @@ impl Obstacle {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Report {
     pub(crate) leads: bool,
+    /// Whether large deletes should wait for a flush of this node.
+    pub(crate) is_crowded: bool,
     pub(crate) obstacles: BTreeMap<NodeId, Obstacle>,
 }
 
@@ -121,6 +123,7 @@ impl Report {
         encoder.u8(REPORT_TAG);
         encoder.u8(VERSION);
         encoder.bool(self.leads);
+        encoder.bool(self.is_crowded);
         encoder.count(self.obstacles.len());
         for (id, Obstacle { cause, detail }) in &self.obstacles {
             encoder.u64(id.get());
@@ -133,7 +136,7 @@ impl Report {
         let mut decoder = Decoder::new(payload);
         decoder.version("report", &[REPORT_TAG])?;
         decoder.version("version of report", &[VERSION])?;
-        let leads = decoder.bool("leads")?;
+        let (leads, is_crowded) = (decoder.bool("leads")?, decoder.bool("is crowded")?);
         let obstacles = decoder.list(13, "number of obstacles", |decoder| {
             let id = NodeId(decoder.u64("member")?);
             // A newer version of Remex may know more causes.
@@ -142,7 +145,7 @@ impl Report {
             Ok((id, Obstacle::new(cause, decoder.text("detail")?)))
         })?;
         decoder.finish()?;
-        Ok(Self { leads, obstacles })
+        Ok(Self { leads, is_crowded, obstacles })
     }
 }
 
@@ -153,7 +156,8 @@ mod tests {
     #[test]
     fn report_round_trips_and_truncated_report_is_rejected() {
         let obstacle = |(cause, code)| (NodeId(cause as u64), Obstacle::new(cause, code));
-        let report = Report { leads: true, obstacles: CODES.map(obstacle).into() };
+        let report =
+            Report { leads: true, is_crowded: true, obstacles: CODES.map(obstacle).into() };
         let mut out = Vec::new();
         report.encode(&mut out);
         let bytes = Bytes::from(out);

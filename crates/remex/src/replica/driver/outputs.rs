@@ -235,8 +235,13 @@ impl OutputHandler {
         if let Some(progress) = progress.as_ref().filter(|_| !replica.is_blocked()) {
             self.cluster.record_progress(progress, core.last_index(), now);
         }
+        let is_crowded = at_tick.then(|| replica.is_crowded());
         self.status.update(|snapshot| {
             set_positions(snapshot, core);
+            if let Some(is_crowded) = is_crowded.filter(|now| *now != snapshot.is_crowded) {
+                snapshot.is_crowded = is_crowded;
+                self.cluster.vitals_due.notify_one();
+            }
             (snapshot.waits_for_space, snapshot.turned_at) = (replica.waits_for_space(), Some(now));
             snapshot.pending = replica.pending() as u64;
             snapshot.write_pause = replica.write_pause();

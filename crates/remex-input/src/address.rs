@@ -2,6 +2,8 @@
 
 use std::net::Ipv6Addr;
 
+use crate::variable::unquoted;
+
 /// Default port for clients.
 pub const CLIENT_PORT: u16 = 7480;
 
@@ -95,13 +97,6 @@ pub fn split_list(text: &str) -> impl Iterator<Item = &str> {
 
 fn is_separator(character: char) -> bool {
     character.is_whitespace() || matches!(character, ',' | ';')
-}
-
-/// Removes the quotes that stay in a variable if no shell reads its file, as with `docker run --env-file`.
-fn unquoted(text: &str) -> &str {
-    let inside =
-        |quote| text.strip_prefix(quote)?.strip_suffix(quote).filter(|it| !it.contains(quote));
-    ['"', '\''].into_iter().find_map(inside).unwrap_or(text)
 }
 
 fn check_host(host: &str, port: Option<&str>) -> Result<(), String> {

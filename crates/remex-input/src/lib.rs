@@ -14,3 +14,4 @@ pub mod path;
 pub mod size;
 pub mod text;
 pub mod time;
+pub mod variable;

@@ -3,15 +3,13 @@
 use std::path::Path;
 
 use remex_input::path::expand_home;
+use remex_input::variable::unquoted;
 
 /// Returns a value without the quotes around it, and without the line end of Windows.
 ///
 /// A path that exists as it is written stays the same, because a node may already have its data there.
 pub(crate) fn as_meant(text: &str) -> &str {
-    let line = text.trim_end_matches('\r');
-    let inside =
-        |quote| line.strip_prefix(quote)?.strip_suffix(quote).filter(|it| !it.contains(quote));
-    let meant = ['"', '\''].into_iter().find_map(inside).unwrap_or(line);
+    let meant = unquoted(text.trim_end_matches('\r'));
     if meant != text && Path::new(text).exists() { text } else { meant }
 }
 

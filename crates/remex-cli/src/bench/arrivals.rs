@@ -38,7 +38,7 @@ impl Arrivals {
         let mut released: usize = 0;
         loop {
             let now = Instant::now();
-            if now >= end {
+            if now >= end || self.due.is_closed() {
                 break;
             }
             let mut due = released;
@@ -84,19 +84,23 @@ mod tests {
 
     #[tokio::test]
     async fn next_returns_every_due_time_once_and_in_order() {
-        // The due times of the first requests are in the past, so the test does not wait for them.
+        // The due times are in the past and the end is far away, so the result does not depend on the speed of the machine.
         let start = Instant::now().checked_sub(Duration::from_secs(1)).unwrap();
-        let end = Instant::now() + Duration::from_millis(20);
-        let (arrivals, clock) = Arrivals::begin(100.0, start, end);
-        let mut moments = Vec::new();
-        while let Some(moment) = arrivals.next().await {
-            moments.push(moment);
+        let (arrivals, clock) = Arrivals::begin(100.0, start, start + Duration::from_secs(3600));
+        for number in 0..100 {
+            let offset = arrivals.next().await.unwrap() - start;
+            assert!(offset.abs_diff(Duration::from_millis(10) * number) <= Duration::from_nanos(1));
         }
+        arrivals.stop();
         clock.join().unwrap();
-        assert!(moments.len() >= 100);
-        assert_eq!(moments[0], start);
-        let step = Duration::from_millis(10);
-        assert!(moments.windows(2).all(|pair| pair[1] - pair[0] <= step + Duration::from_nanos(1)));
-        assert!(moments.is_sorted());
+        assert_eq!(arrivals.next().await, None);
+    }
+
+    #[tokio::test]
+    async fn next_returns_none_after_the_end() {
+        let now = Instant::now();
+        let (arrivals, clock) = Arrivals::begin(100.0, now, now);
+        assert_eq!(arrivals.next().await, None);
+        clock.join().unwrap();
     }
 }

@@ -3,7 +3,7 @@
 use http::Method;
 use http::request::Parts;
 use remex_model::Limits;
-use remex_server::{Class, Memory};
+use remex_server::{Class, Memory, SHORT_BYTES_MAX};
 
 /// Memory for the response to a listing or a transaction. It has at most 4 MiB of values, and their JSON is usually longer.
 const PAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -95,14 +95,18 @@ impl Route {
             // The bodies are short, and the number of waiting requests is limited.
             Self::Lock => None,
             Self::Keys | Self::Transaction => Some(Memory::new(request, PAGE_BYTES_MAX)),
-            // Without a query, the response to a write contains no value.
-            Self::Key if head.method != Method::GET && head.uri.query().is_none() => {
+            Self::Key if head.method != Method::GET && !asks_for_previous_value(head) => {
                 Some(Memory::new(value, WRITTEN_BYTES_MAX))
             }
             Self::Key => Some(Memory::new(value, value)),
             Self::Batch | Self::Cluster | Self::Node | Self::Other => {
-                Some(Memory::new(request, value))
+                Some(Memory::new(request, SHORT_BYTES_MAX))
             }
         }
     }
+}
+
+/// Returns whether the query of a write may have the parameter `prev`, also with escaped letters.
+fn asks_for_previous_value(head: &Parts) -> bool {
+    head.uri.query().is_some_and(|query| query.contains("prev") || query.contains('%'))
 }

@@ -1,5 +1,6 @@
 //! Mounts the protocols of a node on a server.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -65,9 +66,11 @@ pub async fn serve_with(
     server_config.options.limit_to_open_files();
     let server = Server::new(server_config);
     let state = server_state(&server, &config);
-    let native = Native::new(native_state(&server, &config));
+    let protocols = protocols(&server);
+    let versions = protocols.iter().flat_map(|protocol| protocol.versions()).copied().collect();
+    let native = Native::new(NativeState { versions, ..native_state(&server, &config) });
     let client_port = client_port(native, &state, &config);
-    let client_port = protocols(&server).into_iter().fold(client_port, Protocols::and);
+    let client_port = protocols.into_iter().fold(client_port, Protocols::and);
     let mount = |Listener { socket, protocol }| match protocol {
         Some(protocol) => {
             let adapter = Adapter::on_own_port(protocol, &state);
@@ -144,6 +147,7 @@ fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
         snapshots: Arc::new(Semaphore::new(snapshots_max)),
         watches: Arc::default(),
         lock_queues: QueueReader::default(),
+        versions: BTreeMap::new(),
     }
 }
 

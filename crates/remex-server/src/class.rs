@@ -2,6 +2,10 @@
 
 use remex_model::Limits;
 
+/// An HTTP/1.1 connection has one request at a time. If its body and its response are not longer than this, the request
+/// may skip the reservation of memory.
+pub const SHORT_BYTES_MAX: usize = 16 * 1024;
+
 /// How the server admits and counts a request. A protocol derives it from the head of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -9,7 +13,7 @@ pub struct Class {
     /// Value of the label `route` in the metrics. It must not contain a part of the request.
     pub label: &'static str,
     /// The memory that the server reserves. `None` if something else bounds the memory of the request, as for a
-    /// [stream](crate::Server::open_stream).
+    /// [stream](crate::Server::open_stream), or if the handler [reserves](crate::Server::reserve) it.
     pub memory: Option<Memory>,
     /// Whether the request works without credentials while users are enabled.
     pub is_public: bool,
@@ -32,11 +36,11 @@ impl Class {
     /// The label of requests that no protocol classifies.
     pub const OTHER: &'static str = "other";
 
-    /// Returns the class of an ordinary request: it needs credentials, and its response is not longer than a value.
+    /// Returns the class of an ordinary request: it needs credentials, and its response is short.
     pub fn new(label: &'static str, limits: &Limits) -> Self {
         Self {
             label,
-            memory: Some(Memory::new(limits.request_bytes_max, limits.value_bytes_max)),
+            memory: Some(Memory::new(limits.request_bytes_max, SHORT_BYTES_MAX)),
             is_public: false,
             is_health_check: false,
             skips_small_reservation: false,

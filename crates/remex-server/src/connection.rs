@@ -22,6 +22,7 @@ use tokio::time::timeout;
 
 use crate::dispatch::Dispatch;
 use crate::limits::activity::Activity;
+use crate::limits::memory::STREAM_WINDOW_BYTES;
 use crate::limits::streams::WRITE_BYTES_MAX;
 use crate::log_target::CONNECTION;
 use crate::request::credentials::Client;
@@ -42,12 +43,9 @@ const FIRST_BYTES: usize = 32;
 /// Pause between two checks of a connection whose first bytes do not show its protocol.
 const FIRST_PAUSE: Duration = Duration::from_millis(10);
 
-/// Maximum number of concurrent requests on an HTTP/2 connection.
-const REQUESTS_MAX: u32 = 256;
-
-/// Maximum number of bytes of a request body that a client may send on HTTP/2 before the server reads them. A connection
-/// may have twice as many, for all its requests.
-const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
+/// Maximum number of concurrent requests on an HTTP/2 connection. A gRPC client sends all requests and watches of its program
+/// over one connection.
+const REQUESTS_MAX: u32 = 4096;
 
 /// A protocol other than HTTP on the same port.
 pub trait NonHttpProtocol: fmt::Debug + Send + Sync + 'static {
@@ -76,11 +74,15 @@ impl Acceptor {
         let options = &dispatch.server.options;
         let mut builder = Builder::new(TokioExecutor::new());
         builder.http1().max_buf_size(HEAD_BYTES_MAX);
+        let window_bytes = u32::try_from(STREAM_WINDOW_BYTES).expect("the window is small");
         builder
             .http2()
             .max_concurrent_streams(REQUESTS_MAX)
-            .initial_stream_window_size(STREAM_WINDOW_BYTES)
-            .initial_connection_window_size(2 * STREAM_WINDOW_BYTES)
+            .initial_stream_window_size(window_bytes)
+            // With a smaller window, the bodies of requests that wait for memory would block those that have memory.
+            .initial_connection_window_size(REQUESTS_MAX * window_bytes)
+            // A client may cancel all its requests at once.
+            .max_pending_accept_reset_streams(REQUESTS_MAX as usize)
             .max_send_buf_size(WRITE_BYTES_MAX)
             .max_header_list_size(u32::try_from(HEAD_BYTES_MAX).unwrap_or(u32::MAX));
         Self {

@@ -25,7 +25,7 @@ use remex_model::{Error, ErrorCode};
 use remex_ops::Call;
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::class::Class;
+use crate::class::{Class, SHORT_BYTES_MAX};
 use crate::limits::activity::{Activity, Admission, RequestInProgress};
 use crate::protocol::{Conventions, Handler};
 use crate::protocols::Protocols;
@@ -35,10 +35,6 @@ use crate::request::exchange::{CheckedRequest, Exchange};
 use crate::request::incoming::RequestBody;
 use crate::server::Server;
 use crate::traffic::Arrival;
-
-/// An HTTP/1.1 connection has one request at a time. If its body and its response are not longer than this, the request
-/// may skip the reservation of memory. This is the default limit for values.
-const SHORT_BYTES_MAX: usize = 16 * 1024;
 
 /// The server reads up to 8 KiB at once, so a body of this length usually arrives together with the head.
 const SHORT_BODY_BYTES_MAX: u64 = 4 * 1024;
@@ -135,7 +131,7 @@ impl Dispatch {
         body: Incoming,
         connection: &Arc<Activity>,
     ) -> Handler {
-        let (class, body) = (plan.class, RequestBody::new(body, &head, connection));
+        let (class, mut body) = (plan.class, RequestBody::new(body, &head, connection));
         let is_refused = connection.admission == Admission::HealthChecks && !class.is_health_check;
         let needs_capacity = class.waits_for_capacity
             && body.size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX);
@@ -179,7 +175,7 @@ impl Dispatch {
             }
             match server.memory.reserve(&connection, plan.memory_bytes, call.deadline()).await {
                 Ok(reservation) => {
-                    let body = body.with_reserved_memory();
+                    body.set_reserved_memory();
                     reservation.attach(this.handle(&plan, head, body, call, &connection).await)
                 }
                 Err(error) => refuse(error),

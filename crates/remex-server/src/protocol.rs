@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::response::Response;
-use http::HeaderMap;
 use http::request::Parts;
+use http::{HeaderMap, StatusCode};
 use remex_model::{Error, ErrorCode, Limits};
 use remex_ops::Call;
 
@@ -37,12 +37,16 @@ pub trait Protocol: fmt::Debug + Send + Sync + 'static {
     /// Returns the handlers. Each finds its [`Call`] in the extensions of the request, with `axum::Extension`.
     fn routes(&self) -> Router;
 
-    /// Returns the handler of a request with [`Class::has_fast_path`], which saves the cost of the router. Such a
-    /// handler cannot open a stream. [`router`](crate::router()) has no fast path, so [`Self::routes`] must serve the
-    /// request too.
+    /// Returns the handler of a request with [`Class::has_fast_path`], which saves the cost of the router.
+    /// [`router`](crate::router()) has no fast path, so there [`Self::routes`] must serve the request.
     fn fast_path(&self, _head: Parts, _body: RequestBody, _call: Call) -> Handler {
         let detail = format!("the protocol {} has no fast path", self.name());
         Box::pin(ready(self.conventions().refuse(Error::new(ErrorCode::Internal, detail))))
+    }
+
+    /// Returns the fields that the clients of this protocol need in the response to `GET /version`.
+    fn versions(&self) -> &'static [(&'static str, &'static str)] {
+        &[]
     }
 
     /// Returns the start of the request lines that may have characters which are invalid in a URL. The server escapes
@@ -82,6 +86,17 @@ pub trait Conventions: Send + Sync {
     /// Returns how long the client must wait before it retries, if an unfinished response reports an overload.
     fn retry_pause(&self, _response: &Response) -> Option<Duration> {
         None
+    }
+
+    /// Returns the status under which the metrics count a response.
+    fn counted_status(&self, response: &Response) -> StatusCode {
+        response.status()
+    }
+
+    /// Returns whether no browser can send the requests to a host name of its choice, as with gRPC. The server then accepts
+    /// every host name, and omits the response headers that help people to debug.
+    fn is_for_programs_only(&self) -> bool {
+        false
     }
 
     /// Completes every response, whether it comes from a handler, from the router or from [`Self::refuse`]. `node` is

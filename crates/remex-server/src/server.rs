@@ -2,18 +2,23 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
+use axum::response::Response;
 use http::Extensions;
+use http_body::Body;
 use remex_model::auth::{Need, Users};
 use remex_model::{Admin, Caller, Error, Metric, Service};
 use remex_ops::Call;
 use tokio::sync::Notify;
 
+use crate::class::SHORT_BYTES_MAX;
 use crate::config::{Config, Options};
-use crate::limits::memory::RequestMemory;
+use crate::limits::activity::Activity;
+use crate::limits::memory::{RequestMemory, Reservation};
 use crate::limits::streams::{Stream, Streams};
 use crate::node_headers::NodeHeaders;
+use crate::request::incoming::Connection;
 use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
 use crate::transport::tls::ServerTls;
@@ -106,11 +111,71 @@ impl Server {
     /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open, in total or
     /// by the same user.
     pub fn open_stream(&self, request: &Extensions) -> Result<Stream, Error> {
+        self.open(request.get().cloned(), request.get())
+    }
+
+    /// Opens a stream for a [fast path](crate::Protocol::fast_path), which has no extensions.
+    ///
+    /// # Errors
+    /// See [`Server::open_stream`].
+    pub fn open_stream_on(&self, connection: &Connection, call: &Call) -> Result<Stream, Error> {
+        self.open(Some(Arc::clone(&connection.activity)), Some(call))
+    }
+
+    fn open(&self, activity: Option<Arc<Activity>>, call: Option<&Call>) -> Result<Stream, Error> {
         let users = self.admin.users().filter(|users| users.is_enabled());
         // The request is authorized, so the time at which its token expires does not matter.
         let identify =
             |(users, call): (&dyn Users, &Call)| users.rules().identify(&call.context().caller, 0);
-        self.streams.open(request, users.zip(request.get::<Call>()).map(identify))
+        self.streams.open(activity, users.zip(call).map(identify))
+    }
+
+    /// Returns [`Options::memory_bytes_max`].
+    pub fn memory_bytes_max(&self) -> usize {
+        self.options.memory_bytes_max
+    }
+
+    /// Reserves memory for a request whose class has no [`Class::memory`](crate::Class::memory). The request must not have
+    /// another reservation, because it could wait for its own memory.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if the memory is not free until the deadline.
+    pub async fn reserve(
+        &self,
+        connection: &Connection,
+        bytes: usize,
+        deadline: Instant,
+    ) -> Result<Reservation, Error> {
+        self.memory.reserve(&connection.activity, bytes, deadline).await
+    }
+
+    /// Creates the response to a read, and reserves only the memory that this response needs. If the memory is not free, drops
+    /// the response, waits, and reads again.
+    ///
+    /// # Errors
+    /// See [`Server::reserve`].
+    pub async fn read_within_memory<F: Future<Output = Response>>(
+        &self,
+        connection: &Connection,
+        deadline: Instant,
+        read: impl Fn() -> F,
+    ) -> Result<Response, Error> {
+        let mut reserved: Option<Reservation> = None;
+        loop {
+            let response = read().await;
+            let bytes = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
+            if bytes <= SHORT_BYTES_MAX && !connection.is_http2 && !connection.activity.is_blocked()
+            {
+                return Ok(response);
+            }
+            let mut memory =
+                reserved.take().unwrap_or_else(|| self.memory.empty(&connection.activity));
+            if memory.try_grow(bytes) {
+                return Ok(memory.attach(response));
+            }
+            drop((memory, response));
+            reserved = Some(Box::pin(self.reserve(connection, bytes, deadline)).await?);
+        }
     }
 
     /// Begins the shutdown.

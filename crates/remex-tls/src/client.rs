@@ -77,15 +77,32 @@ impl ClientTls {
     /// # Errors
     /// Fails if the connection breaks, or the certificate of the server is not valid for `host`.
     pub async fn connect(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
-        let host = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
+        Stream::connect(self.current().await, server_name(host)?, socket).await
+    }
+
+    /// Starts TLS like [`ClientTls::connect`], and negotiates HTTP/2.
+    ///
+    /// # Errors
+    /// See [`ClientTls::connect`].
+    pub async fn connect_http2(&self, host: &str, socket: TcpStream) -> io::Result<Stream> {
+        let mut config = Arc::unwrap_or_clone(self.current().await);
+        config.alpn_protocols = vec![b"h2".to_vec()];
+        Stream::connect(Arc::new(config), server_name(host)?, socket).await
+    }
+
+    /// Returns the configuration for a new connection.
+    async fn current(&self) -> Arc<ClientConfig> {
         if self.0.files.is_some() {
             let shared = Arc::clone(&self.0);
             // An error means that a replacement of the files is incomplete.
             tokio::task::spawn_blocking(move || shared.reload()).await.ok();
         }
-        let config = Arc::clone(&self.0.lock().1);
-        Stream::connect(config, host, socket).await
+        Arc::clone(&self.0.lock().1)
     }
+}
+
+fn server_name(host: &str) -> io::Result<ServerName<'static>> {
+    ServerName::try_from(host.to_owned()).map_err(io::Error::other)
 }
 
 impl Shared {

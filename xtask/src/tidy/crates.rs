@@ -2,7 +2,7 @@
 //!
 //! The list is a code block that is marked with the word `edges`. It has one line for each crate,
 //! for example `remex-state -> remex-engine, remex-model`. Every crate may use `remex-testkit` as a
-//! dev-dependency. All other dev-dependencies must be in the list.
+//! dev-dependency. All other dev-dependencies must be in the list, where those that only tests use follow `; tests:`.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +21,7 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
         findings.push(format!("{DOCUMENT}: lists the crate {name}, which does not exist"));
     }
     for (name, manifest) in &manifests {
-        let Some(allowed) = listed.get(name) else {
+        let Some([allowed, for_tests]) = listed.get(name) else {
             findings.push(format!("{DOCUMENT}: the list of edges lacks the crate {name}"));
             continue;
         };
@@ -29,7 +29,7 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
             crates.iter().filter(|name| manifests.contains_key(*name)).cloned().collect()
         };
         let (normal, mut dev) = (in_workspace(&manifest.normal), in_workspace(&manifest.dev));
-        dev.remove(TEST_SUPPORT);
+        dev.retain(|to| to != TEST_SUPPORT && !for_tests.contains(to));
         let path = &manifest.path;
         for extra in normal.union(&dev).filter(|to| !allowed.contains(*to)) {
             findings.push(format!("{path}: {name} -> {extra} is not an edge in {DOCUMENT}"));
@@ -41,11 +41,18 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     findings
 }
 
-fn listed_edges(document: &str) -> Option<BTreeMap<String, BTreeSet<String>>> {
+fn listed_edges(document: &str) -> Option<BTreeMap<String, [BTreeSet<String>; 2]>> {
     let edges = code_block(document, "edges")?.filter_map(|line| line.split_once("->")).map(
         |(from, to)| {
-            let to = to.split(',').map(str::trim).filter(|name| !name.is_empty());
-            (from.trim().to_owned(), to.map(str::to_owned).collect())
+            let lists: [&str; 2] = to.split_once("; tests:").unwrap_or((to, "")).into();
+            let names = |list: &str| {
+                list.split(',')
+                    .map(str::trim)
+                    .filter(|name| !name.is_empty())
+                    .map(str::to_owned)
+                    .collect()
+            };
+            (from.trim().to_owned(), lists.map(names))
         },
     );
     Some(edges.collect())

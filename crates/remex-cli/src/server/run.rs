@@ -152,7 +152,11 @@ async fn serve(
     let drain = async move {
         drain.await.ok();
     };
-    let http = remex_http::serve(listeners, http_config(&node, &config, logs, server), drain);
+    let mut etcd = remex_etcd::Options::default();
+    etcd.election_timeout = Duration::from_millis(config.election_timeout_ms);
+    let etcd = move |server: &_| remex_etcd::protocols(server, etcd);
+    let http =
+        remex_http::serve_with(listeners, http_config(&node, &config, logs, server), etcd, drain);
     let mut http = tokio::spawn(http);
     let mut announcing = JoinSet::new();
     match options.greeting {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Router;
+use http::Method;
 use http::request::Parts;
 use remex_model::Limits;
 use remex_ops::Call;
@@ -46,6 +47,8 @@ impl Protocol for Native {
             let mut class = route.class(head, limits);
             class.has_fast_path = !is_long_poll;
             class.waits_for_capacity = true;
+            // Most values are far shorter than the limit, so a read reserves its memory when it knows the size.
+            class.memory = class.memory.filter(|_| head.method != Method::GET);
             return Some(class);
         }
         let (is_public, is_keepalive) = (path::is_public(path), path::is_keepalive(path));
@@ -71,6 +74,7 @@ impl Protocol for Native {
     }
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
-        routes::handle_key(&self.state, call, head, body)
+        let connection = (head.method == Method::GET).then(|| body.connection());
+        routes::handle_key(&self.state, call, head, body, connection)
     }
 }

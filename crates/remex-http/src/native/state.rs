@@ -1,5 +1,6 @@
 //! [`NativeState`]: what all requests of the native API share.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,6 +28,8 @@ pub(crate) struct NativeState {
     pub(crate) snapshots: Arc<Semaphore>,
     pub(crate) watches: Arc<Watches>,
     pub(crate) lock_queues: QueueReader,
+    /// See [`Protocol::versions`](remex_server::Protocol::versions).
+    pub(crate) versions: BTreeMap<&'static str, &'static str>,
 }
 
 impl NativeState {

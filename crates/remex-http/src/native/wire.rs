@@ -244,10 +244,12 @@ body! {
 
 /// Response to `GET /version`.
 #[derive(Debug, Serialize)]
-pub(crate) struct VersionBody {
+pub(crate) struct VersionBody<'a> {
     pub(crate) version: &'static str,
     /// Supported versions of the native API.
     pub(crate) api: [&'static str; 1],
+    #[serde(flatten)]
+    pub(crate) others: &'a std::collections::BTreeMap<&'static str, &'static str>,
 }
 
 body! {

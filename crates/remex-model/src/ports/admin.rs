@@ -22,6 +22,22 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn leader(&self) -> Option<NodeId> {
         self.status().leader
     }
+    /// Returns the id of [`Admin::node`]. Like [`Admin::leader`], it is needed for many responses.
+    fn id(&self) -> NodeId {
+        self.node().id
+    }
+    /// Returns the term of [`Admin::status`]. Like [`Admin::leader`], it is needed for many responses.
+    fn term(&self) -> Term {
+        self.status().term
+    }
+    /// Returns the revision of [`Admin::status`]. Like [`Admin::leader`], it is needed for many responses.
+    fn revision(&self) -> Revision {
+        self.status().revision
+    }
+    /// Returns whether this node is a member without a vote. Like [`Admin::leader`], it is needed for many requests.
+    fn is_learner(&self) -> bool {
+        self.status().role == NodeRole::Learner
+    }
     /// Returns the users of the cluster. `None` if the implementation has no users.
     fn users(&self) -> Option<&dyn Users> {
         None

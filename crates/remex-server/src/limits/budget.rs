@@ -30,6 +30,11 @@ impl Budget {
         self.free.try_acquire_many(self.permits(bytes)).ok()
     }
 
+    /// Takes the bytes that a request lacks for a total of `bytes`.
+    pub(super) fn try_grow(&self, reserved: usize, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        self.try_take((self.permits(bytes) as usize).saturating_sub(reserved))
+    }
+
     pub(super) async fn take(&self, bytes: usize) -> SemaphorePermit<'_> {
         let permit = self.free.acquire_many(self.permits(bytes)).await;
         permit.expect("the semaphore is never closed")

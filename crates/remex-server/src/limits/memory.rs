@@ -31,6 +31,13 @@ const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
 /// Maximum number of requests that wait for memory of the server. The server rejects further requests at once.
 const WAITING_MAX: u64 = 4096;
 
+/// Maximum number of bytes of a request body that a client may send on HTTP/2 before the server reads them.
+pub(crate) const STREAM_WINDOW_BYTES: usize = 256 * 1024;
+
+/// Maximum size of the bodies that clients can send while their requests wait for the memory of their connection. The server
+/// rejects further requests that would wait for it.
+const UNREAD_BYTES_MAX: usize = 256 * 1024 * 1024;
+
 /// Maximum memory for the short heads of all HTTP/2 requests in progress, in bytes. Streams cannot use all
 /// of this memory, because their number is limited. HTTP/1.1 needs no such limit: a connection has one head at a time.
 const SHORT_HEADS_BYTES_MAX: usize = 224 * 1024 * 1024;
@@ -55,6 +62,8 @@ pub(crate) struct RequestMemory {
     short_heads: Arc<Semaphore>,
     /// One permit for each free byte of [`LONG_HEADS_BYTES_MAX`].
     long_heads: Arc<Semaphore>,
+    /// See [`UNREAD_BYTES_MAX`].
+    unread: Budget,
     /// Number of requests that wait for memory.
     waiting: AtomicU64,
     /// Notified when a request has waited for [`EXHAUSTED_MAX`].
@@ -67,6 +76,7 @@ impl RequestMemory {
             budget: Budget::new(max),
             short_heads: Arc::new(Semaphore::new(SHORT_HEADS_BYTES_MAX)),
             long_heads: Arc::new(Semaphore::new(LONG_HEADS_BYTES_MAX)),
+            unread: Budget::new(UNREAD_BYTES_MAX),
             waiting: AtomicU64::new(0),
             exhausted: Notify::new(),
         }
@@ -134,6 +144,12 @@ impl RequestMemory {
         Box::pin(self.wait(connection, bytes, deadline)).await
     }
 
+    /// Returns a reservation of no memory, which can [grow](Reservation::try_grow).
+    pub(crate) fn empty(self: &Arc<Self>, connection: &Arc<Activity>) -> Reservation {
+        let (memory, connection) = (Arc::clone(self), Arc::clone(connection));
+        Reservation { memory, connection, own_bytes: 0, shared_bytes: 0, has_response: false }
+    }
+
     async fn wait(
         self: &Arc<Self>,
         connection: &Arc<Activity>,
@@ -141,7 +157,16 @@ impl RequestMemory {
         deadline: Instant,
     ) -> Result<Reservation, Error> {
         let reserved = async {
-            let own = connection.memory.take(bytes).await;
+            let own = match connection.memory.try_take(bytes) {
+                Some(own) => own,
+                None => {
+                    let _unread = self
+                        .unread
+                        .try_take(bytes.min(STREAM_WINDOW_BYTES))
+                        .ok_or_else(exhausted)?;
+                    connection.memory.take(bytes).await
+                }
+            };
             // A request counts only after it has the memory of its connection. Otherwise, a few connections could reach
             // the limit for waiting requests.
             if self.waiting.load(Ordering::Relaxed) >= WAITING_MAX {
@@ -165,11 +190,12 @@ impl RequestMemory {
         own: SemaphorePermit<'_>,
         shared: SemaphorePermit<'_>,
     ) -> Reservation {
-        let (own_bytes, shared_bytes) = (own.num_permits(), shared.num_permits());
+        let mut reservation = self.empty(connection);
+        (reservation.own_bytes, reservation.shared_bytes) =
+            (own.num_permits(), shared.num_permits());
         own.forget();
         shared.forget();
-        let (memory, connection) = (Arc::clone(self), Arc::clone(connection));
-        Reservation { memory, connection, own_bytes, shared_bytes, has_response: false }
+        reservation
     }
 }
 
@@ -182,7 +208,7 @@ fn exhausted() -> Error {
 
 /// Reserved memory. Drop it to release the memory.
 #[derive(Debug)]
-pub(crate) struct Reservation {
+pub struct Reservation {
     memory: Arc<RequestMemory>,
     connection: Arc<Activity>,
     /// Bytes from the budget of the connection.
@@ -193,6 +219,24 @@ pub(crate) struct Reservation {
 }
 
 impl Reservation {
+    /// Increases the reservation to this size if the memory is free. Returns whether the reservation has this size now.
+    pub fn try_grow(&mut self, bytes: usize) -> bool {
+        let (own, shared) = (&self.connection.memory, &self.memory.budget);
+        let Some(own) = own.try_grow(self.own_bytes, bytes) else { return false };
+        let Some(shared) = shared.try_grow(self.shared_bytes, bytes) else { return false };
+        self.own_bytes += own.num_permits();
+        self.shared_bytes += shared.num_permits();
+        own.forget();
+        shared.forget();
+        true
+    }
+
+    /// Keeps the memory of these bytes reserved until the HTTP library has sent them.
+    pub fn hold(mut self, data: Bytes) -> Bytes {
+        self.begin_response(data.len());
+        Bytes::from_owner(ReservedBytes { data, _reservation: self })
+    }
+
     /// Keeps the memory reserved until the HTTP library has sent the body.
     pub(crate) fn attach(mut self, response: Response) -> Response {
         // The length is unknown for a stream, which produces its bytes only when the client reads.
@@ -201,11 +245,15 @@ impl Reservation {
         if length == 0 {
             return response;
         }
-        self.resize(length);
-        self.has_response = true;
-        self.connection.begin_response();
+        self.begin_response(length);
         let reservation = Arc::new(self);
         response.map(|body| Body::new(ReservedBody { body, reservation }))
+    }
+
+    fn begin_response(&mut self, bytes: usize) {
+        self.resize(bytes);
+        self.has_response = true;
+        self.connection.begin_response();
     }
 
     fn resize(&mut self, bytes: usize) {
@@ -256,12 +304,12 @@ impl HttpBody for ReservedBody {
 }
 
 /// A part of a response body.
-struct ReservedBytes {
+struct ReservedBytes<R> {
     data: Bytes,
-    _reservation: Arc<Reservation>,
+    _reservation: R,
 }
 
-impl AsRef<[u8]> for ReservedBytes {
+impl<R> AsRef<[u8]> for ReservedBytes<R> {
     fn as_ref(&self) -> &[u8] {
         &self.data
     }

@@ -16,7 +16,6 @@ use std::task::{Context, Poll, ready};
 
 use axum::body::Body;
 use bytes::Bytes;
-use http::Extensions;
 use http_body::{Frame, SizeHint};
 use remex_model::auth::Identity;
 use remex_model::{Error, ErrorCode, Metric};
@@ -68,18 +67,16 @@ impl Streams {
         self.connections.load(Ordering::Relaxed)
     }
 
-    /// Opens a stream on the connection of a request. `request` are the extensions of the request.
-    /// `identity` is its sender while users are enabled.
+    /// Opens a stream on the connection of a request. `identity` is its sender while users are enabled.
     ///
     /// # Errors
     /// [`ErrorCode::Overloaded`] if too many streams are open.
     pub(crate) fn open(
         self: &Arc<Self>,
-        request: &Extensions,
+        activity: Option<Arc<Activity>>,
         identity: Option<Identity>,
     ) -> Result<Stream, Error> {
         let user_id = self.count(identity)?;
-        let activity = request.get::<Arc<Activity>>().cloned();
         if activity.as_ref().is_some_and(|activity| activity.begin_stream()) {
             self.connections.fetch_add(1, Ordering::Relaxed);
         }
@@ -224,7 +221,7 @@ mod tests {
             let user = Name::new("ada").ok();
             let identity =
                 user_id.map(|user_id| Identity { user, user_id, is_unrestricted: false });
-            streams.open(&Extensions::new(), identity)
+            streams.open(None, identity)
         };
         let open_all = |user_id| std::iter::from_fn(|| open(user_id).ok()).collect::<Vec<_>>();
         assert_eq!(open_all(None).len(), 10);

@@ -38,9 +38,13 @@ pub(crate) async fn discard_refused(
     deadline: Instant,
 ) {
     // With the header `Expect`, the client sends the body only after the response `100 Continue`.
-    if head.headers.contains_key(EXPECT) {
-        return;
+    if !head.headers.contains_key(EXPECT) {
+        discard(body, deadline).await;
     }
+}
+
+/// Reads a body until the deadline, and discards it.
+pub async fn discard(body: impl Body<Data = Bytes, Error: Display>, deadline: Instant) {
     let rejected = |_length| Error::new(ErrorCode::Overloaded, "the body is discarded");
     // The response to the request does not depend on the rest of its body.
     read(body, 0, deadline, rejected).await.ok();

@@ -74,13 +74,13 @@ impl Exchange {
         head: &Parts,
         is_public: bool,
     ) -> Result<CheckedRequest, Error> {
-        check_access(server, head, client.over_loopback)?;
+        let (conventions, arrival) = (protocol.conventions(), self.arrival.time);
+        check_access(server, head, client.over_loopback && !conventions.is_for_programs_only())?;
         let has_users = server.has_users();
         if has_users && is_public {
             // Without credentials, only the host shows a web page that has pointed its own name at this node.
             check_browser_host(server, head)?;
         }
-        let (conventions, arrival) = (protocol.conventions(), self.arrival.time);
         let timeout = conventions.timeout(&head.headers)?;
         let mut call = server
             .call(client.caller(conventions.token(&head.headers), &head.headers))
@@ -103,16 +103,18 @@ impl Exchange {
         let Self { arrival, request_id, is_head, error_rewrite } = self;
         let id = request_id.as_str();
         let error = conventions.finish(&mut response, id, server.node_name());
-        server.traffic.count(arrival, response.status());
+        server.traffic.count(arrival, conventions.counted_status(&response));
         if let Some(error) = error {
             log_error(&error, id);
             if let Some(error_rewrite) = error_rewrite {
                 error_rewrite.rewrite(&error, &mut response);
             }
         }
-        let headers = response.headers_mut();
-        headers.insert(REQUEST_ID, request_id.into_header());
-        server.node_headers.add(headers, server.admin());
+        if !conventions.is_for_programs_only() {
+            let headers = response.headers_mut();
+            headers.insert(REQUEST_ID, request_id.into_header());
+            server.node_headers.add(headers, server.admin());
+        }
         if is_head {
             remove_body(&mut response);
         }

@@ -12,6 +12,13 @@ use hyper::body::Incoming;
 
 use crate::limits::activity::Activity;
 
+/// The connection of a request, for a handler that [reserves](crate::Server::reserve) its own memory.
+#[derive(Clone, Debug)]
+pub struct Connection {
+    pub(crate) activity: Arc<Activity>,
+    pub(crate) is_http2: bool,
+}
+
 /// The body of a request.
 #[derive(Debug)]
 pub struct RequestBody {
@@ -29,9 +36,16 @@ impl RequestBody {
         Self { body, connection, is_http2, has_reserved_memory: false, is_waiting: false }
     }
 
-    pub(crate) fn with_reserved_memory(mut self) -> Self {
+    /// Returns the connection of the request.
+    pub fn connection(&self) -> Connection {
+        Connection { activity: Arc::clone(&self.connection), is_http2: self.is_http2 }
+    }
+
+    /// Records that memory is reserved for the rest of the body. If other requests lack memory while the client does not send
+    /// the body, the server closes the connection.
+    pub fn set_reserved_memory(&mut self) {
+        self.is_waiting &= self.has_reserved_memory;
         self.has_reserved_memory = true;
-        self
     }
 
     fn set_waiting(&mut self, is_waiting: bool) {

@@ -169,6 +169,23 @@ impl Admin for NodeContext {
         self.status.leader()
     }
 
+    fn id(&self) -> NodeId {
+        let running = self.requests.replica().map(|replica| replica.cluster.local_member.id);
+        running.unwrap_or_else(|| self.membership_service.local_member().id)
+    }
+
+    fn term(&self) -> Term {
+        self.status.term()
+    }
+
+    fn revision(&self) -> Revision {
+        self.status.revision()
+    }
+
+    fn is_learner(&self) -> bool {
+        self.status.is_learner(self.id())
+    }
+
     fn cluster(&self) -> ClusterView {
         let Some(replica) = self.requests.replica() else {
             return view_without_replica(

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use remex_consensus::{Leadership, Progress, Role};
-use remex_model::{DiskUsage, Index, Membership, NodeId, Revision};
+use remex_model::{DiskUsage, Index, Membership, NodeId, Revision, Term};
 use tokio::sync::watch;
 
 use crate::Fatal;
@@ -63,6 +63,8 @@ pub(crate) struct PublishedStatus {
     failed: watch::Sender<Option<Fatal>>,
     /// The current leader, or 0. It has its own field because every client response contains the leader.
     leader: AtomicU64,
+    /// The newest term. Like `leader`, it is in many responses.
+    term: AtomicU64,
     /// Whether this node refuses puts because a disk is full.
     refuses_puts: AtomicBool,
     /// Disk space that is left for puts. Each put reduces the value, until the free space is measured again.
@@ -96,6 +98,10 @@ impl PublishedStatus {
         (leader != 0).then_some(NodeId(leader))
     }
 
+    pub(crate) fn term(&self) -> Term {
+        Term(self.term.load(Ordering::Relaxed))
+    }
+
     /// Changes the published values. Wakes the tasks that wait for another leader or for the end of all
     /// requests.
     pub(crate) fn update(&self, change: impl FnOnce(&mut StatusValues)) {
@@ -108,6 +114,7 @@ impl PublishedStatus {
                 None => values.leaderless_since.or_else(|| Some(Instant::now())),
             };
             self.leader.store(leader.map_or(0, NodeId::get), Ordering::Relaxed);
+            self.term.fetch_max(values.leadership.term.get(), Ordering::Relaxed);
             values.leadership != leadership || (values.pending == 0 && pending > 0)
         });
     }
@@ -146,6 +153,14 @@ impl PublishedStatus {
     /// Returns the membership after the last applied entry.
     pub(crate) fn membership(&self) -> Arc<Membership> {
         self.membership.borrow().clone()
+    }
+
+    /// Returns whether a node is a member that does not vote, and has not voted before a change that is in progress.
+    pub(crate) fn is_learner(&self, id: NodeId) -> bool {
+        self.membership
+            .borrow()
+            .get(id)
+            .is_some_and(|(_, part)| !part.is_voter() && !part.was_voter())
     }
 
     pub(crate) fn set_membership(&self, membership: Arc<Membership>) {

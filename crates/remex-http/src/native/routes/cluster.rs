@@ -26,7 +26,8 @@ pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
-    response::info(&uri, &VersionBody { version: shared.admin().node().version, api: ["v1"] })
+    let version = shared.admin().node().version;
+    response::info(&uri, &VersionBody { version, api: ["v1"], others: &shared.versions })
 }
 
 pub(crate) async fn front(State(shared): Shared, parts: Parts) -> HandlerResult {

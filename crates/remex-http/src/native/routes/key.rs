@@ -18,7 +18,7 @@ use remex_model::{
     Written,
 };
 use remex_ops::Call;
-use remex_server::Handler;
+use remex_server::{Connection, Handler};
 
 use super::key_read::KeyRead;
 use super::long_poll;
@@ -33,15 +33,16 @@ const GET_PARAMETERS: [&str; 7] =
     ["rev", "consistency", "min_revision", "meta", "pretty", "wait", "after"];
 const PUT_PARAMETERS: [&str; 4] = ["prev", "ttl", "lease", "pretty"];
 
-/// Returns the handler of a request for one key.
+/// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
 pub(crate) fn handle(
     shared: &Arc<NativeState>,
     call: Call,
     parts: Parts,
     body: impl Body<Data = Bytes, Error: Display> + Send + 'static,
+    connection: Option<Connection>,
 ) -> Handler {
     let handler = match parts.method {
-        Method::GET | Method::HEAD => get(shared, call, parts),
+        Method::GET | Method::HEAD => get(shared, call, parts, connection),
         Method::PUT => put(call, &parts, body),
         _ => return boxed(other_method(call, parts, body)),
     };
@@ -64,7 +65,12 @@ async fn other_method(
     }
 }
 
-fn get(shared: &Arc<NativeState>, call: Call, parts: Parts) -> Result<Handler, Error> {
+fn get(
+    shared: &Arc<NativeState>,
+    call: Call,
+    parts: Parts,
+    connection: Option<Connection>,
+) -> Result<Handler, Error> {
     let query = Query::parse(parts.uri.query(), &GET_PARAMETERS)?;
     if query.text("wait").is_some() || query.text("after").is_some() {
         let shared = Arc::clone(shared);
@@ -74,7 +80,14 @@ fn get(shared: &Arc<NativeState>, call: Call, parts: Parts) -> Result<Handler, E
         }));
     }
     let read = KeyRead::parse(&parts, &query)?;
-    Ok(boxed(async move { read.respond(&call).await }))
+    let Some(connection) = connection else {
+        return Ok(boxed(async move { read.respond(&call).await }));
+    };
+    let server = Arc::clone(&shared.server);
+    Ok(boxed(async move {
+        let respond = || read.respond(&call).map(IntoResponse::into_response);
+        Ok(server.read_within_memory(&connection, call.deadline(), respond).await?)
+    }))
 }
 
 fn put(

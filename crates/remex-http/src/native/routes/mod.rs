@@ -129,5 +129,5 @@ async fn one_key(
     parts: Parts,
     body: Body,
 ) -> Response {
-    key::handle(&shared, call, parts, body).await
+    key::handle(&shared, call, parts, body, None).await
 }

@@ -1,0 +1,72 @@
+//! [`Api`]: the state that all requests of etcd clients share.
+
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use remex_model::{Admin, ClusterId, Revision};
+use remex_server::Server;
+
+use crate::convert;
+use crate::proto::ResponseHeader;
+
+/// The version of etcd that Remex reports. Clients select features by it.
+pub const VERSION: &str = "3.6.5";
+
+/// The version that etcd reports for the whole cluster and for its storage. It has no patch level.
+pub(crate) const CLUSTER_VERSION: &str = "3.6.0";
+
+/// The settings of a node that only etcd clients notice.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Options {
+    /// Time between two notifications of an idle watch that has requested them.
+    pub progress_interval: Duration,
+    /// Time without use after which a token of `Authenticate` expires.
+    pub token_ttl: Duration,
+    /// Size of the stored data above which the alarm `NOSPACE` is raised.
+    pub quota_bytes: Option<u64>,
+    /// The election timeout of the node. The shortest lease and the end of streams without a leader depend on it.
+    pub election_timeout: Duration,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            // The default of etcd is 10 minutes, but Kubernetes needs 5 seconds.
+            progress_interval: Duration::from_secs(5),
+            token_ttl: Duration::from_secs(300),
+            quota_bytes: None,
+            election_timeout: Duration::from_secs(1),
+        }
+    }
+}
+
+/// The API on one node.
+#[derive(Debug)]
+pub(crate) struct Api {
+    pub(crate) server: Arc<Server>,
+    pub(crate) options: Options,
+    /// Empty until the node has created or joined a cluster.
+    cluster_id: OnceLock<ClusterId>,
+}
+
+impl Api {
+    pub(crate) fn new(server: Arc<Server>, options: Options) -> Self {
+        Self { server, options, cluster_id: OnceLock::new() }
+    }
+
+    pub(crate) fn admin(&self) -> &dyn Admin {
+        self.server.admin()
+    }
+
+    /// Returns the header of a response that describes the store at this revision.
+    pub(crate) fn header(&self, revision: Revision) -> ResponseHeader {
+        let learn = || self.admin().node().cluster_id.map(|id| self.cluster_id.get_or_init(|| id));
+        ResponseHeader {
+            cluster_id: self.cluster_id.get().or_else(learn).map_or(0, |id| id.get()),
+            member_id: self.admin().id().get(),
+            revision: convert::signed(revision.get()),
+            raft_term: self.admin().term().get(),
+        }
+    }
+}

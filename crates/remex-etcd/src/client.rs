@@ -1,0 +1,242 @@
+//! A gRPC client for etcd and for Remex. It has one connection, and does not retry.
+
+use std::fmt::Display;
+use std::marker::PhantomData;
+
+use bytes::{Buf, Bytes, BytesMut};
+use h2::client::{ResponseFuture, SendRequest};
+use h2::{RecvStream, SendStream};
+use http::header::{CONTENT_TYPE, TE};
+use http::uri::{Authority, Scheme};
+use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
+use percent_encoding::percent_decode;
+use remex_tls::{ClientTls, connect_tcp};
+
+use crate::frame::{self, Encode, PREFIX_BYTES};
+use crate::proto::Message;
+use crate::proto::method::Method;
+use crate::status::{Code, Status};
+
+/// Maximum size of a response.
+const MESSAGE_BYTES_MAX: usize = 1 << 30;
+
+/// Number of bytes that the server may send on a stream before the client reads them.
+const STREAM_WINDOW_BYTES: u32 = 2 << 20;
+
+/// Like [`STREAM_WINDOW_BYTES`], for all streams together.
+const CONNECTION_WINDOW_BYTES: u32 = 256 << 20;
+
+/// A connection to one server. Clones share it, and it closes after the last clone and the last stream.
+#[derive(Clone, Debug)]
+pub struct Client {
+    sender: SendRequest<Bytes>,
+    scheme: Scheme,
+    authority: Authority,
+    headers: HeaderMap,
+}
+
+impl Client {
+    /// Connects to `host:port`, with TLS if `tls` is set.
+    ///
+    /// # Errors
+    /// [`Code::Unavailable`] with the cause.
+    pub async fn connect(address: &str, tls: Option<&ClientTls>) -> Result<Self, Status> {
+        let authority: Authority = address.parse().map_err(unavailable)?;
+        let socket = connect_tcp(address).await.map_err(unavailable)?;
+        socket.set_nodelay(true).map_err(unavailable)?;
+        let (scheme, stream) = match tls {
+            Some(tls) => {
+                let host = authority.host().trim_matches(['[', ']']);
+                (Scheme::HTTPS, tls.connect_http2(host, socket).await.map_err(unavailable)?)
+            }
+            None => (Scheme::HTTP, socket.into()),
+        };
+        let handshake = h2::client::Builder::new()
+            .initial_window_size(STREAM_WINDOW_BYTES)
+            .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
+            .handshake(stream);
+        let (sender, connection) = handshake.await.map_err(unavailable)?;
+        // The requests report the error of a connection.
+        tokio::spawn(connection);
+        let headers = [(CONTENT_TYPE, "application/grpc"), (TE, "trailers")];
+        let headers =
+            headers.into_iter().map(|(name, value)| (name, HeaderValue::from_static(value)));
+        Ok(Self { sender, scheme, authority, headers: headers.collect() })
+    }
+
+    /// Returns a client that adds this metadata to each request, such as `token` or `hasleader`.
+    ///
+    /// # Errors
+    /// Fails if the value is not valid in a header.
+    pub fn with_metadata(&self, name: &'static str, value: &str) -> Result<Self, Status> {
+        let invalid =
+            |_| Status::new(Code::InvalidArgument, format!("the {name} has invalid characters"));
+        let mut client = self.clone();
+        client.headers.insert(HeaderName::from_static(name), value.try_into().map_err(invalid)?);
+        Ok(client)
+    }
+
+    /// Calls an RPC that has one response.
+    ///
+    /// # Errors
+    /// Returns the status of the server, or [`Code::Unavailable`] if the connection fails.
+    pub async fn call<Q: Message, R: Message>(
+        &self,
+        method: Method<Q, R>,
+        request: &Q,
+    ) -> Result<R, Status> {
+        let (mut sender, mut receiver) = self.open(method).await?;
+        // If the server has refused the request already, the receiver has the reason.
+        sender.write(request, true).ok();
+        let response = receiver.next().await?;
+        let end = receiver.next().await?;
+        response
+            .filter(|_| end.is_none())
+            .ok_or(Status::fixed(Code::Internal, "the server did not send exactly one response"))
+    }
+
+    /// Opens a stream. Drop both parts to cancel it.
+    ///
+    /// # Errors
+    /// [`Code::Unavailable`] if the connection has failed.
+    pub async fn open<Q: Message, R: Message>(
+        &self,
+        method: Method<Q, R>,
+    ) -> Result<(Sender<Q>, Receiver<R>), Status> {
+        let uri = Uri::builder().scheme(self.scheme.clone()).authority(self.authority.clone());
+        let mut request = Request::new(());
+        *request.method_mut() = http::Method::POST;
+        *request.uri_mut() = uri.path_and_query(method.path).build().map_err(unavailable)?;
+        request.headers_mut().clone_from(&self.headers);
+        let mut sender = self.sender.clone().ready().await.map_err(unavailable)?;
+        let (head, stream) = sender.send_request(request, false).map_err(unavailable)?;
+        let receiver =
+            Receiver { state: State::Head(head), buffer: BytesMut::new(), message: PhantomData };
+        Ok((Sender { stream, message: PhantomData }, receiver))
+    }
+}
+
+/// The requests of a stream.
+#[derive(Debug)]
+pub struct Sender<Q> {
+    stream: SendStream<Bytes>,
+    message: PhantomData<fn(Q)>,
+}
+
+impl<Q: Message> Sender<Q> {
+    /// Sends a request without waiting. The caller limits how many requests have no response yet.
+    ///
+    /// # Errors
+    /// [`Code::Unavailable`] if the stream has ended.
+    pub fn send(&mut self, request: &Q) -> Result<(), Status> {
+        self.write(request, false)
+    }
+
+    /// Sends the last request of the stream.
+    ///
+    /// # Errors
+    /// See [`Sender::send`].
+    pub fn send_last(mut self, request: &Q) -> Result<(), Status> {
+        self.write(request, true)
+    }
+
+    /// Sends bytes as they are, so they need not be a valid message.
+    ///
+    /// # Errors
+    /// See [`Sender::send`].
+    pub fn send_bytes(&mut self, bytes: Bytes, is_last: bool) -> Result<(), Status> {
+        self.stream.send_data(bytes, is_last).map_err(unavailable)
+    }
+
+    fn write(&mut self, request: &Q, is_last: bool) -> Result<(), Status> {
+        let mut bytes = Vec::new();
+        request.write_grpc(&mut bytes);
+        self.send_bytes(bytes.into(), is_last)
+    }
+}
+
+/// The responses of a stream.
+#[derive(Debug)]
+pub struct Receiver<R> {
+    state: State,
+    buffer: BytesMut,
+    message: PhantomData<fn() -> R>,
+}
+
+#[derive(Debug)]
+enum State {
+    Head(ResponseFuture),
+    Body(RecvStream),
+    Ended(Result<(), Status>),
+}
+
+impl<R: Message> Receiver<R> {
+    /// Returns the next response, or `None` after a successful end. No response is lost if the caller drops the future.
+    ///
+    /// # Errors
+    /// Returns the status of the server, or [`Code::Unavailable`] if the connection fails.
+    pub async fn next(&mut self) -> Result<Option<R>, Status> {
+        loop {
+            if let Some(length) = frame::message_length(&self.buffer, MESSAGE_BYTES_MAX)?
+                && self.buffer.len() >= PREFIX_BYTES + length
+            {
+                self.buffer.advance(PREFIX_BYTES);
+                let decoded = R::decode(self.buffer.split_to(length).freeze());
+                return decoded
+                    .map(Some)
+                    .map_err(|error| Status::new(Code::Internal, error.to_string()));
+            }
+            if let State::Ended(result) = &self.state {
+                return result.clone().map(|()| None);
+            }
+            if let Err(error) = self.receive().await {
+                self.state = State::Ended(Err(unavailable(error)));
+            }
+        }
+    }
+
+    async fn receive(&mut self) -> Result<(), h2::Error> {
+        match &mut self.state {
+            State::Head(head) => {
+                let response = head.await?;
+                self.state = match status(response.headers()) {
+                    Some(result) => State::Ended(result),
+                    None if response.status().is_success() => State::Body(response.into_body()),
+                    None => State::Ended(Err(unavailable(format!(
+                        "the response has the HTTP status {}",
+                        response.status()
+                    )))),
+                };
+            }
+            State::Body(body) => match body.data().await.transpose()? {
+                Some(data) => {
+                    self.buffer.extend_from_slice(&data);
+                    body.flow_control().release_capacity(data.len())?;
+                }
+                None => {
+                    let result = body.trailers().await?.as_ref().and_then(status);
+                    self.state =
+                        State::Ended(result.unwrap_or_else(|| {
+                            Err(unavailable("the response has no gRPC status"))
+                        }));
+                }
+            },
+            State::Ended(_) => {}
+        }
+        Ok(())
+    }
+}
+
+fn status(headers: &HeaderMap) -> Option<Result<(), Status>> {
+    let code = Code::from_number(headers.get("grpc-status")?.to_str().ok()?.parse().ok()?);
+    let message = percent_decode(headers.get("grpc-message").map_or(&[], HeaderValue::as_bytes));
+    Some(if code == Code::Ok {
+        Ok(())
+    } else {
+        Err(Status::new(code, message.decode_utf8_lossy()))
+    })
+}
+
+fn unavailable(cause: impl Display) -> Status {
+    Status::new(Code::Unavailable, cause.to_string())
+}

@@ -1,0 +1,99 @@
+//! [`Context`]: what the function of an RPC knows about its request.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use remex_model::auth::Need;
+use remex_model::{Admin, Caller, ErrorCode, Revision};
+use remex_ops::Call;
+use remex_server::{Connection, Reservation};
+
+use crate::api::Api;
+use crate::proto::ResponseHeader;
+use crate::status::Status;
+
+/// The size of the largest request that etcd accepts by default.
+const ETCD_REQUEST_BYTES: usize = 1536 * 1024;
+
+/// One request, or one stream.
+#[derive(Debug)]
+pub(crate) struct Context {
+    pub(crate) api: Arc<Api>,
+    /// Has the deadline of the request. A stream needs [`Call::restarted`] for each step.
+    pub(crate) call: Call,
+    pub(crate) connection: Connection,
+    /// The memory of a request that has a single response.
+    memory: Mutex<Option<Reservation>>,
+}
+
+impl Context {
+    pub(crate) fn new(api: Arc<Api>, call: Call, connection: Connection) -> Self {
+        Self { api, call, connection, memory: Mutex::new(None) }
+    }
+
+    pub(crate) fn admin(&self) -> &dyn Admin {
+        self.api.admin()
+    }
+
+    /// Returns the header of a response that describes the store at this revision.
+    pub(crate) fn header(&self, revision: Revision) -> Option<ResponseHeader> {
+        Some(self.api.header(revision))
+    }
+
+    /// Returns the header with the newest revision of this node.
+    pub(crate) fn current_header(&self) -> Option<ResponseHeader> {
+        self.header(self.admin().revision())
+    }
+
+    /// Checks a permission. The methods of `Service` and `Admin` that have a context do this themselves.
+    pub(crate) async fn authorize(&self, need: Need<'_>) -> Result<(), Status> {
+        Ok(self.api.server.authorize(&self.call, need).await?)
+    }
+
+    /// Refuses the request on a learner, as etcd does. Clients then use another member.
+    pub(crate) fn check_voter(&self) -> Result<(), Status> {
+        if self.admin().is_learner() { Err(Status::NOT_FOR_LEARNER) } else { Ok(()) }
+    }
+
+    /// Returns the oldest revision that etcd clients may read or watch, as far as this node has applied the log: the revision
+    /// of the last `Compact`. 0 before the first one. The history may end later, which the store reports itself.
+    pub(crate) fn compaction_mark(&self) -> Revision {
+        Revision(0) // PLACEHOLDER
+    }
+
+    /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised.
+    pub(crate) async fn check_space(&self) -> Result<(), Status> {
+        Ok(()) // PLACEHOLDER
+    }
+
+    /// Reserves memory for a response of this total size. Call it only while the request has changed nothing.
+    ///
+    /// # Errors
+    /// If the memory is not free, return the error. The transport then waits for the memory, and runs the function of the
+    /// RPC again. So a request never waits while it holds data that no reservation covers.
+    pub(crate) fn claim(&self, bytes: usize) -> Result<(), Status> {
+        let is_reserved = self.memory().as_mut().is_some_and(|memory| memory.try_grow(bytes));
+        if is_reserved { Ok(()) } else { Err(Status::needs_memory(bytes)) }
+    }
+
+    pub(crate) fn memory(&self) -> MutexGuard<'_, Option<Reservation>> {
+        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Completes an error whose text depends on the caller or on the limits of the cluster. The transport does this for
+    /// the errors that the function of an RPC returns.
+    pub(crate) fn explain(&self, status: Status) -> Status {
+        let limits = || self.call.service().limits();
+        match (status.cause(), self.call.context().caller) {
+            (Some(ErrorCode::Unauthenticated), Caller::Anonymous) => Status::USER_EMPTY,
+            (Some(ErrorCode::Unauthenticated), Caller::Certificate(_)) => Status::PERMISSION_DENIED,
+            // With lower limits than those of etcd, the text also names the command that raises them.
+            (Some(ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge), _)
+                if limits().value_bytes_max.min(limits().request_bytes_max)
+                    >= ETCD_REQUEST_BYTES =>
+            {
+                Status::REQUEST_TOO_LARGE
+            }
+            _ => status,
+        }
+    }
+}

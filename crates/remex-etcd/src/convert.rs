@@ -1,0 +1,48 @@
+//! Conversions between the messages of etcd and the model that several services need.
+
+use bytes::Bytes;
+use remex_model::{Key, KeyRange, Record, Value};
+use serde_json::value::RawValue;
+
+use crate::proto::KeyValue;
+
+/// Returns a counter or a revision in the type that etcd uses.
+pub(crate) fn signed(number: u64) -> i64 {
+    i64::try_from(number).unwrap_or(i64::MAX)
+}
+
+/// Returns the id under which the store knows a lease of an etcd client.
+pub(crate) fn lease(id: i64) -> u64 {
+    id.cast_unsigned()
+}
+
+/// The inverse of [`lease`].
+pub(crate) fn lease_id(lease: u64) -> i64 {
+    lease.cast_signed()
+}
+
+/// Returns the keys that a request selects. Without `range_end` this is one key, and the end `\0` means no end.
+pub(crate) fn range(key: &Bytes, range_end: &Bytes) -> KeyRange {
+    match &range_end[..] {
+        [] => KeyRange::single(&Key::new(key.clone())),
+        [0] => KeyRange { start: key.clone(), end: None },
+        _ => KeyRange { start: key.clone(), end: Some(range_end.clone()) },
+    }
+}
+
+/// Returns a value that counts as JSON in the native API if it is valid JSON.
+pub(crate) fn value(bytes: Bytes) -> Value {
+    let json = serde_json::from_slice::<&RawValue>(&bytes).is_ok();
+    Value { bytes, json }
+}
+
+pub(crate) fn key_value(key: &Key, record: &Record) -> KeyValue {
+    KeyValue {
+        key: key.bytes().clone(),
+        create_revision: signed(record.create_revision.get()),
+        mod_revision: signed(record.mod_revision.get()),
+        version: signed(record.version),
+        value: record.value.bytes.clone(),
+        lease: lease_id(record.lease),
+    }
+}

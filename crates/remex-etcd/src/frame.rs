@@ -1,0 +1,166 @@
+//! Messages as bytes: with the prefix of gRPC, or as JSON.
+#![warn(clippy::indexing_slicing)]
+
+use std::any::TypeId;
+
+use bytes::{Buf, Bytes};
+use serde_json::Value;
+
+use crate::proto::{Message, TxnRequest};
+use crate::status::{Code, Status};
+
+/// A gRPC message begins with one byte that says whether it is compressed, and with its length as `u32`, big-endian.
+pub(crate) const PREFIX_BYTES: usize = 5;
+
+/// Maximum number of comparisons and operations that the decoder accepts. Each needs two bytes in the request, but about
+/// 300 in memory.
+const ITEMS_MAX: usize = 66_000;
+
+/// Maximum depth of transactions inside of transactions that the decoder accepts.
+const DEPTH_MAX: usize = 48;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Encoding {
+    Protobuf,
+    Json,
+}
+
+/// The bytes of one request.
+#[derive(Clone, Debug)]
+pub(crate) struct Encoded {
+    pub(crate) encoding: Encoding,
+    pub(crate) bytes: Bytes,
+}
+
+impl Encoded {
+    pub(crate) fn decode<M: Message>(self) -> Result<M, Status> {
+        match self.encoding {
+            Encoding::Protobuf => {
+                if TypeId::of::<M>() == TypeId::of::<TxnRequest>() && self.bytes.len() > 2 * 1024 {
+                    check_items(&self.bytes)?;
+                }
+                M::decode(self.bytes).map_err(|error| {
+                    Status::new(
+                        Code::Internal,
+                        format!("grpc: error unmarshalling request: {error}"),
+                    )
+                })
+            }
+            Encoding::Json => {
+                let mut message = M::default();
+                let read = message.read_json(&[], &parse_json(&self.bytes)?);
+                read.map(|()| message).map_err(|error| Status::new(Code::InvalidArgument, error))
+            }
+        }
+    }
+}
+
+/// Parses the JSON of a request. An empty body is a message without fields.
+fn parse_json(bytes: &[u8]) -> Result<Value, Status> {
+    let bytes = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes).trim_ascii();
+    if matches!(bytes, b"" | b"null") {
+        return Ok(Value::Object(serde_json::Map::new()));
+    }
+    // Keys and values are Base64, so only the structure has these characters.
+    if bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count() > ITEMS_MAX {
+        return Err(Status::TOO_MANY_OPERATIONS);
+    }
+    serde_json::from_slice(bytes).map_err(invalid_json)
+}
+
+pub(crate) fn invalid_json(error: serde_json::Error) -> Status {
+    Status::new(Code::InvalidArgument, format!("the request is not JSON in UTF-8: {error}"))
+}
+
+/// Refuses a transaction that would need far more memory than its encoding.
+fn check_items(transaction: &[u8]) -> Result<(), Status> {
+    let mut free = ITEMS_MAX;
+    count_items(transaction, 0, &mut free).ok_or(Status::TOO_MANY_OPERATIONS)
+}
+
+/// Subtracts the comparisons and operations from `free`. Returns `None` if they exceed a limit.
+fn count_items(transaction: &[u8], depth: usize, free: &mut usize) -> Option<()> {
+    for (number, item) in fields(transaction) {
+        *free = free.checked_sub(1).filter(|_| depth < DEPTH_MAX)?;
+        let inner = fields(item).filter(|&(inner, _)| matches!((number, inner), (2 | 3, 4)));
+        for (_, inner) in inner {
+            count_items(inner, depth + 1, free)?;
+        }
+    }
+    Some(())
+}
+
+/// Returns the number and the content of each field. A field that is a number has no content. The iteration ends where the
+/// decoder will fail.
+fn fields(mut message: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+    std::iter::from_fn(move || {
+        let tag = prost::decode_length_delimiter(&mut message).ok()?;
+        let length = match tag & 7 {
+            0 => prost::decode_length_delimiter(&mut message).map(|_| 0).ok()?,
+            1 => 8,
+            2 => prost::decode_length_delimiter(&mut message).ok()?,
+            // The start and the end of a group.
+            3 | 4 => 0,
+            5 => 4,
+            _ => return None,
+        };
+        let (content, rest) = message.split_at_checked(length)?;
+        message = rest;
+        Some((tag >> 3, content))
+    })
+}
+
+/// Returns the length in the prefix of a gRPC message. `None` if the prefix is incomplete.
+pub(crate) fn message_length(mut bytes: &[u8], bytes_max: usize) -> Result<Option<usize>, Status> {
+    let (Ok(is_compressed), Ok(length)) = (bytes.try_get_u8(), bytes.try_get_u32()) else {
+        return Ok(None);
+    };
+    if is_compressed != 0 {
+        return Err(Status::fixed(
+            Code::Unimplemented,
+            "grpc: compressed messages are not supported",
+        ));
+    }
+    let length = length as usize;
+    if length > bytes_max { Err(too_long(length, bytes_max)) } else { Ok(Some(length)) }
+}
+
+pub(crate) fn too_long(length: usize, bytes_max: usize) -> Status {
+    let message = format!("grpc: received message larger than max ({length} vs. {bytes_max})");
+    Status::new(Code::ResourceExhausted, message)
+}
+
+/// A message of any type that can be sent.
+pub(crate) trait Encode: Send + Sync {
+    /// Returns the length with the prefix of gRPC.
+    fn grpc_bytes(&self) -> usize;
+    /// Appends the prefix of gRPC and the message.
+    fn write_grpc(&self, out: &mut Vec<u8>);
+    fn write_gateway(&self, out: &mut Vec<u8>);
+
+    /// Returns about the size of the encoding, without creating it.
+    fn bytes(&self, encoding: Encoding) -> usize {
+        match encoding {
+            Encoding::Protobuf => self.grpc_bytes(),
+            Encoding::Json => self.grpc_bytes() / 2 * 3 + 256,
+        }
+    }
+}
+
+impl<M: Message> Encode for M {
+    fn grpc_bytes(&self) -> usize {
+        PREFIX_BYTES + self.encoded_len()
+    }
+
+    fn write_grpc(&self, out: &mut Vec<u8>) {
+        let length = self.encoded_len();
+        out.reserve(PREFIX_BYTES + length);
+        out.push(0);
+        out.extend_from_slice(&u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes());
+        self.encode(out).expect("a vector accepts all bytes");
+    }
+
+    fn write_gateway(&self, out: &mut Vec<u8>) {
+        self.write_json(&[], out);
+    }
+}

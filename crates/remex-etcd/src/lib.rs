@@ -1,0 +1,32 @@
+//! etcd's API on the client port of Remex: gRPC, and the JSON gateway under `/v3`.
+//!
+//! ```text
+//! remex-server → transport: find the RPC, read and decode the request → services: one function for each RPC → remex-ops
+//! ```
+//!
+//! - [`proto`]: the messages and the names of the RPCs.
+//! - `services`: what each RPC does. gRPC and the gateway share these functions.
+//! - `transport`: the two encodings, and the memory of requests, responses and streams.
+//! - [`client`]: a client for etcd and Remex, which the import and the benchmark use.
+//!
+//! Invariants:
+//! - This crate stores nothing. Keys, leases, users and members are those of the native API.
+//! - Clients recognize errors by their text, so [`Status`] has etcd's texts byte for byte. The choice of a text never depends
+//!   on the message of another error.
+//!
+//! The crate belongs to the program `remex`, and is not an interface for other programs.
+
+mod api;
+pub mod client;
+mod context;
+mod convert;
+mod frame;
+pub mod proto;
+mod services;
+mod status;
+mod stream;
+mod transport;
+
+pub use api::{Options, VERSION};
+pub use status::{Code, Status};
+pub use transport::protocols;

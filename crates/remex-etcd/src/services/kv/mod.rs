@@ -1,0 +1,9 @@
+//! The service `KV`: reads, writes, transactions and compaction.
+
+mod compact;
+mod range;
+mod write;
+
+pub(crate) use compact::compact;
+pub(crate) use range::range;
+pub(crate) use write::{delete_range, put, txn};

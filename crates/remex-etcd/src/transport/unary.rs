@@ -1,0 +1,178 @@
+//! Runs an RPC that has one request and one response.
+
+use std::time::Instant;
+
+use bytes::{Bytes, BytesMut};
+use http_body::Body;
+use remex_server::RequestBody;
+use tokio::time::timeout_at;
+
+use super::admit;
+use super::table::{Rpc, Unary};
+use crate::context::Context;
+use crate::frame::{self, Encode, Encoded, Encoding, PREFIX_BYTES};
+use crate::status::{Code, Status};
+use crate::stream::{SHORT_REQUEST_BYTES_MAX, incomplete, next_data};
+
+/// Every request reserves at least this memory, so that most responses need no second reservation.
+const RESERVED_BYTES_MIN: usize = 4 * 1024;
+
+/// etcd reads requests of this size. If the cluster has a lower limit, the store refuses them and names the setting.
+const ETCD_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
+
+/// Returns the bytes of the response. They keep their memory reserved until they are sent.
+pub(super) async fn run(
+    context: &Context,
+    (rpc, function): (&Rpc, Unary),
+    mut body: RequestBody,
+    encoding: Encoding,
+    needs_leader: bool,
+) -> Result<Bytes, Status> {
+    if let Err(refusal) = admit(context, rpc, needs_leader).await {
+        Box::pin(discard(body, encoding, context.call.deadline())).await;
+        return Err(refusal);
+    }
+    let reading =
+        timeout_at(context.call.deadline().into(), read(context, rpc, &mut body, encoding));
+    let bytes = match reading.await.unwrap_or(Err(Status::TIMEOUT)) {
+        Ok(bytes) => bytes,
+        Err(error) => {
+            context.memory().take();
+            Box::pin(discard(body, encoding, context.call.deadline())).await;
+            return Err(error);
+        }
+    };
+    drop(body);
+    let request = Encoded { encoding, bytes };
+    let response = if rpc.is_waiting {
+        Box::pin(wait(context, function, request)).await?
+    } else {
+        repeat(context, function, request).await?
+    };
+    let bytes = response.bytes(encoding);
+    if !rpc.is_health_check && context.claim(bytes).is_err() {
+        // The request may have written, so it cannot run again.
+        let reserved = Box::pin(reserve(context, bytes, context.call.restarted().deadline())).await;
+        reserved.or(Err(Status::TIMEOUT))?;
+    }
+    let mut out = Vec::with_capacity(bytes);
+    match encoding {
+        Encoding::Protobuf => response.write_grpc(&mut out),
+        Encoding::Json => response.write_gateway(&mut out),
+    }
+    Ok(match context.memory().take() {
+        Some(memory) => memory.hold(out.into()),
+        None => out.into(),
+    })
+}
+
+/// Runs the function until it has enough memory for its response. See [`Context::claim`].
+async fn repeat(
+    context: &Context,
+    function: Unary,
+    request: Encoded,
+) -> Result<Box<dyn Encode>, Status> {
+    let mut reserved = 0;
+    loop {
+        let result = function(context, request.clone()).await;
+        let Some(needed) = result.as_ref().err().and_then(Status::needed_bytes) else {
+            return result;
+        };
+        let bytes_max = context.api.server.memory_bytes_max();
+        if needed > bytes_max {
+            let message = format!(
+                "the response needs more than {bytes_max} bytes, which is the limit; read the range in pages with a limit"
+            );
+            return Err(Status::new(Code::ResourceExhausted, message));
+        }
+        // A response that grows page by page does not know its size, so the reservation doubles.
+        reserved = needed.max(2 * reserved).min(bytes_max);
+        Box::pin(reserve(context, reserved, context.call.deadline())).await?;
+    }
+}
+
+/// Runs a function that waits for another client. The limit for streams bounds the memory of such requests.
+async fn wait(
+    context: &Context,
+    function: Unary,
+    request: Encoded,
+) -> Result<Box<dyn Encode>, Status> {
+    let server = &context.api.server;
+    let _stream = server.open_stream_on(&context.connection, &context.call)?;
+    context.memory().take();
+    tokio::select! {
+        result = function(context, request) => result,
+        () = server.drained() => Err(Status::STOPPED),
+    }
+}
+
+/// Replaces the reservation of the request.
+async fn reserve(context: &Context, bytes: usize, deadline: Instant) -> Result<(), Status> {
+    context.memory().take();
+    let memory = context.api.server.reserve(&context.connection, bytes, deadline).await?;
+    *context.memory() = Some(memory);
+    Ok(())
+}
+
+/// Reads the message of the request, after reserving its memory.
+async fn read(
+    context: &Context,
+    rpc: &Rpc,
+    body: &mut RequestBody,
+    encoding: Encoding,
+) -> Result<Bytes, Status> {
+    let message_bytes_max = match rpc.has_values {
+        true => context.call.service().limits().request_bytes_max.max(ETCD_MESSAGE_BYTES),
+        false if rpc.is_health_check => RESERVED_BYTES_MIN,
+        false => SHORT_REQUEST_BYTES_MAX,
+    };
+    let mut start = Bytes::new();
+    let length = match encoding {
+        Encoding::Protobuf => loop {
+            if let Some(length) = frame::message_length(&start, message_bytes_max)? {
+                start = start.slice(PREFIX_BYTES..);
+                break Some(length);
+            }
+            let data = next_data(body).await?.ok_or_else(incomplete)?;
+            start = if start.is_empty() { data } else { [start, data].concat().into() };
+        },
+        Encoding::Json => {
+            body.size_hint().exact().map(|length| usize::try_from(length).unwrap_or(usize::MAX))
+        }
+    };
+    // Base64 needs four characters for three bytes.
+    let json_bytes_max = message_bytes_max / 2 * 3;
+    let bytes_max = length.unwrap_or(json_bytes_max);
+    if bytes_max > json_bytes_max {
+        return Err(frame::too_long(bytes_max, json_bytes_max));
+    }
+    if !rpc.is_health_check {
+        reserve(context, bytes_max.max(RESERVED_BYTES_MIN), context.call.deadline()).await?;
+        body.set_reserved_memory();
+    }
+    let mut message = BytesMut::with_capacity(length.unwrap_or_default());
+    let mut next = Some(start);
+    while let Some(data) = next {
+        if message.len() + data.len() > bytes_max {
+            return Err(match length {
+                Some(_) => {
+                    Status::fixed(Code::Internal, "grpc: the request has more than one message")
+                }
+                None => frame::too_long(message.len() + data.len(), bytes_max),
+            });
+        }
+        message.extend_from_slice(&data);
+        next = if body.is_end_stream() { None } else { next_data(body).await? };
+    }
+    if length.is_some_and(|length| message.len() < length) {
+        return Err(incomplete());
+    }
+    Ok(message.freeze())
+}
+
+/// Reads the rest of a refused request of the gateway. Closing a socket with unread input could destroy the response.
+async fn discard(body: RequestBody, encoding: Encoding, deadline: Instant) {
+    if encoding == Encoding::Json {
+        remex_server::discard(body, deadline).await;
+    }
+}

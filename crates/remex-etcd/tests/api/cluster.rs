@@ -1,0 +1,153 @@
+//! [`Cluster`]: nodes that serve the native API and etcd's API.
+
+use std::future::pending;
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use remex::{Config, Node};
+use remex_etcd::Options;
+use remex_etcd::client::Client;
+use remex_http::ServerConfig;
+use remex_model::{Command, Context, Get, ReadOptions, Value};
+use remex_testkit::cluster::ports::free_address;
+use remex_testkit::http::{HttpClient, Reply};
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+/// Time after which a test stops waiting for something that must happen.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(crate) fn bytes(text: &str) -> Bytes {
+    Bytes::copy_from_slice(text.as_bytes())
+}
+
+/// Waits for a future, and fails the test after [`TIMEOUT`].
+pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
+    tokio::time::timeout(TIMEOUT, future).await.expect("the result arrives in time")
+}
+
+/// The settings of one node.
+#[derive(Clone)]
+pub(crate) struct Settings {
+    pub(crate) node: Config,
+    pub(crate) http: remex_http::Options,
+    pub(crate) etcd: Options,
+}
+
+/// The nodes `n0`, `n1`, and so on. Methods take the number of a node.
+pub(crate) struct Cluster {
+    nodes: Vec<Option<(Node, JoinSet<std::io::Result<()>>)>>,
+    settings: Vec<(SocketAddr, Settings)>,
+    _folder: tempfile::TempDir,
+}
+
+impl Cluster {
+    /// Starts a cluster with an empty store, and waits until every node serves reads.
+    pub(crate) async fn start(size: usize) -> Self {
+        Self::start_with(size, |_| {}).await
+    }
+
+    pub(crate) async fn start_with(size: usize, change: impl Fn(&mut Settings)) -> Self {
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let peers: Vec<_> = (0..size).map(|_| free_address().expect("a free port")).collect();
+        let settings = peers.iter().enumerate().map(|(number, &peer_listen)| {
+            let address = free_address().expect("a free port");
+            let mut node = Config {
+                name: Some(format!("n{number}")),
+                peer_listen,
+                client_url: format!("http://{address}"),
+                segment_bytes: 16 * 1024 * 1024,
+                ..Config::new(folder.path().join(number.to_string()))
+            };
+            if size > 1 {
+                (node.join, node.expect) =
+                    (peers.iter().map(ToString::to_string).collect(), Some(size));
+            }
+            let mut settings =
+                Settings { node, http: remex_http::Options::default(), etcd: Options::default() };
+            change(&mut settings);
+            (address, settings)
+        });
+        let nodes = (0..size).map(|_| None).collect();
+        let mut cluster = Self { nodes, settings: settings.collect(), _folder: folder };
+        for number in 0..size {
+            cluster.restart(number).await;
+        }
+        for number in 0..size {
+            cluster.wait_until_ready(number).await;
+        }
+        cluster
+    }
+
+    /// Starts a node that does not run.
+    pub(crate) async fn restart(&mut self, number: usize) {
+        let (address, Settings { node, http, etcd }) = self.settings[number].clone();
+        let node = Box::pin(Node::open(node)).await.expect("the node opens");
+        let listener = TcpListener::bind(address).await.expect("the port is free");
+        let config =
+            ServerConfig { options: http, ..ServerConfig::new(node.service(), node.admin()) };
+        let protocols = move |server: &_| remex_etcd::protocols(server, etcd);
+        let mut server = JoinSet::new();
+        server.spawn(remex_http::serve_with([listener.into()], config, protocols, pending()));
+        self.nodes[number] = Some((node, server));
+    }
+
+    /// Closes the connections of a node, and stops it.
+    pub(crate) async fn stop(&mut self, number: usize) {
+        let (node, mut server) = self.nodes[number].take().expect("the node runs");
+        server.shutdown().await;
+        node.shutdown().await.expect("the node stops");
+    }
+
+    pub(crate) async fn wait_until_ready(&self, number: usize) {
+        let (service, context) =
+            (self.node(number).service(), Context::of_node(Instant::now() + TIMEOUT));
+        let get = Get { key: "ready".into(), options: ReadOptions::default() };
+        while let Err(error) = service.get(&context, get.clone()).await {
+            assert!(Instant::now() < context.deadline, "{error}");
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    }
+
+    pub(crate) fn node(&self, number: usize) -> &Node {
+        &self.nodes[number].as_ref().expect("the node runs").0
+    }
+
+    pub(crate) fn address(&self, number: usize) -> SocketAddr {
+        self.settings[number].0
+    }
+
+    /// Returns a new gRPC connection.
+    pub(crate) async fn client(&self, number: usize) -> Client {
+        Client::connect(&self.address(number).to_string(), None)
+            .await
+            .expect("the node accepts the connection")
+    }
+
+    /// Writes a key on the first node that runs, without etcd's API.
+    pub(crate) async fn put(&self, key: &str, value: impl Into<Bytes>) {
+        let service = self.nodes.iter().flatten().next().expect("a node runs").0.service();
+        let (context, command) = (
+            Context::of_node(Instant::now() + TIMEOUT),
+            Command::put(key.into(), Value::raw(value)),
+        );
+        service.write(&context, command).await.expect("the write succeeds");
+    }
+
+    /// Sends a request to the native API or to the gateway.
+    pub(crate) async fn http(
+        &self,
+        number: usize,
+        method: &str,
+        target: &str,
+        body: &str,
+    ) -> Reply {
+        let mut connection = HttpClient::new(self.address(number), TIMEOUT);
+        let [method, target, body] = [method, target, body].map(str::to_owned);
+        let request = tokio::task::spawn_blocking(move || {
+            connection.request(&method, &target, &[], body.as_bytes())
+        });
+        request.await.expect("the thread ends").expect("the node responds")
+    }
+}

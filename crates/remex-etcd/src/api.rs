@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use remex_model::{Admin, ClusterId, Revision};
+use remex_ops::lock::QueueReader;
 use remex_server::Server;
 
 use crate::convert;
@@ -46,13 +47,14 @@ impl Default for Options {
 pub(crate) struct Api {
     pub(crate) server: Arc<Server>,
     pub(crate) options: Options,
+    pub(crate) lock_queues: QueueReader,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
 }
 
 impl Api {
     pub(crate) fn new(server: Arc<Server>, options: Options) -> Self {
-        Self { server, options, cluster_id: OnceLock::new() }
+        Self { server, options, lock_queues: QueueReader::default(), cluster_id: OnceLock::new() }
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use remex_model::auth::Need;
 use remex_model::{Admin, Caller, ErrorCode, Revision};
 use remex_ops::Call;
-use remex_server::{Connection, Reservation};
+use remex_server::{Connection, Reservation, Stream};
 
 use crate::api::Api;
 use crate::proto::ResponseHeader;
@@ -73,6 +73,14 @@ impl Context {
     pub(crate) fn claim(&self, bytes: usize) -> Result<(), Status> {
         let is_reserved = self.memory().as_mut().is_some_and(|memory| memory.try_grow(bytes));
         if is_reserved { Ok(()) } else { Err(Status::needs_memory(bytes)) }
+    }
+
+    /// Counts a request that waits for another client as a stream, until the result is dropped. The limit for streams then
+    /// bounds its memory, so that it cannot block other requests.
+    pub(crate) fn begin_wait(&self) -> Result<Stream, Status> {
+        let stream = self.api.server.open_stream_on(&self.connection, &self.call)?;
+        self.memory().take();
+        Ok(stream)
     }
 
     pub(crate) fn memory(&self) -> MutexGuard<'_, Option<Reservation>> {

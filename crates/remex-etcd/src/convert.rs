@@ -1,7 +1,7 @@
 //! Conversions between the messages of etcd and the model that several services need.
 
 use bytes::Bytes;
-use remex_model::{Key, KeyRange, Record, Value};
+use remex_model::{Key, KeyRange, Record, SESSION_ID_MIN, Value};
 use serde_json::value::RawValue;
 
 use crate::proto::KeyValue;
@@ -11,9 +11,10 @@ pub(crate) fn signed(number: u64) -> i64 {
     i64::try_from(number).unwrap_or(i64::MAX)
 }
 
-/// Returns the id under which the store knows a lease of an etcd client.
+/// Returns the id under which the store knows a lease of an etcd client. A negative id would be that of a client session, so it
+/// becomes an id that never exists.
 pub(crate) fn lease(id: i64) -> u64 {
-    id.cast_unsigned()
+    u64::try_from(id).unwrap_or(SESSION_ID_MIN)
 }
 
 /// The inverse of [`lease`].

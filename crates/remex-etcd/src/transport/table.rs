@@ -36,8 +36,6 @@ pub(super) struct Rpc {
     pub(super) is_on_learner: bool,
     /// Whether the request may be as long as the limit of the cluster allows.
     pub(super) has_values: bool,
-    /// Whether the response waits for another client. The request then counts as a stream.
-    pub(super) is_waiting: bool,
     pub(super) is_health_check: bool,
 }
 
@@ -54,7 +52,6 @@ impl Rpc {
             is_public: false,
             is_on_learner: false,
             has_values: false,
-            is_waiting: false,
             is_health_check: false,
         }
     }
@@ -73,10 +70,6 @@ impl Rpc {
 
     const fn with_values(self) -> Self {
         Self { has_values: true, ..self }
-    }
-
-    const fn waiting(self) -> Self {
-        Self { is_waiting: true, ..self }
     }
 
     const fn health_check(self) -> Self {
@@ -161,10 +154,10 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(ROLE_DELETE, auth::role_delete),
     unary!(ROLE_GRANT_PERMISSION, auth::role_grant_permission),
     unary!(ROLE_REVOKE_PERMISSION, auth::role_revoke_permission),
-    unary!(LOCK, lock::lock).label("lock").waiting(),
+    unary!(LOCK, lock::lock).label("lock"),
     unary!(UNLOCK, lock::unlock).label("lock"),
-    unary!(CAMPAIGN, election::campaign).label("lock").waiting(),
-    unary!(PROCLAIM, election::proclaim).label("lock"),
+    unary!(CAMPAIGN, election::campaign).label("lock"),
+    unary!(PROCLAIM, election::proclaim).label("lock").with_values(),
     unary!(LEADER, election::leader).label("lock"),
     stream!(OBSERVE, election::observe).label("lock"),
     unary!(RESIGN, election::resign).label("lock"),

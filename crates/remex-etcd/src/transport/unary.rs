@@ -44,11 +44,7 @@ pub(super) async fn run(
     };
     drop(body);
     let request = Encoded { encoding, bytes };
-    let response = if rpc.is_waiting {
-        Box::pin(wait(context, function, request)).await?
-    } else {
-        repeat(context, function, request).await?
-    };
+    let response = repeat(context, function, request).await?;
     let bytes = response.bytes(encoding);
     if !rpc.is_health_check && context.claim(bytes).is_err() {
         // The request may have written, so it cannot run again.
@@ -88,21 +84,6 @@ async fn repeat(
         // A response that grows page by page does not know its size, so the reservation doubles.
         reserved = needed.max(2 * reserved).min(bytes_max);
         Box::pin(reserve(context, reserved, context.call.deadline())).await?;
-    }
-}
-
-/// Runs a function that waits for another client. The limit for streams bounds the memory of such requests.
-async fn wait(
-    context: &Context,
-    function: Unary,
-    request: Encoded,
-) -> Result<Box<dyn Encode>, Status> {
-    let server = &context.api.server;
-    let _stream = server.open_stream_on(&context.connection, &context.call)?;
-    context.memory().take();
-    tokio::select! {
-        result = function(context, request) => result,
-        () = server.drained() => Err(Status::STOPPED),
     }
 }
 

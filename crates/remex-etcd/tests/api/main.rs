@@ -1,5 +1,7 @@
 //! Tests of etcd's API with real nodes in this process, and real sockets.
 
 mod cluster;
+mod lease;
+mod lock;
 mod transport;
 mod write;

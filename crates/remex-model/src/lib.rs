@@ -44,6 +44,7 @@ pub use kv::lease::{
     lock_prefix, new_lease_id, new_session_id,
 };
 pub use kv::read::{Get, GetResponse, Item, List, ListResponse, Order, ReadOptions};
+pub use kv::scan::{Scan, ScanPage, Scanner};
 pub use kv::value::{Record, Value};
 pub use kv::watch::{Change, RevisionChanges, Watch, Watcher};
 pub use membership::name::check_node_name;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
     GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Revision, SESSION_ID_MIN,
-    Service, Watch, Watcher, Write, Written,
+    Scan, ScanPage, Scanner, Service, Watch, Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -157,6 +157,21 @@ impl Call {
     pub async fn list(&self, list: List, consistency: Consistency) -> Result<ListResponse, Error> {
         let context = self.context().with(consistency);
         within(context.deadline, self.service.list(&context, list), || self.late_read()).await
+    }
+
+    /// Opens a scan.
+    pub(crate) async fn scan(
+        &self,
+        scan: Scan,
+        consistency: Consistency,
+    ) -> Result<Box<dyn Scanner>, Error> {
+        let context = self.context().with(consistency);
+        within(context.deadline, self.service.scan(&context, scan), || self.late_read()).await
+    }
+
+    /// Reads a page of a scan. Each page has the full timeout, so only the client limits the time for a large range.
+    pub(crate) async fn next_page(&self, scanner: &mut dyn Scanner) -> Result<ScanPage, Error> {
+        within(self.deadline_in(self.deadline.timeout), scanner.next(), || self.late_read()).await
     }
 
     /// Reads leases.

@@ -5,6 +5,7 @@
 //!
 //! - [`lock`]: locks and elections.
 //! - [`lease`]: renews a lease in the background.
+//! - [`range`]: reads a whole range, with a count, filters and a sort order.
 //! - [`pool`]: how users share a limit of a node or of the cluster.
 //!
 //! Invariants:
@@ -18,6 +19,7 @@ mod fake;
 pub mod lease;
 pub mod lock;
 pub mod pool;
+pub mod range;
 
 pub use call::{Call, WriteCheck};
 pub use deadline::within;

@@ -72,5 +72,5 @@ pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use history::Retention;
 pub use leases::LeaseTime;
-pub use read::{ChangePage, list};
+pub use read::{ChangePage, RangeScan, list};
 pub use state::{Options, State};

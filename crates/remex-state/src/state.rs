@@ -16,6 +16,7 @@ use crate::history::Retention;
 use crate::layers::LowerLayers;
 use crate::leases::Leases;
 use crate::meta::Meta;
+use crate::read::Counts;
 use crate::record_cache::RecordCache;
 use crate::requests::Requests;
 use crate::rows;
@@ -99,6 +100,7 @@ pub struct State<E> {
     pub(crate) active: Buffer,
     pub(crate) spare: SpareBuffer,
     pub(crate) lower: LowerLayers<E>,
+    pub(crate) counts: Counts,
     /// The values of the row `meta`. [`Meta::requests`] is outdated here: a flush copies the current
     /// values from [`State::requests`].
     pub(crate) meta: Meta,
@@ -165,6 +167,7 @@ impl<E: Engine> State<E> {
                     options.session.unwrap_or(0),
                 ),
             },
+            counts: Counts::default(),
             meta,
             requests,
             leases,

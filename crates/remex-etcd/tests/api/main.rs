@@ -3,5 +3,6 @@
 mod cluster;
 mod lease;
 mod lock;
+mod range;
 mod transport;
 mod write;

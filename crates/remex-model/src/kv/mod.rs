@@ -3,5 +3,6 @@
 pub(crate) mod key;
 pub(crate) mod lease;
 pub(crate) mod read;
+pub(crate) mod scan;
 pub(crate) mod value;
 pub(crate) mod watch;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Revision, Settings, Watch, Watcher,
+    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Revision, Scan, Scanner, Settings,
+    Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -26,6 +27,14 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// See [`ErrorCode`].
     fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse>;
+
+    /// Opens a scan. The deadline applies only until the scan is open.
+    ///
+    /// # Errors
+    /// See [`ErrorCode`]. The default refuses every scan.
+    fn scan<'a>(&'a self, _: &'a Context<'a>, _: Scan) -> ResultFuture<'a, Box<dyn Scanner>> {
+        Box::pin(async { Err(Error::new(ErrorCode::BadRequest, "this store has no scans")) })
+    }
 
     /// Waits until the store can accept another write. An API calls this method before it reads a long request body, so
     /// that a rejected request uses little memory and processor time.

@@ -4,28 +4,17 @@ use std::ops::Deref;
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::{Item, Key, List, ListResponse, Record, Revision};
+use remex_model::{Item, Key, List, ListResponse, Revision};
 
-use super::bounds::Bounds;
-use super::merge::Merge;
+use super::cursor::{BUFFERED_GROWTH, BUFFERED_KEYS, Cursor};
 use crate::error::ReadError;
 use crate::state::State;
 
 /// A page ends after values of this size, in bytes, because it is in memory.
-const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
+pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Maximum number of items for which memory is allocated before the first key is read.
 const ITEMS_RESERVED_MAX: usize = 256;
-
-/// Number of keys that a list request copies from each write buffer at first, in addition to the
-/// page size.
-const BUFFERED_KEYS: usize = 256;
-
-/// Factor by which a list request copies more keys from each write buffer at each further access.
-const BUFFERED_GROWTH: usize = 4;
-
-/// Number of keys between two calls of `should_continue`.
-const KEYS_BETWEEN_CHECKS: usize = 1024;
 
 impl<E: Engine> State<E> {
     /// Lists a page of a range at one revision. See [`list`].
@@ -85,32 +74,20 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
     buffered_max: usize,
 ) -> Result<ListResponse, ReadError> {
     let (limit, count_max) = (request.limit.max(1), request.count_max);
-    let (mut cursor, whole) = {
+    let (revision, mut cursor, whole) = {
         let access = state();
-        let (revision, at) = access.listed_revision(request)?;
+        let revisions = access.listed_revision(request)?;
         let begin = |after| {
-            let bounds = Bounds::of(&request.range).after(after, request.order);
-            let merge = access.merge(bounds, request.order, at, buffered_max);
-            let is_past = at.is_some();
-            RangeCursor {
-                state,
-                should_continue,
-                request,
-                revision,
-                merge,
-                is_past,
-                buffered_max,
-                visited: 0,
-            }
+            Cursor::new(&access, (&request.range, after), request.order, revisions, buffered_max)
         };
         // One cursor reads the page, and the other one counts all keys. Both need the same
         // revision, which the state may have removed before the next access.
         let is_counted_apart = request.after.is_some() && count_max > 0;
-        (begin(request.after.as_ref()), is_counted_apart.then(|| begin(None)))
+        (revisions.0, begin(request.after.as_ref()), is_counted_apart.then(|| begin(None)))
     };
     let mut items = Vec::with_capacity(limit.min(ITEMS_RESERVED_MAX));
     let (mut more, mut bytes) = (false, 0);
-    while let Some((key, mut record)) = cursor.next()? {
+    while let Some((key, mut record)) = cursor.next(state, should_continue)? {
         if items.len() == limit || bytes > PAGE_BYTES_MAX {
             more = true;
             break;
@@ -122,90 +99,17 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
         bytes += record.value.bytes.len();
         items.push(Item { key: Key::new(key), record });
     }
+    let count_on = |cursor: &mut Cursor, counted: u64| {
+        let keys_max = count_max.saturating_add(1).saturating_sub(counted);
+        let count = counted + cursor.skip(state, should_continue, keys_max)?;
+        cursor.check_kept(state).map(|()| Some(count).filter(|count| *count <= count_max))
+    };
     let count = match whole {
         _ if count_max == 0 => None,
         // If there are more keys, `cursor` has already read the first key after the page.
-        None => cursor.count(items.len() as u64 + u64::from(more), count_max)?,
-        Some(mut whole) => {
-            let count = whole.count(0, count_max)?;
-            cursor.is_past |= whole.is_past;
-            count
-        }
+        None => count_on(&mut cursor, items.len() as u64 + u64::from(more))?,
+        Some(mut whole) => count_on(&mut whole, 0)?,
     };
-    cursor.check_kept()?;
-    Ok(ListResponse { revision: cursor.revision, items, more, count })
-}
-
-/// Reads the existing keys of a range at one revision, in parts.
-struct RangeCursor<'a, S, G> {
-    state: &'a S,
-    should_continue: &'a G,
-    request: &'a List,
-    revision: Revision,
-    /// The current part.
-    merge: Merge,
-    /// Whether the state already had a newer revision when a part was read. Then retention may have
-    /// removed the revision of the listing.
-    is_past: bool,
-    buffered_max: usize,
-    visited: usize,
-}
-
-impl<E, T, S, G> RangeCursor<'_, S, G>
-where
-    E: Engine,
-    T: Deref<Target = State<E>>,
-    S: Fn() -> T,
-    G: Fn() -> bool,
-{
-    /// Returns the next existing key.
-    fn next(&mut self) -> Result<Option<(Bytes, Record)>, ReadError> {
-        loop {
-            self.visited += 1;
-            if self.visited.is_multiple_of(KEYS_BETWEEN_CHECKS) && !(self.should_continue)() {
-                return Err(ReadError::Stopped);
-            }
-            match self.merge.next().transpose()? {
-                Some((key, Some(record))) => return Ok(Some((key, record))),
-                Some((_, None)) => {}
-                None => match self.merge.covered.take() {
-                    Some(last) => self.next_part(Key::new(last))?,
-                    None => return Ok(None),
-                },
-            }
-        }
-    }
-
-    /// Starts the next part after the key `last`, at the same revision.
-    fn next_part(&mut self, last: Key) -> Result<(), ReadError> {
-        let access = (self.state)();
-        let (_, at) =
-            access.readable(Some(self.revision), || access.oldest_in(&self.request.range))?;
-        self.buffered_max = self.buffered_max.saturating_mul(BUFFERED_GROWTH);
-        let order = self.request.order;
-        let bounds = Bounds::of(&self.request.range).after(Some(&last), order);
-        self.merge = access.merge(bounds, order, at, self.buffered_max);
-        self.is_past |= at.is_some();
-        Ok(())
-    }
-
-    /// Checks that the revision was available until it was read completely.
-    fn check_kept(&self) -> Result<(), ReadError> {
-        let oldest = match self.is_past {
-            true => (self.state)().oldest_in(&self.request.range),
-            false => self.revision,
-        };
-        if self.revision < oldest { Err(ReadError::Compacted { oldest }) } else { Ok(()) }
-    }
-
-    /// Adds the number of remaining keys to `count`. Returns `None` if the sum exceeds `max`.
-    fn count(&mut self, mut count: u64, max: u64) -> Result<Option<u64>, ReadError> {
-        while count <= max {
-            if self.next()?.is_none() {
-                return Ok(Some(count));
-            }
-            count += 1;
-        }
-        Ok(None)
-    }
+    cursor.check_kept(state)?;
+    Ok(ListResponse { revision, items, more, count })
 }

@@ -6,9 +6,12 @@
 
 mod bounds;
 mod changes;
+mod counts;
+mod cursor;
 mod list;
 mod merge;
 mod past;
+mod scan;
 
 use std::cmp::Ordering;
 
@@ -22,7 +25,9 @@ use crate::state::State;
 
 pub(crate) use bounds::Bounds;
 pub use changes::ChangePage;
+pub(crate) use counts::Counts;
 pub use list::list;
+pub use scan::RangeScan;
 
 impl<E: Engine> State<E> {
     /// Reads a key at the newest or the requested revision.

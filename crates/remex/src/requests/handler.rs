@@ -21,6 +21,7 @@ use crate::peers::no_leader::no_leader;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::requests::pacer::Pacer;
 use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
+use crate::requests::scanner::SCANS_MAX;
 use crate::shared::driver_inbox::{Input, ResponseSender};
 use crate::shared::limits::NodeLimits;
 use crate::shared::measurements::Measurements;
@@ -67,6 +68,7 @@ pub(crate) struct RequestHandler {
     waits: bool,
     measurements: Arc<Measurements>,
     pub(crate) large_deletes: Semaphore,
+    pub(crate) scans: Arc<Semaphore>,
     pub(crate) pacer: Pacer,
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) password_queue: Semaphore,
@@ -95,6 +97,7 @@ impl RequestHandler {
             waits: config.wait,
             measurements,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
+            scans: Arc::new(Semaphore::new(SCANS_MAX)),
             pacer: Pacer::default(),
             password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
             password_thread: Arc::new(Semaphore::new(1)),

@@ -16,6 +16,7 @@ mod metrics;
 mod pacer;
 mod queue;
 mod range_delete;
+mod scanner;
 mod service;
 #[cfg(test)]
 mod tests;

@@ -7,8 +7,8 @@ use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse, Key,
     LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Revision,
-    SESSION_ID_MIN, Service, SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort,
-    Write,
+    SESSION_ID_MIN, Scan, Scanner, Service, SettingChange, SettingId, Settings, Watch,
+    Watcher as WatcherPort, Write,
 };
 
 use crate::requests::bulk::may_be_bulk;
@@ -97,6 +97,14 @@ impl Service for NodeContext {
             let page = replica.list(context, list.clone()).await;
             replica.authorize_read(context, need).and(page)
         })
+    }
+
+    fn scan<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        scan: Scan,
+    ) -> ResultFuture<'a, Box<dyn Scanner>> {
+        Box::pin(self.requests.open_scan(context, scan))
     }
 
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {

@@ -1,0 +1,111 @@
+//! [`Cursor`]: the existing keys of a range at one revision.
+
+use std::ops::Deref;
+
+use bytes::Bytes;
+use remex_engine::Engine;
+use remex_model::{Key, KeyRange, Order, Record, Revision};
+
+use super::bounds::Bounds;
+use super::merge::Merge;
+use crate::error::ReadError;
+use crate::state::State;
+
+/// Number of keys that the first part copies from each write buffer, in addition to the page size.
+pub(super) const BUFFERED_KEYS: usize = 256;
+
+/// Factor by which each further part copies more keys from each write buffer.
+pub(super) const BUFFERED_GROWTH: usize = 4;
+
+/// Parts stop growing at this number of keys, because writes wait while a part is copied.
+pub(super) const BUFFERED_KEYS_MAX: usize = 16 * 1024;
+
+/// Number of keys between two calls of `should_continue`.
+const KEYS_BETWEEN_CHECKS: usize = 1024;
+
+/// Reads the existing keys of a range at one revision, in parts. Only the start of a part needs access to the state.
+pub(super) struct Cursor {
+    range: KeyRange,
+    order: Order,
+    revision: Revision,
+    /// The current part.
+    merge: Merge,
+    /// Whether the state already had a newer revision when a part was read. Then retention may have
+    /// removed the revision of the cursor.
+    is_past: bool,
+    buffered_max: usize,
+    /// Number of keys that were read, including deleted ones.
+    pub(super) visited: usize,
+}
+
+impl Cursor {
+    /// Begins after the key `after`. The two revisions are a result of [`State::readable`].
+    pub(super) fn new<E: Engine>(
+        state: &State<E>,
+        (range, after): (&KeyRange, Option<&Key>),
+        order: Order,
+        (revision, at): (Revision, Option<Revision>),
+        buffered_max: usize,
+    ) -> Self {
+        let merge = state.merge(Bounds::of(range).after(after, order), order, at, buffered_max);
+        let (range, is_past) = (range.clone(), at.is_some());
+        Self { range, order, revision, merge, is_past, buffered_max, visited: 0 }
+    }
+
+    /// Returns the next existing key.
+    pub(super) fn next<E: Engine, S: Deref<Target = State<E>>>(
+        &mut self,
+        state: &impl Fn() -> S,
+        should_continue: &impl Fn() -> bool,
+    ) -> Result<Option<(Bytes, Record)>, ReadError> {
+        loop {
+            self.visited += 1;
+            if self.visited.is_multiple_of(KEYS_BETWEEN_CHECKS) && !should_continue() {
+                return Err(ReadError::Stopped);
+            }
+            match self.merge.next().transpose()? {
+                Some((key, Some(record))) => return Ok(Some((key, record))),
+                Some((_, None)) => {}
+                None => match self.merge.covered.take() {
+                    Some(last) => self.next_part(&state(), Key::new(last))?,
+                    None => return Ok(None),
+                },
+            }
+        }
+    }
+
+    /// Starts the next part after the key `last`, at the same revision.
+    fn next_part<E: Engine>(&mut self, state: &State<E>, last: Key) -> Result<(), ReadError> {
+        let (_, at) = state.readable(Some(self.revision), || state.oldest_in(&self.range))?;
+        if self.buffered_max < BUFFERED_KEYS_MAX {
+            self.buffered_max = BUFFERED_KEYS_MAX.min(self.buffered_max * BUFFERED_GROWTH);
+        }
+        let bounds = Bounds::of(&self.range).after(Some(&last), self.order);
+        self.merge = state.merge(bounds, self.order, at, self.buffered_max);
+        self.is_past |= at.is_some();
+        Ok(())
+    }
+
+    /// Skips at most `keys_max` existing keys, and returns their number.
+    pub(super) fn skip<E: Engine, S: Deref<Target = State<E>>>(
+        &mut self,
+        state: &impl Fn() -> S,
+        should_continue: &impl Fn() -> bool,
+        keys_max: u64,
+    ) -> Result<u64, ReadError> {
+        let mut keys = 0;
+        while keys < keys_max && self.next(state, should_continue)?.is_some() {
+            keys += 1;
+        }
+        Ok(keys)
+    }
+
+    /// Checks that the revision was available until now. Otherwise the keys that were read may be wrong.
+    pub(super) fn check_kept<E: Engine, S: Deref<Target = State<E>>>(
+        &self,
+        state: &impl Fn() -> S,
+    ) -> Result<(), ReadError> {
+        let oldest = if self.is_past { state().oldest_in(&self.range) } else { self.revision };
+        if self.revision < oldest { Err(ReadError::Compacted { oldest }) } else { Ok(()) }
+    }
+}

@@ -17,7 +17,7 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 const ITEMS_MAX: usize = 66_000;
 
 /// Maximum depth of transactions inside of transactions that the decoder accepts.
-const DEPTH_MAX: usize = 48;
+const DEPTH_MAX: usize = 40;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Encoding {
@@ -36,7 +36,7 @@ impl Encoded {
     pub(crate) fn decode<M: Message>(self) -> Result<M, Status> {
         match self.encoding {
             Encoding::Protobuf => {
-                if TypeId::of::<M>() == TypeId::of::<TxnRequest>() && self.bytes.len() > 2 * 1024 {
+                if TypeId::of::<M>() == TypeId::of::<TxnRequest>() {
                     check_items(&self.bytes)?;
                 }
                 M::decode(self.bytes).map_err(|error| {
@@ -162,5 +162,176 @@ impl<M: Message> Encode for M {
 
     fn write_gateway(&self, out: &mut Vec<u8>) {
         self.write_json(&[], out);
+    }
+}
+
+#[cfg(test)]
+#[expect(clippy::indexing_slicing, reason = "a test may panic")]
+mod tests {
+    use fastrand::Rng;
+    use prost::Message as _;
+
+    use super::*;
+    use crate::proto::*;
+
+    fn bytes(random: &mut Rng) -> Bytes {
+        (0..random.usize(..5)).map(|_| random.u8(..)).collect()
+    }
+
+    fn transaction(random: &mut Rng, depth: usize) -> TxnRequest {
+        let compare = |random: &mut Rng| Compare {
+            target: random.i32(-1..7),
+            key: bytes(random),
+            lease: random.i64(..),
+            range_end: bytes(random),
+            ..Compare::default()
+        };
+        let operation = |random: &mut Rng| RequestOp {
+            request_put: random.bool().then(|| PutRequest {
+                value: bytes(random),
+                prev_kv: random.bool(),
+                ..PutRequest::default()
+            }),
+            request_range: random
+                .bool()
+                .then(|| RangeRequest { sort_order: random.i32(0..3), ..RangeRequest::default() }),
+            request_txn: (depth > 0 && random.bool()).then(|| transaction(random, depth - 1)),
+            request_delete_range: None,
+        };
+        TxnRequest {
+            compare: (0..random.usize(..3)).map(|_| compare(random)).collect(),
+            success: (0..random.usize(..3)).map(|_| operation(random)).collect(),
+            failure: (0..random.usize(..3)).map(|_| operation(random)).collect(),
+        }
+    }
+
+    fn items(transaction: &TxnRequest) -> usize {
+        let operations = transaction.success.iter().chain(&transaction.failure);
+        transaction.compare.len()
+            + operations.map(|it| 1 + it.request_txn.as_ref().map_or(0, items)).sum::<usize>()
+    }
+
+    fn encode(message: &impl Message, encoding: Encoding) -> Vec<u8> {
+        let mut out = Vec::new();
+        match encoding {
+            Encoding::Protobuf => message.encode(&mut out).unwrap(),
+            Encoding::Json => message.write_gateway(&mut out),
+        }
+        out
+    }
+
+    fn decode<M: Message>(encoding: Encoding, bytes: impl Into<Bytes>) -> Result<M, Status> {
+        Encoded { encoding, bytes: bytes.into() }.decode()
+    }
+
+    /// Checks that a message which the decoder accepts stays the same in both encodings.
+    fn check_stable<M: Message + PartialEq + std::fmt::Debug>(
+        encoding: Encoding,
+        bytes: &[u8],
+        seed: u64,
+    ) -> Option<M> {
+        let message = decode::<M>(encoding, bytes.to_vec()).ok()?;
+        for encoding in [Encoding::Protobuf, Encoding::Json] {
+            assert_eq!(
+                decode::<M>(encoding, encode(&message, encoding)).as_ref(),
+                Ok(&message),
+                "seed {seed}"
+            );
+        }
+        Some(message)
+    }
+
+    #[test]
+    fn damaged_messages_are_refused_or_decoded_consistently() {
+        let (mut accepted, mut refused) = (0, 0);
+        for seed in 0..1_000 {
+            let mut random = Rng::with_seed(seed);
+            let (original, encoding) = (
+                transaction(&mut random, 2),
+                [Encoding::Protobuf, Encoding::Json][random.usize(..2)],
+            );
+            let mut bytes = encode(&original, encoding);
+            assert_eq!(check_stable(encoding, &bytes, seed), Some(original), "seed {seed}");
+            for _ in 0..random.usize(1..3) {
+                let position = random.usize(..=bytes.len());
+                let end = random.usize(position..=bytes.len().min(position + 2));
+                bytes.splice(position..end, [random.u8(..128)]);
+            }
+            check_stable::<WatchRequest>(encoding, &bytes, seed);
+            check_stable::<MemberAddRequest>(encoding, &bytes, seed);
+            check_stable::<UserAddRequest>(encoding, &bytes, seed);
+            check_stable::<ProclaimRequest>(encoding, &bytes, seed);
+            message_length(&bytes, 100).ok();
+            let mut free = ITEMS_MAX;
+            count_items(&bytes, 0, &mut free).unwrap();
+            let Some(damaged) = check_stable::<TxnRequest>(encoding, &bytes, seed) else {
+                refused += 1;
+                continue;
+            };
+            assert!(
+                encoding == Encoding::Json || ITEMS_MAX - free >= items(&damaged),
+                "seed {seed}"
+            );
+            accepted += 1;
+        }
+        assert!(accepted > 50 && refused > 50, "{accepted} accepted, {refused} refused");
+    }
+
+    #[test]
+    fn transaction_that_is_short_but_needs_much_memory_is_refused_before_it_is_decoded() {
+        let wide = TxnRequest {
+            compare: vec![Compare::default(); ITEMS_MAX + 1],
+            ..TxnRequest::default()
+        };
+        let nest = |inner| TxnRequest {
+            failure: vec![RequestOp { request_txn: Some(inner), ..RequestOp::default() }],
+            ..TxnRequest::default()
+        };
+        for encoding in [Encoding::Protobuf, Encoding::Json] {
+            for request in [wide.clone(), nest(wide.clone())] {
+                assert_eq!(
+                    decode::<TxnRequest>(encoding, encode(&request, encoding)),
+                    Err(Status::TOO_MANY_OPERATIONS)
+                );
+            }
+        }
+        let deep = (0..100).fold(TxnRequest::default(), |inner, _| nest(inner));
+        assert_eq!(
+            decode::<TxnRequest>(Encoding::Protobuf, deep.encode_to_vec()),
+            Err(Status::TOO_MANY_OPERATIONS)
+        );
+    }
+
+    #[test]
+    fn json_is_read_in_all_forms_that_clients_send() {
+        let expected = RangeRequest {
+            key: Bytes::from_static(b"\xfb\xff"),
+            range_end: "a".into(),
+            limit: 5,
+            sort_order: 2,
+            ..RangeRequest::default()
+        };
+        let written = r#"{"key":"+/8=","range_end":"YQ==","limit":"5","sort_order":"DESCEND"}"#;
+        assert_eq!(encode(&expected, Encoding::Json), written.as_bytes());
+        for text in [
+            written,
+            r#"{"key":"-_8","rangeEnd":"YQ","limit":5,"sortOrder":2,"unknown":[1],"revision":null}"#,
+            "\u{feff}{\"key\":\"+/8=\\n\",\r\n\"range_end\":\"YQ==\",\"limit\":5.0,\"sort_order\":\"DESCEND\"}\r\n",
+        ] {
+            assert_eq!(decode(Encoding::Json, text).as_ref(), Ok(&expected), "{text}");
+        }
+        assert_eq!(decode(Encoding::Json, ""), Ok(RangeRequest::default()));
+        for (text, cause) in [
+            (r#"{"key":"a b"}"#, "`key`: expected Base64"),
+            (r#"{"limit":1.5}"#, "`limit`: expected a whole"),
+            ("[]", "expected an object"),
+            ("{", "the request is not JSON"),
+        ] {
+            let error = decode::<RangeRequest>(Encoding::Json, text).unwrap_err();
+            assert!(
+                error.code() == Code::InvalidArgument && error.message().starts_with(cause),
+                "{error}"
+            );
+        }
     }
 }

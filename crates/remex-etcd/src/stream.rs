@@ -49,7 +49,11 @@ impl Requests {
                 return Encoded { encoding: self.encoding, bytes }.decode().map(Some);
             }
             if self.has_ended {
-                return if self.buffer.is_empty() { Ok(None) } else { Err(incomplete()) };
+                return if self.buffer.is_empty() {
+                    Ok(None)
+                } else {
+                    Err(incomplete(self.encoding))
+                };
             }
             match next_data(&mut self.body).await? {
                 Some(data) => self.buffer.extend_from_slice(&data),
@@ -63,7 +67,7 @@ impl Requests {
         match (self.next().await?, self.encoding) {
             (Some(message), _) => Ok(message),
             (None, Encoding::Json) => Ok(M::default()),
-            (None, Encoding::Protobuf) => Err(incomplete()),
+            (None, encoding) => Err(incomplete(encoding)),
         }
     }
 
@@ -118,8 +122,9 @@ pub(crate) async fn next_data(body: &mut RequestBody) -> Result<Option<Bytes>, S
     Ok(None)
 }
 
-pub(crate) fn incomplete() -> Status {
-    Status::fixed(Code::Internal, "grpc: the request ends before the end of its message")
+pub(crate) fn incomplete(encoding: Encoding) -> Status {
+    let code = if encoding == Encoding::Json { Code::InvalidArgument } else { Code::Internal };
+    Status::fixed(code, "the request ends before the end of its message")
 }
 
 /// The messages for the client.

@@ -114,7 +114,7 @@ async fn read(
                 start = start.slice(PREFIX_BYTES..);
                 break Some(length);
             }
-            let data = next_data(body).await?.ok_or_else(incomplete)?;
+            let data = next_data(body).await?.ok_or_else(|| incomplete(encoding))?;
             start = if start.is_empty() { data } else { [start, data].concat().into() };
         },
         Encoding::Json => {
@@ -146,7 +146,7 @@ async fn read(
         next = if body.is_end_stream() { None } else { next_data(body).await? };
     }
     if length.is_some_and(|length| message.len() < length) {
-        return Err(incomplete());
+        return Err(incomplete(encoding));
     }
     Ok(message.freeze())
 }

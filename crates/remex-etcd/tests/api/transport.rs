@@ -1,8 +1,35 @@
 //! What all RPCs share: frames, errors, and the JSON of the gateway.
 
-use remex_etcd::proto::{HealthCheckRequest, method, serving_status};
+use std::time::Duration;
 
-use crate::cluster::{Cluster, soon};
+use bytes::Bytes;
+use futures_util::future::join_all;
+use remex_etcd::proto::{
+    HealthCheckRequest, LeaseId, PutRequest, RangeRequest, method, serving_status,
+};
+use remex_etcd::{Code, Status};
+use serde_json::json;
+
+use crate::cluster::{Cluster, bytes, soon};
+
+const MIB: usize = 1024 * 1024;
+
+/// Allows values of 1 MiB, and little memory: one connection may use 2 MiB.
+async fn cluster_with_little_memory() -> Cluster {
+    Cluster::start_with(1, |settings| {
+        settings.node.limits.value_bytes_max = MIB;
+        (settings.http.memory_bytes_max, settings.http.request_timeout_ms) = (16 * MIB, 30_000);
+    })
+    .await
+}
+
+async fn reserved_bytes(cluster: &Cluster) -> usize {
+    let metrics = cluster.http(0, "GET", "/metrics", "").await.text();
+    metrics
+        .lines()
+        .find_map(|line| line.strip_prefix("remex_http_reserved_bytes ")?.parse().ok())
+        .expect("the metric exists")
+}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn health_and_version_are_reported_in_every_form() {
@@ -27,4 +54,148 @@ async fn health_and_version_are_reported_in_every_form() {
         (&remex_etcd::VERSION.into(), &"3.6.0".into())
     );
     assert_eq!(version["api"][0], "v1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn malformed_messages_get_a_status_and_leave_the_connection_open() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client(0).await;
+    let cases: [(&[u8], Code); 5] = [
+        (b"\x01\0\0\0\0", Code::Unimplemented),
+        (b"\0\xff\xff\xff\xff", Code::ResourceExhausted),
+        (b"\0\0\0\0\x02\xff\xff", Code::Internal),
+        (b"\0\0\0\0\x09\x08", Code::Internal),
+        (b"\0\0", Code::Internal),
+    ];
+    for (message, code) in cases {
+        let (mut sender, mut receiver) = client.open(method::PUT).await.unwrap();
+        sender.send_bytes(Bytes::from_static(message), true).unwrap();
+        assert_eq!(soon(receiver.next()).await.unwrap_err().code(), code, "{message:?}");
+        let (mut sender, mut receiver) = client.open(method::LEASE_KEEP_ALIVE).await.unwrap();
+        sender.send_bytes(Bytes::from_static(message), true).unwrap();
+        assert_eq!(soon(receiver.next()).await.unwrap_err().code(), code, "{message:?}");
+    }
+    let mut range_stream = method::RANGE;
+    range_stream.path = "/etcdserverpb.KV/RangeStream";
+    assert_eq!(
+        client.call(range_stream, &RangeRequest::default()).await.unwrap_err().code(),
+        Code::Unimplemented
+    );
+
+    let (mut sender, mut receiver) = client.open(method::PUT).await.unwrap();
+    for &byte in b"\0\0\0\0\x03\x0a\x01k" {
+        sender.send_bytes(vec![byte].into(), false).unwrap();
+    }
+    sender.send_bytes(Bytes::new(), true).unwrap();
+    assert_eq!(soon(receiver.next()).await.unwrap().unwrap().header.unwrap().revision, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_connection_carries_many_streams_and_large_puts_at_once() {
+    let cluster = cluster_with_little_memory().await;
+    let client = cluster.client(0).await;
+    let mut streams = Vec::new();
+    for _ in 0..600 {
+        let (sender, mut receiver) = client.open(method::HEALTH_WATCH).await.unwrap();
+        sender.send_last(&HealthCheckRequest::default()).unwrap();
+        soon(receiver.next()).await.unwrap();
+        streams.push(receiver);
+    }
+    // Most requests wait for memory while their bodies arrive.
+    let put =
+        PutRequest { key: bytes("large"), value: vec![7; MIB].into(), ..PutRequest::default() };
+    let puts = soon(join_all((0..12).map(|_| client.call(method::PUT, &put)))).await;
+    assert!(puts.iter().all(Result::is_ok), "{puts:?}");
+    drop(streams);
+    client.call(method::HEALTH_CHECK, &HealthCheckRequest::default()).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unread_responses_use_only_the_memory_of_their_connection() {
+    let cluster = cluster_with_little_memory().await;
+    for number in 0..20 {
+        cluster.put(&format!("{}{number}", if number < 3 { "a" } else { "b" }), vec![7; MIB]).await;
+    }
+    let range = |key, end| RangeRequest {
+        key: bytes(key),
+        range_end: bytes(end),
+        ..RangeRequest::default()
+    };
+    // Each response is longer than the window of the client, so the server must keep it.
+    let (greedy, mut unread) = (cluster.client(0).await, Vec::new());
+    for _ in 0..10 {
+        let (sender, receiver) = greedy.open(method::RANGE).await.unwrap();
+        sender.send_last(&range("a", "b")).unwrap();
+        unread.push(receiver);
+    }
+    while soon(reserved_bytes(&cluster)).await < 2 * MIB {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let other = cluster.client(0).await;
+    assert_eq!(other.call(method::RANGE, &range("a0", "")).await.unwrap().kvs[0].value.len(), MIB);
+    assert!(reserved_bytes(&cluster).await < 8 * MIB);
+    let responses = soon(join_all(unread.iter_mut().map(|receiver| receiver.next()))).await;
+    assert!(responses.into_iter().all(|response| response.unwrap().unwrap().kvs.len() == 3));
+
+    let too_long = other.call(method::RANGE, &range("a", "c")).await.unwrap_err();
+    assert!(
+        too_long.code() == Code::ResourceExhausted && too_long.message().contains("in pages"),
+        "{too_long}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_that_requires_a_leader_learns_that_there_is_no_leader() {
+    let mut cluster = Cluster::start_with(3, |settings| {
+        settings.etcd.election_timeout = Duration::from_millis(200)
+    })
+    .await;
+    let client = cluster.client(0).await.with_metadata("hasleader", "true").unwrap();
+    let (mut sender, mut receiver) = client.open(method::LEASE_KEEP_ALIVE).await.unwrap();
+    sender.send(&LeaseId { id: 1 }).unwrap();
+    soon(receiver.next()).await.unwrap();
+    cluster.stop(1).await;
+    cluster.stop(2).await;
+    assert_eq!(soon(receiver.next()).await, Err(Status::NO_LEADER));
+    assert_eq!(client.call(method::LEASE_REVOKE, &LeaseId { id: 1 }).await, Err(Status::NO_LEADER));
+    assert_eq!(cluster.http(0, "GET", "/health", "").await.status, 503);
+    assert_eq!(cluster.http(0, "GET", "/health?serializable=true", "").await.status, 200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_has_the_paths_and_the_errors_of_etcd() {
+    let cluster = Cluster::start(1).await;
+    let put =
+        cluster.http(0, "POST", "/v3beta/kv/put", r#"{"key":"YQ==","value":"eyJuIjogMX0="}"#).await;
+    assert_eq!(put.json().unwrap()["header"]["revision"], "2");
+    let native = cluster.http(0, "GET", "/v1/kv/a", "").await;
+    assert_eq!(
+        (native.header("content-type"), &*native.text()),
+        (Some("application/json"), r#"{"n": 1}"#)
+    );
+    let range = cluster
+        .http(0, "POST", "/v3/kv/range", r#"{"key":"YQ==","keys_only":true}"#)
+        .await
+        .json()
+        .unwrap();
+    assert_eq!(
+        range["kvs"],
+        json!([{"key": "YQ==", "create_revision": "2", "mod_revision": "2", "version": "1"}])
+    );
+
+    let missing = cluster.http(0, "POST", "/v3/kv/lease/revoke", r#"{"ID":9}"#).await;
+    let message = "etcdserver: requested lease not found";
+    assert_eq!(
+        (missing.status, missing.json().unwrap()),
+        (404, json!({"error": message, "code": 5, "message": message}))
+    );
+    for (method, path, body, status) in [
+        ("POST", "/v3/kv/nothing", "", 404),
+        ("GET", "/v3/kv/range", "", 405),
+        ("POST", "/v3/kv/range", "{", 400),
+        ("POST", "/v3/lease/keepalive", "[", 400),
+        ("POST", "/v3/lease/grant", &" ".repeat(200_000), 429),
+    ] {
+        assert_eq!(cluster.http(0, method, path, body).await.status, status, "{path}");
+    }
 }

@@ -7,6 +7,8 @@ use super::connection::Head;
 /// Pause of a client before it connects again.
 const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
+const DEFAULT_HINT: &str = "check the options: remex bench --help";
+
 /// A failed request.
 #[derive(Clone, Debug)]
 pub(crate) struct Failed {
@@ -25,6 +27,12 @@ impl Failed {
         let code = code.to_owned();
         Self { code, detail, hint: None, has_response: false, pause: RECONNECT_PAUSE }
     }
+
+    /// Returns the failure of a request that can never succeed.
+    pub(super) fn rejected(code: &str, detail: String) -> Self {
+        let hint = Some(DEFAULT_HINT.to_owned());
+        Self { code: code.to_owned(), detail, hint, has_response: true, pause: Duration::ZERO }
+    }
 }
 
 /// Returns whether the key exists, or the error in the response.
@@ -41,7 +49,7 @@ pub(super) fn check_response(head: Head, body: &[u8]) -> Result<bool, Failed> {
     }
     // 408 and 429 mean that the server is overloaded, not that the request is invalid.
     let is_rejected = (400..500).contains(&status) && !matches!(status, 408 | 429);
-    let hint = is_rejected.then(|| field("hint", "check the options: remex bench --help"));
+    let hint = is_rejected.then(|| field("hint", DEFAULT_HINT));
     let (detail, pause) = (field("detail", "no detail"), Duration::from_secs(head.retry_after_s));
     Err(Failed { code, detail, hint, has_response: true, pause })
 }

@@ -11,9 +11,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until, timeout};
 
 use super::arrivals::Arrivals;
-use super::connection::Connection;
-use super::failed::{Failed, check_response};
-use super::plan::{Plan, RequestWriter};
+use super::failed::Failed;
+use super::grpc::{Connections, GrpcClient, GrpcWatcher};
+use super::native::NativeClient;
+use super::plan::{Plan, Protocol, Values};
 use super::recorder::Recorder;
 use super::report::Report;
 use super::servers::ServerUsage;
@@ -26,6 +27,8 @@ const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 #[derive(Debug)]
 struct Run {
     plan: Plan,
+    values: Values,
+    connections: Connections,
     /// Begin and end of the measured part of the benchmark.
     measured: Range<Instant>,
     /// The due times of requests, for an open loop.
@@ -37,6 +40,7 @@ struct Run {
 
 /// Runs a benchmark.
 pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
+    let (values, connections) = (Values::new(plan.value_bytes), Connections::new(&plan));
     let (start, warmup) = (Instant::now(), plan.warmup);
     let begin = start + plan.warmup;
     let end = begin + plan.duration;
@@ -46,6 +50,8 @@ pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
         arrivals: clock.as_ref().map(|(arrivals, _)| Arc::clone(arrivals)),
         recorder: Mutex::new(Recorder::new(begin)),
         rejected: OnceLock::new(),
+        values,
+        connections,
         plan,
     });
     let mut clients = JoinSet::new();
@@ -109,18 +115,40 @@ impl Run {
     }
 }
 
+#[derive(Debug)]
+enum Client<'a> {
+    Native(NativeClient<'a>),
+    Grpc(GrpcClient<'a>),
+}
+
+impl Client<'_> {
+    async fn request(&mut self, key: u64, value: Option<&str>) -> Result<bool, Failed> {
+        match self {
+            Self::Native(client) => client.request(key, value).await,
+            Self::Grpc(client) => client.request(key, value).await,
+        }
+    }
+
+    fn use_next_node(&mut self) {
+        match self {
+            Self::Native(client) => client.use_next_node(),
+            Self::Grpc(client) => client.use_next_node(),
+        }
+    }
+}
+
 async fn client(run: Arc<Run>, number: usize) {
     let plan = &run.plan;
     let mut random = fastrand::Rng::new();
-    let mut endpoints = plan.endpoints.iter().cycle().skip(number % plan.endpoints.len());
-    let mut endpoint = endpoints.next().expect("there is at least one endpoint");
-    let mut writer = RequestWriter::new(plan, endpoint, &mut random);
-    let mut connection: Option<Connection> = None;
+    let mut client = match plan.protocol {
+        Protocol::Http => Client::Native(NativeClient::new(plan, number)),
+        Protocol::Grpc => Client::Grpc(GrpcClient::new(plan, &run.connections, number)),
+    };
     while let Some(begin) = run.next().await {
         let is_read = plan.draw_read(&mut random);
-        let request = writer.request(plan, is_read, random.u64(0..plan.keys));
         let sent = Instant::now();
-        let exchange = exchange(&mut connection, endpoint, request);
+        let exchange =
+            client.request(random.u64(0..plan.keys), (!is_read).then(|| run.values.draw()));
         let result = timeout(plan.timeout, exchange).await.unwrap_or_else(|_elapsed| {
             let detail = format!("no response within {:?}", plan.timeout);
             Err(Failed::without_response("timeout", detail))
@@ -141,11 +169,7 @@ async fn client(run: Arc<Run>, number: usize) {
                     run.recorder().failed(failed.code, failed.detail, end - sent);
                 }
                 if !failed.has_response {
-                    // After a failure without a response, the client opens a new connection to the next endpoint. On
-                    // the old connection, a late response could be taken for that of the next request.
-                    connection = None;
-                    endpoint = endpoints.next().expect("the iterator repeats the endpoints");
-                    writer = RequestWriter::new(plan, endpoint, &mut random);
+                    client.use_next_node();
                 }
                 if end + failed.pause >= run.measured.end {
                     // The server would delay an earlier retry, and the delay would count as latency.
@@ -161,40 +185,27 @@ async fn client(run: Arc<Run>, number: usize) {
 async fn watcher(run: Arc<Run>, number: usize) {
     let (endpoint, begin) =
         (&run.plan.endpoints[number % run.plan.endpoints.len()], Instant::now());
+    let count = |events| {
+        if run.measured.contains(&Instant::now()) {
+            run.recorder().events += events;
+        }
+    };
     let count_events = async || -> io::Result<Infallible> {
+        if run.plan.protocol == Protocol::Grpc {
+            let mut watcher = GrpcWatcher::open(&run.plan, &run.connections, number).await?;
+            loop {
+                count(watcher.next_events().await?);
+            }
+        }
         let mut watcher = Watcher::open(endpoint, &run.plan.prefix).await?;
         loop {
             watcher.next_put().await?;
-            run.recorder().events += u64::from(run.measured.contains(&Instant::now()));
+            count(1);
         }
     };
     let Err(error) = count_events().await;
     let detail = format!("a watch on {endpoint} failed: {error}");
     run.recorder().failed("watch_failed".to_owned(), detail, begin.elapsed());
-}
-
-/// Sends a request, and connects first if necessary. Returns whether the key exists.
-async fn exchange(
-    slot: &mut Option<Connection>,
-    endpoint: &remex_client::Endpoint,
-    request: &[u8],
-) -> Result<bool, Failed> {
-    let mut connection = match slot.take() {
-        Some(connection) => connection,
-        None => Connection::open(endpoint).await.map_err(|error| {
-            let detail = format!("cannot reach {endpoint}: {error}");
-            Failed::without_response("unreachable", detail)
-        })?,
-    };
-    let (head, body) = connection.exchange(request).await.map_err(|error| {
-        let detail = format!("the connection to {endpoint} was lost: {error}");
-        Failed::without_response("connection_lost", detail)
-    })?;
-    let result = check_response(head, body);
-    if !head.closes {
-        *slot = Some(connection);
-    }
-    result
 }
 
 /// Shows the progress on standard error until the task is canceled.

@@ -2,6 +2,7 @@
 //!
 //! The load generator runs on the same CPU cores as the tested servers, so it must use little CPU. It has one thread,
 //! writes requests into one buffer, and parses only the necessary part of each response ([`connection`]).
+//! With gRPC, the clients share a few connections, and the server can also be etcd.
 //!
 //! - **Closed loop**: each client sends its next request after the last response. The latency counts from
 //!   the moment of sending.
@@ -11,12 +12,16 @@
 mod arrivals;
 mod connection;
 mod failed;
+mod grpc;
 mod load;
+mod native;
 mod plan;
 mod recorder;
 mod report;
 mod servers;
 mod watchers;
 
+pub(crate) use failed::Failed;
+pub(crate) use grpc::fill as fill_with_grpc;
 pub(crate) use load::run;
-pub(crate) use plan::Plan;
+pub(crate) use plan::{Operation, Plan, Protocol, Values};

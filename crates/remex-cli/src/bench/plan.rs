@@ -1,6 +1,5 @@
-//! The options of a benchmark, and its HTTP requests.
+//! The options of a benchmark, and the values that it writes.
 
-use std::io::Write;
 use std::time::Duration;
 
 use clap::builder::RangedU64ValueParser;
@@ -16,6 +15,16 @@ pub(crate) enum Operation {
     Get,
     /// Both; see --read-ratio
     Mixed,
+    /// Compare and swap: each client replaces its own key if it is unchanged (only with gRPC)
+    Cas,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum Protocol {
+    /// The native API, over HTTP/1.1
+    Http,
+    /// etcd's API, so the server can also be etcd
+    Grpc,
 }
 
 // This is no doc comment, because clap would print a doc comment instead of the help of `remex bench`.
@@ -23,11 +32,17 @@ pub(crate) enum Operation {
 pub(crate) struct Plan {
     /// Requests to send
     pub(crate) operation: Operation,
-    /// Number of connections, each with one request at a time
+    /// API to use
+    #[arg(long, value_name = "NAME", default_value = "http")]
+    pub(crate) protocol: Protocol,
+    /// With gRPC: number of connections that the clients share [default: 2 for each endpoint]
+    #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::new().range(1..=100_000))]
+    pub(crate) connections: Option<usize>,
+    /// Number of clients, each with one request at a time
     #[arg(long, value_name = "N", default_value_t = 16,
         value_parser = RangedU64ValueParser::<usize>::new().range(1..=100_000))]
     pub(crate) clients: usize,
-    /// Number of further connections that each watch all keys of the benchmark
+    /// Number of further clients that each watch all keys of the benchmark
     #[arg(long, value_name = "N", default_value_t = 0,
         value_parser = RangedU64ValueParser::<usize>::new().range(0..=100_000))]
     pub(crate) watchers: usize,
@@ -91,7 +106,7 @@ impl Plan {
     /// Decides at random whether the next request is a read.
     pub(crate) fn draw_read(&self, random: &mut fastrand::Rng) -> bool {
         match self.operation {
-            Operation::Put => false,
+            Operation::Put | Operation::Cas => false,
             Operation::Get => true,
             Operation::Mixed => random.f64() < self.read_ratio,
         }
@@ -100,44 +115,27 @@ impl Plan {
     pub(crate) fn key(&self, number: u64) -> String {
         format!("{}{number:08}", self.prefix)
     }
-
-    /// Returns a random value. It starts with `x`, so that it is never JSON.
-    pub(crate) fn value(&self, random: &mut fastrand::Rng) -> String {
-        let letters = std::iter::repeat_with(|| random.lowercase());
-        std::iter::once('x').chain(letters).take(self.value_bytes).collect()
-    }
 }
 
-/// Creates the HTTP requests that one client of the benchmark sends.
+/// The source of random values. Equal values would favor a store that compresses its data.
 #[derive(Debug)]
-pub(crate) struct RequestWriter {
-    /// The text of a write request after the key.
-    put_end: String,
-    get_end: String,
-    buffer: Vec<u8>,
+pub(crate) struct Values {
+    /// Upper case, so that no value is JSON.
+    letters: String,
+    value_bytes: usize,
 }
 
-impl RequestWriter {
-    pub(crate) fn new(plan: &Plan, endpoint: &Endpoint, random: &mut fastrand::Rng) -> Self {
-        let headers = super::connection::common_headers(endpoint);
-        let value = plan.value(random);
-        let query = if plan.stale { "?consistency=stale" } else { "" };
-        Self {
-            put_end: format!(
-                " HTTP/1.1\r\n{headers}content-length: {}\r\n\r\n{value}",
-                value.len()
-            ),
-            get_end: format!("{query} HTTP/1.1\r\n{headers}\r\n"),
-            buffer: Vec::new(),
-        }
+impl Values {
+    const COUNT: usize = 256 * 1024;
+
+    pub(crate) fn new(value_bytes: usize) -> Self {
+        let letters = std::iter::repeat_with(fastrand::uppercase)
+            .take(Self::COUNT.saturating_add(value_bytes));
+        Self { letters: letters.collect(), value_bytes }
     }
 
-    pub(crate) fn request(&mut self, plan: &Plan, is_read: bool, number: u64) -> &[u8] {
-        let (method, end) = if is_read { ("GET", &self.get_end) } else { ("PUT", &self.put_end) };
-        self.buffer.clear();
-        write!(self.buffer, "{method} /v1/kv/{}{number:08}{end}", plan.prefix)
-            .expect("writing to a vector succeeds");
-        &self.buffer
+    pub(crate) fn draw(&self) -> &str {
+        &self.letters[fastrand::usize(..Self::COUNT)..][..self.value_bytes]
     }
 }
 
@@ -145,44 +143,10 @@ impl RequestWriter {
 mod tests {
     use super::*;
 
-    fn plan() -> Plan {
-        Plan {
-            operation: Operation::Mixed,
-            endpoints: Endpoint::parse_list("h:1").unwrap(),
-            clients: 1,
-            watchers: 0,
-            rate: None,
-            duration: Duration::from_secs(1),
-            warmup: Duration::ZERO,
-            keys: 10,
-            value_bytes: 5,
-            prefix: "bench/".to_owned(),
-            read_ratio: 0.5,
-            stale: true,
-            timeout: Duration::from_secs(1),
-        }
-    }
-
-    #[test]
-    fn request_is_valid_http() {
-        let (plan, mut random) = (plan(), fastrand::Rng::with_seed(1));
-        let mut writer = RequestWriter::new(&plan, &plan.endpoints[0], &mut random);
-        assert_eq!(
-            String::from_utf8_lossy(writer.request(&plan, true, 7)),
-            "GET /v1/kv/bench/00000007?consistency=stale HTTP/1.1\r\nhost: h:1\r\n\r\n"
-        );
-        let put = String::from_utf8_lossy(writer.request(&plan, false, 123_456_789)).into_owned();
-        let head = "PUT /v1/kv/bench/123456789 HTTP/1.1\r\nhost: h:1\r\ncontent-length: 5\r\n\r\nx";
-        assert!(put.starts_with(head), "{put}");
-        assert_eq!(put.len(), head.len() + 4);
-    }
-
     #[test]
     fn value_has_the_requested_length() {
-        let mut plan = plan();
         for length in [0, 1, 300] {
-            plan.value_bytes = length;
-            assert_eq!(plan.value(&mut fastrand::Rng::with_seed(1)).len(), length);
+            assert_eq!(Values::new(length).draw().len(), length);
         }
     }
 }

@@ -7,7 +7,7 @@ use hdrhistogram::Histogram;
 use serde::Serialize;
 
 use super::failed::Failed;
-use super::plan::{Operation, Plan};
+use super::plan::{Operation, Plan, Protocol};
 use super::recorder::Recorder;
 use super::servers::ServerUsage;
 use crate::terminal::output;
@@ -16,6 +16,7 @@ use crate::terminal::output;
 #[derive(Debug, Serialize)]
 pub(crate) struct Report {
     operation: String,
+    protocol: &'static str,
     endpoints: Vec<String>,
     clients: usize,
     /// Requested rate; `null` for a closed loop.
@@ -124,6 +125,7 @@ impl Report {
         let ops_per_s = (ops_count / seconds * 10.0).round() / 10.0;
         Self {
             operation: operation.get_name().to_owned(),
+            protocol: if plan.protocol == Protocol::Grpc { "grpc" } else { "http" },
             endpoints: plan.endpoints.iter().map(ToString::to_string).collect(),
             clients: plan.clients,
             rate: plan.rate,

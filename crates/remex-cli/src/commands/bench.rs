@@ -7,7 +7,7 @@ use clap::Args;
 use remex_client::{Batch, Call, Consistency};
 
 use super::cluster::status::{self, Cause};
-use crate::bench::{self, Plan};
+use crate::bench::{self, Failed, Operation, Plan, Protocol, Values};
 use crate::options::Globals;
 use crate::runtime;
 use crate::session::{REQUEST_TIMEOUT, Session};
@@ -21,6 +21,9 @@ const FILL_KEYS_MAX: usize = 500;
 
 /// Time limit for requesting the state of the cluster after a benchmark without results.
 const STATE_TIMEOUT: Duration = Duration::from_secs(1);
+
+const NO_RESPONSE: &str = "no node responded during the measurement";
+const CHECK_ENDPOINTS: &str = "check --endpoints, and that the cluster has a leader";
 
 /// Measure the speed of a cluster
 #[derive(Debug, Args)]
@@ -36,6 +39,7 @@ Examples:
   remex bench put
   remex bench get --fill --clients 128
   remex bench put --clients 1 --watchers 1000
+  remex bench cas --protocol grpc -e http://127.0.0.1:2379
   remex bench mixed --rate 5000 --read-ratio 0.8 --duration 1m
   remex bench put -e http://127.0.0.1:7480,http://127.0.0.1:7490,http://127.0.0.1:7500
   remex del --prefix bench/ --yes")]
@@ -56,35 +60,57 @@ impl Bench {
             timeout: globals.timeout.unwrap_or(REQUEST_TIMEOUT),
             ..self.plan
         };
+        if plan.protocol == Protocol::Http
+            && (plan.operation == Operation::Cas || plan.connections.is_some())
+        {
+            return Err(Failure::new(Exit::Usage, "`cas` and --connections need gRPC")
+                .hint("add --protocol grpc"));
+        }
         let session = Session::open(globals)?;
-        if self.fill {
-            let filled = fill(&session, &plan).await;
+        let batch_keys = (FILL_BYTES_MAX / plan.value_bytes.max(1)).clamp(1, FILL_KEYS_MAX);
+        if self.fill && plan.protocol == Protocol::Grpc {
+            bench::fill_with_grpc(&plan, batch_keys).await.map_err(failure)?;
+        } else if self.fill {
+            let filled = fill(&session, &plan, batch_keys).await;
             session.client.close_sessions().await;
             filled?;
         }
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
+        let protocol = plan.protocol;
         let report = bench::run(plan, show_progress).await;
         if let Some(rejected) = report.rejected {
-            let message = format!("the server rejected the requests: {}", rejected.detail);
-            if ["unauthenticated", "denied"].contains(&rejected.code.as_str()) {
-                return Err(Failure::new(Exit::Denied, message).hint(
-                    "use --token-file with a token that may read and write the keys of --prefix",
-                ));
-            }
-            let hint = rejected.hint.unwrap_or_default();
-            return Err(Failure::new(Exit::Failure, message).hint(hint));
+            return Err(failure(rejected));
         }
         if format == Format::Json {
             output::json(&report)?;
         } else {
             output::write(report.table().as_bytes())?;
         }
+        if report.ops == 0 && protocol == Protocol::Grpc {
+            // The server can be etcd, which has no native API that could explain the reason.
+            let why = report.last_error.as_deref().unwrap_or(NO_RESPONSE);
+            return Err(Failure::new(Exit::Unavailable, format!("no request succeeded: {why}"))
+                .hint(CHECK_ENDPOINTS));
+        }
         if report.ops == 0 {
             return Err(no_result(globals, report.last_error.as_deref()).await);
         }
         Ok(())
     }
+}
+
+/// Returns the error for a request that ends the benchmark.
+fn failure(failed: Failed) -> Failure {
+    let Some(hint) = failed.hint else {
+        return Failure::new(Exit::Unavailable, failed.detail).hint(CHECK_ENDPOINTS);
+    };
+    let message = format!("the server rejected the requests: {}", failed.detail);
+    if ["unauthenticated", "denied"].contains(&failed.code.as_str()) {
+        return Failure::new(Exit::Denied, message)
+            .hint("use --token-file with a token that may read and write the keys of --prefix");
+    }
+    Failure::new(Exit::Failure, message).hint(hint)
 }
 
 /// Returns the error for a benchmark without any successful request. The state of the cluster explains the reason
@@ -100,19 +126,18 @@ async fn no_result(globals: &Globals, last_error: Option<&str>) -> Failure {
     };
     let cluster = cluster.and_then(|response| response.json());
     match cluster.map(|cluster| status::check(&cluster, &Cause::default(), globals)) {
-        Ok(Ok(())) => failed(last_error.unwrap_or("no node responded during the measurement")),
+        Ok(Ok(())) => failed(last_error.unwrap_or(NO_RESPONSE)),
         Ok(Err(state)) => Failure { hint: state.hint, ..failed(&state.message) },
         Err(error) => failed(&error.problem.detail),
     }
 }
 
 /// Writes every key once, in batches.
-async fn fill(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
-    let mut random = fastrand::Rng::new();
-    let size = (FILL_BYTES_MAX / plan.value_bytes.max(1)).clamp(1, FILL_KEYS_MAX);
+async fn fill(session: &Session<'_>, plan: &Plan, size: usize) -> Result<(), Failure> {
+    let values = Values::new(plan.value_bytes);
     let mut batch = Batch::new();
     for number in 0..plan.keys {
-        batch = batch.put_text(&plan.key(number), &plan.value(&mut random));
+        batch = batch.put_text(&plan.key(number), values.draw());
         if batch.len() == size || number + 1 == plan.keys {
             session.client.batch(&std::mem::take(&mut batch)).await?;
         }

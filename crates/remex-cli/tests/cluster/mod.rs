@@ -3,6 +3,7 @@
 //! A failed test keeps the data and logs of its cluster, and prints their path.
 
 mod audit_and_quotas;
+mod bench;
 mod client;
 mod cluster_creation;
 mod configuration;

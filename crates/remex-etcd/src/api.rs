@@ -28,6 +28,12 @@ pub struct Options {
     pub quota_bytes: Option<u64>,
     /// The election timeout of the node. The shortest lease and the end of streams without a leader depend on it.
     pub election_timeout: Duration,
+    /// Whether the nodes use TLS between each other. It selects the scheme of their peer URLs.
+    pub has_peer_tls: bool,
+    /// Maximum number of learners that `MemberAdd` allows.
+    pub learners_max: usize,
+    /// Whether `MemberAdd` refuses a change while members are unreachable or have not started.
+    pub checks_new_members: bool,
 }
 
 impl Default for Options {
@@ -38,6 +44,9 @@ impl Default for Options {
             token_ttl: Duration::from_secs(300),
             quota_bytes: None,
             election_timeout: Duration::from_secs(1),
+            has_peer_tls: false,
+            learners_max: 1,
+            checks_new_members: true,
         }
     }
 }

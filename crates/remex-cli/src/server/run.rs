@@ -154,6 +154,7 @@ async fn serve(
     };
     let mut etcd = remex_etcd::Options::default();
     etcd.election_timeout = Duration::from_millis(config.election_timeout_ms);
+    etcd.has_peer_tls = config.security.tls.is_some();
     let etcd = move |server: &_| remex_etcd::protocols(server, etcd);
     let http =
         remex_http::serve_with(listeners, http_config(&node, &config, logs, server), etcd, drain);

@@ -1,39 +1,194 @@
-//! PLACEHOLDER
+//! The service `Cluster`: lists and changes the members.
+//!
+//! Remex adds every member as a learner, and promotes it once it has caught up. So a member that was added as a voter is
+//! reported as one, but cannot endanger the quorum while its node does not run.
+
+use remex_input::address::{Address, Scheme};
+use remex_model::auth::Need;
+use remex_model::{
+    Caller, Consistency, ErrorCode, Get, Key, MemberAction, MemberRole, MemberView, NodeId,
+    ReadOptions, majority,
+};
 
 use crate::context::Context;
+use crate::proto::{
+    Member, MemberAddRequest, MemberAddResponse, MemberId, MemberListRequest, MemberUpdateRequest,
+    MembersResponse,
+};
 use crate::status::Status;
 
+/// A member that was silent for longer counts as unreachable. Members send each other a status every second.
+const SILENCE_MAX_MS: u64 = 3_000;
+
+pub(crate) async fn list(
+    context: &Context,
+    request: MemberListRequest,
+) -> Result<MembersResponse, Status> {
+    if request.linearizable {
+        catch_up(context).await?;
+    }
+    let cluster = context.admin().cluster();
+    // A node that has not joined yet must not make clients drop their other endpoints.
+    cluster.id.ok_or(Status::NO_LEADER)?;
+    Ok(response(context, cluster.members))
+}
+
 pub(crate) async fn add(
-    _context: &Context,
-    _request: crate::proto::MemberAddRequest,
-) -> Result<crate::proto::MemberAddResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: MemberAddRequest,
+) -> Result<MemberAddResponse, Status> {
+    let (scheme, peer_address) = parse_urls(&request.peer_urls)?;
+    let mut members = members_before_change(context).await?;
+    let options = &context.api.options;
+    if members.iter().any(|member| member.peer_address == peer_address) {
+        return Err(Status::PEER_URLS_EXIST);
+    }
+    if options.checks_new_members {
+        check_voters(&members, request.is_learner)?;
+    }
+    let learners = members.iter().filter(|member| is_learner(member)).count();
+    if request.is_learner && learners >= options.learners_max {
+        return Err(Status::TOO_MANY_LEARNERS);
+    }
+    let role = if request.is_learner { MemberRole::Learner } else { MemberRole::Voter };
+    let name = Some(format!("{scheme}://{peer_address}"));
+    let action = MemberAction::Add { peer_address, name, role, allow_pending: true };
+    let added = change(context, action).await?;
+    let member = Some(member(context, added.clone()));
+    members.push(added);
+    let MembersResponse { header, members } = response(context, members);
+    Ok(MemberAddResponse { header, member, members })
 }
 
 pub(crate) async fn remove(
-    _context: &Context,
-    _request: crate::proto::MemberId,
-) -> Result<crate::proto::MembersResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: MemberId,
+) -> Result<MembersResponse, Status> {
+    let mut members = members_before_change(context).await?;
+    let removed = take(&mut members, request.id)?;
+    match change(context, MemberAction::Remove(removed.id.to_string())).await {
+        Ok(_) => Ok(response(context, members)),
+        Err(status)
+            if status.cause() == Some(ErrorCode::WouldLoseQuorum)
+                && members.iter().any(is_lost_voter) =>
+        {
+            Err(Status::UNHEALTHY)
+        }
+        Err(status) => Err(status),
+    }
 }
 
 pub(crate) async fn update(
-    _context: &Context,
-    _request: crate::proto::MemberUpdateRequest,
-) -> Result<crate::proto::MembersResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
-}
-
-pub(crate) async fn list(
-    _context: &Context,
-    _request: crate::proto::MemberListRequest,
-) -> Result<crate::proto::MembersResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: MemberUpdateRequest,
+) -> Result<MembersResponse, Status> {
+    let (_, address) = parse_urls(&request.peer_urls)?;
+    let mut members = members_before_change(context).await?;
+    let id = take(&mut members, request.id)?.id;
+    members.push(context.admin().move_member(&context.call.context(), id, address).await?);
+    catch_up(context).await?;
+    Ok(response(context, members))
 }
 
 pub(crate) async fn promote(
-    _context: &Context,
-    _request: crate::proto::MemberId,
-) -> Result<crate::proto::MembersResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: MemberId,
+) -> Result<MembersResponse, Status> {
+    let mut members = members_before_change(context).await?;
+    let learner = take(&mut members, request.id)?;
+    if !is_learner(&learner) {
+        return Err(Status::NOT_A_LEARNER);
+    }
+    // Only the leader knows the lag. Through another node, the promotion waits until the learner has caught up.
+    let lags = learner.lag.zip(learner.match_index).is_some_and(|(lag, has)| lag > has.get() / 9);
+    if !is_reachable(&learner) || lags {
+        return Err(Status::LEARNER_NOT_READY);
+    }
+    members.push(change(context, MemberAction::Promote(learner.id.to_string())).await?);
+    Ok(response(context, members))
+}
+
+/// Waits until this node has applied all changes that were acknowledged before.
+async fn catch_up(context: &Context) -> Result<(), Status> {
+    let get = Get { key: Key::from("members"), options: ReadOptions::default() };
+    context.call.clone().with_caller(Caller::Node).get(get, Consistency::Linearizable).await?;
+    Ok(())
+}
+
+async fn members_before_change(context: &Context) -> Result<Vec<MemberView>, Status> {
+    context.authorize(Need::Root).await?;
+    catch_up(context).await?;
+    Ok(context.admin().cluster().members)
+}
+
+/// Changes the membership. Afterwards, the list of this node contains the change.
+async fn change(context: &Context, action: MemberAction) -> Result<MemberView, Status> {
+    let member = context.admin().change_members(&context.call.context(), action.into()).await?;
+    if member.id != context.admin().id() {
+        // The change is committed, even if this node cannot confirm that it has applied it.
+        catch_up(context).await.ok();
+    }
+    Ok(member)
+}
+
+fn take(members: &mut Vec<MemberView>, id: u64) -> Result<MemberView, Status> {
+    let position = members.iter().position(|member| member.id == NodeId(id));
+    Ok(members.remove(position.ok_or(Status::MEMBER_NOT_FOUND)?))
+}
+
+/// Checks the URLs of a member. Returns the scheme and the address of the first one, because a member has one address.
+fn parse_urls(urls: &[String]) -> Result<(&'static str, String), Status> {
+    let parse = |url: &String| {
+        let Address { scheme, host, port } = Address::parse(url).ok()?;
+        let scheme = if scheme? == Scheme::Https { "https" } else { "http" };
+        Some((scheme, format!("{host}:{}", port?)))
+    };
+    let parsed: Option<Vec<_>> = urls.iter().map(parse).collect();
+    parsed.and_then(|urls| urls.into_iter().next()).ok_or(Status::MEMBER_URLS_INVALID)
+}
+
+/// Refuses a new member as etcd does: if the voters that have started would be no majority, or if one of them is unreachable.
+fn check_voters(members: &[MemberView], adds_learner: bool) -> Result<(), Status> {
+    let voters = || members.iter().filter(|member| !is_learner(member));
+    let (count, started) = (voters().count(), voters().filter(|member| !member.pending).count());
+    // A cluster of one member could never grow otherwise.
+    if !adds_learner && count > 1 && started < majority(count + 1) {
+        return Err(Status::NOT_ENOUGH_STARTED);
+    }
+    if members.iter().any(is_lost_voter) { Err(Status::UNHEALTHY) } else { Ok(()) }
+}
+
+fn is_learner(member: &MemberView) -> bool {
+    member.role == MemberRole::Learner && !member.auto_promote
+}
+
+fn is_reachable(member: &MemberView) -> bool {
+    !member.pending && member.last_contact_ms.is_some_and(|ms| ms <= SILENCE_MAX_MS)
+}
+
+fn is_lost_voter(member: &MemberView) -> bool {
+    member.role == MemberRole::Voter && !member.pending && !is_reachable(member)
+}
+
+fn response(context: &Context, mut members: Vec<MemberView>) -> MembersResponse {
+    members.sort_by_key(|member| member.id);
+    let members = members.into_iter().map(|view| member(context, view)).collect();
+    // The header of etcd has no revision here.
+    MembersResponse { header: context.header(remex_model::Revision(0)), members }
+}
+
+fn member(context: &Context, view: MemberView) -> Member {
+    let scheme = if context.api.options.has_peer_tls { "https" } else { "http" };
+    // A member that a client of etcd has added has its URL as its name until it starts.
+    let peer_url = match view.name.split_once("://") {
+        Some(_) if view.pending => view.name.clone(),
+        _ => format!("{scheme}://{}", view.peer_address),
+    };
+    Member {
+        id: view.id.get(),
+        is_learner: is_learner(&view),
+        name: if view.pending { String::new() } else { view.name },
+        peer_urls: vec![peer_url],
+        client_urls: Some(view.client_url).into_iter().filter(|url| !url.is_empty()).collect(),
+    }
 }

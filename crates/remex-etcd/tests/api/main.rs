@@ -3,6 +3,7 @@
 mod cluster;
 mod lease;
 mod lock;
+mod members;
 mod range;
 mod transport;
 mod write;

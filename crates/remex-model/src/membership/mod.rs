@@ -7,6 +7,7 @@
 //!
 //! A *pending member* stands for a node that has not started yet ([`Member::is_pending`]):
 //! - A pending learner reserves its name. It is unknown to consensus. A node with the same name replaces it.
+//!   From cluster version 4 on, so does a node that has taken its id.
 //! - A pending voter exists if a cluster was created before all of its voters ran. It counts for
 //!   every majority from the first log entry. When its node starts, [`MemberChange::Update`] sets
 //!   the id of its data directory.
@@ -79,7 +80,7 @@ impl VotingRole {
 /// One step of a [`MembershipChange`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MemberChange {
-    /// Adds a learner. The learner replaces a member with the same name whose node has never started.
+    /// Adds a learner. The learner replaces a learner with the same name or id whose node has never started.
     Add(Member),
     /// Makes a learner a voter.
     Promote(NodeId),
@@ -303,15 +304,16 @@ impl Membership {
         Ok(())
     }
 
-    /// Returns the pending learner that has the name of `node`, if `node` is a new member that has started.
+    /// Returns the pending learner that has the id or the name of `node`, if `node` is a new member that has started.
     fn pending_learner_replaced_by(&self, node: &Member) -> Option<NodeId> {
-        let (pending, role) = self.named(&node.name)?;
+        let (pending, role) = match self.get(node.id) {
+            Some(_) if self.version < ClusterVersion::LARGE_LEASES => return None,
+            Some(reserved) => reserved,
+            None => self.named(&node.name)?,
+        };
         // A voter counts for majorities even before its node has started. So a node with the same name does not replace
         // this voter: an operator must remove the voter.
-        let is_replaced = pending.is_pending()
-            && role == VotingRole::Learner
-            && !node.is_pending()
-            && self.get(node.id).is_none();
+        let is_replaced = pending.is_pending() && role == VotingRole::Learner && !node.is_pending();
         is_replaced.then_some(pending.id)
     }
 

@@ -34,7 +34,7 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn revision(&self) -> Revision {
         self.status().revision
     }
-    /// Returns whether this node is a member without a vote. Like [`Admin::leader`], it is needed for many requests.
+    /// Returns whether this node is a member that gets no vote without a request. Like [`Admin::leader`], it is needed for many requests.
     fn is_learner(&self) -> bool {
         self.status().role == NodeRole::Learner
     }
@@ -67,6 +67,20 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
         context: &'a Context<'a>,
         request: MemberRequest,
     ) -> ResultFuture<'a, MemberView>;
+    /// Changes the address at which the other members contact a member. The address holds until the node of the member
+    /// connects again, and announces its own.
+    ///
+    /// # Errors
+    /// Like [`Admin::change_members`].
+    fn move_member<'a>(
+        &'a self,
+        _context: &'a Context<'a>,
+        _id: NodeId,
+        _peer_address: String,
+    ) -> ResultFuture<'a, MemberView> {
+        let error = crate::Error::new(crate::ErrorCode::Conflict, "this node cannot move members");
+        Box::pin(std::future::ready(Err(error)))
+    }
     /// Transfers leadership to the voter with this name or id, or to the voter with the most log
     /// entries. Returns the new leader and its term once that voter leads.
     ///
@@ -181,7 +195,8 @@ pub enum MemberAction {
         /// The role of the node after it has caught up.
         role: MemberRole,
         /// Whether to add the member even if no node responds at the address. A node that starts there later becomes
-        /// this member. Requires `name`.
+        /// this member. Requires `name`. If the name is the address as a URL, such as `http://host:port`, the node can
+        /// have any name, and gets the id of the pending member.
         allow_pending: bool,
     },
     /// Removes a member permanently. A leader transfers leadership first.

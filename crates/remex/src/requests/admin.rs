@@ -301,6 +301,21 @@ impl Admin for NodeContext {
         })
     }
 
+    fn move_member<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        id: NodeId,
+        peer_address: String,
+    ) -> ResultFuture<'a, MemberView> {
+        Box::pin(async move {
+            self.authorize_change(context, Need::Root).await?;
+            let detail = format!("request to move the member {id} to {peer_address}");
+            self.audit(context, "member.move", &detail).await;
+            let moved = self.membership_service.move_member(context, id, peer_address).await?;
+            Ok(MemberView { peer_address: moved.0.peer_address.clone(), ..self.member(&moved) })
+        })
+    }
+
     fn transfer_leadership<'a>(
         &'a self,
         context: &'a Context<'a>,
@@ -476,7 +491,7 @@ fn member_view(
             lag: leader.then_some(0),
             last_contact_ms: Some(0),
             disk: Some(snapshot.disk),
-            ..view(&cluster.local_member, part, leader)
+            ..view(&cluster.own_entry(), part, leader)
         };
     }
     let Some(peer) = cluster.peers().get(&member.id).cloned() else {

@@ -155,12 +155,12 @@ impl PublishedStatus {
         self.membership.borrow().clone()
     }
 
-    /// Returns whether a node is a member that does not vote, and has not voted before a change that is in progress.
+    /// Returns whether a node is a member that does not vote, and stays so without a request. A change that is in progress does not count.
     pub(crate) fn is_learner(&self, id: NodeId) -> bool {
         self.membership
             .borrow()
             .get(id)
-            .is_some_and(|(_, part)| !part.is_voter() && !part.was_voter())
+            .is_some_and(|(member, part)| !part.is_voter() && !part.was_voter() && !member.promote)
     }
 
     pub(crate) fn set_membership(&self, membership: Arc<Membership>) {

@@ -10,6 +10,7 @@ use remex_replica::JoinPlan;
 use super::decide::{check_invitable, plan_join};
 use super::pending::{add_pending_member, check_address, is_unreachable};
 use super::propose::{LeaderError, Proposer};
+use super::reservation::is_url_of;
 use super::{ChangedMember, PAUSE};
 use crate::membership::service::{MembershipService, NodeDescription};
 use crate::peers::protocol::client::{self, InviteError, RequestError};
@@ -38,6 +39,10 @@ impl MembershipService {
     ) -> Result<ChangedMember, LeaderError> {
         if allow_pending {
             check_address(address)?;
+            // The node starts later, and an address that drops packets must not delay the response.
+            if let Some(url) = name.filter(|name| is_url_of(name, address)) {
+                return add_pending_member(proposer, address, url, role).await;
+            }
         }
         match (self.describe_node_after_removal(proposer, address).await, name) {
             (Ok(found), _) => self.invite(proposer, found, name, role).await,
@@ -173,6 +178,13 @@ impl MembershipService {
             );
             let hint = "give each node its own --peer-advertise";
             return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
+        }
+        let reserved = self.find_reservation(&membership, &member).await;
+        let member = Member { promote: reserved.map_or(member.promote, |it| it.promote), ..member };
+        if let Some(reserved) = reserved
+            && let Some(member) = self.add_as(proposer, reserved.id, &member).await?
+        {
+            return Ok((member, true));
         }
         let pending = self.pending_voter(&membership, &member).await;
         if let Some(pending) = pending.filter(|pending| alive(*pending)) {

@@ -8,6 +8,7 @@ use remex_model::{
 };
 
 use super::decide::{member_not_found, resolve};
+use super::pending::check_address;
 use super::propose::{LeaderError, Proposer};
 use super::version::raise_version;
 use super::{ChangedMember, PAUSE, role};
@@ -41,6 +42,10 @@ impl MembershipService {
                 );
                 let changed = self.change_membership(&Proposer { force, ..proposer }, action).await;
                 let (member, role) = changed.map_err(|error| explain_blocked(replica, error))?;
+                Ok(PeerResponse::MembershipChanged { member, role })
+            }
+            LeaderRequest::Move { id, address } => {
+                let (member, role) = move_member(&proposer, id, address).await?;
                 Ok(PeerResponse::MembershipChanged { member, role })
             }
             LeaderRequest::TransferLeadership { to } => {
@@ -104,6 +109,32 @@ fn explain_blocked(replica: &RunningReplica, error: LeaderError) -> LeaderError 
     // A client that retries would hide the advice until its deadline.
     let retry = if error.code == ErrorCode::Timeout { error.retry } else { Retry::Never };
     Error { detail, retry, ..error }.hint(hint).into()
+}
+
+/// Stores a new peer address of a member.
+async fn move_member(
+    proposer: &Proposer<'_>,
+    id: NodeId,
+    address: String,
+) -> Result<ChangedMember, LeaderError> {
+    check_address(&address)?;
+    let membership = proposer.replica.cluster.membership();
+    let (known, part) =
+        membership.get(id).ok_or_else(|| member_not_found(&membership, &id.to_string()))?;
+    let mut others = membership.members().map(|(member, _)| member);
+    if let Some(other) = others.find(|it| it.id != id && it.peer_address == address) {
+        let detail = format!("{address} is the address of the member {}", other.name);
+        return Err(Error::new(ErrorCode::MemberExists, detail).into());
+    }
+    // A member whose name is not known yet is named after its address.
+    let name = match known.name.strip_suffix(&known.peer_address) {
+        Some(scheme) if known.is_pending() => format!("{scheme}{address}"),
+        _ => known.name.clone(),
+    };
+    let member = Member { name, peer_address: address, ..known.clone() };
+    member.check_texts()?;
+    proposer.propose(vec![MemberChange::Update(member.clone())]).await?;
+    Ok((member, role(part)))
 }
 
 /// Allows the leader to promote a learner, and waits until the learner is a voter.

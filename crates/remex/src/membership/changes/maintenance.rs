@@ -110,7 +110,7 @@ fn find_outdated_member(replica: &RunningReplica, membership: &Membership) -> Op
     let cluster = &replica.cluster;
     membership.members().find_map(|(member, _)| {
         let reported = if member.id == cluster.local_member.id {
-            cluster.local_member.clone()
+            cluster.own_entry()
         } else {
             let peer = cluster.peers().get(&member.id).cloned()?;
             if !peer.is_connected() {

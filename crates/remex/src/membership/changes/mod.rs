@@ -12,7 +12,8 @@
 //! they connect ([`crate::peers::connections`]).
 //!
 //! The leader executes requests in [`leading`] and [`add`], and proposes changes with [`propose`]. [`decide`]
-//! and [`guard`] check whether a change is allowed. [`pending`] adds members whose nodes have not started.
+//! and [`guard`] check whether a change is allowed. [`pending`] adds members whose nodes have not started,
+//! and [`reservation`] gives such a node the id of its member.
 
 mod add;
 mod decide;
@@ -21,6 +22,7 @@ mod leading;
 mod maintenance;
 mod pending;
 mod propose;
+mod reservation;
 mod version;
 
 use std::sync::Arc;
@@ -100,6 +102,19 @@ impl MembershipService {
         }
     }
 
+    /// Stores a new peer address of a member.
+    pub(crate) async fn move_member(
+        &self,
+        context: &Context<'_>,
+        id: NodeId,
+        address: String,
+    ) -> Result<ChangedMember, Error> {
+        match self.request_leader(context, LeaderRequest::Move { id, address }, &mut false).await? {
+            PeerResponse::MembershipChanged { member, role } => Ok((member, role)),
+            other => Err(unexpected(&other)),
+        }
+    }
+
     /// Transfers leadership to the voter with this name or id, or to the voter with the longest log. Waits
     /// until that voter is the leader.
     pub(crate) async fn transfer_leadership(
@@ -122,7 +137,8 @@ impl MembershipService {
         request: LeaderRequest,
         may_be_applied: &mut bool,
     ) -> Result<PeerResponse, Error> {
-        let is_change = matches!(request, LeaderRequest::ChangeMembership { .. });
+        let is_change =
+            matches!(request, LeaderRequest::ChangeMembership { .. } | LeaderRequest::Move { .. });
         loop {
             match self.require_replica() {
                 Ok(replica) => match self.ask_leader(&replica, context, request.clone()).await {
@@ -259,6 +275,7 @@ impl MembershipService {
                 self.handle_join_list_comparison(from, cluster).await?
             }
             PeerRequest::Locate { cluster, id } => self.handle_locate(from, cluster, id)?,
+            PeerRequest::TakeId { cluster, id } => self.handle_reserved_id(from, cluster, id)?,
             PeerRequest::Replaces { cluster, old } => self.handle_replacement(from, cluster, old),
         })
     }

@@ -16,6 +16,7 @@ use remex_model::{
 use tokio::task::JoinSet;
 
 use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
+use super::reservation::is_url_of;
 use super::{ChangedMember, role};
 use crate::membership::service::{
     MembershipService, NodeDescription, RunningReplica, internal_error, pending_member,
@@ -162,9 +163,10 @@ impl MembershipService {
     ) -> Result<Member, LeaderError> {
         let role = if pending.promote { MemberRole::Voter } else { MemberRole::Learner };
         let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
-        let name = Some(&*pending.name).filter(|name| *name != pending.peer_address);
+        let address = &pending.peer_address;
+        let name = Some(&*pending.name).filter(|name| name != address && !is_url_of(name, address));
         let (member, _) = self.invite(&proposer, found, name, role).await?;
-        if member.name != pending.name {
+        if member.name != pending.name && member.id != pending.id {
             proposer.propose(vec![MemberChange::Remove(pending.id)]).await?;
         }
         Ok(member)

@@ -146,6 +146,23 @@ impl MembershipService {
         self.write(&mut identity, next)
     }
 
+    /// Takes the id of the pending learner that an administrator has added for this node.
+    pub(crate) fn handle_reserved_id(
+        &self,
+        from: &Handshake,
+        cluster: ClusterId,
+        id: NodeId,
+    ) -> Result<PeerResponse, Error> {
+        let mut identity = lock(&self.identity);
+        let is_new = identity.phase == Phase::Fresh && !identity.has_log;
+        if from.cluster != Some(cluster) || id.get() == 0 || !(is_new || identity.id == id) {
+            return Err(Error::new(ErrorCode::Conflict, "only a new node can take another id"));
+        }
+        let next = Identity { id, ..identity.clone() };
+        self.write(&mut identity, next).map_err(internal_error)?;
+        Ok(PeerResponse::Accepted)
+    }
+
     /// Handles the request of a node to join under the id that the cluster has reserved for it.
     pub(crate) async fn handle_claim(
         &self,

@@ -39,6 +39,8 @@ pub(crate) struct Cluster {
     pub(crate) id: ClusterId,
     /// The name, addresses and ids of this node. The membership may still have older values.
     pub(crate) local_member: Member,
+    /// The address that an administrator has given this member since the replica has started.
+    moved_to: Mutex<Option<String>>,
     /// Random number that the replica of this node chooses at each start. It distinguishes two processes with
     /// the same node id.
     pub(crate) session: u64,
@@ -75,6 +77,7 @@ impl Cluster {
         Self {
             id,
             local_member,
+            moved_to: Mutex::default(),
             session,
             security,
             started: Instant::now(),
@@ -97,6 +100,13 @@ impl Cluster {
             position: self.position(),
             ..Handshake::idle(Some(self.id), self.local_member.clone())
         }
+    }
+
+    /// Returns what the membership should contain about this node.
+    pub(crate) fn own_entry(&self) -> Member {
+        let Member { peer_address, .. } = &self.local_member;
+        let peer_address = lock(&self.moved_to).as_ref().unwrap_or(peer_address).clone();
+        Member { peer_address, ..self.local_member.clone() }
     }
 
     /// Returns the newest term and the last entry of this node's log. The log contains at least all entries
@@ -142,6 +152,15 @@ impl Cluster {
         let current = self.status.membership();
         let old = self.peers.load_full();
         let mut peers = Peers::new();
+        // Only an administrator replaces the address that a running node has announced.
+        let moved = |known: Member| {
+            let (before, after) = (current.get(known.id)?.0, membership.get(known.id)?.0);
+            let was_current = !before.is_pending() && before.peer_address == known.peer_address;
+            Some(after.peer_address.clone()).filter(|new| was_current && *new != known.peer_address)
+        };
+        if let Some(address) = moved(self.own_entry()) {
+            *lock(&self.moved_to) = Some(address);
+        }
         let others = membership.members().filter(|(member, _)| member.id != self.local_member.id);
         for (member, _) in others {
             // A member that was added before its node started is no peer until a node joins under its id.
@@ -159,6 +178,8 @@ impl Cluster {
                     let changed = current.get(member.id).map(|(info, _)| info) != Some(member);
                     if changed && !peer.is_connected() {
                         peer.set_member(member);
+                    } else if let Some(address) = moved(peer.info().member) {
+                        peer.set_peer_address(address);
                     }
                     peer.set_provisional(false);
                     Arc::clone(peer)

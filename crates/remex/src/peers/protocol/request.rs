@@ -10,6 +10,7 @@
 //!           | 11 locate, u64 cluster, u64 node
 //!           | 12 raise version, u64 ms left, u32 cluster version
 //!           | 13 replaces, u64 cluster, u64 node
+//!           | 14 take id, u64 cluster, u64 node | 15 move, u64 ms left, u64 node, bytes address
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
@@ -65,6 +66,8 @@ pub(crate) enum PeerRequest {
     Locate { cluster: ClusterId, id: NodeId },
     /// Tells a node without data that it replaces the member `old`, which has the same name.
     Replaces { cluster: ClusterId, old: NodeId },
+    /// Tells a node without data the id that the cluster has reserved for it.
+    TakeId { cluster: ClusterId, id: NodeId },
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
 }
@@ -76,6 +79,8 @@ pub(crate) enum LeaderRequest {
     ChangeMembership { action: MemberAction, force: bool },
     /// Transfers leadership to a voter, by name or id, or to the one whose log is the longest.
     TransferLeadership { to: Option<String> },
+    /// Changes the peer address of a member.
+    Move { id: NodeId, address: String },
     /// Raises the cluster version to at least this version.
     RaiseVersion(ClusterVersion),
 }
@@ -181,6 +186,11 @@ impl PeerRequest {
                     begin(7, *ttl_ms);
                     encode_optional(to.as_deref(), &mut encoder);
                 }
+                LeaderRequest::Move { id, address } => {
+                    begin(15, *ttl_ms);
+                    encoder.u64(id.get());
+                    encoder.bytes(address.as_bytes());
+                }
                 LeaderRequest::RaiseVersion(version) => {
                     begin(12, *ttl_ms);
                     encoder.u32(version.0);
@@ -198,6 +208,10 @@ impl PeerRequest {
             Self::CompareJoinLists { cluster } => begin(10, cluster.get()),
             Self::Locate { cluster, id } => {
                 begin(11, cluster.get());
+                encoder.u64(id.get());
+            }
+            Self::TakeId { cluster, id } => {
+                begin(14, cluster.get());
                 encoder.u64(id.get());
             }
             Self::Replaces { cluster, old } => {
@@ -226,12 +240,16 @@ impl PeerRequest {
                 cluster: Some(cluster(&mut decoder)?).filter(|cluster| cluster.get() != 0),
             },
             5 => Self::Invite { cluster: cluster(&mut decoder)? },
-            kind @ (6 | 7 | 12) => {
+            kind @ (6 | 7 | 12 | 15) => {
                 let ttl_ms = decoder.u64("time left")?;
                 let request = match kind {
                     6 => LeaderRequest::ChangeMembership {
                         force: decoder.bool("force")?,
                         action: decode_action(&mut decoder)?,
+                    },
+                    15 => LeaderRequest::Move {
+                        id: NodeId(decoder.u64("moved member")?),
+                        address: decoder.text("address")?,
                     },
                     7 => LeaderRequest::TransferLeadership {
                         to: decode_optional(&mut decoder, "to")?,
@@ -255,6 +273,10 @@ impl PeerRequest {
             13 => Self::Replaces {
                 cluster: cluster(&mut decoder)?,
                 old: NodeId(decoder.u64("replaced member")?),
+            },
+            14 => Self::TakeId {
+                cluster: cluster(&mut decoder)?,
+                id: NodeId(decoder.u64("reserved id")?),
             },
             20 => Self::Ca(CaRequest::decode(&mut decoder)?),
             other => return Err(DecodeError::unknown("question", other)),

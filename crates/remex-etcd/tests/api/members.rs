@@ -1,0 +1,122 @@
+//! The service `Cluster`.
+
+use std::time::Duration;
+
+use remex::{Config, Node};
+use remex_etcd::Status;
+use remex_etcd::client::Client;
+use remex_etcd::proto::{
+    Member, MemberAddRequest, MemberId, MemberListRequest, MemberUpdateRequest, method,
+};
+use remex_testkit::cluster::ports::free_address;
+
+use crate::cluster::{Cluster, soon};
+
+async fn list(client: &Client) -> Vec<Member> {
+    let request = MemberListRequest { linearizable: true };
+    client.call(method::MEMBER_LIST, &request).await.unwrap().members
+}
+
+async fn add(client: &Client, url: &str, is_learner: bool) -> Result<Member, Status> {
+    let request = MemberAddRequest { peer_urls: vec![url.to_owned()], is_learner };
+    let response = client.call(method::MEMBER_ADD, &request).await?;
+    assert_eq!(response.members, list(client).await);
+    Ok(response.member.unwrap())
+}
+
+async fn update(client: &Client, id: u64, url: &str) -> Result<Member, Status> {
+    let request = MemberUpdateRequest { id, peer_urls: vec![url.to_owned()] };
+    let members = client.call(method::MEMBER_UPDATE, &request).await?.members;
+    assert_eq!(members, list(client).await);
+    Ok(members.into_iter().find(|member| member.id == id).unwrap())
+}
+
+async fn promote(client: &Client, id: u64) -> Result<(), Status> {
+    client.call(method::MEMBER_PROMOTE, &MemberId { id }).await.map(drop)
+}
+
+async fn remove(client: &Client, id: u64) -> Result<Vec<Member>, Status> {
+    Ok(client.call(method::MEMBER_REMOVE, &MemberId { id }).await?.members)
+}
+
+fn free_url() -> String {
+    format!("http://{}", free_address().unwrap())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_have_not_started_have_no_name_and_the_errors_of_etcd() {
+    let cluster = Cluster::start(1).await;
+    let client = &cluster.client(0).await;
+    let first = list(client).await.remove(0);
+    assert_eq!(first.name, "n0");
+    assert_eq!(first.client_urls, [format!("http://{}", cluster.address(0))]);
+    for url in ["", "localhost:1", "http://localhost", "ftp://localhost:1", "http://localhost:1/a"]
+    {
+        assert_eq!(add(client, url, false).await, Err(Status::MEMBER_URLS_INVALID), "{url}");
+    }
+    assert_eq!(add(client, &first.peer_urls[0], false).await, Err(Status::PEER_URLS_EXIST));
+
+    let url = free_url();
+    let learner = add(client, &url, true).await.unwrap();
+    let expected =
+        Member { id: learner.id, peer_urls: vec![url], is_learner: true, ..Member::default() };
+    assert_eq!(learner, expected);
+    assert_eq!(add(client, &free_url(), true).await, Err(Status::TOO_MANY_LEARNERS));
+    assert_eq!(promote(client, learner.id).await, Err(Status::LEARNER_NOT_READY));
+    assert_eq!(promote(client, first.id).await, Err(Status::NOT_A_LEARNER));
+    assert_eq!(promote(client, 7).await, Err(Status::MEMBER_NOT_FOUND));
+
+    let url = free_url();
+    let moved = update(client, learner.id, &url).await.unwrap();
+    assert_eq!(moved, Member { peer_urls: vec![url.clone()], ..expected });
+    assert_eq!(update(client, first.id, &url).await, Err(Status::PEER_URLS_EXIST));
+    assert_eq!(update(client, 7, &url).await, Err(Status::MEMBER_NOT_FOUND));
+
+    let voter = add(client, &free_url(), false).await.unwrap();
+    assert!(!voter.is_learner);
+    assert_eq!(add(client, &free_url(), false).await, Err(Status::NOT_ENOUGH_STARTED));
+    assert_eq!(remove(client, first.id).await, Err(Status::NOT_ENOUGH_STARTED));
+    remove(client, voter.id).await.unwrap();
+    assert_eq!(remove(client, learner.id).await.unwrap(), [first]);
+    assert_eq!(remove(client, learner.id).await, Err(Status::MEMBER_NOT_FOUND));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn learner_keeps_its_id_whether_it_asks_to_join_or_is_invited() {
+    for wait in [false, true] {
+        let (cluster, folder) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
+        let (client, peer_listen) = (&cluster.client(0).await, free_address().unwrap());
+        let url = format!("http://localhost:{}", peer_listen.port());
+        let id = add(client, &url, true).await.unwrap().id;
+        let config = Config {
+            name: Some("late".to_owned()),
+            peer_listen,
+            join: Vec::from_iter((!wait).then(|| cluster.node(0).peer_address().to_string())),
+            wait,
+            ..Config::new(folder.path())
+        };
+        let node = Box::pin(Node::open(config)).await.unwrap();
+        soon(async {
+            while let Err(status) = promote(client, id).await {
+                assert_eq!(status, Status::LEARNER_NOT_READY);
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+        })
+        .await;
+        let members = list(client).await;
+        let late = members.iter().find(|member| member.name == "late").unwrap();
+        assert_eq!((members.len(), late.id, late.is_learner), (2, id, false));
+        assert_eq!(node.admin().id().get(), id);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn running_members_get_new_addresses() {
+    let cluster = Cluster::start(2).await;
+    let client = &cluster.client(0).await;
+    for member in list(client).await {
+        let url = member.peer_urls[0].replace("127.0.0.1", "localhost");
+        assert_eq!(update(client, member.id, &url).await.unwrap().peer_urls, [url]);
+    }
+    assert_eq!(list(&cluster.client(1).await).await, list(client).await);
+}

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use remex_model::auth::Need;
-use remex_model::{Admin, Caller, ErrorCode, Revision};
+use remex_model::{Admin, Alarm, AlarmKind, Caller, ErrorCode, MaintenanceWrite, Revision};
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
@@ -57,12 +57,32 @@ impl Context {
     /// Returns the oldest revision that etcd clients may read or watch, as far as this node has applied the log: the revision
     /// of the last `Compact`. 0 before the first one. The history may end later, which the store reports itself.
     pub(crate) fn compaction_mark(&self) -> Revision {
-        Revision(0) // PLACEHOLDER
+        self.admin().maintenance().compaction_mark.unwrap_or_default()
     }
 
-    /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised.
+    /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised. Raises the alarm if this node stores
+    /// more than its quota.
     pub(crate) async fn check_space(&self) -> Result<(), Status> {
-        Ok(()) // PLACEHOLDER
+        let admin = self.admin();
+        if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
+            return Err(Status::NO_SPACE);
+        }
+        if self.api.options.quota_bytes.is_none_or(|quota| admin.stored_bytes() <= quota) {
+            return Ok(());
+        }
+        let alarm = Alarm { kind: AlarmKind::NoSpace, member: admin.id() };
+        let call = self.call.clone().with_caller(Caller::Node);
+        if Box::pin(call.maintain(MaintenanceWrite::Raise(alarm)))
+            .await
+            .is_ok_and(|it| !it.results.is_empty())
+        {
+            tracing::warn!(
+                stored_bytes = admin.stored_bytes(),
+                "quota exceeded, refusing puts of etcd clients; run: etcdctl compact REVISION, etcdctl defrag --cluster, \
+                 etcdctl alarm disarm"
+            );
+        }
+        Err(Status::NO_SPACE)
     }
 
     /// Reserves memory for a response of this total size. Call it only while the request has changed nothing.

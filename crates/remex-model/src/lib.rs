@@ -26,6 +26,7 @@ pub use command::admin_write::AdminWrite;
 pub use command::batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use command::condition::{Condition, Predicate};
 pub use command::extended::ExtendedCommand;
+pub use command::maintenance::{Alarm, AlarmKind, Maintenance, MaintenanceWrite};
 pub use command::origin::Origin;
 pub use command::outcome::{Failure, Outcome, Refusal, WriteResult, Written};
 pub use command::setting_change::SettingChange;

@@ -8,8 +8,8 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
-    GetResponse, LeasePage, List, ListResponse, Outcome, ReadLeases, Revision, SESSION_ID_MIN,
-    Scan, ScanPage, Scanner, Service, Watch, Watcher, Write, Written,
+    GetResponse, LeasePage, List, ListResponse, MaintenanceWrite, Outcome, ReadLeases, Revision,
+    SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Watch, Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -278,7 +278,19 @@ impl Call {
     /// # Errors
     /// See [`Call::write`]. A [`Failure`](remex_model::Failure) is an error too.
     pub async fn write_all(&self, writes: Vec<Write>) -> Result<Written, Error> {
-        match self.write(Command { writes, ..Command::default() }).await? {
+        Self::written(self.write(Command { writes, ..Command::default() }).await?)
+    }
+
+    /// Changes the compaction mark or an alarm. [`Written::results`] is empty if nothing has changed.
+    ///
+    /// # Errors
+    /// See [`Call::write_extended`] and [`Maintenance::apply`](remex_model::Maintenance::apply).
+    pub async fn maintain(&self, write: MaintenanceWrite) -> Result<Written, Error> {
+        Self::written(self.write_extended(write.into()).await?)
+    }
+
+    fn written(outcome: Outcome) -> Result<Written, Error> {
+        match outcome {
             Outcome::Written(written) => Ok(written),
             Outcome::Failed { failure, .. } => Err(failure.into()),
             Outcome::Refused(_) | Outcome::KeyReused { .. } => {

@@ -80,6 +80,12 @@ impl Digest {
         self.bytes(row);
     }
 
+    /// Adds the row with the compaction mark and the alarms, after a change.
+    pub(crate) fn maintenance(&mut self, row: &[u8]) {
+        self.numbers([13, 0, 0, 0, 0, 0, 0, 0]);
+        self.bytes(row);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

@@ -53,6 +53,7 @@ struct SmallTables {
     rules: StoredRules,
     quotas: Option<Vec<u8>>,
     audit: AuditIndex,
+    maintenance: Option<Vec<u8>>,
     prefix_limits: PrefixLimits,
 }
 
@@ -146,6 +147,7 @@ impl<E: Engine> State<E> {
             rules: self.rules.take_unwritten(),
             quotas: self.usage.to_row(&self.settings().quotas),
             audit: self.audit,
+            maintenance: self.maintenance.unwritten.take(),
             prefix_limits: self.settings.limits(),
         });
         let mut meta = self.meta.clone();
@@ -284,7 +286,8 @@ impl<E: Engine> FrozenBuffer<E> {
         if let Some(row) = &self.tables.quotas {
             sink.put(&[rows::QUOTAS], row)?;
         }
-        self.tables.audit.fill(&self.buffer, sink)
+        self.tables.audit.fill(&self.buffer, sink)?;
+        self.tables.maintenance.iter().try_for_each(|row| sink.put(&[rows::MAINTENANCE], row))
     }
 
     fn fill_settings(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {

@@ -36,10 +36,6 @@
 //! - Memory is limited by the buffers ([`Options::buffer_bytes_max`]), the record cache
 //!   ([`Options::recent_bytes_max`]) and the stored idempotency keys. All changes of one command are in
 //!   memory at once, so the [`work`] of a command has a limit too.
-//!
-//! # What is missing
-//!
-//! The store has no compaction on request.
 
 mod apply;
 mod audit;
@@ -53,6 +49,7 @@ mod history;
 mod layers;
 mod lease_keys;
 mod leases;
+mod maintenance;
 mod meta;
 mod prefetch;
 mod read;
@@ -72,5 +69,6 @@ pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use history::Retention;
 pub use leases::LeaseTime;
+pub use maintenance::MaintenanceView;
 pub use read::{ChangePage, RangeScan, list};
 pub use state::{Options, State};

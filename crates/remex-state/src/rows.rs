@@ -19,6 +19,7 @@
 //! 0b                                   quotas: all quotas and their usage, see `usage`
 //! 0c                                   audit: the numbers of the kept records, see `audit`
 //! 0c u8 class, u64 sequence            audit: a record
+//! 0d                                   maintenance: the compaction mark and the alarms
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -51,6 +52,7 @@ pub(crate) const PREFIXES: u8 = 9;
 pub(crate) const RULES: u8 = 10;
 pub(crate) const QUOTAS: u8 = 11;
 pub(crate) const AUDIT: u8 = 12;
+pub(crate) const MAINTENANCE: u8 = 13;
 
 /// Flags of a record.
 const IS_JSON: u8 = 1;

@@ -15,6 +15,7 @@ use crate::flush::SpareBuffer;
 use crate::history::Retention;
 use crate::layers::LowerLayers;
 use crate::leases::Leases;
+use crate::maintenance::StoredMaintenance;
 use crate::meta::Meta;
 use crate::read::Counts;
 use crate::record_cache::RecordCache;
@@ -111,6 +112,7 @@ pub struct State<E> {
     pub(crate) rules: StoredRules,
     pub(crate) usage: Usage,
     pub(crate) audit: AuditIndex,
+    pub(crate) maintenance: StoredMaintenance,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
@@ -155,6 +157,7 @@ impl<E: Engine> State<E> {
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
         let durable = meta.applied;
         let rules = StoredRules::read(&*engine)?;
+        let maintenance = StoredMaintenance::read(&*engine)?;
         Ok(Self {
             options,
             active: Buffer::new(options.buffer_bytes_max),
@@ -176,6 +179,7 @@ impl<E: Engine> State<E> {
             rules,
             usage,
             audit,
+            maintenance,
             durable,
             drops_history: false,
             droppable,

@@ -3,10 +3,11 @@
 
 use std::future::pending;
 
-use remex_model::{Caller, Consistency, Get, Key, ReadOptions};
+use remex_model::Consistency;
 
 use crate::context::Context;
 use crate::proto::{HealthCheckRequest, HealthCheckResponse, serving_status};
+use crate::services::maintenance::alarm;
 use crate::status::{Code, Status};
 use crate::stream::{Requests, Responses};
 
@@ -41,17 +42,20 @@ fn status(context: &Context, request: &HealthCheckRequest) -> i32 {
     }
 }
 
-/// Returns why `/health` fails. `_excluded` are the names of the alarms that do not count.
+/// Returns why `/health` fails. `excluded` are the names of the alarms that do not count.
 pub(crate) async fn problem(
     context: &Context,
     is_serializable: bool,
-    _excluded: &[&str],
+    excluded: &[&str],
 ) -> Option<String> {
+    let alarms = alarm::raised(context).into_iter();
+    if let Some(name) = alarms.map(|it| it.kind.as_str()).find(|name| !excluded.contains(name)) {
+        return Some(format!("ALARM {name}"));
+    }
     if !is_serializable && context.admin().leader().is_none() {
         return Some("RAFT NO LEADER".to_owned());
     }
     let consistency = if is_serializable { Consistency::Stale } else { Consistency::Linearizable };
-    let get = Get { key: Key::from("health"), options: ReadOptions::default() };
-    let error = context.call.clone().with_caller(Caller::Node).get(get, consistency).await.err()?;
-    Some(format!("RANGE ERROR:{}", Status::from(error).message()))
+    let error = alarm::catch_up(context, consistency).await.err()?;
+    Some(format!("RANGE ERROR:{}", error.message()))
 }

@@ -15,8 +15,8 @@ mod unary;
 
 use std::sync::Arc;
 
-use remex_model::Limits;
 use remex_model::auth::Need;
+use remex_model::{AlarmKind, Limits};
 use remex_server::{Class, Protocol, Server};
 
 use self::table::Rpc;
@@ -51,6 +51,9 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     }
     if !rpc.is_public && context.admin().users().is_some_and(|users| users.is_enabled()) {
         Box::pin(context.authorize(Need::User)).await?;
+    }
+    if rpc.changes_data && context.admin().maintenance().has_alarm(AlarmKind::Corrupt) {
+        return Err(Status::CORRUPT);
     }
     Ok(())
 }

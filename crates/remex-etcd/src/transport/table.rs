@@ -37,6 +37,8 @@ pub(super) struct Rpc {
     /// Whether the request may be as long as the limit of the cluster allows.
     pub(super) has_values: bool,
     pub(super) is_health_check: bool,
+    /// Whether the alarm `CORRUPT` refuses the request.
+    pub(super) changes_data: bool,
 }
 
 impl Rpc {
@@ -53,6 +55,7 @@ impl Rpc {
             is_on_learner: false,
             has_values: false,
             is_health_check: false,
+            changes_data: false,
         }
     }
 
@@ -70,6 +73,10 @@ impl Rpc {
 
     const fn with_values(self) -> Self {
         Self { has_values: true, ..self }
+    }
+
+    const fn changing_data(self) -> Self {
+        Self { changes_data: true, ..self }
     }
 
     const fn health_check(self) -> Self {
@@ -114,13 +121,13 @@ macro_rules! stream {
 
 pub(super) static RPCS: &[Rpc] = &[
     unary!(RANGE, kv::range).label("keys").on_learner(),
-    unary!(PUT, kv::put).label("key").with_values(),
-    unary!(DELETE_RANGE, kv::delete_range).label("keys"),
-    unary!(TXN, kv::txn).label("txn").with_values(),
-    unary!(COMPACT, kv::compact).label("keys"),
+    unary!(PUT, kv::put).label("key").with_values().changing_data(),
+    unary!(DELETE_RANGE, kv::delete_range).label("keys").changing_data(),
+    unary!(TXN, kv::txn).label("txn").with_values().changing_data(),
+    unary!(COMPACT, kv::compact).label("keys").changing_data(),
     stream!(WATCH, watch::watch).label("watch").public(),
-    unary!(LEASE_GRANT, lease::grant),
-    unary!(LEASE_REVOKE, lease::revoke),
+    unary!(LEASE_GRANT, lease::grant).changing_data(),
+    unary!(LEASE_REVOKE, lease::revoke).changing_data(),
     stream!(LEASE_KEEP_ALIVE, lease::keep_alive),
     unary!(LEASE_TIME_TO_LIVE, lease::time_to_live),
     unary!(LEASE_LEASES, lease::leases),

@@ -3,6 +3,7 @@
 mod cluster;
 mod lease;
 mod lock;
+mod maintenance;
 mod members;
 mod range;
 mod transport;

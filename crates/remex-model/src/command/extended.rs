@@ -1,26 +1,35 @@
-//! The successor of [`Command`], which can change every setting.
+//! The successor of [`Command`], which can also change every setting, the compaction mark and the alarms.
+//!
+//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`.
 
 use bytes::Bytes;
 
 use super::{Command, RequestKey};
-use crate::{ClusterVersion, DecodeError, Decoder, Encoder, Origin, Setting, SettingChange, Write};
+use crate::{
+    ClusterVersion, DecodeError, Decoder, Encoder, MaintenanceWrite, Origin, Setting,
+    SettingChange, Write,
+};
 
 /// The version of the encoding that has changes of settings.
 const VERSION: u8 = 3;
+/// The version of the encoding of a [`MaintenanceWrite`].
+const MAINTENANCE_VERSION: u8 = 4;
 
-/// Everything that a proposal can contain: a [`Command`], or changes of settings, also of those that [`Write::Set`]
-/// cannot name. Both have the same encoding.
+/// Everything that a proposal can contain: a [`Command`], a [`MaintenanceWrite`], or changes of settings, also of those
+/// that [`Write::Set`] cannot name. Changes of settings have the encoding of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ExtendedCommand {
     /// Has no writes if `settings` is not empty.
     command: Command,
     settings: Vec<SettingChange>,
+    /// If this is set, the other fields have only an origin.
+    maintenance: Option<MaintenanceWrite>,
 }
 
 impl ExtendedCommand {
     /// Creates a command that makes all of these changes or none.
     pub fn change_settings(settings: Vec<SettingChange>, request_key: Option<RequestKey>) -> Self {
-        Self { command: Command { request_key, ..Command::default() }, settings }
+        Self { command: Command { request_key, ..Command::default() }, settings, maintenance: None }
     }
 
     /// Returns the command without its changes of settings.
@@ -31,6 +40,11 @@ impl ExtendedCommand {
     /// Returns the changes of settings. If there are any, [`ExtendedCommand::command`] has no writes.
     pub fn settings(&self) -> &[SettingChange] {
         &self.settings
+    }
+
+    /// Returns the change of the compaction mark or of an alarm. Such a command has no other writes.
+    pub fn maintenance(&self) -> Option<MaintenanceWrite> {
+        self.maintenance
     }
 
     /// Returns [`ExtendedCommand::command`] and [`ExtendedCommand::settings`].
@@ -45,7 +59,7 @@ impl ExtendedCommand {
 
     /// Returns the equivalent [`Command`], or `None` if that type cannot express the command.
     pub fn to_released(&self) -> Option<Command> {
-        let mut command = self.command.clone();
+        let mut command = self.maintenance.is_none().then(|| self.command.clone())?;
         for SettingChange { setting, prefix, value } in self.settings.iter().cloned() {
             command.writes.push(Write::Set { setting: Setting::from_id(setting)?, prefix, value });
         }
@@ -54,20 +68,29 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
+        if self.maintenance.is_some() {
+            return ClusterVersion::MAINTENANCE;
+        }
         let settings = self.settings.iter().map(|change| ClusterVersion(change.setting.since()));
         settings.fold(self.command.cluster_version(), Ord::max)
     }
 
     /// Returns the encoded command.
     pub fn to_bytes(&self) -> Bytes {
-        if self.settings.is_empty() {
+        if self.settings.is_empty() && self.maintenance.is_none() {
             return self.command.to_bytes();
         }
         let mut out = Vec::new();
         let mut encoder = Encoder::new(&mut out);
-        self.command.encode_head(VERSION, &mut encoder);
-        encoder.count(self.settings.len());
-        self.settings.iter().for_each(|change| change.encode(&mut encoder));
+        if let Some(write) = self.maintenance {
+            self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
+            encoder.u8(MAINTENANCE_VERSION);
+            write.encode(&mut encoder);
+        } else {
+            self.command.encode_head(VERSION, &mut encoder);
+            encoder.count(self.settings.len());
+            self.settings.iter().for_each(|change| change.encode(&mut encoder));
+        }
         Bytes::from(out)
     }
 
@@ -79,7 +102,9 @@ impl ExtendedCommand {
     pub fn decode(input: &Bytes) -> Result<Self, DecodeError> {
         match Command::decode(input.clone()) {
             Ok(command) => Ok(command.into()),
-            Err(error) => Self::decode_settings(input.clone()).or(Err(error)),
+            Err(error) => Self::decode_settings(input.clone())
+                .or_else(|_| Self::decode_maintenance(input.clone()))
+                .or(Err(error)),
         }
     }
 
@@ -93,7 +118,23 @@ impl ExtendedCommand {
         };
         let settings = decoder.list(3, "number of writes", change)?;
         decoder.finish()?;
-        Ok(Self { command, settings })
+        Ok(Self { command, settings, maintenance: None })
+    }
+
+    #[cold]
+    fn decode_maintenance(input: Bytes) -> Result<Self, DecodeError> {
+        let (origin, input) = Origin::split(input)?;
+        let mut decoder = Decoder::new(input);
+        decoder.version("command version", &[MAINTENANCE_VERSION])?;
+        let mut command = Self::from(MaintenanceWrite::decode(&mut decoder)?);
+        command.set_origin(origin);
+        decoder.finish().map(|()| command)
+    }
+}
+
+impl From<MaintenanceWrite> for ExtendedCommand {
+    fn from(write: MaintenanceWrite) -> Self {
+        Self { command: Command::default(), settings: Vec::new(), maintenance: Some(write) }
     }
 }
 
@@ -109,17 +150,17 @@ impl From<Command> for ExtendedCommand {
         let settings: Option<Vec<_>> = command.writes.iter().map(change).collect();
         // The step of a range delete has its own outcome, whatever its writes are.
         let Some(settings) = settings.filter(|_| command.delete_step.is_none()) else {
-            return Self { command, settings: Vec::new() };
+            return Self { command, settings: Vec::new(), maintenance: None };
         };
         command.writes.clear();
-        Self { command, settings }
+        Self { command, settings, maintenance: None }
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::SettingId;
+    use crate::{Alarm, AlarmKind, NodeId, Revision, SettingId};
 
     fn change(setting: SettingId) -> ExtendedCommand {
         let changes = [("", Some(7)), ("a/", None)];
@@ -134,6 +175,25 @@ mod tests {
             let bytes = change(setting).to_bytes();
             assert_eq!(ExtendedCommand::decode(&bytes), Ok(change(setting)));
             assert_eq!(ExtendedCommand::decode_settings(bytes.clone()), Ok(change(setting)));
+            for end in 0..bytes.len() {
+                assert!(ExtendedCommand::decode(&bytes.slice(..end)).is_err(), "{end} bytes");
+            }
+        }
+    }
+
+    #[test]
+    fn encoding_of_maintenance_never_changes() {
+        let alarm = Alarm { kind: AlarmKind::Corrupt, member: NodeId(7) };
+        for (write, start) in [
+            (MaintenanceWrite::Compact(Revision(7)), &[4, 0][..]),
+            (MaintenanceWrite::Raise(alarm), &[4, 1, 2]),
+            (MaintenanceWrite::Clear(alarm), &[4, 2, 2]),
+        ] {
+            let command = ExtendedCommand::from(write);
+            assert_eq!((command.cluster_version().0, command.to_released()), (4, None));
+            let bytes = command.to_bytes();
+            assert_eq!(bytes, [start, &7_u64.to_le_bytes()].concat());
+            assert_eq!(ExtendedCommand::decode(&bytes), Ok(command));
             for end in 0..bytes.len() {
                 assert!(ExtendedCommand::decode(&bytes.slice(..end)).is_err(), "{end} bytes");
             }
@@ -164,7 +224,7 @@ mod tests {
         let mut command = change(SettingId::HISTORY_AGE).to_released().unwrap();
         let range = crate::KeyRange::prefix("a");
         command.delete_step =
-            Some(crate::DeleteStep { range, through: crate::Revision(1), is_last: true });
+            Some(crate::DeleteStep { range, through: Revision(1), is_last: true });
         assert_eq!(ExtendedCommand::from(command.clone()).into_parts(), (command, Vec::new()));
     }
 

@@ -6,8 +6,8 @@ use crate::audit::AuditPage;
 use crate::auth::Users;
 use crate::quota::QuotaUsage;
 use crate::{
-    ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Metric, NodeId,
-    QuorumView, ResultFuture, Revision, Term,
+    ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Maintenance, Metric,
+    NodeId, QuorumView, ResultFuture, Revision, Term,
 };
 
 /// Status and administration of a node and its cluster. Methods that return no future read from
@@ -37,6 +37,23 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// Returns whether this node is a member that gets no vote without a request. Like [`Admin::leader`], it is needed for many requests.
     fn is_learner(&self) -> bool {
         self.status().role == NodeRole::Learner
+    }
+    /// Returns the compaction mark and the alarms. They are never older than the result of an earlier read on this node.
+    fn maintenance(&self) -> Maintenance {
+        Maintenance::default()
+    }
+    /// Returns the size of the keys and their history on this node, on disk and in memory. It excludes the log.
+    fn stored_bytes(&self) -> u64 {
+        let engine = self.status().engine;
+        engine.disk_bytes + engine.buffer_bytes
+    }
+    /// Drops the history of this node before the compaction mark, and rewrites its data without the deleted and the expired
+    /// values. Reads and writes continue meanwhile. By default, it does nothing.
+    ///
+    /// # Errors
+    /// [`crate::ErrorCode::NoSpace`] if the disk has no space for the copy. The caller needs the role root.
+    fn defragment<'a>(&'a self, _context: &'a Context<'a>) -> ResultFuture<'a, ()> {
+        Box::pin(std::future::ready(Ok(())))
     }
     /// Returns the users of the cluster. `None` if the implementation has no users.
     fn users(&self) -> Option<&dyn Users> {

@@ -71,7 +71,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         command: ExtendedCommand,
     ) -> ResultFuture<'a, Outcome> {
         let Some(command) = command.to_released() else {
-            let error = Error::new(ErrorCode::BadRequest, "this store does not have the setting");
+            let error =
+                Error::new(ErrorCode::BadRequest, "this store does not support the command");
             return Box::pin(std::future::ready(Err(error)));
         };
         self.write(context, command)

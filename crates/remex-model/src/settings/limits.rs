@@ -145,7 +145,7 @@ impl Limits {
     /// # Errors
     /// See [`Limits::admit_command`].
     pub fn admit_extended(&self, command: &ExtendedCommand) -> Result<(), Error> {
-        if command.settings().is_empty() {
+        if command.settings().is_empty() && command.maintenance().is_none() {
             return self.admit_command(command.command());
         }
         self.admit_request_key(command.command())?;

@@ -12,6 +12,7 @@ mod audit;
 mod auth;
 mod condition;
 mod lease;
+mod maintenance;
 mod membership;
 mod quota;
 mod transaction;
@@ -195,6 +196,9 @@ impl<E: Engine> State<E> {
         reads: Reads,
         changes: &mut Vec<Change>,
     ) -> Result<Outcome, Fatal> {
+        if let Some(write) = command.maintenance() {
+            return Ok(self.apply_maintenance(write, command.command().origin.as_deref()));
+        }
         let (mut command, settings) = command.into_parts();
         let identity = match self.authorize(&command, &settings)? {
             Ok(identity) => identity,

@@ -10,7 +10,7 @@ use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
 use crate::usage::Usage;
-use crate::{audit, rows, rules};
+use crate::{audit, maintenance, rows, rules};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -147,6 +147,10 @@ fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>,
             drop(Usage::decode(value.clone()).map_err(undecodable)?)
         }
         Some(&rows::AUDIT) => audit::check_row(key, value.clone()).map_err(undecodable)?,
+        Some(&rows::MAINTENANCE) if key.len() == 1 => {
+            let mark = maintenance::decode(value.clone()).map_err(undecodable)?.compaction_mark;
+            known("maintenance", mark.unwrap_or_default())?;
+        }
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }
     Ok(None)

@@ -11,9 +11,9 @@ use remex_model::auth::{Need, Users, Verb};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, EngineUsage, Error,
-    ErrorCode, HealthCheck, KeyRange, LogUsage, Member, MemberRequest, MemberRole, MemberView,
-    Membership, Metric, NodeId, NodeInfo, NodeRole, NodeStatus, QuorumView, ResultFuture, Revision,
-    SnapshotSource, Term, VotingRole,
+    ErrorCode, HealthCheck, KeyRange, LogUsage, Maintenance, Member, MemberRequest, MemberRole,
+    MemberView, Membership, Metric, NodeId, NodeInfo, NodeRole, NodeStatus, QuorumView,
+    ResultFuture, Revision, SnapshotSource, Term, VotingRole,
 };
 
 use crate::config::settings::host_name;
@@ -159,6 +159,10 @@ impl Admin for NodeContext {
             };
         }
         status
+    }
+
+    fn maintenance(&self) -> Maintenance {
+        self.requests.maintenance.load().get()
     }
 
     fn users(&self) -> Option<&dyn Users> {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use arc_swap::ArcSwapOption;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use remex_engine::LsmEngine;
 use remex_model::auth::{Identity, Need};
@@ -11,7 +11,7 @@ use remex_model::{
     Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
     ExtendedCommand, Failure, Origin, Outcome, Revision, Write,
 };
-use remex_state::State;
+use remex_state::{MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
 use crate::Config;
@@ -71,6 +71,8 @@ pub(crate) struct RequestHandler {
     pub(crate) scans: Arc<Semaphore>,
     pub(crate) pacer: Pacer,
     pub(crate) rules: Arc<NodeRules>,
+    /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
+    pub(crate) maintenance: ArcSwap<MaintenanceView>,
     pub(crate) password_queue: Semaphore,
     pub(crate) password_thread: Arc<Semaphore>,
     /// The recovery of root does not wait for password checks, which strangers can request.
@@ -99,6 +101,7 @@ impl RequestHandler {
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
             pacer: Pacer::default(),
+            maintenance: ArcSwap::default(),
             password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
             password_thread: Arc::new(Semaphore::new(1)),
             recovery_thread: Arc::new(Semaphore::new(1)),
@@ -113,6 +116,7 @@ impl RequestHandler {
         // While a repair fetches the state, the previous rules stay in force.
         if !state.membership().is_empty() {
             self.rules.replace(state.rules());
+            self.maintenance.store(Arc::new(state.maintenance().clone()));
         }
     }
 
@@ -278,6 +282,7 @@ impl RequestHandler {
     fn needs_origin(&self, context: &Context<'_>, command: &ExtendedCommand) -> bool {
         command.command().writes.iter().any(Write::is_administrative)
             || !command.settings().is_empty()
+            || command.maintenance().is_some()
             || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }

@@ -194,6 +194,9 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
+            if command.maintenance().is_some() {
+                requests.admit(context, Need::Root).await?;
+            }
             for SettingChange { setting, prefix, .. } in command.settings() {
                 requests.admit(context, SettingNeed::of(*setting, prefix).need()).await?;
             }

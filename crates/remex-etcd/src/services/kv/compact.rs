@@ -1,11 +1,19 @@
-//! PLACEHOLDER
+//! `Compact` sets the mark below which etcd clients cannot read. It removes no data: see `Defragment`.
+//!
+//! Only the mark decides the result. The retention of a node may have dropped the revision already, but nodes differ in
+//! that, and the client gets what it has asked for.
+
+use remex_model::{MaintenanceWrite, Revision};
 
 use crate::context::Context;
+use crate::proto::{CompactionRequest, HeaderResponse};
 use crate::status::Status;
 
 pub(crate) async fn compact(
-    _context: &Context,
-    _request: crate::proto::CompactionRequest,
-) -> Result<crate::proto::HeaderResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: CompactionRequest,
+) -> Result<HeaderResponse, Status> {
+    let revision = u64::try_from(request.revision).or(Err(Status::COMPACTED))?;
+    let written = context.call.maintain(MaintenanceWrite::Compact(Revision(revision))).await?;
+    Ok(HeaderResponse { header: context.header(written.revision) })
 }

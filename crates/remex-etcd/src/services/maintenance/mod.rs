@@ -1,53 +1,85 @@
-//! PLACEHOLDER
+//! The service `Maintenance`, except for snapshots. Every user may read the status and the alarms. The rest needs root.
 
+pub(crate) mod alarm;
+mod hash;
+
+use remex_model::auth::Need;
+use remex_model::{MemberRole, MemberView, NodeId, NodeRole};
+
+use crate::api::{CLUSTER_VERSION, VERSION};
 use crate::context::Context;
+use crate::convert::signed;
+use crate::proto::{
+    DowngradeInfo, DowngradeRequest, DowngradeResponse, Empty, HeaderResponse, MoveLeaderRequest,
+    StatusResponse, downgrade_action,
+};
 use crate::status::Status;
 
-pub(crate) async fn alarm(
-    _context: &Context,
-    _request: crate::proto::AlarmRequest,
-) -> Result<crate::proto::AlarmResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
-}
+pub(crate) use alarm::alarm;
+pub(crate) use hash::{hash, hash_kv};
 
-pub(crate) async fn status(
-    _context: &Context,
-    _request: crate::proto::Empty,
-) -> Result<crate::proto::StatusResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusResponse, Status> {
+    let node = context.admin().status();
+    let no_leader = node.leader.is_none().then(|| Status::NO_LEADER.message().to_owned());
+    let alarms = alarm::raised(context).into_iter().map(alarm::to_text);
+    // Tools divide by the size and by the quota, so neither is 0. Without a quota, the disk is the limit.
+    let size = context.admin().stored_bytes().max(1);
+    let quota =
+        context.api.options.quota_bytes.unwrap_or(size.saturating_add(node.disk.free_bytes));
+    Ok(StatusResponse {
+        header: context.header(node.revision),
+        version: VERSION.to_owned(),
+        db_size: signed(size),
+        leader: node.leader.map_or(0, NodeId::get),
+        raft_index: node.commit_index.get(),
+        raft_term: node.term.get(),
+        raft_applied_index: node.applied_index.get(),
+        errors: no_leader.into_iter().chain(alarms).collect(),
+        db_size_in_use: signed(size),
+        is_learner: node.role == NodeRole::Learner,
+        storage_version: CLUSTER_VERSION.to_owned(),
+        db_size_quota: signed(quota),
+        downgrade_info: Some(DowngradeInfo::default()),
+    })
 }
 
 pub(crate) async fn defragment(
     _context: &Context,
-    _request: crate::proto::Empty,
-) -> Result<crate::proto::HeaderResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
-}
-
-pub(crate) async fn hash(
-    _context: &Context,
-    _request: crate::proto::Empty,
-) -> Result<crate::proto::HashResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
-}
-
-pub(crate) async fn hash_kv(
-    _context: &Context,
-    _request: crate::proto::HashKvRequest,
-) -> Result<crate::proto::HashKvResponse, Status> {
+    _request: Empty,
+) -> Result<HeaderResponse, Status> {
     Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
 }
 
 pub(crate) async fn move_leader(
-    _context: &Context,
-    _request: crate::proto::MoveLeaderRequest,
-) -> Result<crate::proto::HeaderResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: MoveLeaderRequest,
+) -> Result<HeaderResponse, Status> {
+    context.authorize(Need::Root).await?;
+    context.call.check_writable()?;
+    let (admin, target) = (context.admin(), NodeId(request.target_id));
+    if admin.leader() != Some(admin.id()) {
+        return Err(Status::NOT_LEADER);
+    }
+    let is_target = |member: &MemberView| member.id == target && member.role == MemberRole::Voter;
+    if !admin.cluster().members.iter().any(is_target) {
+        return Err(Status::BAD_TRANSFEREE);
+    }
+    if target != admin.id() {
+        admin.transfer_leadership(&context.call.context(), Some(target.to_string())).await?;
+    }
+    Ok(HeaderResponse { header: context.current_header() })
 }
 
+/// Refuses every target, because the version of etcd that Remex reports says nothing about its data.
 pub(crate) async fn downgrade(
-    _context: &Context,
-    _request: crate::proto::DowngradeRequest,
-) -> Result<crate::proto::DowngradeResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context: &Context,
+    request: DowngradeRequest,
+) -> Result<DowngradeResponse, Status> {
+    context.authorize(Need::Root).await?;
+    let numbers: Result<Vec<u64>, _> = request.version.split('.').map(str::parse).collect();
+    Err(match (request.action, numbers.as_deref()) {
+        (downgrade_action::CANCEL, _) => Status::NO_DOWNGRADE,
+        (_, Ok([_, _] | [_, _, _])) => Status::DOWNGRADE_VERSION_INVALID,
+        _ => Status::DOWNGRADE_VERSION_FORMAT,
+    })
 }

@@ -80,6 +80,9 @@ impl Dispatch {
         let plan = Plan { protocol, class, memory_bytes, arrival: arrival.time };
         connection.record_request(arrival.time, class.stops_with_client);
         let mounted = self.protocols.get(protocol);
+        if mounted.conventions().is_for_programs_only() {
+            connection.keep_open();
+        }
         let exchange = Exchange::new(&self.server, mounted, arrival, &head);
         let (head_memory, checked) = match self.reserve_head(&class, &head) {
             Ok(memory) => {

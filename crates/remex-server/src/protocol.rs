@@ -93,8 +93,9 @@ pub trait Conventions: Send + Sync {
         response.status()
     }
 
-    /// Returns whether no browser can send the requests to a host name of its choice, as with gRPC. The server then accepts
-    /// every host name, and omits the response headers that help people to debug.
+    /// Returns whether the clients are programs with lasting connections and never browsers, as with gRPC. The server then
+    /// accepts every host name, omits the response headers that help people to debug, and keeps idle connections open,
+    /// because some clients notice a closed connection only when their next request fails.
     fn is_for_programs_only(&self) -> bool {
         false
     }

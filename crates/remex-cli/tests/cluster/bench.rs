@@ -11,7 +11,9 @@ fn grpc_bench_fills_reads_swaps_and_watches() {
     let cluster = start(1);
     let bench = |load: &str| {
         let address = cluster.nodes()[0].address();
-        let line = format!("bench {load} --protocol grpc --clients 2 --keys 300 --warmup 0 --duration 2s -e {address}");
+        let line = format!(
+            "bench {load} --protocol grpc --clients 2 --keys 300 --warmup 0 --duration 2s -e {address}"
+        );
         let output = Command::new(binary()).args(line.split(' ')).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         let report: Value = serde_json::from_slice(&output.stdout).unwrap();

@@ -9,6 +9,8 @@ use remex_etcd::proto::{
 };
 use remex_etcd::{Code, Status};
 use serde_json::json;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpStream;
 
 use crate::cluster::{Cluster, bytes, soon};
 
@@ -198,4 +200,19 @@ async fn gateway_has_the_paths_and_the_errors_of_etcd() {
     ] {
         assert_eq!(cluster.http(0, method, path, body).await.status, status, "{path}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn grpc_connection_outlasts_the_idle_timeout() {
+    let cluster = Cluster::start_with(1, |it| {
+        (it.http.head_timeout_ms, it.http.idle_timeout_ms) = (2_000, 500)
+    })
+    .await;
+    let client = cluster.client(0).await;
+    client.call(method::HEALTH_CHECK, &HealthCheckRequest::default()).await.unwrap();
+    // The server closes this younger connection because it is idle.
+    let mut idle = TcpStream::connect(cluster.address(0)).await.unwrap();
+    idle.write_all(b"GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
+    soon(idle.read_to_end(&mut Vec::new())).await.unwrap();
+    client.call(method::HEALTH_CHECK, &HealthCheckRequest::default()).await.unwrap();
 }

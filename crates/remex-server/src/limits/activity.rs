@@ -39,6 +39,8 @@ pub(crate) struct Activity {
     pub(crate) memory: Budget,
     /// Whether a request began or bytes were sent since the last check.
     is_active: AtomicBool,
+    /// See [`Self::keep_open`].
+    stays_open: AtomicBool,
     /// Whether the socket accepted no bytes at the last write, because the client does not read.
     is_blocked: AtomicBool,
     /// Whether the client has closed its sending side while a request was in progress.
@@ -66,6 +68,7 @@ impl Activity {
             paused_until_us: AtomicU64::new(0),
             memory,
             is_active: AtomicBool::new(false),
+            stays_open: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             has_input_ended: AtomicBool::new(false),
             waiting_bodies: AtomicUsize::new(0),
@@ -170,10 +173,19 @@ impl Activity {
         }
     }
 
+    /// Exempts the connection from the idle timeout while it has nothing to send. A server without free connections can still
+    /// close it.
+    pub(crate) fn keep_open(&self) {
+        self.stays_open.store(true, Ordering::Relaxed);
+    }
+
     /// Returns whether the connection was idle since the last call.
     pub(crate) fn was_idle(&self) -> bool {
-        let is_waiting =
-            self.waiting.load(Ordering::Relaxed) > 0 && !self.is_blocked.load(Ordering::Relaxed);
+        let is_kept = self.stays_open.load(Ordering::Relaxed)
+            && !self.has_stream()
+            && self.memory.reserved() == 0;
+        let is_waiting = (is_kept || self.waiting.load(Ordering::Relaxed) > 0)
+            && !self.is_blocked.load(Ordering::Relaxed);
         !self.is_active.swap(false, Ordering::Relaxed)
             && self.requests.load(Ordering::Relaxed) == 0
             && !is_waiting

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use remex_model::{Admin, ClusterId, Revision};
 use remex_ops::lock::QueueReader;
+use remex_ops::watch::Pacing;
 use remex_server::Server;
 
 use crate::convert;
@@ -56,6 +57,7 @@ impl Default for Options {
 pub(crate) struct Api {
     pub(crate) server: Arc<Server>,
     pub(crate) options: Options,
+    pub(crate) pacing: Pacing,
     pub(crate) lock_queues: QueueReader,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
@@ -63,7 +65,13 @@ pub(crate) struct Api {
 
 impl Api {
     pub(crate) fn new(server: Arc<Server>, options: Options) -> Self {
-        Self { server, options, lock_queues: QueueReader::default(), cluster_id: OnceLock::new() }
+        Self {
+            server,
+            options,
+            pacing: Pacing::default(),
+            lock_queues: QueueReader::default(),
+            cluster_id: OnceLock::new(),
+        }
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {

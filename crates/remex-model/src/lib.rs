@@ -47,7 +47,7 @@ pub use kv::lease::{
 pub use kv::read::{Get, GetResponse, Item, List, ListResponse, Order, ReadOptions};
 pub use kv::scan::{Scan, ScanPage, Scanner};
 pub use kv::value::{Record, Value};
-pub use kv::watch::{Change, RevisionChanges, Watch, Watcher};
+pub use kv::watch::{Change, ExtendedChanges, RevisionChanges, Watch, Watcher};
 pub use membership::name::check_node_name;
 pub use membership::version::{ClusterVersion, SupportedVersions};
 pub use membership::{

@@ -213,7 +213,10 @@ impl Call {
     }
 
     /// Opens a watch. A stale watch needs no quorum, and misses nothing if it has [`Watch::from`].
-    pub(crate) async fn watch_with(
+    ///
+    /// # Errors
+    /// See [`Service::watch`].
+    pub async fn watch_with(
         &self,
         watch: Watch,
         consistency: Consistency,

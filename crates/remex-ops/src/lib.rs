@@ -6,6 +6,7 @@
 //! - [`lock`]: locks and elections.
 //! - [`lease`]: renews a lease in the background.
 //! - [`range`]: reads a whole range, with a count, filters and a sort order.
+//! - [`watch`]: many watches of one client, and their progress.
 //! - [`pool`]: how users share a limit of a node or of the cluster.
 //!
 //! Invariants:
@@ -20,6 +21,7 @@ pub mod lease;
 pub mod lock;
 pub mod pool;
 pub mod range;
+pub mod watch;
 
 pub use call::{Call, WriteCheck};
 pub use deadline::within;

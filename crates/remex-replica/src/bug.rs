@@ -78,6 +78,12 @@ bugs! {
     /// Deliberate bug for simulator tests: a waiting watcher is not woken when its buffer receives
     /// changes.
     WatcherNotWoken,
+    /// Deliberate bug for simulator tests: a watcher reports progress up to a revision before it has
+    /// returned the changes of that revision.
+    ProgressBeforeChanges,
+    /// Deliberate bug for simulator tests: a watcher that waits for progress is not woken by changes
+    /// of other keys.
+    ProgressNotWoken,
     /// Deliberate bug for simulator tests: a watcher skips removed history without an error.
     CompactionHidden,
     /// Deliberate bug for simulator tests: a lagging watcher gets the error `compacted`, although

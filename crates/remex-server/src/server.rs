@@ -23,6 +23,9 @@ use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
 use crate::transport::tls::ServerTls;
 
+/// A substream has no buffers for a connection, so the server allows this number of them for each allowed stream.
+const SUBSTREAMS_PER_STREAM: usize = 4;
+
 /// The state that all listeners and protocols of one server share. [`serve`](crate::serve) runs it.
 #[derive(Debug)]
 pub struct Server {
@@ -32,6 +35,7 @@ pub struct Server {
     pub(crate) options: Options,
     pub(crate) traffic: Traffic,
     pub(crate) streams: Arc<Streams>,
+    substreams: Arc<Streams>,
     pub(crate) memory: Arc<RequestMemory>,
     pub(crate) request_ids: RequestIds,
     pub(crate) node_headers: NodeHeaders,
@@ -54,6 +58,9 @@ impl Server {
             tls,
             traffic: Traffic::new(&labels),
             streams: Arc::new(Streams::new(options.streams_max)),
+            substreams: Arc::new(Streams::new(
+                options.streams_max.saturating_mul(SUBSTREAMS_PER_STREAM),
+            )),
             memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
             options,
             request_ids: RequestIds::new(),
@@ -111,7 +118,7 @@ impl Server {
     /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open, in total or
     /// by the same user.
     pub fn open_stream(&self, request: &Extensions) -> Result<Stream, Error> {
-        self.open(request.get().cloned(), request.get())
+        self.open(&self.streams, request.get().cloned(), request.get())
     }
 
     /// Opens a stream for a [fast path](crate::Protocol::fast_path), which has no extensions.
@@ -119,15 +126,28 @@ impl Server {
     /// # Errors
     /// See [`Server::open_stream`].
     pub fn open_stream_on(&self, connection: &Connection, call: &Call) -> Result<Stream, Error> {
-        self.open(Some(Arc::clone(&connection.activity)), Some(call))
+        self.open(&self.streams, Some(Arc::clone(&connection.activity)), Some(call))
     }
 
-    fn open(&self, activity: Option<Arc<Activity>>, call: Option<&Call>) -> Result<Stream, Error> {
+    /// Counts one of several watches that share a stream.
+    ///
+    /// # Errors
+    /// See [`Server::open_stream`].
+    pub fn open_substream(&self, call: &Call) -> Result<Stream, Error> {
+        self.open(&self.substreams, None, Some(call))
+    }
+
+    fn open(
+        &self,
+        streams: &Arc<Streams>,
+        activity: Option<Arc<Activity>>,
+        call: Option<&Call>,
+    ) -> Result<Stream, Error> {
         let users = self.admin.users().filter(|users| users.is_enabled());
         // The request is authorized, so the time at which its token expires does not matter.
         let identify =
             |(users, call): (&dyn Users, &Call)| users.rules().identify(&call.context().caller, 0);
-        self.streams.open(activity, users.zip(call).map(identify))
+        streams.open(activity, users.zip(call).map(identify))
     }
 
     /// Returns [`Options::memory_bytes_max`].

@@ -195,6 +195,8 @@ coverage! {
     watches_opened,
     /// Revisions that watchers received.
     watched_revisions,
+    /// Progress notifications that watchers received.
+    progress_notifications,
     /// Watches that returned from their buffer to the stored history.
     watches_lagging,
     /// Watches that stayed open while their node installed a snapshot.

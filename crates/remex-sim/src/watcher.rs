@@ -1,5 +1,5 @@
 //! A simulated client that watches keys through any node, with the cursor of the product. The client
-//! reads slowly, stalls, and resumes its watch on other nodes.
+//! reads slowly, stalls, requests progress notifications, and resumes its watch on other nodes.
 
 use std::sync::Arc;
 
@@ -72,13 +72,18 @@ impl Watcher {
         if let Some(connection) = &self.connection {
             self.expected.check_position(connection.cursor.position(), &env.checks)?;
         }
-        Ok(self.expected.through >= env.checks.replay.revision())
+        Ok(self.expected.through >= env.checks.replay.revision()
+            && self.expected.progress.is_none())
     }
 
     /// Schedules the next step if the watcher waits, and its cursor was signalled or is closed.
     pub(crate) fn wake(&mut self, env: &mut Environment) {
         if self.is_waiting && self.connection.as_ref().is_none_or(|it| it.cursor.signal().take()) {
             self.schedule(self.pause_us, env);
+        } else if let (true, Some(connection), Some(progress)) =
+            (self.is_waiting, &self.connection, self.expected.progress)
+        {
+            self.expected.has_overslept |= connection.cursor.position() >= progress;
         }
     }
 
@@ -102,6 +107,9 @@ impl Watcher {
         if self.connection.is_none() || self.rng.chance(self.reconnects) {
             self.connect(nodes, env);
         }
+        if !env.faults_ended && self.expected.progress.is_none() && self.rng.chance(2_000) {
+            self.request_progress(nodes);
+        }
         match self.receive(nodes, env)? {
             Some(pause_us) => self.schedule(pause_us, env),
             None => {
@@ -115,6 +123,13 @@ impl Watcher {
         Ok(())
     }
 
+    /// Requests a notification for the revision that the node has applied, unless the client is already past it.
+    fn request_progress(&mut self, nodes: &[Node]) {
+        let running = self.node().and_then(|node| nodes[node].running());
+        let applied = running.map(|running| running.state().revision());
+        self.expected.progress = applied.filter(|applied| *applied >= self.expected.through);
+    }
+
     /// Resumes the watch on a random node, or starts another watch in the past or in the future.
     fn connect(&mut self, nodes: &[Node], env: &mut Environment) {
         let (rng, newest) = (&mut self.rng, env.checks.replay.revision().get());
@@ -126,11 +141,15 @@ impl Watcher {
             self.received = self.expected.through;
         }
         self.expected.through = self.received;
+        (self.expected.progress, self.expected.has_previous) = (None, rng.chance(3_000));
         let node = rng.below(nodes.len());
         self.connection = nodes[node].running().map(|running| {
             env.coverage.watches_opened += 1;
             let (hub, ranges) = (Arc::clone(&running.hub), self.expected.ranges.clone());
-            let cursor = Cursor::new(hub, ranges, self.received.next());
+            let mut cursor = Cursor::new(hub, ranges, self.received.next());
+            if self.expected.has_previous {
+                cursor.include_previous();
+            }
             Connection { node, cursor, page: None, was_live: false }
         });
     }
@@ -149,11 +168,16 @@ impl Watcher {
             return Ok(Some(RETRY_US));
         }
         loop {
-            match cursor.take() {
+            let Some(next) = cursor.take_through(self.expected.progress) else {
+                env.coverage.progress_notifications += 1;
+                self.expected.check_notification(&env.checks)?;
+                continue;
+            };
+            match next {
                 Next::Changes(changes) => {
                     env.coverage.watched_revisions += 1;
                     self.expected.check_changes(&changes, &env.checks)?;
-                    self.received = changes.revision;
+                    self.received = changes.revision();
                     if self.rng.chance(1_000) {
                         return Ok(Some(self.pause_us));
                     }

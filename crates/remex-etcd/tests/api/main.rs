@@ -7,4 +7,5 @@ mod maintenance;
 mod members;
 mod range;
 mod transport;
+mod watch;
 mod write;

@@ -32,6 +32,72 @@ pub trait Watcher: fmt::Debug + Send {
     /// Returns the progress of the watch: [`Watcher::next`] has returned all changes up to this revision.
     /// The progress also increases while no watched key changes.
     fn position(&self) -> Revision;
+
+    /// Waits like [`Watcher::next`]. With `through`, it returns no later revision, but `None` as soon as the
+    /// position has reached this revision. The default notices this only if it does not have to wait.
+    ///
+    /// # Errors
+    /// See [`Watcher::next`].
+    fn next_extended(
+        &mut self,
+        through: Option<Revision>,
+    ) -> ResultFuture<'_, Option<ExtendedChanges>> {
+        Box::pin(async move {
+            if through.is_some_and(|through| self.position() >= through) {
+                return Ok(None);
+            }
+            Ok(Some(ExtendedChanges::new(self.next().await?, None)))
+        })
+    }
+
+    /// Requests [`ExtendedChanges::previous`]. Call it before the first change is read. The default does nothing.
+    fn include_previous(&mut self) {}
+
+    /// Lets the watch continue after the login of its caller has ended, as long as the user may read the keys. The
+    /// default does nothing.
+    fn outlive_login(&mut self) {}
+}
+
+/// The successor of [`RevisionChanges`]. Clones share their memory.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ExtendedChanges {
+    /// The revision and its changes.
+    pub released: Arc<RevisionChanges>,
+    /// For each change, the record of its key in the revision before. `None` without
+    /// [`Watcher::include_previous`].
+    pub previous: Option<Arc<[Option<Record>]>>,
+}
+
+impl ExtendedChanges {
+    /// Combines changes with the records that they have replaced.
+    pub fn new(released: Arc<RevisionChanges>, previous: Option<Arc<[Option<Record>]>>) -> Self {
+        Self { released, previous }
+    }
+
+    /// Returns the revision of the changes.
+    pub fn revision(&self) -> Revision {
+        self.released.revision
+    }
+
+    /// Returns each change with the record that it has replaced, if that exists and was requested.
+    pub fn iter(&self) -> impl Iterator<Item = (&Change, Option<&Record>)> {
+        let previous = |index: usize| self.previous.as_ref()?.get(index)?.as_ref();
+        self.released.changes.iter().enumerate().map(move |(index, it)| (it, previous(index)))
+    }
+
+    /// Returns the estimated memory of the changes.
+    pub fn bytes(&self) -> usize {
+        /// Estimated memory of a record without its key and value.
+        const RECORD_BYTES: usize = 128;
+        let value = |record: &Record| record.value.bytes.len();
+        let one = |(change, previous): (&Change, Option<&Record>)| {
+            let previous = previous.map_or(0, |record| RECORD_BYTES + value(record));
+            let key = change.key.as_bytes().len();
+            RECORD_BYTES + key + change.record.as_ref().map_or(0, value) + previous
+        };
+        self.iter().map(one).sum()
+    }
 }
 
 /// The changes of watched keys at one revision.

@@ -4,11 +4,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use remex_engine::Engine;
-use remex_model::{KeyRange, Revision, RevisionChanges};
+use remex_model::{Change, ExtendedChanges, KeyRange, Record, Revision, RevisionChanges};
 use remex_state::{ChangePage, ReadError, State};
 
 use super::hub::{Hub, copy};
-use super::subscription::{Next, Subscription, bytes};
+use super::subscription::{Next, Subscription};
 use super::{Signal, lock};
 use crate::Bug;
 
@@ -17,8 +17,8 @@ use crate::Bug;
 pub struct Cursor<S: Signal> {
     hub: Arc<Hub<S>>,
     subscription: Arc<Subscription<S>>,
-    /// Changes that the watcher has read from the stored history, but not returned yet.
-    history: VecDeque<Arc<RevisionChanges>>,
+    /// Changes that the watcher has read from the stored history or from its buffer, but not returned yet.
+    history: VecDeque<ExtendedChanges>,
     /// The revision after which the watcher must read the stored history. `None` while the watcher receives
     /// new changes directly.
     read_after: Option<Revision>,
@@ -53,6 +53,11 @@ impl<S: Signal> Cursor<S> {
         Self { hub, subscription, history: VecDeque::new(), read_after: Some(after) }
     }
 
+    /// See [`remex_model::Watcher::include_previous`].
+    pub fn include_previous(&mut self) {
+        self.hub.include_previous(&self.subscription);
+    }
+
     /// Returns the watched ranges.
     pub fn ranges(&self) -> &[KeyRange] {
         &self.subscription.ranges
@@ -75,6 +80,28 @@ impl<S: Signal> Cursor<S> {
         }
     }
 
+    /// Like [`Cursor::take`], but with a limit it returns no later changes. Returns `None` once the position has
+    /// reached the limit. After [`Next::Wait`], the signal reports that too.
+    pub fn take_through(&mut self, limit: Option<Revision>) -> Option<Next> {
+        let Some(limit) = limit else { return Some(self.take()) };
+        let is_hasty = self.hub.options.has_bug(Bug::ProgressBeforeChanges);
+        if self.position() >= limit || (is_hasty && self.hub.distributed() >= limit) {
+            return None;
+        }
+        match self.take() {
+            // The hub has distributed them since the check of the position.
+            Next::Changes(changes) if changes.revision() > limit => {
+                self.history.push_front(changes);
+                None
+            }
+            Next::Wait => {
+                self.hub.notify_at(&self.subscription, limit);
+                Some(Next::Wait)
+            }
+            next @ (Next::Changes(_) | Next::ReadAfter(_)) => Some(next),
+        }
+    }
+
     /// Reads the stored history after [`Next::ReadAfter`]. The host unlocks the state, and then passes the
     /// page to [`Cursor::accept`].
     ///
@@ -88,7 +115,9 @@ impl<S: Signal> Cursor<S> {
         if options.has_bug(Bug::CompactionInvented) && after < newest {
             return Err(ReadError::Compacted { oldest: newest });
         }
-        let page = state.changes_within(self.ranges(), after, options.page_changes)?;
+        let has_previous = self.subscription.has_previous();
+        let page =
+            state.changes_within(self.ranges(), after, options.page_changes, has_previous)?;
         Ok(HistoryPage { after, page, newest })
     }
 
@@ -97,9 +126,9 @@ impl<S: Signal> Cursor<S> {
     pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> Accepted {
         let through = page.through;
         assert!(through >= after, "reading the history never moves a watcher back");
-        let mut history = revisions(page);
+        let mut history = revisions(&page, self.subscription.has_previous());
         for changes in &mut history {
-            let bytes = bytes(changes);
+            let bytes = changes.bytes();
             if bytes > self.hub.options.buffer_bytes_max
                 && !lock(&self.hub.large_revisions).share(changes, bytes)
             {
@@ -115,7 +144,7 @@ impl<S: Signal> Cursor<S> {
     /// See [`remex_model::Watcher::position`].
     pub fn position(&self) -> Revision {
         match (self.history.front(), self.read_after) {
-            (Some(next), _) => Revision(next.revision.get() - 1),
+            (Some(next), _) => Revision(next.revision().get() - 1),
             (None, Some(revision)) => revision,
             (None, None) => self.hub.position(&self.subscription),
         }
@@ -123,13 +152,16 @@ impl<S: Signal> Cursor<S> {
 
     /// Returns only the changes to keys that this watcher watches. The other changes of the same revision
     /// belong to other watchers.
-    fn select_watched(&self, changes: Arc<RevisionChanges>) -> Arc<RevisionChanges> {
-        if changes.changes.iter().all(|change| self.subscription.concerns(&change.key)) {
-            return changes;
+    fn select_watched(&self, all: ExtendedChanges) -> ExtendedChanges {
+        if self.subscription.concerns_all(&all) {
+            return all;
         }
-        let mine = changes.changes.iter().filter(|change| self.subscription.concerns(&change.key));
-        let (revision, changes) = (changes.revision, mine.cloned().collect());
-        Arc::new(RevisionChanges { revision, changes })
+        let is_mine =
+            |(change, _): &(&Change, Option<&Record>)| self.subscription.concerns(&change.key);
+        let changes = all.iter().filter(is_mine).map(|(change, _)| change.clone()).collect();
+        let previous = || all.iter().filter(is_mine).map(|(_, it)| it.cloned()).collect();
+        let released = Arc::new(RevisionChanges { revision: all.revision(), changes });
+        ExtendedChanges::new(released, all.previous.is_some().then(previous))
     }
 }
 
@@ -140,11 +172,7 @@ impl<S: Signal> Drop for Cursor<S> {
 }
 
 /// Groups changes by their revision.
-fn revisions(page: ChangePage) -> VecDeque<Arc<RevisionChanges>> {
+fn revisions(page: &ChangePage, has_previous: bool) -> VecDeque<ExtendedChanges> {
     let revisions = page.changes.chunk_by(|a, b| a.revision == b.revision);
-    let group = |changes: &[remex_state::Change]| {
-        let (revision, changes) = (changes[0].revision, changes.iter().map(copy).collect());
-        Arc::new(RevisionChanges { revision, changes })
-    };
-    revisions.map(group).collect()
+    revisions.map(|changes| copy(changes[0].revision, changes.iter(), has_previous)).collect()
 }

@@ -5,12 +5,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use remex_model::{Change, Key, KeyRange, Revision, RevisionChanges};
+use remex_model::{Change, ExtendedChanges, Key, KeyRange, Record, Revision, RevisionChanges};
 use remex_state::Change as Applied;
 
 use super::index::RangeIndex;
 use super::large_revisions::LargeRevisions;
-use super::subscription::Subscription;
+use super::subscription::{Delivery, Subscription};
 use super::{Options, Signal, lock};
 use crate::Bug;
 
@@ -29,6 +29,8 @@ pub struct Hub<S> {
     live: Mutex<Live<S>>,
     distributed: AtomicU64,
     watchers: AtomicU64,
+    /// Number of watchers that get the replaced records.
+    watchers_with_previous: AtomicU64,
 }
 
 /// Changes that the driver has applied, and that were not passed to the watchers yet.
@@ -58,6 +60,8 @@ struct Live<S> {
     subscriptions: BTreeMap<u64, Arc<Subscription<S>>>,
     index: RangeIndex<Arc<Subscription<S>>>,
     next_id: u64,
+    /// The subscriptions that wait until a revision is distributed.
+    awaited: BTreeMap<u64, Revision>,
     /// The last revision whose changes were passed to the watchers.
     distributed: Revision,
 }
@@ -69,6 +73,7 @@ impl<S: Signal> Hub<S> {
             subscriptions: BTreeMap::new(),
             index: RangeIndex::new(options.seed),
             next_id: 0,
+            awaited: BTreeMap::new(),
             distributed: Revision::default(),
         };
         Self {
@@ -80,6 +85,7 @@ impl<S: Signal> Hub<S> {
             live: Mutex::new(live),
             distributed: AtomicU64::new(0),
             watchers: AtomicU64::new(0),
+            watchers_with_previous: AtomicU64::new(0),
         }
     }
 
@@ -112,7 +118,15 @@ impl<S: Signal> Hub<S> {
                 "changes are published in the order of their revisions"
             );
             let (after, through) = (Revision(first.revision.get() - 1), last.revision);
-            self.push(Batch { after, through, bytes: bytes(changes), changes: changes.to_vec() });
+            let has_previous = self.watchers_with_previous.load(Ordering::Relaxed) > 0;
+            let queued = |change: &Applied| Applied {
+                key: change.key.clone(),
+                record: change.record.clone(),
+                previous: change.previous.as_ref().filter(|_| has_previous).cloned(),
+                ..*change
+            };
+            let changes: Vec<_> = changes.iter().map(queued).collect();
+            self.push(Batch { after, through, bytes: bytes(&changes), changes });
         }
     }
 
@@ -168,13 +182,40 @@ impl<S: Signal> Hub<S> {
             // After a restart, the driver thread applies the last log entries again. Their changes were
             // already passed to the watchers.
             if changes[0].revision > live.distributed {
-                steps += live.distribute(changes, &self.options);
+                steps += live.distribute(changes, self);
                 live.distributed = changes[0].revision;
             }
         }
         live.distributed = live.distributed.max(batch.through);
         self.distributed.store(live.distributed.get(), Ordering::Release);
+        if !self.options.has_bug(Bug::ProgressNotWoken) {
+            live.notify_awaited();
+        }
         Some(steps)
+    }
+
+    /// Prepares changes for the buffers.
+    fn delivery(&self, mut changes: ExtendedChanges) -> Delivery {
+        let (bytes, bytes_max) = (changes.bytes(), self.options.buffer_bytes_max);
+        let is_large = bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes);
+        Delivery { changes, bytes: if is_large { bytes_max / 2 } else { bytes }, is_large }
+    }
+
+    /// Adds the replaced records to the changes for a watcher that has not read the state yet.
+    pub(super) fn include_previous(&self, subscription: &Subscription<S>) {
+        if !subscription.has_previous.swap(true, Ordering::Relaxed) {
+            self.watchers_with_previous.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Signals a watcher as soon as a revision is distributed, whichever keys it has changed.
+    pub(super) fn notify_at(&self, subscription: &Subscription<S>, revision: Revision) {
+        let mut live = lock(&self.live);
+        if live.distributed >= revision {
+            subscription.changed.notify();
+        } else {
+            live.awaited.insert(subscription.id, revision);
+        }
     }
 
     /// Adds a watcher. It first reads the stored history after this revision, and receives new changes
@@ -197,6 +238,9 @@ impl<S: Signal> Hub<S> {
             live.index.remove(range, subscription.id);
         }
         live.subscriptions.remove(&subscription.id);
+        live.awaited.remove(&subscription.id);
+        self.watchers_with_previous
+            .fetch_sub(subscription.has_previous().into(), Ordering::Relaxed);
         self.watchers.fetch_sub(1, Ordering::Relaxed);
         assert_eq!(
             self.watchers(),
@@ -221,18 +265,21 @@ impl<S: Signal> Hub<S> {
     pub(super) fn position(&self, subscription: &Subscription<S>) -> Revision {
         // The last distributed revision must be read before the buffer of the watcher. Otherwise, the buffer
         // could miss changes up to this revision.
-        let distributed = Revision(self.distributed.load(Ordering::Acquire));
-        subscription.position(distributed)
+        subscription.position(self.distributed())
+    }
+
+    pub(super) fn distributed(&self) -> Revision {
+        Revision(self.distributed.load(Ordering::Acquire))
     }
 }
 
 impl<S: Signal> Live<S> {
     /// Passes the changes of one revision to their watchers. Returns the number of compared key ranges and
     /// notified watchers.
-    fn distribute(&self, applied: &[Applied], options: &Options) -> u64 {
+    fn distribute(&self, applied: &[Applied], hub: &Hub<S>) -> u64 {
         // A watched key range can contain several of the changes. Its watchers get all of them at once.
         let mut groups = BTreeMap::new();
-        let (mut changes, mut steps) = (Vec::new(), 0);
+        let (mut watched, mut steps) = (Vec::new(), 0);
         for change in applied {
             let mut is_watched = false;
             steps += self.index.find(change.key.as_bytes(), &mut |group| {
@@ -240,34 +287,54 @@ impl<S: Signal> Live<S> {
                 groups.insert(std::ptr::from_ref(group).addr(), group);
             });
             if is_watched {
-                changes.push(copy(change));
+                watched.push(change);
             }
         }
-        if changes.is_empty() {
-            return steps;
-        }
-        let changes = Arc::new(RevisionChanges { revision: applied[0].revision, changes });
+        // One copy without the replaced records, and one with them.
+        let mut deliveries = [None, None];
         for subscription in groups.into_values().flat_map(BTreeMap::values) {
-            subscription.push(&changes, self.distributed, options);
+            let has_previous = subscription.has_previous();
+            let create =
+                || hub.delivery(copy(applied[0].revision, watched.iter().copied(), has_previous));
+            let delivery = deliveries[usize::from(has_previous)].get_or_insert_with(create);
+            subscription.push(delivery, self.distributed, &hub.options);
             steps += 1;
         }
         steps
     }
+
+    fn notify_awaited(&mut self) {
+        let reached = self.awaited.extract_if(.., |_, revision| *revision <= self.distributed);
+        for subscription in reached.filter_map(|(id, _)| self.subscriptions.get(&id)) {
+            subscription.changed.notify();
+        }
+    }
 }
 
-/// Copies a key and its value for the watchers. The original shares memory with its log entry, which a slow
-/// watcher would keep in memory.
-pub(super) fn copy(change: &Applied) -> Change {
-    let key = Key::new(Bytes::copy_from_slice(change.key.as_bytes()));
-    let record = change.record.clone().map(|mut record| {
+/// Copies the changes of one revision for the watchers. The originals share memory with their log entry, which a
+/// slow watcher would keep in memory.
+pub(super) fn copy<'a>(
+    revision: Revision,
+    applied: impl Iterator<Item = &'a Applied> + Clone,
+    has_previous: bool,
+) -> ExtendedChanges {
+    let record = |record: &Record| {
+        let mut record = record.clone();
         record.value.bytes = Bytes::copy_from_slice(&record.value.bytes);
         record
-    });
-    Change { key, record, is_expired: change.is_expired }
+    };
+    let change = |change: &Applied| Change {
+        key: Key::new(Bytes::copy_from_slice(change.key.as_bytes())),
+        record: change.record.as_ref().map(record),
+        is_expired: change.is_expired,
+    };
+    let changes = applied.clone().map(change).collect();
+    let previous =
+        has_previous.then(|| applied.map(|it| it.previous.as_ref().map(record)).collect());
+    ExtendedChanges::new(Arc::new(RevisionChanges { revision, changes }), previous)
 }
 
 fn bytes(changes: &[Applied]) -> usize {
-    let value =
-        |change: &Applied| change.record.as_ref().map_or(0, |record| record.value.bytes.len());
-    changes.iter().map(|change| CHANGE_BYTES + value(change)).sum()
+    let records = changes.iter().flat_map(|change| change.record.iter().chain(&change.previous));
+    changes.len() * CHANGE_BYTES + records.map(|record| record.value.bytes.len()).sum::<usize>()
 }

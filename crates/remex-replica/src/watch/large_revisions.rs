@@ -1,29 +1,44 @@
-//! Large revisions that watchers have read from the history. Watchers of the same keys share one copy.
+//! Large revisions that watchers keep in memory. Watchers of the same keys share one copy.
 
 use std::sync::{Arc, Weak};
 
-use remex_model::RevisionChanges;
+use remex_model::{ExtendedChanges, Record, RevisionChanges};
 
 /// Maximum size of all large revisions that watchers keep in memory.
 const BYTES_MAX: usize = 256 << 20;
 
 /// The large revisions in memory, with their sizes.
 #[derive(Debug, Default)]
-pub(super) struct LargeRevisions(Vec<(Weak<RevisionChanges>, usize)>);
+pub(super) struct LargeRevisions(Vec<Known>);
+
+#[derive(Debug)]
+struct Known {
+    released: Weak<RevisionChanges>,
+    previous: Option<Weak<[Option<Record>]>>,
+    bytes: usize,
+}
+
+impl Known {
+    fn upgrade(&self) -> Option<ExtendedChanges> {
+        let previous = self.previous.as_ref().and_then(Weak::upgrade);
+        Some(ExtendedChanges::new(self.released.upgrade()?, previous))
+    }
+}
 
 impl LargeRevisions {
     /// Replaces `changes` by an equal copy that is in memory already. Returns false if no such copy exists, and
     /// other revisions use all memory.
-    pub(super) fn share(&mut self, changes: &mut Arc<RevisionChanges>, bytes: usize) -> bool {
-        self.0.retain(|(known, _)| known.strong_count() > 0);
-        let mut known = self.0.iter().filter_map(|(known, _)| known.upgrade());
+    pub(super) fn share(&mut self, changes: &mut ExtendedChanges, bytes: usize) -> bool {
+        self.0.retain(|known| known.released.strong_count() > 0);
+        let mut known = self.0.iter().filter_map(Known::upgrade);
         if let Some(equal) = known.find(|known| known == changes) {
             *changes = equal;
             return true;
         }
-        let has_memory = self.0.iter().map(|(_, bytes)| bytes).sum::<usize>() < BYTES_MAX;
+        let has_memory = self.0.iter().map(|known| known.bytes).sum::<usize>() < BYTES_MAX;
         if has_memory {
-            self.0.push((Arc::downgrade(changes), bytes));
+            let previous = changes.previous.as_ref().map(Arc::downgrade);
+            self.0.push(Known { released: Arc::downgrade(&changes.released), previous, bytes });
         }
         has_memory
     }
@@ -37,12 +52,14 @@ mod tests {
 
     #[test]
     fn equal_revisions_are_shared_and_others_need_free_memory() {
-        let create =
-            |number| Arc::new(RevisionChanges { revision: Revision(number), changes: Vec::new() });
+        let create = |number| {
+            let released = RevisionChanges { revision: Revision(number), changes: Vec::new() };
+            ExtendedChanges::new(Arc::new(released), None)
+        };
         let (mut large, [mut first, mut equal, mut other]) =
             (LargeRevisions::default(), [2, 2, 3].map(create));
         assert!(large.share(&mut first, BYTES_MAX) && large.share(&mut equal, BYTES_MAX));
-        assert!(Arc::ptr_eq(&first, &equal));
+        assert!(Arc::ptr_eq(&first.released, &equal.released));
         assert!(!large.share(&mut other, 1));
         drop((first, equal));
         assert!(large.share(&mut other, 1));

@@ -10,6 +10,9 @@
 //! driver publishes every revision while there is a subscription. A watcher also gets no change twice,
 //! because the buffer accepts only revisions after the last revision that the watcher has read.
 //!
+//! To report progress, the host calls [`Cursor::take_through`] with a revision that the node has applied. Only
+//! then does the hub wake a watcher for changes of other keys.
+//!
 //! This module never waits. The host runs the hub and the cursors, and a [`Signal`] reports that they have work.
 
 mod cursor;
@@ -40,7 +43,7 @@ pub struct Options {
     /// read them from the stored history.
     pub queue_bytes_max: usize,
     /// Maximum size of the changes that wait for one watcher. A watcher that reads too slowly continues with
-    /// the stored history.
+    /// the stored history. A larger revision is shared by all watchers, and counts as half of this size.
     pub buffer_bytes_max: usize,
     /// Number of changes that a watcher reads from the history at a time. Writes wait during the read.
     pub page_changes: usize,

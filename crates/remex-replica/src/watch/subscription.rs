@@ -1,20 +1,30 @@
 //! The buffer with the changes that wait for one watcher. Its size is limited.
 
 use std::collections::VecDeque;
-use std::sync::{Arc, Mutex};
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use remex_model::{Key, KeyRange, Revision, RevisionChanges};
+use remex_model::{ExtendedChanges, Key, KeyRange, Revision};
 
 use super::{Options, Signal, lock};
 use crate::Bug;
 
-/// Estimated memory of a change without its key and value.
-const CHANGE_BYTES: usize = 128;
+/// The changes of one revision, as the hub passes them to the buffers.
+#[derive(Debug)]
+pub(super) struct Delivery {
+    pub(super) changes: ExtendedChanges,
+    /// The space that the changes take in a buffer.
+    pub(super) bytes: usize,
+    /// Whether the changes count as one of the large revisions of the node.
+    pub(super) is_large: bool,
+}
 
 #[derive(Debug)]
 pub(super) struct Subscription<S> {
     pub(super) id: u64,
     pub(super) ranges: Vec<KeyRange>,
+    /// Whether the changes contain the replaced records.
+    pub(super) has_previous: AtomicBool,
     buffer: Mutex<Buffer>,
     /// Signalled when the buffer is no longer empty, or when the watcher must read the stored history again.
     pub(super) changed: S,
@@ -22,7 +32,8 @@ pub(super) struct Subscription<S> {
 
 #[derive(Debug, Default)]
 struct Buffer {
-    revisions: VecDeque<Arc<RevisionChanges>>,
+    /// The changes, and the space that they take.
+    revisions: VecDeque<(ExtendedChanges, usize)>,
     bytes: usize,
     /// Whether new changes are added to the buffer. Otherwise, the watcher reads the stored history.
     is_live: bool,
@@ -35,7 +46,7 @@ struct Buffer {
 #[derive(Debug)]
 pub enum Next {
     /// The changes of the next revision.
-    Changes(Arc<RevisionChanges>),
+    Changes(ExtendedChanges),
     /// The buffer of the watcher is empty. [`super::Cursor::signal`] reports the next change.
     Wait,
     /// The buffer of the watcher is empty, and gets no new changes. The watcher must read the stored history
@@ -46,7 +57,12 @@ pub enum Next {
 impl<S: Signal> Subscription<S> {
     pub(super) fn new(id: u64, ranges: Vec<KeyRange>, after: Revision) -> Self {
         let buffer = Buffer { through: after, ..Buffer::default() };
-        Self { id, ranges, buffer: Mutex::new(buffer), changed: S::default() }
+        let has_previous = AtomicBool::new(false);
+        Self { id, ranges, has_previous, buffer: Mutex::new(buffer), changed: S::default() }
+    }
+
+    pub(super) fn has_previous(&self) -> bool {
+        self.has_previous.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_live(&self) -> bool {
@@ -57,33 +73,42 @@ impl<S: Signal> Subscription<S> {
         self.ranges.iter().any(|range| range.contains(key.as_bytes()))
     }
 
+    pub(super) fn concerns_all(&self, changes: &ExtendedChanges) -> bool {
+        changes.released.changes.iter().all(|change| self.concerns(&change.key))
+    }
+
     /// Adds the changes of one revision to the buffer. Some of them may belong to other watchers.
     /// `distributed` is the last revision whose changes were passed to the watchers before.
     pub(super) fn push(
         &self,
-        changes: &Arc<RevisionChanges>,
+        Delivery { changes, bytes, is_large }: &Delivery,
         distributed: Revision,
         options: &Options,
     ) {
         let mut buffer = lock(&self.buffer);
         let is_known =
-            changes.revision <= buffer.through && !options.has_bug(Bug::WatchRepeatsChanges);
+            changes.revision() <= buffer.through && !options.has_bug(Bug::WatchRepeatsChanges);
         if !buffer.is_live || is_known {
             return;
         }
-        let bytes = bytes(changes);
         let was_empty = buffer.revisions.is_empty();
-        if buffer.bytes + bytes > options.buffer_bytes_max {
+        // A copy of some of the changes would keep large values in memory that nothing counts.
+        if buffer.bytes + bytes > options.buffer_bytes_max
+            || (*is_large && !self.concerns_all(changes))
+        {
             buffer.is_live = options.has_bug(Bug::WatchOverflowIgnored);
             buffer.through = buffer.through.max(distributed);
         } else {
             assert!(
-                buffer.revisions.back().is_none_or(|last| last.revision < changes.revision),
+                buffer
+                    .revisions
+                    .back()
+                    .is_none_or(|(last, _)| last.revision() < changes.revision()),
                 "a watcher gets each revision once and in order"
             );
-            buffer.revisions.push_back(Arc::clone(changes));
+            buffer.revisions.push_back((changes.clone(), *bytes));
             buffer.bytes += bytes;
-            buffer.through = changes.revision;
+            buffer.through = changes.revision();
         }
         drop(buffer);
         if was_empty && !options.has_bug(Bug::WatcherNotWoken) {
@@ -119,8 +144,8 @@ impl<S: Signal> Subscription<S> {
     pub(super) fn take(&self) -> Next {
         let mut buffer = lock(&self.buffer);
         match buffer.revisions.pop_front() {
-            Some(changes) => {
-                buffer.bytes -= bytes(&changes);
+            Some((changes, bytes)) => {
+                buffer.bytes -= bytes;
                 assert!(
                     !buffer.revisions.is_empty() || buffer.bytes == 0,
                     "an empty buffer has no bytes"
@@ -137,17 +162,9 @@ impl<S: Signal> Subscription<S> {
     pub(super) fn position(&self, distributed: Revision) -> Revision {
         let buffer = lock(&self.buffer);
         match buffer.revisions.front() {
-            Some(next) => Revision(next.revision.get() - 1),
+            Some((next, _)) => Revision(next.revision().get() - 1),
             None if buffer.is_live => buffer.through.max(distributed),
             None => buffer.through,
         }
     }
-}
-
-pub(super) fn bytes(changes: &RevisionChanges) -> usize {
-    let value = |change: &remex_model::Change| {
-        change.record.as_ref().map_or(0, |record| record.value.bytes.len())
-    };
-    let one = |change| CHANGE_BYTES + value(change) + change.key.as_bytes().len();
-    changes.changes.iter().map(one).sum()
 }

@@ -84,6 +84,7 @@ fn put(revision: u64, key: Bytes, value: usize) -> Change {
         revision: Revision(revision),
         key: Key::new(key),
         record: Some(record),
+        previous: None,
         is_expired: false,
     }
 }
@@ -104,7 +105,7 @@ fn follow(hub: &Hub, range: KeyRange, newest: u64) -> Arc<Subscription> {
 
 fn next(subscription: &Subscription) -> Option<u64> {
     match subscription.take() {
-        Next::Changes(changes) => Some(changes.revision.get()),
+        Next::Changes(changes) => Some(changes.revision().get()),
         Next::Wait => None,
         Next::ReadAfter(revision) => panic!("not live after {revision}"),
     }
@@ -213,6 +214,22 @@ fn slow_watcher_continues_from_history() {
 }
 
 #[test]
+fn watchers_share_a_revision_that_is_larger_than_their_buffers() {
+    let hub = Hub::new(Options::new(1));
+    let watchers = [(); 2].map(|()| follow(&hub, KeyRange::prefix("a"), 1));
+    write(&hub, &[put(2, "a".into(), 1 << 20)]);
+    write(&hub, &[put(3, "a".into(), 1)]);
+    let [Next::Changes(first), Next::Changes(second)] = watchers.each_ref().map(|it| it.take())
+    else {
+        panic!("the buffers have the revision")
+    };
+    assert!(Arc::ptr_eq(&first.released, &second.released));
+    assert_eq!((next(&watchers[0]), next(&watchers[0])), (Some(3), None));
+    (4..7).for_each(|revision| _ = write(&hub, &[put(revision, "a".into(), 1 << 20)]));
+    assert_eq!(hub.slow_watchers(), 2, "a buffer takes only two large revisions");
+}
+
+#[test]
 fn watcher_reads_history_after_gap() {
     let hub = Hub::new(Options::new(1));
     let watcher = follow(&hub, KeyRange::prefix("a"), 1);
@@ -243,7 +260,7 @@ fn overlapping_ranges_get_a_revision_once() {
     let keys = ["abc", "other", "x", "ab"];
     write(&hub, &keys.map(|key| put(2, key.into(), 1)));
     let Next::Changes(changes) = watcher.take() else { panic!("there are changes") };
-    let keys: Vec<_> = changes.changes.iter().map(|change| change.key.as_text()).collect();
+    let keys: Vec<_> = changes.released.changes.iter().map(|change| change.key.as_text()).collect();
     assert_eq!(keys, [Some("abc"), Some("x"), Some("ab")]);
     assert!(matches!(watcher.take(), Next::Wait));
 }

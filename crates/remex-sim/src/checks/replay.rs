@@ -35,6 +35,14 @@ impl Replay {
         &self.revisions[self.revisions.partition_point(|it| it.revision <= revision)..]
     }
 
+    /// Returns the record of a key in the revision before this one.
+    pub(super) fn previous(&self, key: &Key, revision: Revision) -> Option<&Record> {
+        let earlier =
+            &self.revisions[..self.revisions.partition_point(|it| it.revision < revision)];
+        let mut changes = earlier.iter().rev().flat_map(|it| &it.changes);
+        changes.find(|change| change.key == *key)?.record.as_ref()
+    }
+
     /// Replays an entry, and compares the result with the changes that a node reports. The replay has
     /// no clock, so it takes the time and the expired keys from the node.
     pub(super) fn check(

@@ -1,7 +1,8 @@
 //! Check: a watch returns exactly the changes of its keys in the replay of the log. All changes of a
-//! revision arrive together, and the revisions arrive in order.
+//! revision arrive together, and the revisions arrive in order. A progress notification follows all changes
+//! up to its revision, precedes all later ones, and is not delayed.
 
-use remex_model::{Change, KeyRange, Revision, RevisionChanges};
+use remex_model::{Change, ExtendedChanges, KeyRange, Revision, RevisionChanges};
 
 use super::Checks;
 use crate::violation::CheckResult;
@@ -14,6 +15,12 @@ pub(crate) struct ExpectedWatch {
     pub(crate) ranges: Vec<KeyRange>,
     /// The client has received all changes up to this revision.
     pub(crate) through: Revision,
+    /// Whether the client has requested the replaced records.
+    pub(crate) has_previous: bool,
+    /// The revision of the progress notification that the client waits for.
+    pub(crate) progress: Option<Revision>,
+    /// Whether the notification was due, but nothing has woken the watcher.
+    pub(crate) has_overslept: bool,
 }
 
 impl ExpectedWatch {
@@ -30,9 +37,21 @@ impl ExpectedWatch {
     /// Checks the next revision that the client receives.
     pub(crate) fn check_changes(
         &mut self,
-        changes: &RevisionChanges,
+        extended: &ExtendedChanges,
         checks: &Checks,
     ) -> CheckResult {
+        let changes = &*extended.released;
+        let is_early = self.progress.is_some_and(|progress| changes.revision > progress);
+        ensure!(!is_early, NAME, "{self:?} returns {changes:?} before the progress");
+        for (change, previous) in extended.iter() {
+            let expected =
+                self.has_previous.then(|| checks.replay.previous(&change.key, changes.revision));
+            ensure!(
+                previous == expected.flatten(),
+                NAME,
+                "{self:?} has {previous:?} before {change:?}"
+            );
+        }
         let expected = self.next(checks);
         let is_expected = expected.as_ref() == Some(changes);
         ensure!(is_expected, NAME, "{self:?} returns {changes:?} instead of {expected:?}");
@@ -40,8 +59,20 @@ impl ExpectedWatch {
         Ok(())
     }
 
+    /// Checks the progress notification that the client has waited for.
+    pub(crate) fn check_notification(&mut self, checks: &Checks) -> CheckResult {
+        let is_right = self.progress.is_some_and(|progress| {
+            progress <= checks.replay.revision()
+                && self.next(checks).is_none_or(|next| next.revision > progress)
+        });
+        ensure!(is_right, NAME, "{self:?} reports progress that it has not made");
+        self.progress = None;
+        Ok(())
+    }
+
     /// Checks that a client misses nothing and receives nothing twice if it resumes after this position.
     pub(crate) fn check_position(&mut self, position: Revision, checks: &Checks) -> CheckResult {
+        ensure!(!self.has_overslept, NAME, "{self:?} was not woken for its progress");
         let is_right = position == self.through
             || (self.through..=checks.replay.revision()).contains(&position)
                 && self.next(checks).is_none_or(|next| next.revision > position);

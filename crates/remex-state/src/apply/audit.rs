@@ -51,7 +51,7 @@ impl<E: Engine> State<E> {
         if !self.settings.audits_keys {
             return;
         }
-        for Change { revision, key, record, is_expired } in changes {
+        for Change { revision, key, record, is_expired, .. } in changes {
             let is_on = |setting| self.settings().is_on(setting, key.as_bytes());
             if !is_on(Setting::AuditKeys) {
                 continue;

@@ -1,6 +1,6 @@
 //! Applies the writes of one command.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use remex_engine::Engine;
@@ -180,14 +180,19 @@ impl<E: Engine> RevisionWriter<'_, E> {
     pub(super) fn finish(self) {
         let Self { state, revision, changes, first_change, first_line, .. } = self;
         if self.has_repeated_key {
-            changes.truncate(first_change);
+            // The first write of a key has replaced the record of the revision before.
+            let mut replaced = BTreeMap::new();
+            for change in changes.drain(first_change..) {
+                replaced.entry(change.key).or_insert(change.previous);
+            }
             let mut log = std::mem::take(&mut state.active.log);
             for line in &mut log[first_line..] {
                 let chain =
                     state.active.chain(&line.key).expect("the key of each line has a chain");
                 let (key, record) = (Key::new(line.key.clone()), chain.latest.record().cloned());
                 line.kind = if record.is_some() { ChangeKind::Put } else { ChangeKind::Deleted };
-                changes.push(Change { revision, key, record, is_expired: false });
+                let previous = replaced.remove(&key).flatten();
+                changes.push(Change { revision, key, record, previous, is_expired: false });
             }
             state.active.log = log;
         }
@@ -236,7 +241,8 @@ impl<E: Engine> RevisionWriter<'_, E> {
         self.finish_change(key.bytes(), &effect);
         self.note_detached(effect.previous.as_ref(), lease);
         let (create_revision, version) = (record.create_revision, record.version);
-        self.changes.push(Change { revision, key, record: Some(record), is_expired: false });
+        let (record, previous) = (Some(record), effect.previous.clone());
+        self.changes.push(Change { revision, key, record, previous, is_expired: false });
         Ok(WriteResult::Put { create_revision, version, previous: effect.previous })
     }
 
@@ -265,8 +271,8 @@ impl<E: Engine> RevisionWriter<'_, E> {
         self.state.usage.replace(&key, effect.previous.as_ref(), None);
         self.finish_change(&key, &effect);
         self.note_detached(effect.previous.as_ref(), 0);
-        let is_expired = self.is_expiry;
-        self.changes.push(Change { revision, key: Key::new(key), record: None, is_expired });
+        let (key, previous, is_expired) = (Key::new(key), effect.previous.clone(), self.is_expiry);
+        self.changes.push(Change { revision, key, record: None, previous, is_expired });
         Ok(effect.previous)
     }
 

@@ -27,7 +27,8 @@ pub struct ChangePage {
 impl<E: Engine> State<E> {
     /// Returns the changes after a revision for the keys in some ranges. The page ends after the
     /// revision in which it has compared `changes_max` (at least 1) changes of any keys, or found
-    /// about 64 KiB of values. Only returned records are read.
+    /// about 64 KiB of values. Only returned records are read, and [`Change::previous`] only with
+    /// `has_previous`.
     ///
     /// # Errors
     /// Returns an error if the changes after the revision are no longer available, or if the engine
@@ -37,6 +38,7 @@ impl<E: Engine> State<E> {
         ranges: &[KeyRange],
         after: Revision,
         changes_max: usize,
+        has_previous: bool,
     ) -> Result<ChangePage, ReadError> {
         let lines = self.lines(ranges, after, changes_max)?;
         let mut through = after;
@@ -57,9 +59,14 @@ impl<E: Engine> State<E> {
                     ChangeKind::Put => self.get(&key, Some(at))?.record,
                     ChangeKind::Deleted | ChangeKind::Expired => None,
                 };
-                bytes += record.as_ref().map_or(0, |record| record.value.bytes.len());
+                let previous = match has_previous {
+                    true => self.get(&key, Some(Revision(at.get() - 1)))?.record,
+                    false => None,
+                };
+                bytes +=
+                    record.iter().chain(&previous).map(|it| it.value.bytes.len()).sum::<usize>();
                 let is_expired = line.kind == ChangeKind::Expired;
-                changes.push(Change { revision: at, key, record, is_expired });
+                changes.push(Change { revision: at, key, record, previous, is_expired });
             }
             through = through.max(at);
         }

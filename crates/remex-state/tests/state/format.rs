@@ -101,7 +101,7 @@ fn rows_of_version_1_are_readable() {
     assert_eq!(get(&state, b"c", 2).unwrap().value, Value::raw("text"));
     assert_eq!(get(&state, b"c", 3), None);
     assert_eq!(
-        state.changes_within(&[KeyRange::all()], Revision(1), 100).unwrap().changes.len(),
+        state.changes_within(&[KeyRange::all()], Revision(1), 100, false).unwrap().changes.len(),
         6
     );
     // The repeated request returns the stored outcomes.

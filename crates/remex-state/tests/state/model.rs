@@ -197,11 +197,12 @@ impl Model {
     }
 
     fn set(&mut self, key: &Bytes, record: Option<Record>, is_expired: bool) {
+        let previous = self.get(key, self.revision);
         let (revision, key) = (self.revision.next(), Key::new(key.clone()));
         let is_same = |change: &&mut Change| change.revision == revision && change.key == key;
         match self.changes.iter_mut().find(is_same) {
             Some(change) => change.record = record,
-            None => self.changes.push(Change { revision, key, record, is_expired }),
+            None => self.changes.push(Change { revision, key, record, previous, is_expired }),
         }
     }
 

@@ -334,7 +334,8 @@ impl<E: Engine> Run<'_, E> {
         let after = Revision(self.rng.u64(oldest.get()..=newest.get()));
         let expected = self.model.changes(after);
         let max = 1 + self.rng.usize(..30);
-        let found = self.state().changes_within(&[KeyRange::all()], after, max).unwrap().changes;
+        let found =
+            self.state().changes_within(&[KeyRange::all()], after, max, true).unwrap().changes;
         assert!(found.len() >= max.min(expected.len()));
         assert_eq!(found, expected[..found.len()]);
         let cut = expected.get(found.len()).map(|change| change.revision);
@@ -350,8 +351,10 @@ impl<E: Engine> Run<'_, E> {
             all.iter().filter(|it| range.contains(it.key.as_bytes())).cloned().collect();
         let (mut found, mut through) = (Vec::new(), after);
         while through < self.state().revision() {
-            let page =
-                self.state().changes_within(std::slice::from_ref(&range), through, max).unwrap();
+            let page = self
+                .state()
+                .changes_within(std::slice::from_ref(&range), through, max, true)
+                .unwrap();
             assert!(page.through > through, "each page must advance");
             let within =
                 |change: &Change| through < change.revision && change.revision <= page.through;

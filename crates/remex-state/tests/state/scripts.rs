@@ -171,7 +171,7 @@ impl Runner {
                 let after = Revision(line.words[1].parse().unwrap());
                 let max =
                     line.number("max").map_or(usize::MAX, |max| usize::try_from(max).unwrap());
-                match self.state.changes_within(&[KeyRange::all()], after, max) {
+                match self.state.changes_within(&[KeyRange::all()], after, max, false) {
                     Ok(page) => lines(page.changes.iter().map(|change| {
                         let deleted = if change.is_expired { "expired" } else { "deleted" };
                         let record = change.record.as_ref().map_or(deleted.to_owned(), show);

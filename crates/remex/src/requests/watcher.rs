@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Caller, Effect, Error, ErrorCode, KeyRange, ResultFuture, Revision, RevisionChanges,
-    Watcher as Port,
+    Caller, Effect, Error, ErrorCode, ExtendedChanges, KeyRange, ResultFuture, Revision,
+    RevisionChanges, Watcher as Port,
 };
 use remex_replica::watch::{Accepted, Next};
 
@@ -35,6 +35,8 @@ pub(crate) struct Watcher {
     cursor: Cursor,
     is_over: bool,
     caller: Caller,
+    /// The id of the user, if `caller` only names it. A new user with the same name must not inherit the watch.
+    user_id: Option<u64>,
     _permit: WatchPermit,
     /// The position before the changes that the caller was not allowed to get.
     denied_at: Option<Revision>,
@@ -49,6 +51,7 @@ impl Watcher {
             cursor,
             is_over: false,
             caller: Caller::Node,
+            user_id: None,
             _permit: WatchPermit::default(),
             denied_at: None,
         }
@@ -61,26 +64,47 @@ impl Watcher {
 
     fn authorize(&self) -> Result<(), Error> {
         let need = Need::Ranges(Verb::Read, self.cursor.ranges());
-        authorize_now(&self.sources.requests.rules.get(), &self.caller, need).map(drop)
+        let rules = self.sources.requests.rules.get();
+        let identity = authorize_now(&rules, &self.caller, need)?;
+        if rules.is_enabled && self.user_id.is_some_and(|id| id != identity.user_id) {
+            return Err(self.caller.unauthenticated());
+        }
+        Ok(())
     }
 
     /// See [`Port::next`].
     pub(crate) async fn next(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+        let changes = self.next_extended(None).await?;
+        Ok(changes.expect("only a limit ends the changes").released)
+    }
+
+    /// See [`Port::next_extended`].
+    async fn next_extended(
+        &mut self,
+        through: Option<Revision>,
+    ) -> Result<Option<ExtendedChanges>, Error> {
         if self.denied_at.is_some() {
             return Err(stopped(Effect::None));
         }
-        let changes = self.next_unchecked().await?;
+        let changes = self.next_unchecked(through).await?;
         // The check follows the read, so the rules are at least as new as the changes.
         if let Err(error) = self.authorize() {
-            self.denied_at = Some(Revision(changes.revision.get().saturating_sub(1)));
+            let before =
+                |changes: ExtendedChanges| Revision(changes.revision().get().saturating_sub(1));
+            self.denied_at = Some(changes.map_or_else(|| self.cursor.position(), before));
             return Err(error);
         }
         Ok(changes)
     }
 
-    async fn next_unchecked(&mut self) -> Result<Arc<RevisionChanges>, Error> {
-        if let Next::Changes(changes) = self.cursor.take() {
-            return Ok(changes);
+    async fn next_unchecked(
+        &mut self,
+        through: Option<Revision>,
+    ) -> Result<Option<ExtendedChanges>, Error> {
+        match self.cursor.take_through(through) {
+            None => return Ok(None),
+            Some(Next::Changes(changes)) => return Ok(Some(changes)),
+            Some(Next::Wait | Next::ReadAfter(_)) => {}
         }
         if self.is_over {
             return Err(stopped(Effect::None));
@@ -89,17 +113,17 @@ impl Watcher {
         let next = tokio::select! {
             biased;
             error = ended(&sources) => Err(error),
-            next = self.wait() => next,
+            next = self.wait(through) => next,
         };
         self.is_over = next.is_err();
         next
     }
 
-    async fn wait(&mut self) -> Result<Arc<RevisionChanges>, Error> {
+    async fn wait(&mut self, through: Option<Revision>) -> Result<Option<ExtendedChanges>, Error> {
         let mut has_read = false;
-        loop {
-            match self.cursor.take() {
-                Next::Changes(changes) => return Ok(changes),
+        while let Some(next) = self.cursor.take_through(through) {
+            match next {
+                Next::Changes(changes) => return Ok(Some(changes)),
                 Next::Wait => {
                     let rules = &self.sources.requests.rules;
                     let changed = rules.changed();
@@ -120,6 +144,7 @@ impl Watcher {
                 }
             }
         }
+        Ok(None)
     }
 
     /// Reads the next changes from the stored history.
@@ -154,6 +179,28 @@ impl Port for Watcher {
 
     fn position(&self) -> Revision {
         self.denied_at.unwrap_or_else(|| self.cursor.position())
+    }
+
+    fn next_extended(
+        &mut self,
+        through: Option<Revision>,
+    ) -> ResultFuture<'_, Option<ExtendedChanges>> {
+        Box::pin(self.next_extended(through))
+    }
+
+    fn include_previous(&mut self) {
+        self.cursor.include_previous();
+    }
+
+    fn outlive_login(&mut self) {
+        let rules = self.sources.requests.rules.get();
+        if let Caller::Token(hash) = &self.caller
+            && let Some(token) = rules.tokens.get(hash).filter(|token| token.is_login)
+            && let Some(user) = rules.users.get(&token.user)
+        {
+            // Like a certificate, the caller now only names the user.
+            (self.caller, self.user_id) = (Caller::Certificate(token.user), Some(user.id));
+        }
     }
 }
 

@@ -4,7 +4,6 @@
 //! - `events`: the events, as server-sent events or as NDJSON.
 //! - `stream`: reads the changes of the node and sends their events.
 //! - `encoded_events`: encoded events that several watches send.
-//! - `pacing`: limits how often all watches write to their connections.
 //! - `reconnect`: lets a browser retry after a temporary failure.
 //! - `written_body`: a response body that an asynchronous function writes.
 //!
@@ -18,7 +17,6 @@
 
 mod encoded_events;
 mod events;
-mod pacing;
 mod reconnect;
 mod request;
 mod stream;

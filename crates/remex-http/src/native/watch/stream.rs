@@ -7,16 +7,16 @@ use std::sync::Arc;
 use axum::body::Body;
 use bytes::Bytes;
 use remex_model::{
-    Change, Consistency, Error, ErrorCode, Get, Key, List, ReadOptions, Revision, RevisionChanges,
-    Watcher,
+    Change, Consistency, Error, ErrorCode, ExtendedChanges, Get, List, ReadOptions, Record,
+    Revision, Watcher,
 };
 use remex_ops::Call;
+use remex_ops::watch::Pacing;
 use remex_server::Server;
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use super::encoded_events::{EncodedEvents, SelectionName};
 use super::events::{ChangeType, Previous};
-use super::pacing::Pacing;
 use super::request::WatchRequest;
 use super::written_body::{BodyWriter, written_body};
 
@@ -86,6 +86,9 @@ impl EventStream {
     ) -> Result<Infallible, Error> {
         let (server, out, format) = (&self.server, &self.out, self.request.selection.format);
         let start = watcher.position();
+        if self.request.selection.has_previous {
+            watcher.include_previous();
+        }
         if self.request.has_initial {
             self.write_existing(start).await?;
         }
@@ -99,10 +102,10 @@ impl EventStream {
         while !server.is_draining() {
             tokio::select! {
                 biased;
-                changes = watcher.next() => {
-                    let changes = changes?;
+                changes = watcher.next_extended(None) => {
+                    let Some(changes) = changes? else { continue };
                     self.write_changes(&changes).await?;
-                    *sent = Some(changes.revision);
+                    *sent = Some(changes.revision());
                     has_written = true;
                 }
                 // No further change is ready, so the HTTP library writes the events to the connection.
@@ -156,21 +159,25 @@ impl EventStream {
     }
 
     /// Writes the events of one revision.
-    async fn write_changes(&self, changes: &RevisionChanges) -> Result<(), Error> {
-        let (revision, selection) = (changes.revision, &self.request.selection);
+    async fn write_changes(&self, all: &ExtendedChanges) -> Result<(), Error> {
+        let (revision, selection) = (all.revision(), &self.request.selection);
         let is_selected = |change: &Change| selection.types.contains(&ChangeType::of(change));
-        let Some(last) = changes.changes.iter().rposition(is_selected) else { return Ok(()) };
-        let (encoded, changes) = (&self.watches.encoded_events, &changes.changes[..=last]);
+        let Some(last) = all.released.changes.iter().rposition(is_selected) else { return Ok(()) };
+        let (encoded, changes) = (&self.watches.encoded_events, &all.released.changes[..=last]);
         let mut start = 0;
         while start <= last {
-            let end = start + self.part_length(&changes[start..]);
+            let end = start
+                + self.part_length(
+                    &changes[start..],
+                    all.previous.as_deref().and_then(|it| it.get(start..)),
+                );
             let part = match encoded.get((revision, start), &self.selection_name) {
                 Some(part) => part,
                 None => {
                     let mut part = Vec::new();
                     for position in (start..end).filter(|it| is_selected(&changes[*it])) {
                         let change = &changes[position];
-                        let previous = self.previous(revision, &change.key).await?;
+                        let previous = self.previous(all, position).await?;
                         selection.format.change(
                             &mut part,
                             change,
@@ -191,25 +198,30 @@ impl EventStream {
     }
 
     /// Returns how many of these changes belong to the next part. Equal watches get equal parts.
-    fn part_length(&self, changes: &[Change]) -> usize {
+    fn part_length(&self, changes: &[Change], previous: Option<&[Option<Record>]>) -> usize {
         // The size of a previous value is unknown before it is read.
-        if self.request.selection.has_previous {
+        if self.request.selection.has_previous && previous.is_none() {
             return 1;
         }
-        let mut bytes = 0;
+        let (mut bytes, mut previous) = (0, previous.unwrap_or_default().iter());
         let fills_part = |change: &Change| {
-            let value_bytes = change.record.as_ref().map_or(0, |record| record.value.bytes.len());
+            let records = change.record.iter().chain(previous.next().into_iter().flatten());
+            let value_bytes: usize = records.map(|record| record.value.bytes.len()).sum();
             bytes += EVENT_BYTES + change.key.as_bytes().len() + value_bytes;
             bytes >= PART_BYTES
         };
         changes.iter().position(fills_part).map_or(changes.len(), |position| position + 1)
     }
 
-    /// Reads the record that a change has replaced.
-    async fn previous(&self, changed: Revision, key: &Key) -> Result<Previous, Error> {
+    /// Returns the record that a change has replaced. Reads it if the watcher does not provide it.
+    async fn previous(&self, all: &ExtendedChanges, position: usize) -> Result<Previous, Error> {
         if !self.request.selection.has_previous {
             return Ok(None);
         }
+        if let Some(previous) = &all.previous {
+            return Ok(previous.get(position).cloned());
+        }
+        let (changed, key) = (all.revision(), &all.released.changes[position].key);
         let at = Revision(changed.get() - 1);
         let options = ReadOptions { min_revision: Some(changed), at: Some(at) };
         let get = Get { key: key.clone(), options };

@@ -19,11 +19,11 @@ const PAUSE_MAX: Duration = Duration::from_millis(50);
 
 /// The end of the latest pause of all watches.
 #[derive(Debug, Default)]
-pub(crate) struct Pacing(Mutex<Option<Instant>>);
+pub struct Pacing(Mutex<Option<Instant>>);
 
 impl Pacing {
     /// Counts a write of a watch. Returns the end of its pause, if the watch must pause.
-    pub(super) fn after_write(&self, now: Instant) -> Option<Instant> {
+    pub fn after_write(&self, now: Instant) -> Option<Instant> {
         let mut latest = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let end = (latest.unwrap_or(now).max(now) + WRITE_INTERVAL).min(now + PAUSE_MAX);
         *latest = Some(end);

@@ -17,6 +17,7 @@ mod raftexample;
 mod registry;
 mod tailfeather;
 
+pub use command_line::go_flags::{Kind as GoFlagKind, parse as parse_go_flags};
 pub use command_line::{CommandLine, JoinRequest, Machine, OptionNames, Plan, RunMode, UsageError};
 pub use embedded::Server;
 pub use registry::{Dialect, IMITATED_STORES, ImitatedStore};

@@ -37,4 +37,4 @@ pub use log_control::LogControl;
 pub use mount::state::PeerLookup;
 pub use native::audit_lines;
 pub use remex_server::{NonHttpProtocol, ServerTls, TlsClients};
-pub use server::{Listener, router, serve, serve_with};
+pub use server::{Listener, Port, router, serve, serve_with};

@@ -34,6 +34,22 @@ impl From<TcpListener> for Listener {
     }
 }
 
+/// A [`Listener`] with the settings that only [`serve_with`] has.
+#[derive(Debug)]
+pub struct Port {
+    listener: Listener,
+    /// See [`remex_server::Listener::is_plain`].
+    pub is_plain: bool,
+    /// See [`remex_server::Listener::public_paths`].
+    pub public_paths: Option<&'static [&'static str]>,
+}
+
+impl<L: Into<Listener>> From<L> for Port {
+    fn from(listener: L) -> Self {
+        Self { listener: listener.into(), is_plain: false, public_paths: None }
+    }
+}
+
 /// Serves requests on all `listeners` until `shutdown` is ready. Then the server closes the listeners and the idle
 /// connections, and completes the requests in progress. Returns after the last request, or after
 /// [`Options::drain_timeout_ms`].
@@ -48,7 +64,7 @@ pub async fn serve(
     config: ServerConfig,
     shutdown: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<()> {
-    serve_with(listeners, config, |_server| Vec::new(), shutdown).await
+    serve_with(listeners.into_iter().map(Port::from), config, |_server| Vec::new(), shutdown).await
 }
 
 /// Like [`serve`], but the client port also serves the protocols that `protocols` creates. Unlike a [`Protocol`], they
@@ -57,7 +73,7 @@ pub async fn serve(
 /// # Errors
 /// See [`serve`].
 pub async fn serve_with(
-    listeners: impl IntoIterator<Item = Listener>,
+    ports: impl IntoIterator<Item = Port>,
     config: ServerConfig,
     protocols: impl FnOnce(&Arc<Server>) -> Vec<Arc<dyn remex_server::Protocol>>,
     shutdown: impl Future<Output = ()> + Send + 'static,
@@ -82,7 +98,12 @@ pub async fn serve_with(
             listener
         }
     };
-    let listeners: Vec<_> = listeners.into_iter().map(mount).collect();
+    let listeners = ports.into_iter().map(|Port { listener, is_plain, public_paths }| {
+        let mut listener = mount(listener);
+        (listener.is_plain, listener.public_paths) = (is_plain, public_paths);
+        listener
+    });
+    let listeners: Vec<_> = listeners.collect();
     remex_server::serve(server, listeners, shutdown).await;
     Ok(())
 }

@@ -164,7 +164,9 @@ async fn open(
     if let Some(non_http) = non_http {
         socket = detect(socket, non_http, server).await?;
     }
-    let Some(tls) = server.tls() else { return Some((socket.into(), None)) };
+    let Some(tls) = server.tls().filter(|_| !dispatch.is_plain) else {
+        return Some((socket.into(), None));
+    };
     let accepted = tokio::select! {
         accepted = tls.accept(socket, dispatch.protocols.default_conventions()) => accepted,
         () = server.drained() => return None,

@@ -44,6 +44,10 @@ const SHORT_BODY_BYTES_MAX: u64 = 4 * 1024;
 pub(crate) struct Dispatch {
     pub(crate) server: Arc<Server>,
     pub(crate) protocols: Protocols,
+    /// See [`Listener::is_plain`](crate::Listener::is_plain).
+    pub(crate) is_plain: bool,
+    /// See [`Listener::public_paths`](crate::Listener::public_paths).
+    pub(crate) public_paths: Option<&'static [&'static str]>,
     routes: Router,
 }
 
@@ -60,7 +64,7 @@ struct Plan {
 
 impl Dispatch {
     pub(crate) fn new(server: Arc<Server>, protocols: Protocols) -> Self {
-        Self { routes: protocols.routes(), server, protocols }
+        Self { routes: protocols.routes(), server, protocols, is_plain: false, public_paths: None }
     }
 
     /// Checks a request, runs its handler, and completes the response.
@@ -84,10 +88,10 @@ impl Dispatch {
             connection.keep_open();
         }
         let exchange = Exchange::new(&self.server, mounted, arrival, &head);
-        let (head_memory, checked) = match self.reserve_head(&class, &head) {
-            Ok(memory) => {
-                (memory, exchange.check(&self.server, mounted, client, &head, class.is_public))
-            }
+        let is_public = class.is_public || self.public_paths.is_some();
+        let reserved = self.check_path(&head).and_then(|()| self.reserve_head(&class, &head));
+        let (head_memory, checked) = match reserved {
+            Ok(memory) => (memory, exchange.check(&self.server, mounted, client, &head, is_public)),
             Err(error) => (None, Err(error)),
         };
         let handler = match checked {
@@ -108,6 +112,16 @@ impl Dispatch {
 
     fn conventions(&self, protocol: usize) -> &dyn Conventions {
         self.protocols.get(protocol).conventions()
+    }
+
+    fn check_path(&self, head: &Parts) -> Result<(), Error> {
+        let Some(paths) = self.public_paths else { return Ok(()) };
+        let mut rests = paths.iter().filter_map(|path| head.uri.path().strip_prefix(path));
+        if rests.any(|rest| rest.is_empty() || rest.starts_with('/')) {
+            return Ok(());
+        }
+        let detail = format!("this port serves only {}", paths.join(", "));
+        Err(Error::new(ErrorCode::NotFound, detail).hint("send the request to the client port"))
     }
 
     /// Reserves memory for the head of an HTTP/2 request. A health check must not fail because of other clients.

@@ -33,12 +33,16 @@ pub struct Listener {
     protocols: Protocols,
     /// Accepts the connections that are not HTTP.
     pub non_http: Option<Arc<dyn NonHttpProtocol>>,
+    /// Whether the socket has no TLS, although the server has certificates.
+    pub is_plain: bool,
+    /// If set, the socket serves only these paths and those below them, and needs no credentials.
+    pub public_paths: Option<&'static [&'static str]>,
 }
 
 impl Listener {
     /// Creates a listener that accepts only HTTP.
     pub fn new(socket: TcpListener, protocols: Protocols) -> Self {
-        Self { socket, protocols, non_http: None }
+        Self { socket, protocols, non_http: None, is_plain: false, public_paths: None }
     }
 }
 
@@ -93,11 +97,12 @@ pub async fn serve(
 type Socket = (TcpListener, Arc<Acceptor>);
 
 fn open(listener: Listener, server: &Arc<Server>) -> Socket {
-    let Listener { socket, protocols, non_http } = listener;
+    let Listener { socket, protocols, non_http, is_plain, public_paths } = listener;
     if let Err(error) = rustix::net::listen(&socket, BACKLOG) {
         tracing::warn!(target: LISTENER, %error, "cannot raise the limit of waiting TCP connections; clients may be refused when many connect at once");
     }
-    let dispatch = Dispatch::new(Arc::clone(server), protocols);
+    let mut dispatch = Dispatch::new(Arc::clone(server), protocols);
+    (dispatch.is_plain, dispatch.public_paths) = (is_plain, public_paths);
     (socket, Arc::new(Acceptor::new(dispatch, non_http)))
 }
 

@@ -268,7 +268,10 @@ impl Authority {
     }
 }
 
-fn parameters(subject: &Subject, validity: Duration) -> Result<CertificateParams, Error> {
+pub(crate) fn parameters(
+    subject: &Subject,
+    validity: Duration,
+) -> Result<CertificateParams, Error> {
     use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
     let Subject { kind, name, hosts } = subject;
     if hosts.len() > HOSTS_MAX {

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A certificate belongs to a node if its subject has `OU=remex-node`. Its common name is then the name of the node.
-//!   Every other certificate belongs to a client, and its common name is the name of a user.
+//!   Every other certificate belongs to a client, and its common name is the name of a user. Only [`ForeignRules`] differ.
 //! - A node replaces its certificates only by files that are complete and valid together.
 //! - A new certificate is verified against its CA before it is written.
 //! - No error and no `Debug` output contains a key, a token or the peer secret.
@@ -14,6 +14,7 @@ mod certificate;
 mod client;
 mod client_files;
 mod files;
+mod foreign;
 mod join_token;
 mod keepalive;
 mod node;
@@ -33,6 +34,7 @@ pub use authority::{Authority, CA_VALIDITY, NewKey, VALIDITY};
 pub use certificate::{Certificate, EXPIRY_WARNING_DAYS, Kind, Subject, days_until};
 pub use client::{ClientTls, explain_refusal};
 pub use files::Files;
+pub use foreign::{ForeignRules, create_self_signed};
 pub use join_token::JoinToken;
 pub use keepalive::set_keepalive;
 pub use node::{Expiry, NodeTls, Verified};

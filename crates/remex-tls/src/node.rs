@@ -18,7 +18,8 @@ use crate::files::Chain;
 use crate::provider::provider;
 use crate::verifier::{self, NodeVerifier, client_builder};
 use crate::{
-    Authority, Certificate, ClientTls, Error, Files, Kind, Stream, Subject, failed, pem, validation,
+    Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, failed,
+    pem, validation,
 };
 
 /// Interval of the check whether the certificate of an open connection has expired.
@@ -51,6 +52,7 @@ struct Loaded {
 /// The certificate, the key and the trusted CAs of a node.
 pub struct NodeTls {
     files: Files,
+    foreign: Option<ForeignRules>,
     loaded: watch::Sender<Arc<Loaded>>,
     /// Held during a reload, so that older files never replace newer ones.
     reloading: Mutex<()>,
@@ -68,8 +70,31 @@ impl NodeTls {
     /// # Errors
     /// Fails unless the files contain a valid node certificate of a trusted CA, and its key.
     pub fn load(files: Files) -> Result<Arc<Self>, Error> {
-        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files)?));
-        Ok(Arc::new(Self { files, loaded, reloading: Mutex::default() }))
+        Self::read(files, None)
+    }
+
+    /// Reads the files for one port. The certificate can have any subject and any issuer. Every certificate that the rules
+    /// accept opens the port, so a port for nodes needs a CA that signs only for those who may read and change all data.
+    ///
+    /// # Errors
+    /// Fails unless the files contain a certificate, its key, and a CA.
+    pub fn load_foreign(files: Files, rules: ForeignRules) -> Result<Arc<Self>, Error> {
+        Self::read(files, Some(rules))
+    }
+
+    fn read(files: Files, foreign: Option<ForeignRules>) -> Result<Arc<Self>, Error> {
+        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files, foreign.as_ref())?));
+        Ok(Arc::new(Self { files, foreign, loaded, reloading: Mutex::default() }))
+    }
+
+    /// Returns whether the files were read with [`NodeTls::load_foreign`].
+    pub fn is_foreign(&self) -> bool {
+        self.foreign.is_some()
+    }
+
+    /// Returns whether connections are only encrypted: see [`ForeignRules::accepts_anyone`].
+    pub fn accepts_anyone(&self) -> bool {
+        self.foreign.as_ref().is_some_and(|rules| rules.accepts_anyone)
     }
 
     /// Reads the files again. New connections use the new certificates.
@@ -82,9 +107,9 @@ impl NodeTls {
         if pem::read_chain(cert)? == old.chain && pem::read_chain(cacert)? == old.trusted {
             return Ok(());
         }
-        let new = Loaded::read(&self.files)?;
+        let new = Loaded::read(&self.files, self.foreign.as_ref())?;
         let (name, own) = (&new.subject.name, &old.subject.name);
-        if name != own {
+        if name != own && !self.is_foreign() {
             return Err(Error::new(format!("{} belongs to {name}, not to {own}", cert.display())));
         }
         let (days_left, trusted_cas) = (crate::days_until(new.expiry.node_s), new.trusted.len());
@@ -148,7 +173,7 @@ impl NodeTls {
         let config =
             if requires_certificate { &loaded.for_known_clients } else { &loaded.for_any_client };
         let stream = Stream::accept(Arc::clone(config), socket).await?;
-        let verified = Verified::of(&stream, changes)?;
+        let verified = self.verified(&stream, changes)?;
         Ok((stream, verified))
     }
 
@@ -158,7 +183,7 @@ impl NodeTls {
     /// Fails unless the other end has a trusted node certificate.
     pub async fn accept_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
         let (loaded, changes) = self.subscribe();
-        require_node(Stream::accept(Arc::clone(&loaded.for_peers), socket).await?, changes)
+        self.require_node(Stream::accept(Arc::clone(&loaded.for_peers), socket).await?, changes)
     }
 
     /// Starts TLS on a connection that this node has opened to another node.
@@ -167,7 +192,7 @@ impl NodeTls {
     /// Fails unless the other end has a trusted node certificate.
     pub async fn connect_peer(&self, socket: TcpStream) -> io::Result<(Stream, Verified)> {
         let (loaded, changes) = self.subscribe();
-        require_node(verifier::connect(Arc::clone(&loaded.to_peers), socket).await?, changes)
+        self.require_node(verifier::connect(Arc::clone(&loaded.to_peers), socket).await?, changes)
     }
 
     /// Starts TLS with a node that wants to send a join token. That node is not authenticated.
@@ -182,23 +207,46 @@ impl NodeTls {
         let changes = self.loaded.subscribe();
         (self.current(), changes)
     }
+
+    fn verified(&self, stream: &Stream, changes: Changes) -> io::Result<Option<Verified>> {
+        let Some(chain @ [first, ..]) = stream.remote_chain() else { return Ok(None) };
+        let mut subject = Certificate::parse(first).map_err(io::Error::other)?.subject;
+        if let Some(rules) = &self.foreign {
+            subject = rules.admit(first, subject)?;
+        }
+        Ok(Some(Verified {
+            subject,
+            chain: chain.to_vec(),
+            changes,
+            is_foreign: self.is_foreign(),
+        }))
+    }
+
+    fn require_node(&self, stream: Stream, changes: Changes) -> io::Result<(Stream, Verified)> {
+        if self.accepts_anyone() {
+            let subject = Subject::node("", []);
+            return Ok((
+                stream,
+                Verified { subject, chain: Vec::new(), changes, is_foreign: true },
+            ));
+        }
+        match self.verified(&stream, changes)? {
+            Some(verified) if verified.subject.kind == Kind::Node => Ok((stream, verified)),
+            _ => Err(io::Error::other("the certificate belongs to a client, not to a node")),
+        }
+    }
 }
 
 type Changes = watch::Receiver<Arc<Loaded>>;
-
-fn require_node(stream: Stream, changes: Changes) -> io::Result<(Stream, Verified)> {
-    match Verified::of(&stream, changes)? {
-        Some(verified) if verified.subject.kind == Kind::Node => Ok((stream, verified)),
-        _ => Err(io::Error::other("the certificate belongs to a client, not to a node")),
-    }
-}
 
 /// The verified certificate of the other end of a connection.
 pub struct Verified {
     /// The owner of the certificate.
     pub subject: Subject,
+    /// Empty if the port accepts anyone.
     chain: Chain,
     changes: Changes,
+    is_foreign: bool,
 }
 
 impl fmt::Debug for Verified {
@@ -208,16 +256,16 @@ impl fmt::Debug for Verified {
 }
 
 impl Verified {
-    fn of(stream: &Stream, changes: Changes) -> io::Result<Option<Self>> {
-        let Some(chain @ [first, ..]) = stream.remote_chain() else { return Ok(None) };
-        let subject = Certificate::parse(first).map_err(io::Error::other)?.subject;
-        Ok(Some(Self { subject, chain: chain.to_vec(), changes }))
+    /// Returns whether the node with this name may use the certificate. Nodes can share a foreign certificate.
+    pub fn permits(&self, node: &str) -> bool {
+        self.is_foreign || self.subject.name == node
     }
 
     /// Returns once the certificate has expired or its CA is no longer trusted. The caller then closes the
     /// connection. Never returns for a connection without a certificate.
     pub async fn distrusted(verified: Option<Self>) {
-        let Some(Self { chain, mut changes, .. }) = verified else {
+        let Some(Self { chain, mut changes, .. }) = verified.filter(|it| !it.chain.is_empty())
+        else {
             return std::future::pending().await;
         };
         while !matches!(tokio::time::timeout(EXPIRY_CHECK, changes.changed()).await, Ok(Err(_))) {
@@ -230,24 +278,26 @@ impl Verified {
 }
 
 impl Loaded {
-    fn read(files: &Files) -> Result<Self, Error> {
+    fn read(files: &Files, foreign: Option<&ForeignRules>) -> Result<Self, Error> {
         let (chain, trusted) = (pem::read_chain(&files.cert)?, pem::read_chain(&files.cacert)?);
         let (cert, cacert) = (files.cert.display(), files.cacert.display());
         let Certificate { subject, expires_s, .. } =
             Certificate::parse(&chain[0]).map_err(failed(&cert))?;
-        if subject.kind != Kind::Node {
+        if subject.kind != Kind::Node && foreign.is_none() {
             return Err(Error::new(format!(
                 "{cert} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA; \
                  in a file with several certificates, it must be the first one"
             )));
         }
         let key = validation::certified_key(chain.clone(), &files.cert, &files.key)?;
-        validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
-            .map_err(|error| error.context(format!("cannot use {cert} with {cacert}")))?;
-        if let Some(reason) = check_issuer(&chain, &trusted) {
-            tracing::warn!(file = %cacert, %reason, "some clients cannot verify this node");
+        if foreign.is_none() {
+            validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
+                .map_err(|error| error.context(format!("cannot use {cert} with {cacert}")))?;
+            if let Some(reason) = check_issuer(&chain, &trusted) {
+                tracing::warn!(file = %cacert, %reason, "some clients cannot verify this node");
+            }
         }
-        let nodes = NodeVerifier::new(&trusted);
+        let nodes = NodeVerifier::with(&trusted, foreign.cloned());
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&nodes.roots), provider());
         let optional = clients.clone().allow_unauthenticated().build().map_err(failed(&cacert))?;
@@ -264,10 +314,15 @@ impl Loaded {
                 node_s: expires_s,
                 ca_s: ca_expiry(&chain, &trusted).unwrap_or(expires_s),
             },
-            for_any_client: server_config(&key, optional, &http),
-            for_known_clients: server_config(&key, Arc::clone(&verifier), &http),
-            for_peers: server_config(&key, Arc::clone(&verifier), &[]),
-            for_new_nodes: server_config(&key, WebPkiClientVerifier::no_client_auth(), &[]),
+            for_any_client: server_config(&key, optional, &http, foreign),
+            for_known_clients: server_config(&key, Arc::clone(&verifier), &http, foreign),
+            for_peers: server_config(&key, Arc::clone(&verifier), &[], foreign),
+            for_new_nodes: server_config(
+                &key,
+                WebPkiClientVerifier::no_client_auth(),
+                &[],
+                foreign,
+            ),
             to_peers: Arc::new(to_peers),
             to_client_ports: ClientTls::fixed(to_client_ports),
             chain,
@@ -298,9 +353,14 @@ fn server_config(
     key: &Arc<SingleCertAndKey>,
     verifier: Arc<dyn ClientCertVerifier>,
     protocols: &[&str],
+    foreign: Option<&ForeignRules>,
 ) -> Arc<ServerConfig> {
+    let ForeignRules { accepts_anyone, requires_tls13, .. } = foreign.cloned().unwrap_or_default();
+    let verifier = if accepts_anyone { WebPkiClientVerifier::no_client_auth() } else { verifier };
+    let newest = [&rustls::version::TLS13];
+    let versions = if requires_tls13 { &newest[..] } else { rustls::DEFAULT_VERSIONS };
     let mut config = ServerConfig::builder_with_provider(provider())
-        .with_safe_default_protocol_versions()
+        .with_protocol_versions(versions)
         .expect("ring supports TLS 1.2 and 1.3")
         .with_client_cert_verifier(verifier)
         .with_cert_resolver(key.clone());

@@ -17,13 +17,14 @@ use rustls::{
 use tokio::net::TcpStream;
 
 use crate::provider::provider;
-use crate::{Certificate, Kind, Stream};
+use crate::{Certificate, ForeignRules, Kind, Stream};
 
 /// Accepts the node certificates of the trusted CAs.
 #[derive(Debug)]
 pub(crate) struct NodeVerifier {
     pub(crate) roots: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
+    foreign: Option<ForeignRules>,
 }
 
 pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
@@ -44,8 +45,15 @@ pub(crate) async fn connect(config: Arc<ClientConfig>, socket: TcpStream) -> io:
 
 impl NodeVerifier {
     pub(crate) fn new(trusted: &[CertificateDer<'static>]) -> Arc<Self> {
+        Self::with(trusted, None)
+    }
+
+    pub(crate) fn with(
+        trusted: &[CertificateDer<'static>],
+        foreign: Option<ForeignRules>,
+    ) -> Arc<Self> {
         let algorithms = provider().signature_verification_algorithms;
-        Arc::new(Self { roots: roots(trusted), algorithms })
+        Arc::new(Self { roots: roots(trusted), algorithms, foreign })
     }
 
     pub(crate) fn builder(self: Arc<Self>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
@@ -57,10 +65,15 @@ impl NodeVerifier {
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
     ) -> Result<(), rustls::Error> {
+        if self.foreign.as_ref().is_some_and(|rules| rules.accepts_anyone) {
+            return Ok(());
+        }
         let (parsed, now) = (ParsedCertificate::try_from(certificate)?, UnixTime::now());
         let all = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all)?;
-        match Certificate::parse(certificate).is_ok_and(|it| it.subject.kind == Kind::Node) {
+        match self.foreign.is_some()
+            || Certificate::parse(certificate).is_ok_and(|it| it.subject.kind == Kind::Node)
+        {
             true => Ok(()),
             false => Err(CertificateError::InvalidPurpose.into()),
         }

@@ -74,7 +74,7 @@ mod shared;
 mod store;
 mod unpoisoned;
 
-pub use config::security::{Protection, Security, SecurityOptions};
+pub use config::security::{ClientPort, Protection, Security, SecurityOptions};
 pub use config::settings::{Config, host_name};
 pub use error::OpenError;
 pub use node::handle::Node;

@@ -5,6 +5,7 @@ mod mistake;
 mod paths;
 
 use std::ffi::OsString;
+use std::path::Path;
 use std::process::ExitCode;
 
 use clap::error::ErrorKind;
@@ -18,6 +19,9 @@ use crate::terminal::output;
 /// returns the exit code as an error.
 pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
     let mut args: Vec<OsString> = args.into_iter().collect();
+    if args.first().is_some_and(|program| Path::new(program).file_name() == Some("etcd".as_ref())) {
+        args.splice(1..1, ["as", "etcd"].map(OsString::from));
+    }
     // `remex help COMMAND` is the same as `remex COMMAND --help`.
     if args.get(1).is_some_and(|first| first == "help") {
         args.remove(1);

@@ -9,6 +9,7 @@ use std::path::Path;
 use remex::offline;
 
 use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::shell;
 
 /// Maximum number of file names in the error message.
 const NAMES_MAX: usize = 3;
@@ -25,6 +26,9 @@ pub(crate) fn check(data_dir: &Path, settings: &[&str]) -> Result<(), Failure> {
     if names.is_empty() {
         return Ok(());
     }
+    if names.iter().any(|name| name == "member") {
+        check_etcd(data_dir)?;
+    }
     let shown = names.iter().take(NAMES_MAX).map(|name| name.display().to_string());
     let mut shown: Vec<String> = shown.collect();
     if names.len() > NAMES_MAX {
@@ -38,6 +42,23 @@ pub(crate) fn check(data_dir: &Path, settings: &[&str]) -> Result<(), Failure> {
     let example = data_dir.join("remex-data");
     let remedy = format!("use a new or empty data directory, such as {}", example.display());
     Err(Failure::new(Exit::Protected, message).remedy(remedy))
+}
+
+/// Returns an error if the directory has the files of etcd.
+fn check_etcd(data_dir: &Path) -> Result<(), Failure> {
+    let database = data_dir.join("member/snap/db");
+    if !database.exists() && !data_dir.join("member/wal").exists() {
+        return Ok(());
+    }
+    let message = format!(
+        "the directory {} contains the data of etcd, which has another format; nothing was changed",
+        data_dir.display()
+    );
+    Err(Failure::new(Exit::Protected, message).remedy(format!(
+        "stop etcd, copy its data to a new directory, and use that as --data-dir: remex import \
+         --from etcd-snapshot {} --data-dir NEW",
+        shell::quoted(&database.display().to_string())
+    )))
 }
 
 /// Returns whether `file` is `path` or a file below `path`.

@@ -4,6 +4,7 @@
 
 mod announce;
 mod audit_file;
+pub(crate) mod etcd;
 pub(crate) mod foreign_files;
 mod join;
 pub(crate) mod logs;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{future, io};
 
-use remex::{Config, Fatal, Node, OpenError, offline};
+use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
-use remex_http::{Listener, NonHttpProtocol, Options, ServerConfig, ServerTls};
+use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
@@ -17,6 +17,7 @@ use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 use super::announce::{Addresses, announce, client_url};
+use super::etcd::{EtcdSettings, Sockets};
 use super::logs::{LogFormat, Logs};
 use super::notify::Notifier;
 use super::peers::{PeerConnections, look_up_peer};
@@ -54,15 +55,17 @@ pub(crate) struct RunOptions {
     pub(crate) greeting: Option<String>,
     /// A task that runs while the node serves requests. If the task fails, the node stops.
     pub(crate) background: Option<Background>,
+    pub(crate) etcd: Option<EtcdSettings>,
 }
 
 type Background = Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>;
 
 /// Runs a node until a request to stop.
-pub(crate) fn run(flags: Flags, options: RunOptions, globals: &Globals) -> Result<(), Failure> {
-    let (layers, server) = read(flags, options.config.as_deref())
+pub(crate) fn run(flags: Flags, mut options: RunOptions, globals: &Globals) -> Result<(), Failure> {
+    let (layers, mut server) = read(flags, options.config.as_deref())
         .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))
         .map_err(|failure| failure.translated(options.option_names))?;
+    server.etcd = options.etcd.take();
     let color = output::is_colored(globals.color);
     let (logs, log_queue) =
         Logs::start(&server.log_level, server.log_format, color).map_err(|error| {
@@ -93,7 +96,9 @@ fn run_server(
     for warning in layers.warnings() {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
-    foreign_files::check(&server.node.data_dir, &layers.files())
+    let mut files = layers.files();
+    files.extend(server.etcd.iter().flat_map(|etcd| &etcd.files).map(String::as_str));
+    foreign_files::check(&server.node.data_dir, &files)
         .map_err(|failure| logged(failure, format))?;
     runtime::raise_open_files_limit();
     let workers = server.worker_threads.unwrap_or_else(|| {
@@ -140,8 +145,9 @@ async fn serve(
     let addresses = Addresses::of(&listeners, &server.client_port_dialects).map_err(|error| {
         Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
     })?;
+    let sockets = Sockets::open(server.etcd.as_ref()).await?;
     let is_member = offline::is_member(&server.node.data_dir);
-    let (node, config) = tokio::select! {
+    let (node, config, security) = tokio::select! {
         opened = Box::pin(open(server, addresses.client)) => opened?,
         () = stop.requested() => return Ok(()),
     };
@@ -152,14 +158,18 @@ async fn serve(
     let drain = async move {
         drain.await.ok();
     };
-    let mut etcd = remex_etcd::Options::default();
+    let mut etcd = server.etcd.as_ref().map(|etcd| etcd.api.clone()).unwrap_or_default();
     etcd.election_timeout = Duration::from_millis(config.election_timeout_ms);
     etcd.has_peer_tls = config.security.tls.is_some();
     let etcd = move |server: &_| remex_etcd::protocols(server, etcd);
-    let http =
-        remex_http::serve_with(listeners, http_config(&node, &config, logs, server), etcd, drain);
-    let mut http = tokio::spawn(http);
-    let mut announcing = JoinSet::new();
+    let mut ports: Vec<Port> = listeners.into_iter().map(Port::from).collect();
+    let (mut http, mut announcing) = (http_config(&node, &config, logs, server), JoinSet::new());
+    let _more_peers = sockets.attach(&mut ports, &node);
+    if let Some(settings) = &server.etcd {
+        http.tls = settings.server_tls(&security);
+        announcing.spawn(super::etcd::log_ready(node.admin(), config.client_url.clone()));
+    }
+    let mut http = tokio::spawn(remex_http::serve_with(ports, http, etcd, drain));
     match options.greeting {
         _ if quiet => {}
         // Printing fails only if the parent process has closed standard output.
@@ -193,22 +203,29 @@ async fn serve(
 }
 
 /// Starts the node, and returns it with its settings. `client` is the address of the open port for clients.
-async fn open(server: &Server, client: SocketAddr) -> Result<(Node, Config), Failure> {
+async fn open(
+    server: &Server,
+    client: SocketAddr,
+) -> Result<(Node, Config, SecurityOptions), Failure> {
     let mut config = Config { security: secure::prepare(server).await?, ..server.node.clone() };
     config.client_url = server.advertise.clone().unwrap_or_else(|| client_url(client));
     // During the transition, clients without the CA must be able to follow a redirect.
     if config.security.tls.is_some() && !config.security.transition {
         config.client_url = config.client_url.replacen("http://", "https://", 1);
     }
+    let mut security = server.security.options.clone();
+    if let Some(etcd) = &server.etcd {
+        etcd.configure(&mut config, &mut security)?;
+    }
     if config.single_port {
         config.peer_listen = client;
     }
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
-    let mut node = Node::open_with(resolved, &server.security.options).await.map_err(not_opened)?;
+    let mut node = Node::open_with(resolved, &security).await.map_err(not_opened)?;
     secure::warn_if_open(server, &config);
     join::resolve_later(&mut node, &server.join_urls, tls.as_ref());
-    Ok((node, config))
+    Ok((node, config, security))
 }
 
 /// Returns the failure of an HTTP server that stopped by itself.
@@ -280,7 +297,11 @@ async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
     Ok(listeners)
 }
 
-async fn bind(address: SocketAddr, clients: &str, option: &str) -> Result<TcpListener, Failure> {
+pub(super) async fn bind(
+    address: SocketAddr,
+    clients: &str,
+    option: &str,
+) -> Result<TcpListener, Failure> {
     TcpListener::bind(address).await.map_err(|error| {
         let (why, remedy) = match error.kind() {
             io::ErrorKind::AddrNotAvailable => (

@@ -215,6 +215,9 @@ pub(super) fn warn_if_open(server: &Server, config: &Config) {
              restart it without --security-transition"
         );
     }
+    if let Some(etcd) = &server.etcd {
+        return etcd.warn_if_open(server, config);
+    }
     let dialects = server.dialects.iter().map(|(_, address)| *address);
     let mut addresses = [server.listen]
         .into_iter()

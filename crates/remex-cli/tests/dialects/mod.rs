@@ -7,6 +7,7 @@
 mod access;
 mod across;
 mod as_commands;
+mod as_etcd;
 mod as_hraftd;
 mod as_options;
 mod as_raft;

@@ -1,4 +1,4 @@
-//! Reads flags as Go's `flag` package does, which three of the imitated programs use.
+//! Reads flags as Go's `flag` package does, which four of the imitated programs use.
 //!
 //! A flag begins with one dash or two. Its value follows `=` or is the next argument; the value of a
 //! switch can only follow `=`. Numbers may be written as `0x4`. The flags end at the first argument that
@@ -27,10 +27,15 @@ pub(crate) struct Flag {
 
 /// The kind of a flag's value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+#[non_exhaustive]
+pub enum Kind {
+    /// Any text.
     Text,
+    /// A number of 64 bits with a sign.
     Int,
+    /// A number of 64 bits without a sign.
     Uint,
+    /// On or off.
     Switch,
 }
 
@@ -96,30 +101,9 @@ impl Program {
 
     /// Reads arguments. The error is a message without the list of flags.
     pub(crate) fn parse(&'static self, arguments: &[String]) -> Result<Arguments, String> {
-        let mut given = BTreeMap::new();
-        let mut arguments = arguments.iter().map(String::as_str).peekable();
-        while let Some(argument) = arguments.next_if(|next| next.len() > 1 && next.starts_with('-'))
-        {
-            if argument == "--" {
-                break;
-            }
-            let text = argument.strip_prefix("--").unwrap_or(&argument[1..]);
-            if text.starts_with(['-', '=']) {
-                return Err(format!("bad flag syntax: {argument}"));
-            }
-            let (name, value) = text.split_once('=').map_or((text, None), |(a, b)| (a, Some(b)));
-            let flag = self.flag(name);
-            let flag = flag.ok_or_else(|| format!("flag provided but not defined: -{name}"))?;
-            let value = match (flag.kind, value) {
-                (_, Some(value)) => value,
-                (Kind::Switch, None) => "true",
-                (_, None) => {
-                    arguments.next().ok_or_else(|| format!("flag needs an argument: -{name}"))?
-                }
-            };
-            given.insert(flag.name, flag.normalize(value)?);
-        }
-        Ok(Arguments { program: self, given, rest: arguments.map(str::to_owned).collect() })
+        let find = |name: &str| self.flag(name).map(|flag| (flag.name, flag.kind));
+        let (given, rest) = parse(arguments, find)?;
+        Ok(Arguments { program: self, given, rest })
     }
 
     /// Returns the list of flags as Go prints it.
@@ -144,23 +128,59 @@ impl Program {
     }
 }
 
-impl Flag {
+/// Reads arguments as Go's `flag` package does. `find` returns the name under which a flag is stored, and its kind. Returns
+/// the values of the flags, and the arguments after them.
+///
+/// # Errors
+/// Returns the message of Go, without the list of flags.
+pub fn parse(
+    arguments: &[String],
+    find: impl Fn(&str) -> Option<(&'static str, Kind)>,
+) -> Result<(BTreeMap<&'static str, String>, Vec<String>), String> {
+    let mut given = BTreeMap::new();
+    let mut arguments = arguments.iter().map(String::as_str).peekable();
+    while let Some(argument) = arguments.next_if(|next| next.len() > 1 && next.starts_with('-')) {
+        if argument == "--" {
+            break;
+        }
+        let text = argument.strip_prefix("--").unwrap_or(&argument[1..]);
+        if text.starts_with(['-', '=']) {
+            return Err(format!("bad flag syntax: {argument}"));
+        }
+        let (name, value) = text.split_once('=').map_or((text, None), |(a, b)| (a, Some(b)));
+        let (known, kind) =
+            find(name).ok_or_else(|| format!("flag provided but not defined: -{name}"))?;
+        let value = match (kind, value) {
+            (_, Some(value)) => value,
+            (Kind::Switch, None) => "true",
+            (_, None) => {
+                arguments.next().ok_or_else(|| format!("flag needs an argument: -{name}"))?
+            }
+        };
+        given.insert(known, kind.normalize(name, value)?);
+    }
+    Ok((given, arguments.map(str::to_owned).collect()))
+}
+
+impl Kind {
     /// Checks a value. Returns a number in decimal, and a switch as `true` or `false`.
-    fn normalize(&self, value: &str) -> Result<String, String> {
-        let name = self.name;
-        let range = match self.kind {
-            Kind::Text => return Ok(value.to_owned()),
-            Kind::Switch => {
+    ///
+    /// # Errors
+    /// Returns the message of Go for the flag `name`.
+    pub fn normalize(self, name: &str, value: &str) -> Result<String, String> {
+        let range = match self {
+            Self::Text => return Ok(value.to_owned()),
+            Self::Switch => {
                 return match value {
                     "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok("true".to_owned()),
                     "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok("false".to_owned()),
                     _ => Err(format!("invalid boolean value \"{value}\" for -{name}: parse error")),
                 };
             }
-            Kind::Int => i64::MIN.into()..=i64::MAX.into(),
-            Kind::Uint => 0..=u64::MAX.into(),
+            Self::Int => i64::MIN.into()..=i64::MAX.into(),
+            Self::Uint => 0..=u64::MAX.into(),
         };
-        let has_wrong_sign = self.kind == Kind::Uint && value.starts_with(['-', '+']);
+        let has_wrong_sign = self == Self::Uint && value.starts_with(['-', '+']);
         let mistake = match integer(value).filter(|_| !has_wrong_sign) {
             Some(number) if range.contains(&number) => return Ok(number.to_string()),
             Some(_) => "value out of range",

@@ -7,6 +7,11 @@
 pub struct OptionNames(pub(crate) &'static [(&'static str, &'static str)]);
 
 impl OptionNames {
+    /// Creates the list from pairs of an option of `remex serve` and its replacement.
+    pub const fn new(pairs: &'static [(&'static str, &'static str)]) -> Self {
+        Self(pairs)
+    }
+
     /// Replaces the options of `remex serve` in a message by those of the other store.
     pub fn translate(self, text: &str) -> String {
         let ends_option = |rest: &&str| {

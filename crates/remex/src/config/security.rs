@@ -31,7 +31,8 @@ pub struct Security {
 impl Security {
     /// Returns whether a node without any authentication can connect.
     pub(crate) fn accepts_strangers(&self) -> bool {
-        let methods = usize::from(self.tls.is_some()) + usize::from(self.peer_secret.is_some());
+        let has_tls = self.tls.as_ref().is_some_and(|tls| !tls.accepts_anyone());
+        let methods = usize::from(has_tls) + usize::from(self.peer_secret.is_some());
         methods <= usize::from(self.transition)
     }
 }
@@ -97,6 +98,33 @@ pub struct SecurityOptions {
     pub requires_client_cert: Option<bool>,
     /// The protections that this start weakens or turns off on purpose.
     pub dropped: Vec<Protection>,
+    /// How the server of the caller uses TLS.
+    pub client_port: ClientPort,
+}
+
+/// How the ports for clients use TLS. The node reloads their certificates when the files change.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub enum ClientPort {
+    /// As [`Security`] says for other nodes.
+    #[default]
+    LikePeers,
+    /// No port uses TLS.
+    Plain,
+    /// Some ports use these certificates, and others have no TLS.
+    Mixed(Arc<NodeTls>),
+    /// All ports use these certificates.
+    Encrypted(Arc<NodeTls>),
+}
+
+impl ClientPort {
+    /// Returns the certificates that only the ports for clients use.
+    pub fn tls(&self) -> Option<&Arc<NodeTls>> {
+        match self {
+            Self::LikePeers | Self::Plain => None,
+            Self::Mixed(tls) | Self::Encrypted(tls) => Some(tls),
+        }
+    }
 }
 
 /// Reloads the certificates when their files change, and warns once a day before they expire. Never returns.

@@ -5,7 +5,7 @@
 use std::path::Path;
 use std::{fs, io};
 
-use crate::config::security::{Protection, SecurityOptions};
+use crate::config::security::{ClientPort, Protection, SecurityOptions};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{if_exists, read_file, replace};
 use crate::{OpenError, Security};
@@ -143,8 +143,16 @@ impl Protections {
         let Security { tls, peer_secret, transition } = security;
         let is_open = security.accepts_strangers();
         let is_dropped = |protection: &Protection| options.dropped.contains(protection);
+        let accepts_anyone = tls.as_ref().is_some_and(|tls| tls.accepts_anyone());
+        let peers = Level::of(tls.is_some(), *transition || accepts_anyone);
+        let clients = match options.client_port {
+            ClientPort::LikePeers => peers,
+            ClientPort::Plain => Level::Off,
+            ClientPort::Mixed(_) => Level::Optional,
+            ClientPort::Encrypted(_) => Level::Required,
+        };
         let now = Self {
-            tls: Level::of(tls.is_some(), *transition),
+            tls: if peers == clients { peers } else { Level::Optional },
             peer_secret: Level::of(peer_secret.is_some(), is_open),
             client_cert: match options.requires_client_cert {
                 Some(is_required) => Level::of(is_required, false),

@@ -129,7 +129,7 @@ impl Node {
         tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
         tasks.spawn(send_own_requests(Arc::clone(&node_context)));
         tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
-        if let Some(tls) = &node_context.config.security.tls {
+        for tls in node_context.config.security.tls.iter().chain(options.client_port.tls()) {
             tasks.spawn(watch_certificates(Arc::clone(tls)));
         }
         let (peer_port, transferred) = PeerPort::new();
@@ -319,7 +319,9 @@ fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
 
 /// Checks that other nodes will accept the certificate of this node.
 fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
-    let Some(tls) = &config.security.tls else { return Ok(()) };
+    let Some(tls) = config.security.tls.as_ref().filter(|tls| !tls.is_foreign()) else {
+        return Ok(());
+    };
     let (file, owner) = (tls.files().cert.display(), tls.subject().name);
     let invalid =
         |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));

@@ -37,7 +37,7 @@ mod layers;
 mod parsers;
 mod ports;
 #[cfg(test)]
-mod reference;
+pub(crate) mod reference;
 mod security;
 mod server;
 mod setting;

@@ -81,7 +81,11 @@ fn with_code(help: &str) -> String {
 }
 
 /// Compares the generated table of a page with the rows, or rewrites it.
-fn check<const N: usize>(page: &str, heading: [&str; N], rows: impl Iterator<Item = [String; N]>) {
+pub(crate) fn check<const N: usize>(
+    page: &str,
+    heading: [&str; N],
+    rows: impl Iterator<Item = [String; N]>,
+) {
     let mut table = format!("| {} |\n|{}\n", heading.join(" | "), "---|".repeat(N));
     table.extend(
         rows.map(|row| format!("| {} |\n", row.map(|cell| cell.replace('|', "\\|")).join(" | "))),

@@ -11,6 +11,7 @@ use remex_model::Limits;
 use super::layers::Layers;
 use super::security::SecuritySettings;
 use super::{definitions as setting, ports};
+use crate::server::etcd::EtcdSettings;
 use crate::server::logs::{LogFilter, LogFormat};
 use crate::terminal::exit::Failure;
 
@@ -40,6 +41,8 @@ pub(crate) struct Server {
     pub(crate) log_level: LogFilter,
     /// Number of threads for requests. By default, it depends on the number of CPU cores.
     pub(crate) worker_threads: Option<usize>,
+    /// The settings that only `remex as etcd` has.
+    pub(crate) etcd: Option<EtcdSettings>,
 }
 
 impl Server {
@@ -92,6 +95,7 @@ impl Server {
             log_format: layers.value(&setting::LOG_FORMAT)?,
             log_level: layers.value(&setting::LOG_LEVEL)?,
             worker_threads: layers.optional(&setting::WORKER_THREADS)?,
+            etcd: None,
         };
         layers.check_all()?;
         Ok(server)

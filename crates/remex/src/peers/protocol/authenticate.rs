@@ -149,7 +149,7 @@ async fn proceed(socket: &mut TcpStream, first: &[u8], method: u8) -> io::Result
 
 /// Checks that the certificate of a connection belongs to the node `name`. A connection without TLS has no certificate.
 pub(crate) fn check_name(certificate: Option<&Verified>, name: &str) -> Result<(), Refusal> {
-    let Some(other) = certificate.filter(|it| it.subject.name != name) else { return Ok(()) };
+    let Some(other) = certificate.filter(|it| !it.permits(name)) else { return Ok(()) };
     let reason =
         format!("the certificate belongs to node {:?}, not to {name:?}", other.subject.name);
     Err(Refusal::new(RefusalCode::Other, reason))

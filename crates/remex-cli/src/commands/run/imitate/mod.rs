@@ -10,7 +10,10 @@
 //! - Messages name the command line options of the other store ([`Failure::translated`]).
 //! - The same command line restarts the node.
 //! - For usage errors, the exit code is that of the other store: 2 if Go's `flag` package finds the error, otherwise 1.
+//!
+//! The command line of [`etcd`] has no equivalent in `remex serve`, and its own module.
 
+mod etcd;
 mod machine;
 mod native;
 mod run;
@@ -34,14 +37,15 @@ use crate::terminal::output;
     name = "as",
     override_usage = "remex as SYSTEM [OPTIONS OF THE SYSTEM]",
     after_help = "\
-Systems: tailfeather, raft-example, hraftd, raftexample, raft. To list the options of a system:
+Systems: etcd, tailfeather, raft-example, hraftd, raftexample, raft. To list their options:
 remex as SYSTEM --help
 
 The node behaves like a node of that system, and also serves the API of Remex. All options of
-`remex serve` and REMEX_* variables work too. The equivalent command line of `remex serve` is printed
-on standard error.
+`remex serve` and REMEX_* variables work too. Except for etcd, the equivalent command line of
+`remex serve` is printed on standard error.
 
 Examples:
+  remex as etcd --name one --data-dir one.etcd
   remex as tailfeather --port=9079 --DataPath=One --Name=One --Bootstrap
   remex as raft-example --node-id node1 --raft-port 2222 --http-port 8222
   remex as hraftd -id node0 ./node0
@@ -70,6 +74,9 @@ impl As {
             })?);
         }
         let name = words.remove(0);
+        if name == "etcd" {
+            return etcd::run(words, globals);
+        }
         if name == "huffleraft" {
             let message = "huffleraft is a library without a command line";
             return Err(Failure::usage(message).hint(
@@ -80,7 +87,7 @@ impl As {
         let system = system.ok_or_else(|| {
             let names = IMITATED_STORES.each_ref().map(|system| system.protocol.name);
             Failure::usage(format!("'{name}' is not a store that remex can imitate"))
-                .hint(format!("use one of: {}", names.join(", ")))
+                .hint(format!("use one of: {}, etcd", names.join(", ")))
         })?;
         run(system, words, globals)
     }

@@ -1,0 +1,157 @@
+//! The options of etcd 3.4 to 3.6, and what Remex does with each. The parsers, the help and the reference use this table.
+
+use remex_dialects::GoFlagKind::{self, Int, Switch, Text, Uint};
+
+use self::Support::{Differs, Ignored, Refused, Same};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Support {
+    Same,
+    Differs,
+    /// Accepted with a note.
+    Ignored,
+    /// An error unless the value turns the option off. Ignoring it would weaken a promise.
+    Refused,
+}
+
+/// Options with the same kind of value and the same meaning.
+#[derive(Debug)]
+pub(super) struct Row {
+    /// Separated by spaces. A name with the prefix `experimental-` is the same option as without it.
+    names: &'static str,
+    pub(super) kind: GoFlagKind,
+    pub(super) support: Support,
+    /// Whole sentences. For a refused option, they are the remedy.
+    pub(super) text: &'static str,
+}
+
+const fn row(support: Support, kind: GoFlagKind, names: &'static str, text: &'static str) -> Row {
+    Row { names, kind, support, text }
+}
+
+#[rustfmt::skip]
+const ROWS: &[Row] = &[
+    row(Same, Text, "name", "Name of the member. The default is `default`."),
+    row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory of etcd is refused, and must be imported."),
+    row(Same, Text, "wal-dir", "Separate directory for the log."),
+    row(Same, Text, "config-file", "YAML file that replaces all other options of etcd and their variables."),
+    row(Same, Switch, "version", "Prints the version of etcd that Remex imitates."),
+    row(Same, Text, "listen-client-urls", "URLs for clients. The default is `http://localhost:2379`. Unix sockets are refused."),
+    row(Differs, Text, "listen-client-http-urls", "More URLs for clients. They also serve gRPC."),
+    row(Differs, Text, "advertise-client-urls", "The list of members has only the first URL. The default is the first URL for clients."),
+    row(Differs, Text, "listen-peer-urls", "URLs for other members, all with the same scheme. The default is `http://localhost:2380`. The members of etcd cannot connect."),
+    row(Differs, Text, "initial-advertise-peer-urls", "Other members use only the first URL. A new URL takes effect at the next start."),
+    row(Same, Text, "listen-metrics-urls", "URLs with only `/metrics`, `/health`, `/livez` and `/readyz`, which need no user."),
+    row(Same, Text, "initial-cluster", "Members as `NAME=URL`. A majority of them creates the cluster, and the others can start later."),
+    row(Differs, Text, "initial-cluster-state", "`new` or `existing`. With `existing`, a node also joins without `etcdctl member add`."),
+    row(Differs, Switch, "strict-reconfig-check", "With `false`, members can be added while others do not run. A change that would lose the quorum is always refused."),
+    row(Same, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1."),
+    row(Differs, Uint, "heartbeat-interval election-timeout", "In milliseconds. The defaults are 100 and 750."),
+    row(Differs, Int, "quota-backend-bytes", "Size at which the alarm `NOSPACE` is raised. 0 means 2 GiB. Without the option, there is no quota."),
+    row(Differs, Uint, "max-request-bytes", "Limit of a new cluster, at most 8 MiB. One value has at most 1.5 MiB. `remex settings` changes it later."),
+    row(Differs, Uint, "max-txn-ops", "Limit of a new cluster, at most 65,536. `remex settings` changes it later."),
+    row(Differs, Text, "auto-compaction-mode auto-compaction-retention", "`periodic` sets `history-age` of a new cluster. `revision` has no effect: use `remex settings` with `history-revisions`. By default, the history keeps 24 hours and 1 GiB."),
+    row(Differs, Text, "watch-progress-notify-interval experimental-watch-progress-notify-interval", "The default is `5s`, and the minimum `100ms`."),
+    row(Differs, Text, "auth-token", "`simple`, or `jwt` with its options. Only `ttl` counts, because all members accept the tokens of Remex."),
+    row(Same, Uint, "auth-token-ttl", "Seconds after which an unused token expires. The default is 300."),
+    row(Same, Text, "cert-file key-file peer-cert-file peer-key-file", "Certificate and key for `https://` URLs. The node reloads the files when they change."),
+    row(Same, Text, "trusted-ca-file", "Clients need a certificate of these CAs."),
+    row(Differs, Switch, "client-cert-auth", "The common name of a client is its user. Needs `--trusted-ca-file`."),
+    row(Differs, Text, "peer-trusted-ca-file", "Members need a certificate of these CAs. Its hosts are not compared with their addresses. Required with `--peer-cert-file`."),
+    row(Differs, Switch, "peer-client-cert-auth", "Needs `--peer-trusted-ca-file`, which has the same effect."),
+    row(Same, Text, "peer-cert-allowed-cn", "Members need a certificate with one of these common names."),
+    row(Same, Text, "client-cert-allowed-hostname peer-cert-allowed-hostname", "The other end needs a certificate for one of these hosts."),
+    row(Differs, Switch, "auto-tls peer-auto-tls", "Encrypts without verifying anyone. The certificates are in `tls/self-signed` in the data directory."),
+    row(Same, Text, "tls-min-version", "`TLS1.2` or `TLS1.3`."),
+    row(Differs, Text, "host-whitelist", "More host names that requests over loopback may use. `*` has no effect."),
+    row(Same, Text, "log-level", "`debug`, `info`, `warn`, `error`, `panic` or `fatal`."),
+    row(Differs, Text, "log-format", "`json` or `console`, which is the default. The fields are those of Remex."),
+
+    row(Ignored, Switch, "unsafe-no-fsync", "Remex always syncs its log."),
+    row(Ignored, Text, "initial-cluster-token", "Each new cluster gets a random id."),
+    row(Ignored, Text, "logger log-outputs log-output log-package-levels log-rotation-config-json", "The log goes to standard error."),
+    row(Ignored, Switch, "debug enable-log-rotation", "The log goes to standard error, with the level of `--log-level`."),
+    row(Ignored, Text, "snapshot-count snapshot-catchup-entries experimental-snapshot-catchup-entries max-snapshots max-wals backend-bbolt-freelist-type experimental-backend-bbolt-freelist-type backend-batch-interval backend-batch-limit compaction-batch-limit experimental-compaction-batch-limit compaction-sleep-interval experimental-compaction-sleep-interval bootstrap-defrag-threshold-megabytes experimental-bootstrap-defrag-threshold-megabytes", "Remex has another storage engine."),
+    row(Ignored, Switch, "experimental-initial-corrupt-check experimental-compact-hash-check-enabled", "Remex always verifies the checksums of its data."),
+    row(Ignored, Text, "corrupt-check-time experimental-corrupt-check-time compact-hash-check-time experimental-compact-hash-check-time", "Remex does not compare its members periodically."),
+    row(Ignored, Text, "feature-gates", "Remex has none of these switches."),
+    row(Ignored, Switch, "pre-vote initial-election-tick-advance experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address", "These options tune the implementation of etcd."),
+    row(Ignored, Text, "grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout max-concurrent-streams raft-read-timeout raft-write-timeout downgrade-check-time experimental-downgrade-check-time warning-apply-duration experimental-warning-apply-duration warning-unary-request-duration experimental-warning-unary-request-duration experimental-wait-cluster-ready-timeout", "Remex has its own timeouts and limits for connections."),
+    row(Ignored, Switch, "enable-grpc-gateway", "The gateway always runs, with the same permissions as gRPC."),
+    row(Ignored, Switch, "enable-v2", "Remex has only version 3 of the API."),
+    row(Ignored, Text, "v2-deprecation experimental-enable-v2v3 proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout", "These options belong to version 2 of the API."),
+    row(Ignored, Text, "cors", "Web pages of other origins never get access."),
+    row(Ignored, Text, "bcrypt-cost", "Remex has its own hash for passwords."),
+    row(Ignored, Text, "cipher-suites tls-max-version", "Remex offers TLS 1.3, and TLS 1.2 with ECDHE and AES-GCM or ChaCha20."),
+    row(Ignored, Text, "client-cert-file client-key-file", "The node never connects to its own client port."),
+    row(Ignored, Text, "self-signed-cert-validity", "These certificates are valid for ten years."),
+    row(Ignored, Switch, "peer-skip-client-san-verification experimental-peer-skip-client-san-verification", "Remex never compares these hosts."),
+    row(Ignored, Switch, "enable-pprof enable-distributed-tracing experimental-enable-distributed-tracing", "Remex has no profiler and sends no traces."),
+    row(Ignored, Text, "metrics distributed-tracing-address experimental-distributed-tracing-address distributed-tracing-service-name experimental-distributed-tracing-service-name distributed-tracing-instance-id experimental-distributed-tracing-instance-id distributed-tracing-sampling-rate experimental-distributed-tracing-sampling-rate", "`/metrics` always has all metrics, and Remex sends no traces."),
+    row(Ignored, Text, "discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout discovery-keepalive-time discovery-keepalive-timeout discovery-cert discovery-key discovery-cacert discovery-user discovery-password", "Remex has no discovery."),
+    row(Ignored, Switch, "discovery-insecure-transport discovery-insecure-skip-tls-verify", "Remex has no discovery."),
+
+    row(Refused, Text, "discovery discovery-srv discovery-token discovery-endpoints", "List the members in `--initial-cluster`."),
+    row(Refused, Switch, "force-new-cluster", "To continue with the data of one member, see `remex cluster recover --help`."),
+    row(Refused, Text, "client-crl-file peer-crl-file", "Remex reads no revocation lists. Replace the CA, or use certificates that expire soon."),
+    row(Refused, Text, "peer-client-cert-file peer-client-key-file", "Use `--peer-cert-file` with a certificate for servers and clients."),
+    row(Refused, Text, "proxy", "Send the requests to a member, because every member serves them."),
+];
+
+/// Returns the name of an option without the prefix `experimental-`, and its row.
+pub(super) fn find(name: &str) -> Option<(&'static str, &'static Row)> {
+    ROWS.iter().find_map(|row| {
+        let known = row.names.split(' ').find(|known| *known == name)?;
+        Some((known.strip_prefix("experimental-").unwrap_or(known), row))
+    })
+}
+
+pub(super) fn help() -> String {
+    let mut text = "Usage: etcd [OPTIONS], or: remex as etcd [OPTIONS]\n\n\
+        Runs a node of Remex. Each option is also a variable, such as ETCD_DATA_DIR.\n\n"
+        .to_owned();
+    for row in ROWS {
+        text.extend(row.names.split(' ').map(|name| format!("  --{name}\n")));
+        text.push_str(&format!("      {}\n", row.meaning()));
+    }
+    text + "\n"
+}
+
+impl Row {
+    fn meaning(&self) -> String {
+        match self.support {
+            Same | Differs => self.text.to_owned(),
+            Ignored => format!("Ignored. {}", self.text),
+            Refused => format!("Refused. {}", self.text),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_of_options_is_current() {
+        let rows = ROWS.iter().map(|row| {
+            let names: Vec<_> = row.names.split(' ').map(|name| format!("`--{name}`")).collect();
+            let support = match row.support {
+                Same => "same",
+                Differs => "differs",
+                Ignored | Refused => "absent",
+            };
+            [names.join(", "), support.to_owned(), row.meaning()]
+        });
+        let heading = ["option", "in Remex", "meaning"];
+        crate::server::settings::reference::check("etcd-options.md", heading, rows);
+    }
+
+    #[test]
+    fn each_option_has_one_row() {
+        for row in ROWS {
+            for name in row.names.split(' ') {
+                assert_eq!(find(name).unwrap().1.names, row.names, "{name}");
+            }
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! Converts the options of etcd for TLS.
+
+use std::path::PathBuf;
+
+use remex_tls::ForeignRules;
+
+use super::given::Given;
+use crate::server::etcd::{ListenUrl, PortTls};
+
+/// The options that name a file for TLS, without the prefix `peer-`.
+const FILES: [&str; 3] = ["cert-file", "key-file", "trusted-ca-file"];
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Side {
+    Client,
+    Peer,
+}
+
+/// Returns the files that the options for TLS name.
+pub(super) fn files(given: &Given) -> impl Iterator<Item = &str> {
+    let options = FILES.into_iter().flat_map(|name| [name.to_owned(), format!("peer-{name}")]);
+    options.filter_map(|option| given.get(&option))
+}
+
+/// Returns the TLS of one side, if one of its URLs needs it. As in etcd, the scheme of a URL decides.
+pub(super) fn of(
+    given: &Given,
+    side: Side,
+    urls: &[ListenUrl],
+    remarks: &mut Vec<String>,
+) -> Result<Option<PortTls>, String> {
+    let (prefix, hosts) = match side {
+        Side::Client => ("", "client-cert-allowed-hostname"),
+        Side::Peer => ("peer-", "peer-cert-allowed-hostname"),
+    };
+    let [cert, key, trusted] =
+        FILES.map(|name| given.get(&format!("{prefix}{name}")).map(PathBuf::from));
+    let [is_auto, authenticates] =
+        ["auto-tls", "client-cert-auth"].map(|name| given.is_on(&format!("{prefix}{name}")));
+    if let Some(url) = urls.iter().find(|url| url.is_plain)
+        && (cert.is_some() || is_auto || authenticates)
+    {
+        remarks.push(format!(
+            "http://{} has no TLS, and accepts everyone without a certificate",
+            url.address
+        ));
+    }
+    if urls.iter().all(|url| url.is_plain) {
+        return Ok(None);
+    }
+    let identity = match (cert, key) {
+        (Some(cert), Some(key)) => Some((cert, key)),
+        (None, None) if is_auto => None,
+        _ => {
+            return Err(format!(
+                "an https:// URL needs --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
+            ));
+        }
+    };
+    let mut rules = ForeignRules::default();
+    rules.names_users = side == Side::Client && authenticates;
+    rules.allowed_hosts = given.list(hosts).map(str::to_owned).collect();
+    if side == Side::Peer {
+        rules.allowed_names = given.list("peer-cert-allowed-cn").map(str::to_owned).collect();
+    }
+    rules.requires_tls13 = match given.get("tls-min-version") {
+        None | Some("TLS1.2") => false,
+        Some("TLS1.3") => true,
+        Some(other) => return Err(format!("--tls-min-version is {other}; use TLS1.2 or TLS1.3")),
+    };
+    let is_restricted = !(rules.allowed_hosts.is_empty() && rules.allowed_names.is_empty());
+    let verifies_peers = side == Side::Peer && identity.is_some();
+    if trusted.is_none() && (authenticates || is_restricted || verifies_peers) {
+        return Err(format!(
+            "the certificates of others cannot be verified without a CA; add --{prefix}trusted-ca-file"
+        ));
+    }
+    if side == Side::Peer && identity.is_none() && trusted.is_some() {
+        return Err(
+            "no CA has signed the certificates of --peer-auto-tls; use --peer-cert-file and \
+            --peer-key-file, or leave --peer-trusted-ca-file out"
+                .to_owned(),
+        );
+    }
+    Ok(Some(PortTls { identity, trusted, rules }))
+}

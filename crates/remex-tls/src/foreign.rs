@@ -1,0 +1,60 @@
+//! Certificates that were made for etcd. They do not say whether they belong to a node or a client, so each port has its own
+//! certificate and its own CAs.
+
+use std::io;
+
+use rcgen::KeyPair;
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
+
+use crate::{CA_VALIDITY, Error, Files, Kind, Subject, authority, failed, files};
+
+/// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of
+/// a trusted CA.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct ForeignRules {
+    /// Whether connections are only encrypted, and no certificate is verified.
+    pub accepts_anyone: bool,
+    /// Whether the common name of a client is the name of a user.
+    pub names_users: bool,
+    /// Unless this list is empty, a certificate needs one of these common names.
+    pub allowed_names: Vec<String>,
+    /// Unless this list is empty, a certificate must be valid for one of these hosts.
+    pub allowed_hosts: Vec<String>,
+    /// Whether the port refuses TLS 1.2.
+    pub requires_tls13: bool,
+}
+
+impl ForeignRules {
+    /// Checks a certificate of a trusted CA, and returns its owner.
+    pub(crate) fn admit(&self, der: &CertificateDer<'_>, subject: Subject) -> io::Result<Subject> {
+        let parsed = ParsedCertificate::try_from(der).map_err(io::Error::other)?;
+        let is_for = |host: &String| {
+            ServerName::try_from(&**host).is_ok_and(|it| verify_server_name(&parsed, &it).is_ok())
+        };
+        let Self { allowed_names: names, allowed_hosts: hosts, .. } = self;
+        if !(names.is_empty() || names.contains(&subject.name))
+            || !(hosts.is_empty() || hosts.iter().any(is_for))
+        {
+            let name = subject.name;
+            return Err(io::Error::other(format!(
+                "the certificate of {name:?} has none of the allowed names"
+            )));
+        }
+        Ok(Subject { kind: if self.names_users { Kind::Client } else { Kind::Node }, ..subject })
+    }
+}
+
+/// Writes a new key, and a certificate that this key has signed.
+///
+/// # Errors
+/// Fails if the subject has an invalid host, or a file cannot be written.
+pub fn create_self_signed(files: &Files, subject: &Subject) -> Result<(), Error> {
+    let key = KeyPair::generate().map_err(failed("cannot create a private key"))?;
+    let certificate = authority::parameters(subject, CA_VALIDITY)?.self_signed(&key);
+    let certificate = certificate.map_err(failed("cannot create the certificate"))?;
+    files::write_key(&files.key, key.serialized_der())?;
+    files::write_chain(&files.cert, std::slice::from_ref(certificate.der()))
+}

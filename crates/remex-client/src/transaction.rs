@@ -57,7 +57,7 @@ impl Operations {
         self.add("put", &json!({ "key": key, "value": value.into(), "lease": lease }), true)
     }
 
-    /// Adds a delete of the keys in a range. The transaction fails above 10,000 keys or 20 MiB.
+    /// Adds a delete of the keys in a range. The transaction fails above 125,000 keys or 20 MiB.
     pub fn delete_range(self, range: Range<&str>) -> Self {
         self.add("delete", &json!({ "start": range.start, "end": range.end }), true)
     }
@@ -67,7 +67,7 @@ impl Operations {
         self.add("delete", &json!({ "key": key }), true)
     }
 
-    /// Adds a delete of all keys with a prefix. The transaction fails above 10,000 keys or 20 MiB.
+    /// Adds a delete of all keys with a prefix. The transaction fails above 125,000 keys or 20 MiB.
     pub fn delete_prefix(self, prefix: &str) -> Self {
         self.add("delete", &json!({ "prefix": prefix }), true)
     }

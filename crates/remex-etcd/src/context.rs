@@ -1,6 +1,7 @@
 //! [`Context`]: what the function of an RPC knows about its request.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
 
 use remex_model::auth::Need;
 use remex_model::{Admin, Alarm, AlarmKind, Caller, ErrorCode, MaintenanceWrite, Revision};
@@ -9,7 +10,7 @@ use remex_server::{Connection, Reservation, Stream};
 
 use crate::api::Api;
 use crate::proto::ResponseHeader;
-use crate::status::Status;
+use crate::status::{Code, Status};
 
 /// The size of the largest request that etcd accepts by default.
 const ETCD_REQUEST_BYTES: usize = 1536 * 1024;
@@ -93,6 +94,39 @@ impl Context {
     pub(crate) fn claim(&self, bytes: usize) -> Result<(), Status> {
         let is_reserved = self.memory().as_mut().is_some_and(|memory| memory.try_grow(bytes));
         if is_reserved { Ok(()) } else { Err(Status::needs_memory(bytes)) }
+    }
+
+    /// Runs a function until it has enough memory for its response. `call` limits each wait. See [`Context::claim`].
+    pub(crate) async fn repeat<T, F: Future<Output = Result<T, Status>>>(
+        &self,
+        call: &Call,
+        function: impl Fn() -> F,
+    ) -> Result<T, Status> {
+        let mut reserved = 0;
+        loop {
+            let result = function().await;
+            let Some(needed) = result.as_ref().err().and_then(Status::needed_bytes) else {
+                return result;
+            };
+            let bytes_max = self.api.server.memory_bytes_max();
+            if needed > bytes_max {
+                let message = format!(
+                    "the response needs more than {bytes_max} bytes, which is the limit; read the range in pages with a limit"
+                );
+                return Err(Status::new(Code::ResourceExhausted, message));
+            }
+            // A response that grows page by page does not know its size, so the reservation doubles.
+            reserved = needed.max(2 * reserved).min(bytes_max);
+            Box::pin(self.reserve(reserved, call.deadline())).await?;
+        }
+    }
+
+    /// Replaces the reservation of the request.
+    pub(crate) async fn reserve(&self, bytes: usize, deadline: Instant) -> Result<(), Status> {
+        self.memory().take();
+        let memory = self.api.server.reserve(&self.connection, bytes, deadline).await?;
+        *self.memory() = Some(memory);
+        Ok(())
     }
 
     /// Counts a request that waits for another client as a stream, until the result is dropped. The limit for streams then

@@ -180,6 +180,12 @@ impl Status {
         Self { origin: Origin::Memory(bytes), ..Self::TOO_MANY_REQUESTS }
     }
 
+    /// Returns the error for an outcome that the command cannot have.
+    pub(crate) fn unexpected_result() -> Self {
+        Error::new(ErrorCode::Internal, "the result of the write does not match its operation")
+            .into()
+    }
+
     /// Returns the status code.
     pub fn code(&self) -> Code {
         self.code

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
     GetResponse, LeasePage, List, ListResponse, MaintenanceWrite, Outcome, ReadLeases, Revision,
-    SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Watch, Watcher, Write, Written,
+    SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Transaction, Watch, Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -263,6 +263,18 @@ impl Call {
             || if is_read { self.late_read() } else { self.late_write() },
         )
         .await
+    }
+
+    /// Executes a transaction without writes.
+    pub(crate) async fn read_transaction(
+        &self,
+        transaction: Transaction,
+        consistency: Consistency,
+    ) -> Result<Outcome, Error> {
+        let writes = vec![Write::Transaction(Box::new(transaction))];
+        let context = self.context().with(consistency);
+        let read = self.service.write(&context, Command { writes, ..Command::default() });
+        within(context.deadline, read, || self.late_read()).await
     }
 
     /// Executes a command that may change any setting of the cluster.

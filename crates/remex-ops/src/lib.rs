@@ -4,6 +4,7 @@
 //! Every operation takes a [`Call`], which names the service, the caller and the deadline.
 //!
 //! - [`lock`]: locks and elections.
+//! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
 //! - [`range`]: reads a whole range, with a count, filters and a sort order.
 //! - [`watch`]: many watches of one client, and their progress.
@@ -21,6 +22,7 @@ pub mod lease;
 pub mod lock;
 pub mod pool;
 pub mod range;
+pub mod transaction;
 pub mod watch;
 
 pub use call::{Call, WriteCheck};

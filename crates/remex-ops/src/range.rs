@@ -197,7 +197,7 @@ async fn read_pages<E: From<Error>>(
     }
 }
 
-fn memory_bytes(items: &[Item]) -> usize {
+pub(crate) fn memory_bytes(items: &[Item]) -> usize {
     let bytes = |it: &Item| size_of::<Item>() + it.key.bytes().len() + it.record.value.bytes.len();
     items.iter().map(bytes).sum()
 }

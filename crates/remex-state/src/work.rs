@@ -43,6 +43,22 @@ pub enum Branches {
     Selected,
 }
 
+/// The work of a command.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Work {
+    /// The work in replaced bytes.
+    pub bytes: usize,
+    /// Number of keys in the ranges that the command deletes or compares. See [`Write::range_keys_max`].
+    pub range_keys: u64,
+}
+
+impl Work {
+    /// Returns whether the work is too much for one revision.
+    pub fn is_too_much(self) -> bool {
+        self.bytes > ATOMIC_BYTES_MAX || self.range_keys > Write::LARGE_RANGE_KEYS_MAX
+    }
+}
+
 /// Returns the work of a command without a revoke.
 ///
 /// # Errors
@@ -51,13 +67,13 @@ pub fn of_command<E: Engine, S: Deref<Target = State<E>>>(
     state: impl Fn() -> S,
     command: &Command,
     branches: Branches,
-) -> Result<usize, ReadError> {
-    let mut meter = Meter { state, branches, bytes: 0 };
+) -> Result<Work, ReadError> {
+    let mut meter = Meter { state, branches, work: Work::default() };
     for condition in &command.conditions {
         meter.visit(&KeyRange::single(&condition.key), Access::Compare, |_| true)?;
     }
     command.writes.iter().try_for_each(|write| meter.write(write))?;
-    Ok(meter.bytes)
+    Ok(meter.work)
 }
 
 /// Returns the work of deleting all keys of a lease.
@@ -117,7 +133,7 @@ impl Access {
 struct Meter<G> {
     state: G,
     branches: Branches,
-    bytes: usize,
+    work: Work,
 }
 
 impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
@@ -173,30 +189,29 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
         access: Access,
         mut should_continue: impl FnMut(&Record) -> bool,
     ) -> Result<(), ReadError> {
-        if self.bytes > ATOMIC_BYTES_MAX {
+        if self.work.is_too_much() {
             return Ok(());
         }
         if let Some(key) = range.as_key() {
             let found = (self.state)().get(&key, None)?;
             if let Some(record) = found.record {
-                self.bytes += access.bytes(&key, &record);
+                self.work.bytes += access.bytes(&key, &record);
                 should_continue(&record);
             }
             return Ok(());
         }
         let (order, mut keys_left) = match access {
             Access::List(order, keys_max) => (order, keys_max),
-            // Applying the transaction fails at the next key.
-            Access::Replace | Access::Compare => (Order::Ascending, Write::DELETE_RANGE_KEYS_MAX),
+            Access::Replace | Access::Compare => (Order::Ascending, u64::MAX),
         };
         let mut request = List { range: range.clone(), order, limit: 2, ..List::default() };
         loop {
             let page = list(&self.state, &request, || true)?;
             for item in page.items {
-                self.bytes += access.bytes(&item.key, &item.record);
+                self.work.bytes += access.bytes(&item.key, &item.record);
+                self.work.range_keys += u64::from(!matches!(access, Access::List(..)));
                 keys_left -= 1;
-                if !should_continue(&item.record) || keys_left == 0 || self.bytes > ATOMIC_BYTES_MAX
-                {
+                if !should_continue(&item.record) || keys_left == 0 || self.work.is_too_much() {
                     return Ok(());
                 }
                 request.after = Some(item.key);

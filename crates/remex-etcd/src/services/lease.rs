@@ -47,7 +47,7 @@ pub(crate) async fn grant(
         Outcome::Written(written) => started(context, &written),
         Outcome::Failed { failure: Failure::LeaseExists(_), .. } => Err(Status::LEASE_EXISTS),
         Outcome::Failed { failure, .. } => Err(Error::from(failure).into()),
-        Outcome::Refused(_) | Outcome::KeyReused { .. } => Err(unexpected()),
+        Outcome::Refused(_) | Outcome::KeyReused { .. } => Err(Status::unexpected_result()),
     }
 }
 
@@ -95,7 +95,7 @@ async fn renew(context: &Context, LeaseId { id }: LeaseId) -> Result<LeaseRespon
 
 fn started(context: &Context, written: &Written) -> Result<LeaseResponse, Status> {
     let [WriteResult::Lease { lease, ttl_ms }] = written.results[..] else {
-        return Err(unexpected());
+        return Err(Status::unexpected_result());
     };
     let header = context.header(written.revision);
     Ok(LeaseResponse { header, id: convert::lease_id(lease), ttl: seconds(ttl_ms) })
@@ -160,8 +160,4 @@ pub(crate) async fn leases(
 
 fn seconds(ms: u64) -> i64 {
     convert::signed(ms / 1000)
-}
-
-fn unexpected() -> Status {
-    Error::new(ErrorCode::Internal, "the result of the write does not match its operation").into()
 }

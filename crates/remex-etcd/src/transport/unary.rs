@@ -10,7 +10,7 @@ use tokio::time::timeout_at;
 use super::admit;
 use super::table::{Rpc, Unary};
 use crate::context::Context;
-use crate::frame::{self, Encode, Encoded, Encoding, PREFIX_BYTES};
+use crate::frame::{self, Encoded, Encoding, PREFIX_BYTES};
 use crate::status::{Code, Status};
 use crate::stream::{SHORT_REQUEST_BYTES_MAX, incomplete, next_data};
 
@@ -44,11 +44,11 @@ pub(super) async fn run(
     };
     drop(body);
     let request = Encoded { encoding, bytes };
-    let response = repeat(context, function, request).await?;
+    let response = context.repeat(&context.call, || function(context, request.clone())).await?;
     let bytes = response.bytes(encoding);
     if !rpc.is_health_check && context.claim(bytes).is_err() {
         // The request may have written, so it cannot run again.
-        let reserved = Box::pin(reserve(context, bytes, context.call.restarted().deadline())).await;
+        let reserved = Box::pin(context.reserve(bytes, context.call.restarted().deadline())).await;
         reserved.or(Err(Status::TIMEOUT))?;
     }
     let mut out = Vec::with_capacity(bytes);
@@ -60,39 +60,6 @@ pub(super) async fn run(
         Some(memory) => memory.hold(out.into()),
         None => out.into(),
     })
-}
-
-/// Runs the function until it has enough memory for its response. See [`Context::claim`].
-async fn repeat(
-    context: &Context,
-    function: Unary,
-    request: Encoded,
-) -> Result<Box<dyn Encode>, Status> {
-    let mut reserved = 0;
-    loop {
-        let result = function(context, request.clone()).await;
-        let Some(needed) = result.as_ref().err().and_then(Status::needed_bytes) else {
-            return result;
-        };
-        let bytes_max = context.api.server.memory_bytes_max();
-        if needed > bytes_max {
-            let message = format!(
-                "the response needs more than {bytes_max} bytes, which is the limit; read the range in pages with a limit"
-            );
-            return Err(Status::new(Code::ResourceExhausted, message));
-        }
-        // A response that grows page by page does not know its size, so the reservation doubles.
-        reserved = needed.max(2 * reserved).min(bytes_max);
-        Box::pin(reserve(context, reserved, context.call.deadline())).await?;
-    }
-}
-
-/// Replaces the reservation of the request.
-async fn reserve(context: &Context, bytes: usize, deadline: Instant) -> Result<(), Status> {
-    context.memory().take();
-    let memory = context.api.server.reserve(&context.connection, bytes, deadline).await?;
-    *context.memory() = Some(memory);
-    Ok(())
 }
 
 /// Reads the message of the request, after reserving its memory.
@@ -128,7 +95,7 @@ async fn read(
         return Err(frame::too_long(bytes_max, json_bytes_max));
     }
     if !rpc.is_health_check {
-        reserve(context, bytes_max.max(RESERVED_BYTES_MIN), context.call.deadline()).await?;
+        context.reserve(bytes_max.max(RESERVED_BYTES_MIN), context.call.deadline()).await?;
         body.set_reserved_memory();
     }
     let mut message = BytesMut::with_capacity(length.unwrap_or_default());

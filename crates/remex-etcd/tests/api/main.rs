@@ -1,6 +1,7 @@
 //! Tests of etcd's API with real nodes in this process, and real sockets.
 
 mod cluster;
+mod differential;
 mod lease;
 mod lock;
 mod maintenance;

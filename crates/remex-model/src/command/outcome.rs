@@ -36,7 +36,7 @@ pub enum Failure {
     SessionEnded(u64),
     /// The session has forgotten the outcome of the request, because the client has received it.
     RequestTooOld(SessionRequest),
-    /// The ranges that a transaction deletes or compares have more than [`Write::DELETE_RANGE_KEYS_MAX`] keys together.
+    /// The ranges that a transaction deletes or compares have more than [`Write::range_keys_max`] keys together.
     TooManyKeys,
     /// A transaction compares more than [`crate::Transaction::JSON_BYTES_MAX`] bytes as JSON.
     TooMuchJson,
@@ -46,6 +46,11 @@ pub enum Failure {
     TooManySessions,
     /// The rules of the cluster forbid the command. This outcome is not stored for the idempotency key.
     Rejected(Box<Error>),
+}
+
+impl Failure {
+    /// The failure of a transaction whose selected branch has [`Operation::ABORT`](crate::Operation::ABORT).
+    pub const ABORTED: Self = Self::LeaseNotFound(0);
 }
 
 impl From<Failure> for Error {
@@ -100,9 +105,11 @@ impl From<Failure> for Error {
                     .hint("compare fewer values, or compare their revisions")
             }
             Failure::TooManyKeys => {
-                let max = Write::DELETE_RANGE_KEYS_MAX;
-                let detail =
-                    format!("the ranges of the transaction have more than {max} keys together");
+                let (max, old_max) = (Write::LARGE_RANGE_KEYS_MAX, Write::DELETE_RANGE_KEYS_MAX);
+                let detail = format!(
+                    "the ranges of the transaction have too many keys together; the limit is {max}, \
+                     or {old_max} below cluster version 4"
+                );
                 Self::new(ErrorCode::RequestTooLarge, detail).hint(
                     "use smaller ranges; to delete many keys without a transaction, send \
                      DELETE /v1/kv?prefix=PREFIX",

@@ -177,6 +177,10 @@ impl Transaction {
 }
 
 impl Operation {
+    /// Fails its transaction with [`Failure::ABORTED`](crate::Failure::ABORTED) if its branch is selected, so that nothing is
+    /// written. It renews the lease 0, which never exists, so every release with transactions applies it.
+    pub const ABORT: Self = Self::Write(Write::RenewLease { lease: 0 });
+
     fn encode(&self, encoder: &mut Encoder<'_>) {
         match self {
             Self::Write(write) => {

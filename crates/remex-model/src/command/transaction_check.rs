@@ -40,7 +40,7 @@ impl Limits {
             return Err(Transaction::too_deep());
         }
         let Transaction { comparisons, then, otherwise } = transaction;
-        let count = comparisons.len().max(then.len()).max(otherwise.len());
+        let count = comparisons.len().max(count_branch(then)).max(count_branch(otherwise));
         if count > max {
             let limit = self.transaction_operations_max;
             let detail = format!("the transaction has {count} operations, the limit is {limit}");
@@ -64,6 +64,7 @@ impl Limits {
         for (name, branch) in [("then", then), ("else", otherwise)] {
             for (position, operation) in branch.iter().enumerate() {
                 match operation {
+                    _ if *operation == Operation::ABORT => {}
                     Operation::Write(Write::Transaction(inner)) => {
                         let path = format!("{path}{name}[{position}].txn.");
                         self.admit_branches(inner, max - count, depth + 1, &path)?;
@@ -130,6 +131,11 @@ impl Limits {
 }
 
 impl Transaction {
+    /// Returns whether a branch puts a key twice, or puts and deletes it. A node refuses such a transaction.
+    pub fn has_duplicate_key(&self) -> bool {
+        check_branches(self).is_err()
+    }
+
     /// Returns the error for a transaction with more than [`Transaction::DEPTH_MAX`] levels.
     pub fn too_deep() -> Error {
         let max = Self::DEPTH_MAX;
@@ -137,6 +143,15 @@ impl Transaction {
         Error::new(ErrorCode::BadRequest, detail)
             .hint("nest fewer transactions, or send several of them")
     }
+}
+
+/// Counts the operations of a branch. A delete of a range counts once together with the read of its previous records.
+fn count_branch(operations: &[Operation]) -> usize {
+    let is_pair = |pair: &&[Operation]| {
+        matches!(pair, [Operation::Read(read), Operation::Write(Write::DeleteRange { range })]
+            if read.range == *range)
+    };
+    operations.len() - operations.windows(2).filter(is_pair).count()
 }
 
 /// Counts comparisons and operations, including those of inner transactions.

@@ -22,8 +22,8 @@ use bytes::Bytes;
 
 use crate::auth::RuleChange;
 use crate::{
-    AdminWrite, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Setting, SettingChange,
-    Transaction, Value,
+    AdminWrite, ClusterVersion, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Setting,
+    SettingChange, Transaction, Value,
 };
 
 /// One write of a command.
@@ -45,8 +45,8 @@ pub enum Write {
     },
     /// Deletes the keys in a range. Outside of a transaction it must be the only write; the node executes it
     /// in steps, see [`crate::DeleteStep`]. A transaction refuses a range with more than
-    /// [`Write::DELETE_RANGE_KEYS_MAX`] keys. Old releases wrote this outside of transactions to the log,
-    /// where it deletes the first [`Write::DELETE_RANGE_KEYS_MAX`] keys.
+    /// [`Write::range_keys_max`] keys. Old releases wrote this outside of transactions to the log,
+    /// where it deletes that number of keys.
     DeleteRange {
         /// The range.
         range: KeyRange,
@@ -101,9 +101,20 @@ pub enum Write {
 }
 
 impl Write {
-    /// Maximum number of keys that a [`Write::DeleteRange`] in a log entry deletes. All nodes must apply
-    /// the same number, so it is part of the log format.
+    /// The value of [`Write::range_keys_max`] below cluster version 4.
     pub const DELETE_RANGE_KEYS_MAX: u64 = 10_000;
+
+    /// The value of [`Write::range_keys_max`] from cluster version 4 on.
+    pub const LARGE_RANGE_KEYS_MAX: u64 = 125_000;
+
+    /// Returns the maximum number of keys in all ranges that a command deletes or compares. All nodes must apply the same
+    /// number, so it is part of the log format.
+    pub fn range_keys_max(version: ClusterVersion) -> u64 {
+        match version >= ClusterVersion::LARGE_LEASES {
+            true => Self::LARGE_RANGE_KEYS_MAX,
+            false => Self::DELETE_RANGE_KEYS_MAX,
+        }
+    }
 
     /// Returns whether the audit log always records the write.
     pub fn is_administrative(&self) -> bool {

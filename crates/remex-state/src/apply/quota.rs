@@ -140,7 +140,7 @@ impl<E: Engine> State<E> {
             }),
             Write::Delete { key } => change(key.bytes(), 0, &|_| Amount::default()),
             Write::DeleteRange { range } => {
-                let mut found = (0..Write::DELETE_RANGE_KEYS_MAX).zip(self.records(range));
+                let mut found = (0..self.range_keys_max()).zip(self.records(range));
                 found.try_for_each(|(_, found)| change(&found?.0, 0, &|_| Amount::default()))
             }
             Write::Transaction(transaction) => {

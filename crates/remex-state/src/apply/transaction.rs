@@ -27,13 +27,17 @@ pub(super) type Branches = Vec<bool>;
 #[derive(Debug, Default)]
 struct Preparation {
     branches: Branches,
-    /// Number of keys in the ranges that were compared or will be deleted.
-    keys: u64,
+    /// Number of further keys that the ranges which are compared or deleted may have.
+    keys_left: u64,
     /// Size of the values and operands that were compared as JSON.
     json_bytes: usize,
 }
 
 impl Preparation {
+    fn new(keys_max: u64) -> Self {
+        Self { keys_left: keys_max, ..Self::default() }
+    }
+
     /// Returns whether a comparison is true for a key. Returns a failure above the limit for JSON, which is slow to parse.
     fn compare(
         &mut self,
@@ -51,8 +55,8 @@ impl Preparation {
 
     /// Counts a key. Returns a failure above the limit for all ranges of a command.
     fn count_key(&mut self) -> Result<(), Failure> {
-        self.keys += 1;
-        if self.keys > Write::DELETE_RANGE_KEYS_MAX { Err(Failure::TooManyKeys) } else { Ok(()) }
+        self.keys_left = self.keys_left.checked_sub(1).ok_or(Failure::TooManyKeys)?;
+        Ok(())
     }
 }
 
@@ -113,7 +117,9 @@ impl<E: Engine> State<E> {
     /// # Errors
     /// Returns an error if the engine fails.
     pub fn read_transaction(&self, transaction: Transaction) -> Result<Outcome, Fatal> {
-        let (revision, mut preparation) = (self.revision(), Preparation::default());
+        // Only this node executes the transaction, so the cluster version does not matter.
+        let (revision, mut preparation) =
+            (self.revision(), Preparation::new(Write::LARGE_RANGE_KEYS_MAX));
         let prepared =
             self.prepare_transaction(&transaction, &mut Fetched::new(), &mut preparation)?;
         if let Err(failure) = prepared {
@@ -144,6 +150,10 @@ impl<E: Engine> State<E> {
         Ok(TransactionResult { succeeded, results: results.collect::<Result<_, Fatal>>()? })
     }
 
+    pub(super) fn range_keys_max(&self) -> u64 {
+        Write::range_keys_max(self.meta.membership.version())
+    }
+
     /// Selects the branches of all transactions before anything is written. Returns a failure if a write is
     /// impossible.
     pub(super) fn select_branches(
@@ -155,7 +165,7 @@ impl<E: Engine> State<E> {
             Some(Write::GrantLease { lease, .. }) => Some(*lease),
             _ => None,
         };
-        let mut preparation = Preparation::default();
+        let mut preparation = Preparation::new(self.range_keys_max());
         for write in writes {
             match self.prepare(write, fetched, &mut preparation)? {
                 Ok(()) => {}

@@ -278,7 +278,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
 
     fn delete_range(&mut self, range: KeyRange) -> Result<WriteResult, Fatal> {
         let max =
-            usize::try_from(Write::DELETE_RANGE_KEYS_MAX).expect("the limit fits into 32 bits");
+            usize::try_from(self.state.range_keys_max()).expect("the limit fits into 32 bits");
         let found = self.state.records(&range).take(max).collect::<Result<Vec<_>, Fatal>>()?;
         let mut count = 0;
         for (key, record) in found {

@@ -5,7 +5,6 @@
 
 mod auth;
 mod deleted_keys;
-mod etcd;
 mod faults;
 mod format;
 mod gaps;

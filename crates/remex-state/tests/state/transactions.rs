@@ -5,8 +5,8 @@ use std::sync::Arc;
 use remex_engine::MemoryEngine;
 use remex_model::{
     ClusterVersion, Command, Comparison, Failure, Field, KeyRange, LEASES_MAX, List, ListResponse,
-    Operation, OperationResult, Outcome, Relation, SESSION_ID_MIN, SESSIONS_MAX, Term, Transaction,
-    Value, Write, WriteResult,
+    MemberChange, Membership, Operation, OperationResult, Outcome, Relation, SESSION_ID_MIN,
+    SESSIONS_MAX, Term, Transaction, Value, Write, WriteResult,
 };
 use remex_state::{Options, State};
 
@@ -136,5 +136,22 @@ fn sessions_and_leases_have_separate_limits() {
         assert_eq!(run(vec![Write::RenewLease { lease: first }]), None);
         assert_eq!(run(vec![Write::RevokeLease { lease: first }]), None);
         assert_eq!(run(vec![grant(end)]), None);
+    }
+}
+
+#[test]
+fn limit_for_the_keys_of_ranges_depends_on_the_cluster_version() {
+    for (version, expected) in
+        [(ClusterVersion::LEASES, Some(Failure::TooManyKeys)), (ClusterVersion::LARGE_LEASES, None)]
+    {
+        let members = Membership::initial([crate::member(1)]);
+        let members = members.after(&[MemberChange::RaiseVersion(version)]).unwrap();
+        let mut state = State::open(Arc::default(), Options::default(), Some(members)).unwrap();
+        let numbers = 0..=Write::DELETE_RANGE_KEYS_MAX;
+        apply(&mut state, numbers.map(|number| put(&number.to_string(), 1)).collect());
+        let delete = vec![Operation::Write(Write::DeleteRange { range: KeyRange::all() })];
+        let outcome = apply(&mut state, vec![Write::Transaction(Box::new(transaction(delete)))]);
+        assert_eq!(failure(outcome), expected);
+        assert_eq!(state.list(&List::default()).unwrap().items.is_empty(), expected.is_none());
     }
 }

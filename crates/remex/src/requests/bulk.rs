@@ -11,9 +11,10 @@ use std::time::{Duration, Instant};
 
 use remex_model::auth::Identity;
 use remex_model::{
-    Command, Consistency, Context, Error, ErrorCode, Limits, Operation, Outcome, Transaction, Write,
+    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, Limits, Operation,
+    Outcome, Transaction, Write,
 };
-use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, STEP_BYTES};
+use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, STEP_BYTES, Work};
 use tokio::sync::SemaphorePermit;
 
 use crate::replica::handle::ReplicaHandle;
@@ -107,8 +108,8 @@ impl RequestHandler {
         command: &Command,
     ) -> Result<Option<SemaphorePermit<'_>>, Error> {
         let replica = self.local_replica(context).await?;
-        let mut bytes = measure(&replica, command, Branches::Both).await?;
-        if bytes > ATOMIC_BYTES_MAX {
+        let mut work = measure(&replica, command, Branches::Both).await?;
+        if work.is_too_much() {
             // A refusal is a result of the request, so it must not depend on outdated data.
             let current = context.with(Consistency::Linearizable);
             let replica = self.wait_readable(&current, None).await?;
@@ -117,14 +118,21 @@ impl RequestHandler {
             {
                 return Ok(None);
             }
-            bytes = measure(&replica, command, Branches::Selected).await?;
+            work = measure(&replica, command, Branches::Selected).await?;
         }
         match &command.writes[..] {
-            _ if bytes > ATOMIC_BYTES_MAX => Err(too_much_work(command)),
-            [Write::Transaction(transaction)] if transaction.is_read_only() => Ok(None),
-            // The request queue already limits the work that is proportional to the size of the command.
-            _ => self.pace(context, bytes.saturating_sub(2 * Shape::of(command).put_bytes)).await,
+            _ if work.bytes > ATOMIC_BYTES_MAX => return Err(too_much_work(command)),
+            _ if work.is_too_much() => return Err(Failure::TooManyKeys.into()),
+            [Write::Transaction(transaction)] if transaction.is_read_only() => return Ok(None),
+            _ => {}
         }
+        if work.range_keys > Write::DELETE_RANGE_KEYS_MAX {
+            let version = ClusterVersion::LARGE_LEASES;
+            // Without this version, applying the transaction refuses it if its selected branch has too many keys.
+            self.membership_service.require_version(version, context.deadline).await.ok();
+        }
+        // The request queue already limits the work that is proportional to the size of the command.
+        self.pace(context, work.bytes.saturating_sub(2 * Shape::of(command).put_bytes)).await
     }
 
     /// Proposes one step of a large delete when it has its turn.
@@ -180,7 +188,7 @@ async fn measure(
     replica: &Arc<ReplicaHandle>,
     command: &Command,
     branches: Branches,
-) -> Result<usize, Error> {
+) -> Result<Work, Error> {
     let command = command.clone();
     replica
         .read_in_thread(move |replica| {

@@ -38,7 +38,7 @@ impl Operations {
         self.write(Write::Delete { key: key.into() })
     }
 
-    /// Adds a write that deletes all keys with a prefix. The transaction fails above 10,000 keys or 20 MiB.
+    /// Adds a write that deletes all keys with a prefix. The transaction fails above 125,000 keys or 20 MiB.
     pub fn delete_prefix(self, prefix: impl Into<Key>) -> Self {
         self.write(Write::DeleteRange { range: KeyRange::prefix(prefix.into().bytes().clone()) })
     }
@@ -237,7 +237,7 @@ impl Store {
     /// # Errors
     /// - [`ErrorCode::BadRequest`] if the transaction writes a key more than once.
     /// - [`ErrorCode::RequestTooLarge`] if it has more than [`crate::Limits::transaction_operations_max`] conditions
-    ///   or operations, deletes a range with more than 10,000 keys, or replaces more than 20 MiB.
+    ///   or operations, deletes a range with more than 125,000 keys, or replaces more than 20 MiB.
     /// - [`ErrorCode::Conflict`] if an earlier transaction of the same name had other content.
     /// - All errors of [`Store::put`]. The message has the position of the operation that caused the error.
     pub async fn transaction(&self, transaction: Transaction) -> Result<TransactionResult, Error> {

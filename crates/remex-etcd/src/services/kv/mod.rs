@@ -2,8 +2,10 @@
 
 mod compact;
 mod range;
+mod txn;
 mod write;
 
 pub(crate) use compact::compact;
 pub(crate) use range::range;
-pub(crate) use write::{delete_range, put, txn};
+pub(crate) use txn::txn;
+pub(crate) use write::{delete_range, put};

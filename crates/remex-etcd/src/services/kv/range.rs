@@ -20,11 +20,7 @@ pub(crate) async fn range(
     };
     let (query, at) = (validate(&request)?, revision(&request));
     let keys = convert::range(&request.key, &request.range_end);
-    // A reservation of all memory covers any size, so a larger range must end here.
-    let claim = |bytes| match bytes > context.api.server.memory_bytes_max() {
-        true => Err(Status::needs_memory(bytes)),
-        false => context.claim(bytes),
-    };
+    let claim = |bytes| claim(context, bytes);
     let (newest, selection) =
         range::read(&context.call, (keys, at), &query, consistency, claim).await?;
     // After a linearizable read, this node knows every `Compact` that was acknowledged before the request.
@@ -32,6 +28,15 @@ pub(crate) async fn range(
         return Err(Status::COMPACTED);
     }
     Ok(RangeResponse { header: context.header(newest), ..response(selection) })
+}
+
+/// Reserves memory for the keys of a response, like [`Context::claim`].
+pub(super) fn claim(context: &Context, bytes: usize) -> Result<(), Status> {
+    // A reservation of all memory covers any size, so a larger range must end here.
+    match bytes > context.api.server.memory_bytes_max() {
+        true => Err(Status::needs_memory(bytes)),
+        false => context.claim(bytes),
+    }
 }
 
 /// Checks a request, and returns its options.

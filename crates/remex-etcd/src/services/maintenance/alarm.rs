@@ -42,7 +42,10 @@ pub(crate) async fn alarm(
         }
         (alarm_action::ACTIVATE | alarm_action::DEACTIVATE, None) => Vec::new(),
         (other, _) => {
-            return Err(Status::new(Code::InvalidArgument, format!("unknown alarm action {other}")));
+            return Err(Status::new(
+                Code::InvalidArgument,
+                format!("unknown alarm action {other}"),
+            ));
         }
     };
     let alarms = alarms.into_iter().map(to_message).collect();

@@ -1,0 +1,59 @@
+//! [`Etcd`]: a process of the real etcd.
+
+use std::time::{Duration, Instant};
+
+use remex_etcd::Status;
+use remex_etcd::client::Client;
+use remex_etcd::proto::{RangeRequest, method};
+use remex_testkit::cluster::{Logs, Process, ports};
+
+use crate::cluster::{TIMEOUT, bytes};
+
+const INSTALL: &str = "etcd is not in PATH; .ci/install-tools shows how to install it";
+
+/// An etcd with one member. It ends when it is dropped.
+pub(super) struct Etcd {
+    pub(super) client: Client,
+    _process: Process,
+    _directory: tempfile::TempDir,
+}
+
+impl Etcd {
+    #[expect(clippy::disallowed_methods, reason = "the program is searched in PATH")]
+    pub(super) async fn start() -> Self {
+        let path = std::env::var_os("PATH").unwrap_or_default();
+        let mut programs = std::env::split_paths(&path).map(|folder| folder.join("etcd"));
+        let program = programs.find(|program| program.is_file()).expect(INSTALL);
+        let directory = tempfile::tempdir().unwrap();
+        let (address, peer) = (ports::free_address().unwrap(), ports::free_address().unwrap());
+        let arguments = [
+            format!("--data-dir={}", directory.path().join("data").display()),
+            format!("--listen-client-urls=http://{address}"),
+            format!("--advertise-client-urls=http://{address}"),
+            format!("--listen-peer-urls=http://{peer}"),
+            format!("--initial-advertise-peer-urls=http://{peer}"),
+            format!("--initial-cluster=default=http://{peer}"),
+            "--heartbeat-interval=10".to_owned(),
+            "--election-timeout=100".to_owned(),
+            "--unsafe-no-fsync".to_owned(),
+            "--log-level=error".to_owned(),
+        ];
+        let logs = Logs::new(directory.path(), "etcd");
+        let process = Process::start(&program, &arguments, &logs).unwrap();
+        let deadline = Instant::now() + TIMEOUT;
+        loop {
+            match connect(&address.to_string()).await {
+                Ok(client) => return Self { client, _process: process, _directory: directory },
+                Err(error) => assert!(Instant::now() < deadline, "{error}\n{}", logs.tail()),
+            }
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+/// Returns a client if etcd serves reads.
+async fn connect(address: &str) -> Result<Client, Status> {
+    let client = Client::connect(address, None).await?;
+    client.call(method::RANGE, &RangeRequest { key: bytes("a"), ..Default::default() }).await?;
+    Ok(client)
+}

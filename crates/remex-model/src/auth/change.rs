@@ -1,12 +1,12 @@
 //! Changes of the rules. The limits here influence outcomes, so they are part of the log format.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
 use super::rules::not_found;
 use super::{Name, PasswordHash, Permission, Rules, Token, TokenHash, User};
-use crate::{Error, ErrorCode};
+use crate::{Caller, ClusterVersion, Error, ErrorCode};
 
 const USERS_MAX: usize = 1000;
 const ROLES_MAX: usize = 1000;
@@ -17,6 +17,8 @@ const RANGE_BYTES_MAX: usize = 1025;
 const TOKENS_MAX: usize = 10_000;
 /// A further login replaces the oldest login of the same user, so logins never affect other users.
 const LOGINS_PER_USER_MAX: usize = 64;
+/// Limit for the sliding tokens of all users together. They do not count as other logins.
+const SLIDING_TOKENS_MAX: usize = 10_000;
 
 /// One change of the [`Rules`]. Its text contains no secrets.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,12 +40,32 @@ pub enum RuleChange {
     RemoveRole(Name),
     /// Gives permissions to a role, or withdraws them.
     SetPermissions { role: Name, permissions: Vec<Permission>, is_granted: bool },
-    /// Stores a token that is valid for `ttl_ms` from the time of the log entry.
+    /// Stores a token that is valid for `ttl_ms` from the time of the log entry, or renews a sliding token.
     AddToken { user: Name, hash: TokenHash, ttl_ms: u64, is_login: bool },
     /// Revokes the token with this id.
     RevokeToken(u64),
     /// Stores a token of the user root. Adds this user and gives it the role root if necessary.
     AddRootToken { hash: TokenHash, ttl_ms: u64 },
+}
+
+impl RuleChange {
+    /// Returns whether the caller only renews the sliding token that it has sent.
+    pub fn is_renewal_by(&self, caller: &Caller) -> bool {
+        matches!(self, Self::AddToken { hash, is_login: true, .. }
+            if hash.is_sliding() && *caller == Caller::Token(*hash))
+    }
+
+    /// Returns the first version whose nodes all treat this change and its credentials alike.
+    pub(crate) fn cluster_version(&self) -> ClusterVersion {
+        let is_new = match self {
+            Self::AddToken { hash, .. } => hash.is_sliding(),
+            Self::AddUser { password, .. } | Self::SetPassword { password, .. } => {
+                password.is_some_and(|hash| hash.as_bcrypt().is_some())
+            }
+            _ => false,
+        };
+        if is_new { ClusterVersion::LARGE_LEASES } else { ClusterVersion::LEASES }
+    }
 }
 
 impl Rules {
@@ -86,7 +108,10 @@ impl Rules {
             is_login,
         };
         match change {
-            RuleChange::SetEnabled(is_enabled) => self.is_enabled = *is_enabled,
+            RuleChange::SetEnabled(is_enabled) => {
+                self.is_enabled = *is_enabled;
+                self.tokens.retain(|hash, _| *is_enabled || !hash.is_sliding());
+            }
             RuleChange::AddUser { user, password, roles } => {
                 check_unused("user", user, self.users.contains_key(user))?;
                 check_limit("users", self.users.len(), USERS_MAX)?;
@@ -202,6 +227,9 @@ impl Rules {
 
     fn add_token(&mut self, hash: TokenHash, token: Token) -> Result<(), Error> {
         self.user(&token.user)?;
+        if hash.is_sliding() {
+            return self.add_sliding_token(hash, token);
+        }
         if token.is_login {
             self.remove_oldest_token(LOGINS_PER_USER_MAX, |it| {
                 it.is_login && it.user == token.user
@@ -217,9 +245,44 @@ impl Rules {
         Ok(())
     }
 
-    /// Removes the oldest of the selected tokens if their number has reached `max`.
+    /// Adds or renews a sliding token. Without this check of `is_enabled`, a revoked token could renew itself.
+    fn add_sliding_token(&mut self, hash: TokenHash, mut token: Token) -> Result<(), Error> {
+        if !self.is_enabled {
+            return Err(Error::new(ErrorCode::Conflict, "users are not enabled")
+                .hint("send requests without a login"));
+        }
+        match self.tokens.get(&hash) {
+            Some(known) => {
+                token = Token {
+                    expires_ms: token.expires_ms.max(known.expires_ms),
+                    ..Token::clone(known)
+                };
+            }
+            None => self.limit_sliding_tokens(),
+        }
+        self.tokens.insert(hash, Arc::new(token));
+        Ok(())
+    }
+
+    /// Makes room for a sliding token. The user with the most tokens loses the one that was unused for the longest time.
+    fn limit_sliding_tokens(&mut self) {
+        let sliding = || self.tokens.iter().filter(|(hash, _)| hash.is_sliding());
+        if sliding().count() < SLIDING_TOKENS_MAX {
+            return;
+        }
+        let mut counts = BTreeMap::<&Name, usize>::new();
+        sliding().for_each(|(_, token)| *counts.entry(&token.user).or_default() += 1);
+        let greediest = counts.into_iter().max_by_key(|(_, count)| *count).map(|(user, _)| user);
+        let own = sliding().filter(|(_, token)| Some(&token.user) == greediest);
+        if let Some((&idlest, _)) = own.min_by_key(|(_, token)| token.expires_ms) {
+            self.tokens.remove(&idlest);
+        }
+    }
+
+    /// Removes the oldest of the selected tokens if their number has reached `max`. Sliding tokens do not count.
     fn remove_oldest_token(&mut self, max: usize, is_selected: impl Fn(&Token) -> bool) {
-        let selected = || self.tokens.iter().filter(|(_, token)| is_selected(token));
+        let selected =
+            || self.tokens.iter().filter(|(hash, token)| !hash.is_sliding() && is_selected(token));
         if selected().count() >= max
             && let Some((&oldest, _)) = selected().min_by_key(|(_, token)| token.created_ms)
         {
@@ -276,5 +339,91 @@ impl fmt::Display for RuleChange {
             Self::RevokeToken(id) => write!(out, "revoke the token {id:016x}"),
             Self::AddRootToken { hash, .. } => write!(out, "create the token {hash:?} for root"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::auth::{Need, Secret};
+    use crate::{Command, Write};
+
+    fn sliding(number: usize) -> TokenHash {
+        TokenHash::of(Secret(number.to_string()).into_sliding().0.as_bytes())
+    }
+
+    fn login(user: Name, hash: TokenHash) -> RuleChange {
+        RuleChange::AddToken { user, hash, ttl_ms: 100, is_login: true }
+    }
+
+    fn command(change: RuleChange) -> Command {
+        Command { writes: vec![Write::Auth(Box::new(change))], ..Command::default() }
+    }
+
+    /// Returns enabled rules with the users root and ada, and the name of ada.
+    fn rules() -> (Rules, Name) {
+        let (mut rules, ada) =
+            (Rules { is_enabled: true, ..Rules::default() }, Name::new("ada").unwrap());
+        rules.add_user(ada);
+        let root = RuleChange::AddRootToken { hash: TokenHash::of(b"root"), ttl_ms: u64::MAX };
+        (rules.with_change(&root, 0).unwrap(), ada)
+    }
+
+    #[test]
+    fn only_a_valid_sliding_token_renews_and_only_itself() {
+        let ((mut rules, ada), fixed) = (rules(), TokenHash::of(b"fixed"));
+        for hash in [sliding(0), fixed] {
+            rules = rules.with_change(&login(ada, hash), 0).unwrap();
+        }
+        let is_allowed = |sent, renewed, now_ms| {
+            let need =
+                Need::Command { command: &command(login(ada, renewed)), wants_previous: false };
+            rules.authorize(&Caller::Token(sent), now_ms, need).is_ok()
+        };
+        assert!(is_allowed(sliding(0), sliding(0), 99));
+        assert!(!is_allowed(sliding(0), sliding(0), 100));
+        assert!(!is_allowed(sliding(0), sliding(1), 0));
+        assert!(!is_allowed(fixed, fixed, 0));
+
+        let renewed = rules.with_change(&login(ada, sliding(0)), 99).unwrap();
+        let token = &renewed.tokens[&sliding(0)];
+        assert_eq!((token.created_ms, token.expires_ms), (0, 199));
+        let disabled = renewed.with_change(&RuleChange::SetEnabled(false), 99).unwrap();
+        assert_eq!([sliding(0), fixed].map(|it| disabled.tokens.contains_key(&it)), [false, true]);
+        assert!(disabled.with_change(&login(ada, sliding(0)), 99).is_err());
+    }
+
+    #[test]
+    fn full_table_loses_the_idlest_token_of_the_user_with_the_most() {
+        let (mut rules, ada) = rules();
+        for number in 0..SLIDING_TOKENS_MAX {
+            let user = if number == 0 { Name::ROOT } else { ada };
+            let token =
+                Token { user, created_ms: 0, expires_ms: 10 + number as u64, is_login: true };
+            rules.tokens.insert(sliding(number), Arc::new(token));
+        }
+        for (user, hash) in
+            [(ada, sliding(1)), (Name::ROOT, sliding(usize::MAX)), (ada, TokenHash::of(b"fixed"))]
+        {
+            rules = rules.with_change(&login(user, hash), 0).unwrap();
+        }
+        assert_eq!(
+            [0, 1, 2, 3].map(|it| rules.tokens.contains_key(&sliding(it))),
+            [true, true, false, true]
+        );
+        assert_eq!(rules.tokens.len(), SLIDING_TOKENS_MAX + 2);
+    }
+
+    #[test]
+    fn sliding_tokens_and_bcrypt_hashes_need_cluster_version_4() {
+        let text = b"$2a$05$CCCCCCCCCCCCCCCCCCCCC.E5YPO9kmyuRGyh0XouQYb4YMJKvyOeW";
+        let set = |hash| RuleChange::SetPassword { user: Name::ROOT, password: Some(hash) };
+        let changes = [
+            login(Name::ROOT, TokenHash::of(b"fixed")),
+            set(PasswordHash::default()),
+            login(Name::ROOT, sliding(0)),
+            set(PasswordHash::from_bcrypt(text).unwrap()),
+        ];
+        assert_eq!(changes.map(|change| command(change).cluster_version().0), [3, 3, 4, 4]);
     }
 }

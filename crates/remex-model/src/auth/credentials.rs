@@ -9,6 +9,10 @@ use crate::{Error, ErrorCode};
 /// The common name of a certificate has the same limit (RFC 5280).
 const NAME_BYTES_MAX: usize = 64;
 
+/// The start of a sliding token, and the end of its hash. The mark is in the hash because the fields of `Token` are frozen.
+const SLIDING_PREFIX: &str = "rmx_sliding_";
+const SLIDING_MARK: &[u8; 8] = b"\0sliding";
+
 /// The name of a user or a role. It is padded with zeros, so that a copy needs no allocation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Name([u8; NAME_BYTES_MAX]);
@@ -65,6 +69,14 @@ impl fmt::Debug for Name {
 #[derive(Clone)]
 pub struct Secret(pub String);
 
+impl Secret {
+    /// Turns a new token into a sliding token. See [`TokenHash::is_sliding`].
+    #[must_use]
+    pub fn into_sliding(self) -> Self {
+        Self(format!("{SLIDING_PREFIX}{}", self.0.trim_start_matches("rmx_")))
+    }
+}
+
 impl fmt::Debug for Secret {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter.write_str("Secret(..)")
@@ -78,7 +90,16 @@ pub struct TokenHash(pub [u8; 32]);
 impl TokenHash {
     /// Hashes a token.
     pub fn of(token: &[u8]) -> Self {
-        Self(Sha256::digest(token).into())
+        let mut hash: [u8; 32] = Sha256::digest(token).into();
+        if token.starts_with(SLIDING_PREFIX.as_bytes()) {
+            hash[32 - SLIDING_MARK.len()..].copy_from_slice(SLIDING_MARK);
+        }
+        Self(hash)
+    }
+
+    /// Returns whether the token is a login that may renew itself, so that it expires only if it is not used.
+    pub fn is_sliding(&self) -> bool {
+        self.0.ends_with(SLIDING_MARK)
     }
 
     /// Returns the public id of the token: the first 8 bytes of its hash.
@@ -93,7 +114,7 @@ impl fmt::Debug for TokenHash {
     }
 }
 
-/// The Argon2id hash of a password, with 19 MiB, 2 passes and 1 lane.
+/// The Argon2id hash of a password, with 19 MiB, 2 passes and 1 lane. See also [`PasswordHash::from_bcrypt`].
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub struct PasswordHash {
     /// Random salt.

@@ -123,8 +123,7 @@ impl Rules {
         let identity = self.identify(caller, now_ms);
         if !identity.is_unrestricted {
             let name = identity.user.as_ref().ok_or_else(|| caller.unauthenticated())?;
-            let has_password = matches!(caller, Caller::Password(_));
-            Check { rules: self, name, user: self.user(name)?, has_password }.need(need)?;
+            Check { rules: self, name, user: self.user(name)?, caller }.need(need)?;
         }
         Ok(identity)
     }
@@ -147,7 +146,7 @@ impl Rules {
             ));
         }
         let describe = |(role, permission)| format!("the role `{role}` grants {permission}");
-        let check = Check { rules: self, name, user, has_password: false };
+        let check = Check { rules: self, name, user, caller: &Caller::Anonymous };
         let mut reasons = Vec::new();
         let result = check.cover(verb, range, |used| reasons.push(describe(used)));
         if let Err(error) = &result {
@@ -163,8 +162,8 @@ struct Check<'a> {
     rules: &'a Rules,
     name: &'a Name,
     user: &'a User,
-    /// Whether the request contains the password of the user.
-    has_password: bool,
+    /// The credentials in the request.
+    caller: &'a Caller,
 }
 
 impl<'a> Check<'a> {
@@ -240,7 +239,11 @@ impl<'a> Check<'a> {
     fn is_own(&self, change: &RuleChange) -> bool {
         match change {
             RuleChange::AddToken { user, is_login: true, .. }
-            | RuleChange::SetPassword { user, .. } => self.has_password && user == self.name,
+            | RuleChange::SetPassword { user, .. } => {
+                user == self.name
+                    && (matches!(self.caller, Caller::Password(_))
+                        || change.is_renewal_by(self.caller))
+            }
             RuleChange::RevokeToken(id) => {
                 self.rules.find_token(*id).is_some_and(|(_, token)| token.user == *self.name)
             }

@@ -6,6 +6,7 @@
 //!
 //! The rules contain only hashes of tokens and passwords. No type here prints a secret.
 
+mod bcrypt;
 mod change;
 mod credentials;
 mod encoding;
@@ -15,6 +16,7 @@ mod rules;
 
 use std::sync::Arc;
 
+pub use bcrypt::BcryptHash;
 pub use change::RuleChange;
 pub use credentials::{Name, PasswordHash, Secret, TokenHash};
 pub use gate::{Identity, LeaseUse, Need, SettingNeed};
@@ -52,6 +54,14 @@ pub trait Users: Send + Sync {
         context: &'a Context<'a>,
         password: Secret,
     ) -> ResultFuture<'a, PasswordHash>;
+    /// Hashes a new password of an API that has no minimum length. By default, the minimum still applies.
+    fn hash_short_password<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        password: Secret,
+    ) -> ResultFuture<'a, PasswordHash> {
+        self.hash_password(context, password)
+    }
     /// Checks a password, and returns the caller that acts for the user.
     fn check_password<'a>(
         &'a self,

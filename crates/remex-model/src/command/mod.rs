@@ -122,7 +122,9 @@ impl Command {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        if self.origin.is_some() {
+        if let [Write::Auth(change)] = &self.writes[..] {
+            change.cluster_version()
+        } else if self.origin.is_some() {
             ClusterVersion::LEASES
         } else {
             ClusterVersion(self.version().into())

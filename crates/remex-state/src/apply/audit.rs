@@ -20,7 +20,10 @@ impl<E: Engine> State<E> {
         let Some(origin) = command.origin.as_deref() else { return Vec::new() };
         let (time_ms, revision) = (self.meta.time_ms, self.meta.revision);
         let sender = || AuditRecord { time_ms, revision, ..AuditRecord::of(Some(origin), user) };
-        let writes = command.writes.iter().filter(|write| write.is_administrative());
+        let is_renewal =
+            |write: &Write| matches!(write, Write::Auth(it) if it.is_renewal_by(&origin.caller));
+        let writes =
+            command.writes.iter().filter(|write| write.is_administrative() && !is_renewal(write));
         let settings = settings.iter().map(|change| {
             let (action, detail) = describe_setting(change);
             sender().with_action(action, detail)

@@ -20,6 +20,7 @@ use crate::membership::service::MembershipService;
 use crate::peers::no_leader::no_leader;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::requests::pacer::Pacer;
+use crate::requests::passwords::Passwords;
 use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 use crate::requests::scanner::SCANS_MAX;
 use crate::shared::driver_inbox::{Input, ResponseSender};
@@ -35,8 +36,6 @@ const DISK_BYTES_FACTOR: usize = 2;
 /// Maximum number of large deletes that a node carries out at the same time.
 pub(crate) const LARGE_DELETES_MAX: usize = 1;
 
-/// Maximum number of password checks that wait or run.
-const PASSWORD_QUEUE_MAX: usize = 64;
 /// Maximum number of places in the request queue for clients that may have no credentials.
 const CATCH_UPS_MAX: usize = 64;
 /// Longest time for which a denial waits for newer rules.
@@ -73,8 +72,7 @@ pub(crate) struct RequestHandler {
     pub(crate) rules: Arc<NodeRules>,
     /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
     pub(crate) maintenance: ArcSwap<MaintenanceView>,
-    pub(crate) password_queue: Semaphore,
-    pub(crate) password_thread: Arc<Semaphore>,
+    pub(crate) passwords: Arc<Passwords>,
     /// The recovery of root does not wait for password checks, which strangers can request.
     pub(crate) recovery_thread: Arc<Semaphore>,
     catch_ups: Semaphore,
@@ -102,8 +100,7 @@ impl RequestHandler {
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
             pacer: Pacer::default(),
             maintenance: ArcSwap::default(),
-            password_queue: Semaphore::new(PASSWORD_QUEUE_MAX),
-            password_thread: Arc::new(Semaphore::new(1)),
+            passwords: Arc::new(Passwords::new()),
             recovery_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
             audit_queue: Mutex::default(),

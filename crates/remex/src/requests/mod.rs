@@ -14,6 +14,7 @@ pub(crate) mod lease_cleanup;
 mod leases;
 mod metrics;
 mod pacer;
+mod passwords;
 mod queue;
 mod range_delete;
 mod scanner;

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use argon2::{Algorithm, Argon2, Params, Version};
-use remex_input::text::BYTE_ORDER_MARK;
 use remex_model::auth::{
     Identity, Name, Need, PasswordHash, RECOVERY_FILE, Rules, Secret, TokenHash, Users,
 };
@@ -12,23 +10,30 @@ use tokio::sync::Semaphore;
 
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
+use crate::requests::passwords::argon2id;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::node_users";
 
-const PASSWORD_BYTES: std::ops::RangeInclusive<usize> = 8..=1024;
+const PASSWORD_BYTES_MIN: usize = 8;
+const PASSWORD_BYTES_MAX: usize = 1024;
 
 impl NodeContext {
-    /// Runs slow work that a client without credentials can request. One thread does this work, so that other
-    /// requests keep the remaining processors.
-    async fn run_limited<T: Send + 'static>(
+    /// Hashes a new password that has at least `bytes_min` bytes.
+    async fn hash(
         &self,
         context: &Context<'_>,
-        work: impl FnOnce() -> T + Send + 'static,
-    ) -> Result<T, Error> {
-        let requests = &self.requests;
-        let _place = requests.password_queue.try_acquire().map_err(|_full| busy())?;
-        self.run_on_thread(context, &requests.password_thread, work).await
+        password: Secret,
+        bytes_min: usize,
+    ) -> Result<PasswordHash, Error> {
+        if !(bytes_min..=PASSWORD_BYTES_MAX).contains(&password.0.len()) {
+            let detail = format!("a password must have {bytes_min} to {PASSWORD_BYTES_MAX} bytes");
+            return Err(Error::new(ErrorCode::BadRequest, detail).hint("choose another password"));
+        }
+        let (salt, thread) = (random_bytes()?, &self.requests.passwords.thread);
+        let hash =
+            self.run_on_thread(context, thread, move || argon2id(&password, &salt)).await??;
+        Ok(PasswordHash { salt, hash })
     }
 
     /// Runs blocking work once `threads` has a free permit.
@@ -94,18 +99,15 @@ impl Users for NodeContext {
         context: &'a Context<'a>,
         password: Secret,
     ) -> ResultFuture<'a, PasswordHash> {
-        Box::pin(async move {
-            if !PASSWORD_BYTES.contains(&password.0.len()) {
-                let (min, max) = PASSWORD_BYTES.into_inner();
-                let detail = format!("a password must have {min} to {max} bytes");
-                return Err(
-                    Error::new(ErrorCode::BadRequest, detail).hint("choose another password")
-                );
-            }
-            let salt = random_bytes()?;
-            let hash = self.run_limited(context, move || argon2id(&password, &salt)).await??;
-            Ok(PasswordHash { salt, hash })
-        })
+        Box::pin(self.hash(context, password, PASSWORD_BYTES_MIN))
+    }
+
+    fn hash_short_password<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        password: Secret,
+    ) -> ResultFuture<'a, PasswordHash> {
+        Box::pin(self.hash(context, password, 0))
     }
 
     fn check_password<'a>(
@@ -116,11 +118,14 @@ impl Users for NodeContext {
     ) -> ResultFuture<'a, Caller> {
         Box::pin(async move {
             self.requests.catch_up(context).await?;
-            let known = self.rules().users.get(&user).and_then(|user| user.password);
+            let passwords = &self.requests.passwords;
+            let _turn = self.requests.wait(context, passwords.queue(&user).acquire(), busy).await?;
+            let (rules, shared) = (self.rules(), Arc::clone(passwords));
+            let known = rules.users.get(&user).and_then(|user| user.password);
             // An unknown user costs the same time, so the response does not show which users exist.
             let (revision, stored) = known.unwrap_or_default();
-            let is_right =
-                self.run_limited(context, move || has_hash(&password, &stored)).await??;
+            let check = move || shared.check(&rules, user, &password, stored);
+            let is_right = self.run_on_thread(context, &passwords.thread, check).await??;
             let caller = Caller::Password(revision);
             if is_right && known.is_some() { Ok(caller) } else { Err(caller.unauthenticated()) }
         })
@@ -169,29 +174,4 @@ fn random_bytes<const N: usize>() -> Result<[u8; N], Error> {
         Error::new(ErrorCode::Internal, format!("the system returned no random numbers: {error}"))
     })?;
     Ok(bytes)
-}
-
-/// Returns whether a password has this hash, with or without a byte-order mark. Earlier releases took the mark at the
-/// start of a file as a part of the password.
-fn has_hash(password: &Secret, stored: &PasswordHash) -> Result<bool, Error> {
-    let other = match password.0.strip_prefix(BYTE_ORDER_MARK) {
-        Some(text) => text.to_owned(),
-        None => format!("{BYTE_ORDER_MARK}{}", password.0),
-    };
-    let is_equal =
-        |hash: [u8; 32]| hash.iter().zip(stored.hash).fold(0, |bits, (a, b)| bits | (a ^ b)) == 0;
-    Ok(is_equal(argon2id(password, &stored.salt)?)
-        || is_equal(argon2id(&Secret(other), &stored.salt)?))
-}
-
-/// Hashes a password with the parameters that OWASP recommends. They are part of the data format.
-fn argon2id(password: &Secret, salt: &[u8]) -> Result<[u8; 32], Error> {
-    let params = Params::new(19 * 1024, 2, 1, None).expect("the parameters are valid");
-    let mut hash = [0; 32];
-    Argon2::new(Algorithm::Argon2id, Version::V0x13, params)
-        .hash_password_into(password.0.as_bytes(), salt, &mut hash)
-        .map_err(|error| {
-            Error::new(ErrorCode::Internal, format!("cannot hash the password: {error}"))
-        })?;
-    Ok(hash)
 }

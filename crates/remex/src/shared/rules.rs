@@ -31,17 +31,28 @@ impl NodeRules {
     /// Stores rules unless newer rules are known.
     pub(crate) fn advance(&self, rules: &Arc<Rules>) {
         if rules.revision > self.get().revision {
-            self.current.rcu(|known| {
+            let before = self.current.rcu(|known| {
                 Arc::clone(if rules.revision > known.revision { rules } else { known })
             });
-            self.changed.notify_waiters();
+            if !differs_only_in_new_tokens(&before, rules) {
+                self.changed.notify_waiters();
+            }
         }
     }
 
-    /// Returns a future that ends at the first change after this call.
+    /// Returns a future that ends at the first change after this call that may withdraw access. Logins are frequent, so
+    /// they do not wake every watch. The expiry of a token is no change.
     pub(crate) fn changed(&self) -> Notified<'_> {
         self.changed.notified()
     }
+}
+
+fn differs_only_in_new_tokens(before: &Rules, after: &Rules) -> bool {
+    let (now_ms, mut hashes) = (wall_ms(), after.tokens.keys());
+    let mut valid = before.tokens.iter().filter(|(_, token)| now_ms < token.expires_ms);
+    (before.is_enabled, &before.users, &before.roles) == (after.is_enabled, &after.users, &after.roles)
+        // Both maps are sorted, so one pass is enough.
+        && valid.all(|(hash, _)| hashes.any(|other| other == hash))
 }
 
 /// Checks a request with the clock of this node.

@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use remex_model::{Admin, ClusterId, Revision};
+use remex_ops::auth::SlidingLogins;
 use remex_ops::lock::QueueReader;
 use remex_ops::watch::Pacing;
 use remex_server::Server;
@@ -58,6 +59,7 @@ pub(crate) struct Api {
     pub(crate) server: Arc<Server>,
     pub(crate) options: Options,
     pub(crate) pacing: Pacing,
+    pub(crate) logins: Arc<SlidingLogins>,
     pub(crate) lock_queues: QueueReader,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
@@ -66,6 +68,7 @@ pub(crate) struct Api {
 impl Api {
     pub(crate) fn new(server: Arc<Server>, options: Options) -> Self {
         Self {
+            logins: SlidingLogins::new(options.token_ttl),
             server,
             options,
             pacing: Pacing::default(),

@@ -1,5 +1,6 @@
 //! [`Context`]: what the function of an RPC knows about its request.
 
+use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -48,6 +49,11 @@ impl Context {
     /// Checks a permission. The methods of `Service` and `Admin` that have a context do this themselves.
     pub(crate) async fn authorize(&self, need: Need<'_>) -> Result<(), Status> {
         Ok(self.api.server.authorize(&self.call, need).await?)
+    }
+
+    /// Keeps the token of `Authenticate` valid until the future is dropped.
+    pub(crate) async fn hold_login(&self) -> Infallible {
+        self.api.logins.hold(&self.call, self.admin().users()).await
     }
 
     /// Refuses the request on a learner, as etcd does. Clients then use another member.

@@ -3,6 +3,7 @@
 //!
 //! Every operation takes a [`Call`], which names the service, the caller and the deadline.
 //!
+//! - [`auth`]: logins, tokens, and changes of users and roles.
 //! - [`lock`]: locks and elections.
 //! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
@@ -14,6 +15,7 @@
 //! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
 //! - Only the service knows whether a failed write was applied. If it does not respond, the effect is unknown.
 
+pub mod auth;
 mod call;
 mod deadline;
 #[cfg(test)]

@@ -20,14 +20,22 @@ use crate::status::Status;
 /// A member that was silent for longer counts as unreachable. Members send each other a status every second.
 const SILENCE_MAX_MS: u64 = 3_000;
 
+/// While users are enabled, a caller without credentials sees only this node, as in `/v1/node`. Patroni up to 4.1.0 lists the
+/// members before it logs in.
 pub(crate) async fn list(
     context: &Context,
     request: MemberListRequest,
 ) -> Result<MembersResponse, Status> {
-    if request.linearizable {
-        catch_up(context).await?;
+    let is_stranger = context.call.context().caller == Caller::Anonymous
+        && context.admin().users().is_some_and(|users| users.is_enabled());
+    if !is_stranger {
+        context.authorize(Need::User).await?;
+        if request.linearizable {
+            catch_up(context).await?;
+        }
     }
-    let cluster = context.admin().cluster();
+    let mut cluster = context.admin().cluster();
+    cluster.members.retain(|member| !is_stranger || member.id == context.admin().id());
     // A node that has not joined yet must not make clients drop their other endpoints.
     cluster.id.ok_or(Status::NO_LEADER)?;
     Ok(response(context, cluster.members))

@@ -52,7 +52,11 @@ pub(super) async fn acquire(
         Error::new(ErrorCode::Draining, "the node is shutting down")
     };
     let (reader, stream) = (&context.api.lock_queues, context.begin_wait()?);
-    match lock::acquire(&context.call, reader, request, shutdown, stream).await {
+    let acquired = tokio::select! {
+        acquired = lock::acquire(&context.call, reader, request, shutdown, stream) => acquired,
+        never = context.hold_login() => match never {},
+    };
+    match acquired {
         Ok(Acquisition::Granted { key, revision }) => Ok((key, revision)),
         Ok(Acquisition::Held { .. }) => {
             Err(Status::fixed(Code::DeadlineExceeded, "context deadline exceeded"))

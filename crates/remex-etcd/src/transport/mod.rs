@@ -49,8 +49,11 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     if needs_leader && context.admin().leader().is_none() {
         return Err(Status::NO_LEADER);
     }
-    if !rpc.is_public && context.admin().users().is_some_and(|users| users.is_enabled()) {
-        Box::pin(context.authorize(Need::User)).await?;
+    if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
+        if !rpc.is_public {
+            Box::pin(context.authorize(Need::User)).await?;
+        }
+        context.api.logins.touch(&context.call, users);
     }
     if rpc.changes_data && context.admin().maintenance().has_alarm(AlarmKind::Corrupt) {
         return Err(Status::CORRUPT);

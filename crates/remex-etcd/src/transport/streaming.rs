@@ -72,6 +72,7 @@ impl Running {
         let function = async move {
             let result = tokio::select! {
                 biased;
+                never = context.hold_login() => match never {},
                 result = function(&context, Requests::new(body, encoding), &shared) => result,
                 () = context.api.server.drained() => Err(Status::STOPPED),
                 () = leader_lost(&context, needs_leader) => Err(Status::NO_LEADER),

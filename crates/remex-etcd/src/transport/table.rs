@@ -134,7 +134,7 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(MEMBER_ADD, cluster::add).label("cluster"),
     unary!(MEMBER_REMOVE, cluster::remove).label("cluster"),
     unary!(MEMBER_UPDATE, cluster::update).label("cluster"),
-    unary!(MEMBER_LIST, cluster::list).label("cluster"),
+    unary!(MEMBER_LIST, cluster::list).label("cluster").public(),
     unary!(MEMBER_PROMOTE, cluster::promote).label("cluster"),
     unary!(ALARM, maintenance::alarm).label("cluster"),
     unary!(STATUS, maintenance::status).label("node").on_learner(),

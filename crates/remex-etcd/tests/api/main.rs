@@ -1,5 +1,6 @@
 //! Tests of etcd's API with real nodes in this process, and real sockets.
 
+mod auth;
 mod cluster;
 mod differential;
 mod lease;

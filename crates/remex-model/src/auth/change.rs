@@ -64,7 +64,7 @@ impl RuleChange {
             }
             _ => false,
         };
-        if is_new { ClusterVersion::LARGE_LEASES } else { ClusterVersion::LEASES }
+        if is_new { ClusterVersion::SLIDING_TOKENS } else { ClusterVersion::LEASES }
     }
 }
 

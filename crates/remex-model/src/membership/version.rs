@@ -33,6 +33,9 @@ impl ClusterVersion {
     /// The first version with [`Maintenance`](crate::Maintenance).
     pub const MAINTENANCE: Self = Self(4);
 
+    /// The first version with sliding tokens, and with password hashes of bcrypt.
+    pub const SLIDING_TOKENS: Self = Self(4);
+
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
     }

@@ -10,8 +10,8 @@ use axum::extract::{Request, State};
 use http::header::CACHE_CONTROL;
 use http::{HeaderValue, Method, StatusCode};
 use remex_model::auth::{Identity, Name, Need, RuleChange, Rules, Secret, TokenHash, Users, Verb};
-use remex_model::{Caller, Context, Error, ErrorCode, Write};
-use remex_ops::Call;
+use remex_model::{Caller, Context, Error, ErrorCode};
+use remex_ops::{Call, auth};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
@@ -181,9 +181,9 @@ impl AuthRequest<'_> {
             self.parse(r#"{"user":"ada","password":"PASSWORD","ttl":"12h"}"#)?;
         let (user, ttl_ms) =
             (Name::new(&user)?, wire::ttl_ms(ttl.as_deref().unwrap_or(LOGIN_TTL), LOGIN_DAYS_MAX)?);
-        let caller = self.users.check_password(&self.context, user, Secret(password)).await?;
-        let change = |hash| RuleChange::AddToken { user, hash, ttl_ms, is_login: true };
-        Ok(self.add_token(caller, change).await?.1)
+        let token = self.users.new_token()?;
+        auth::login(self.call, self.users, (user, Secret(password)), &token, ttl_ms).await?;
+        Ok(self.describe_new_token(token))
     }
 
     async fn check(&self) -> Result<Value, Error> {
@@ -272,19 +272,23 @@ impl AuthRequest<'_> {
         caller: Caller,
         change: impl FnOnce(TokenHash) -> RuleChange,
     ) -> Result<(Caller, Value), Error> {
-        let Secret(secret) = self.users.new_token()?;
-        let hash = TokenHash::of(secret.as_bytes());
+        let token = self.users.new_token()?;
+        let hash = TokenHash::of(token.0.as_bytes());
         self.change(caller, change(hash)).await?;
+        Ok((Caller::Token(hash), self.describe_new_token(token)))
+    }
+
+    fn describe_new_token(&self, Secret(secret): Secret) -> Value {
+        let hash = TokenHash::of(secret.as_bytes());
         // Another change may already have removed the token.
         let mut body =
             self.users.rules().tokens.get(&hash).map_or(json!({}), |it| wire::token(&hash, it));
         body["token"] = secret.into();
-        Ok((Caller::Token(hash), body))
+        body
     }
 
     async fn change(&self, caller: Caller, change: RuleChange) -> Result<Value, Error> {
-        let call = self.call.clone().with_caller(caller);
-        Box::pin(call.write_all(vec![Write::Auth(Box::new(change))])).await?;
+        auth::change(&self.call.clone().with_caller(caller), change).await?;
         Ok(wire::status(&self.users.rules()))
     }
 

@@ -61,6 +61,8 @@ pub(crate) struct Api {
     pub(crate) pacing: Pacing,
     pub(crate) logins: Arc<SlidingLogins>,
     pub(crate) lock_queues: QueueReader,
+    /// Locked while the node frees space because it has exceeded its quota.
+    pub(crate) freeing_space: Arc<tokio::sync::Mutex<()>>,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
 }
@@ -73,6 +75,7 @@ impl Api {
             options,
             pacing: Pacing::default(),
             lock_queues: QueueReader::default(),
+            freeing_space: Arc::default(),
             cluster_id: OnceLock::new(),
         }
     }

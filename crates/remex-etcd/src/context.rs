@@ -5,12 +5,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use remex_model::auth::Need;
-use remex_model::{Admin, Alarm, AlarmKind, Caller, ErrorCode, MaintenanceWrite, Revision};
+use remex_model::{Admin, AlarmKind, Caller, ErrorCode, Revision};
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
 use crate::api::Api;
 use crate::proto::ResponseHeader;
+use crate::services::maintenance::space;
 use crate::status::{Code, Status};
 
 /// The size of the largest request that etcd accepts by default.
@@ -77,19 +78,7 @@ impl Context {
         if self.api.options.quota_bytes.is_none_or(|quota| admin.stored_bytes() <= quota) {
             return Ok(());
         }
-        let alarm = Alarm { kind: AlarmKind::NoSpace, member: admin.id() };
-        let call = self.call.clone().with_caller(Caller::Node);
-        if Box::pin(call.maintain(MaintenanceWrite::Raise(alarm)))
-            .await
-            .is_ok_and(|it| !it.results.is_empty())
-        {
-            tracing::warn!(
-                stored_bytes = admin.stored_bytes(),
-                "quota exceeded, refusing puts of etcd clients; run: etcdctl compact REVISION, etcdctl defrag --cluster, \
-                 etcdctl alarm disarm"
-            );
-        }
-        Err(Status::NO_SPACE)
+        Box::pin(space::exceed_quota(self)).await
     }
 
     /// Reserves memory for a response of this total size. Call it only while the request has changed nothing.

@@ -105,7 +105,9 @@ impl<E: Engine> State<E> {
     /// there are no changes.
     pub fn freeze(&mut self) -> Option<FrozenBuffer<E>> {
         assert!(self.durable <= self.meta.applied, "the engine contains only applied entries");
-        let is_written = self.meta.applied == self.durable && !self.drops_history;
+        let is_written = self.meta.applied == self.durable
+            && !self.drops_history
+            && self.durable_oldest_revision() >= self.oldest_revision();
         (self.lower.frozen.is_none() && !is_written).then(|| self.freeze_active())
     }
 

@@ -185,18 +185,24 @@ impl History {
             self.marks.push_back(Mark { revision, time_ms: now_ms, bytes: self.bytes });
         }
         let first = self.before(revision, retention.revisions_max.saturating_sub(1));
+        // Marks from before a change of the limit can be far apart, so this limit must not depend on them.
+        self.drop_before(first);
         while let Some(&mark) = self.marks.front() {
             let large = self.bytes - self.oldest.bytes > retention.history_bytes_max;
             let old = now_ms.saturating_sub(mark.time_ms) >= retention.history_age_ms;
-            let long = mark.revision <= first;
-            if !large && !old && !long {
+            if !large && !old {
                 break;
             }
-            self.oldest = mark;
-            self.marks.pop_front();
+            self.drop_before(mark.revision);
         }
-        // Marks from before a change of the limit can be far apart, so this limit must not depend on them.
-        self.oldest.revision = self.oldest.revision.max(first);
+    }
+
+    /// Makes a revision the oldest readable one, unless it is dropped already.
+    pub(crate) fn drop_before(&mut self, revision: Revision) {
+        while let Some(mark) = self.marks.pop_front_if(|mark| mark.revision <= revision) {
+            self.oldest = mark;
+        }
+        self.oldest.revision = self.oldest.revision.max(revision);
         self.gaps.retain(|(_, next)| *next > self.oldest.revision);
     }
 

@@ -84,11 +84,15 @@ impl Droppable {
         assert!(first_request <= meta.requests.0, "a removed idempotency key never returns");
     }
 
+    pub(crate) fn oldest(&self) -> Revision {
+        Revision(self.oldest.load(Ordering::Acquire))
+    }
+
     fn drops(&self, row: &[u8]) -> bool {
         if row.first() == Some(&rows::AUDIT) {
             return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
         }
-        let oldest = Revision(self.oldest.load(Ordering::Acquire));
+        let oldest = self.oldest();
         let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
         rows::is_expired(row, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
     }
@@ -240,6 +244,17 @@ impl<E: Engine> State<E> {
     pub fn drop_history(&mut self) {
         self.meta.drop_history();
         self.drops_history = true;
+    }
+
+    /// Drops the history before the compaction mark. After the next flush, a compaction of the engine removes its rows.
+    /// Other nodes and the state hash are not affected.
+    pub fn drop_compacted_history(&mut self) {
+        self.meta.history.drop_before(self.maintenance().get().compaction_mark.unwrap_or_default());
+    }
+
+    /// Returns the oldest readable revision of the state in the engine.
+    pub fn durable_oldest_revision(&self) -> Revision {
+        self.droppable.oldest()
     }
 
     /// Returns the state hash, which is equal on all nodes after the same entry.

@@ -10,9 +10,9 @@ use crate::cluster::{expect_success, get, plan, put, run, run_on, start, wait_fo
 /// Returns the rows of `docs/reference/metrics.md`: name, type and labels.
 fn documented_metrics() -> BTreeMap<String, (String, String)> {
     let text = include_str!("../../../../docs/reference/metrics.md");
-    let rows = text
-        .lines()
-        .filter(|line| line.starts_with("| `remex_") || line.starts_with("| `process_"));
+    let rows = text.lines().filter(|line| {
+        ["| `remex_", "| `process_", "| `etcd_"].iter().any(|it| line.starts_with(it))
+    });
     rows.map(|row| {
         let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();
         (cells[1].to_owned(), (cells[2].to_owned(), cells[3].to_owned()))

@@ -1,17 +1,17 @@
 //! `Compact`, alarms, the status, hashes and the transfer of leadership.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{
     AlarmRequest, CompactionRequest, DowngradeRequest, Empty, HashKvRequest, HashKvResponse,
-    MoveLeaderRequest, alarm_action, alarm_type, downgrade_action, method,
+    MoveLeaderRequest, PutRequest, alarm_action, alarm_type, downgrade_action, method,
 };
 use remex_model::{Context, Revision};
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::{Cluster, TIMEOUT, soon};
 
 /// Returns the revision in the header.
 async fn compact(client: &Client, revision: i64) -> Result<i64, Status> {
@@ -129,6 +129,13 @@ async fn alarms_show_in_status_and_health_until_they_are_cleared() {
     assert_eq!(status.errors, ["alarm:NOSPACE ", "memberID:5 alarm:NOSPACE "]);
     assert_eq!(health("").await.text(), r#"{"health":"false","reason":"ALARM NOSPACE"}"#);
     assert_eq!(health("?exclude=NOSPACE").await.status, 200);
+    for probe in [
+        "/livez?exclude=serializable_read",
+        "/readyz?verbose&exclude=data_corruption&exclude=leader",
+    ] {
+        let reply = cluster.http(0, "GET", probe, "").await;
+        assert!(reply.status == 200 && !reply.text().contains("leader"), "{}", reply.text());
+    }
 
     alarm(&client, ACTIVATE, 5, CORRUPT).await;
     assert_eq!(alarm(&client, GET, 6, CORRUPT).await, [(5, CORRUPT)]);
@@ -150,4 +157,65 @@ async fn alarms_show_in_status_and_health_until_they_are_cleared() {
         let request = DowngradeRequest { action, version: version.to_owned() };
         assert_eq!(client.call(method::DOWNGRADE, &request).await, Err(expected));
     }
+}
+
+/// Overwrites one key with 16 KiB that cannot be compressed. Returns the revision.
+async fn put_large(client: &Client) -> Result<i64, Status> {
+    let value = std::iter::repeat_with(|| fastrand::u8(..)).take(16 << 10).collect();
+    let request = PutRequest { key: "a".into(), value, ..PutRequest::default() };
+    Ok(client.call(method::PUT, &request).await?.header.unwrap().revision)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn compaction_defragmentation_and_disarming_lead_out_of_no_space() {
+    const QUOTA: i64 = 256 << 10;
+    let mut cluster =
+        Cluster::start_with(1, |settings| settings.etcd.quota_bytes = Some(QUOTA.cast_unsigned()))
+            .await;
+    let client = cluster.client(0).await;
+    let size = async || client.call(method::STATUS, &Empty::default()).await.unwrap().db_size;
+    let fill = async || {
+        for _ in 0..100 {
+            if let Err(error) = put_large(&client).await {
+                return assert_eq!(error, Status::NO_SPACE);
+            }
+        }
+        panic!("the quota refuses no put");
+    };
+    let (admin, member) = (cluster.node(0).admin(), cluster.node(0).admin().id().get());
+    fill().await;
+    assert_eq!(
+        alarm(&client, alarm_action::GET, 0, alarm_type::NONE).await,
+        [(member, alarm_type::NOSPACE)]
+    );
+    assert!(size().await > QUOTA);
+
+    let mark = admin.revision();
+    compact(&client, mark.get().cast_signed()).await.unwrap();
+    client.call(method::DEFRAGMENT, &Empty::default()).await.unwrap();
+    assert!(size().await < QUOTA / 4);
+    assert_eq!(cluster.http(0, "GET", "/v1/kv/a?rev=2", "").await.status, 410);
+    assert_eq!(put_large(&client).await, Err(Status::NO_SPACE), "the alarm stays");
+    alarm(&client, alarm_action::DEACTIVATE, member, alarm_type::NOSPACE).await;
+    put_large(&client).await.unwrap();
+
+    // As in etcd, a compaction is enough to accept puts again.
+    fill().await;
+    compact(&client, admin.revision().get().cast_signed()).await.unwrap();
+    alarm(&client, alarm_action::DEACTIVATE, member, alarm_type::NOSPACE).await;
+    put_large(&client).await.unwrap();
+    soon(async {
+        while size().await > QUOTA / 4 {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+
+    let oldest = admin.status().oldest_revision;
+    assert!(oldest > mark);
+    drop(admin);
+    cluster.stop(0).await;
+    cluster.restart(0).await;
+    cluster.wait_until_ready(0).await;
+    assert_eq!(cluster.node(0).admin().status().oldest_revision, oldest);
 }

@@ -11,6 +11,7 @@ mod gaps;
 mod generate;
 mod large_leases;
 mod listing;
+mod maintenance;
 mod membership;
 mod model;
 mod random;

@@ -134,7 +134,7 @@ impl Generation {
             Arc::clone(&inbox),
             Arc::clone(measurements),
         ));
-        let (background, jobs) = BackgroundThreads::start(
+        let (background, jobs, rewrites) = BackgroundThreads::start(
             cluster.local_member.id,
             parts.storage,
             &parts.engine,
@@ -179,6 +179,7 @@ impl Generation {
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
             read_threads: ReplicaHandle::new_read_threads(),
+            rewrites,
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));
         Ok((Self { node_context, inbox, snapshot_server, driver, background, _tasks }, ended))

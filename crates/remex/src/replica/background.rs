@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 use remex_engine::{Engine, EngineError, LsmEngine, Scrub};
 use remex_model::NodeId;
 use remex_replica::{Ending, StorageJob};
+use tokio::sync::oneshot;
 
 use crate::disk::replica_storage::NodeStorage;
 use crate::replica::snapshots::SnapshotServer;
@@ -45,6 +46,12 @@ const NICE: i32 = 10;
 /// can take seconds. Ending the process during a compaction loses no data.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Maximum number of requests that share one rewrite of the engine.
+const REWRITES_MAX: usize = 16;
+
+/// Asks the compaction thread to rewrite the whole engine. The reply is false if the disk had no space for that.
+pub(crate) type Rewrites = tokio::sync::mpsc::Sender<oneshot::Sender<bool>>;
+
 #[derive(Debug, Default)]
 pub(crate) struct BackgroundThreads {
     threads: Vec<Worker>,
@@ -63,12 +70,19 @@ impl BackgroundThreads {
         snapshot_server: Arc<SnapshotServer>,
         status: Arc<PublishedStatus>,
         inbox: &Arc<DriverInbox>,
-    ) -> std::io::Result<(Self, mpsc::Sender<StorageJob<NodeStorage>>)> {
+    ) -> std::io::Result<(Self, mpsc::Sender<StorageJob<NodeStorage>>, Rewrites)> {
         let mut background = Self::default();
         let compacted = Arc::clone(engine);
+        let (rewrites, mut requested) = tokio::sync::mpsc::channel(REWRITES_MAX);
         let compaction = background.spawn("remex-compact", Some(NICE), inbox, move || {
             let is_disk_full = status.values().disk.full;
-            snapshot_server.remove_unused(is_disk_full);
+            let replies: Vec<_> =
+                std::iter::from_fn(|| requested.try_recv().ok()).take(REWRITES_MAX).collect();
+            // A kept snapshot has the values that a rewrite should remove.
+            snapshot_server.remove_unused(is_disk_full || !replies.is_empty());
+            if !replies.is_empty() {
+                rewrite(&compacted, replies)?;
+            }
             let position = status.membership().voters().position(|voter| voter == node);
             compact(&compacted, position.unwrap_or(0), is_disk_full)
         })?;
@@ -91,7 +105,7 @@ impl BackgroundThreads {
         background.spawn("remex-scrub", Some(NICE), inbox, move || {
             verify_checksums(&scrubbed, &mut scrub)
         })?;
-        Ok((background, jobs))
+        Ok((background, jobs, rewrites))
     }
 
     /// Starts a thread that repeats `step` until the threads are stopped or `step` fails. `step` returns the
@@ -177,6 +191,19 @@ fn compact(
         }
         Err(error) => Err(Ending::of_state("compaction failed", &error.into())),
     }
+}
+
+fn rewrite(engine: &LsmEngine, replies: Vec<oneshot::Sender<bool>>) -> Result<(), Ending> {
+    let had_space = match engine.compact() {
+        Ok(()) => true,
+        Err(error) if error.is_full() => false,
+        Err(error) => return Err(Ending::of_state("compaction failed", &error.into())),
+    };
+    for reply in replies {
+        // Sending fails if the client no longer waits.
+        reply.send(had_space).ok();
+    }
+    Ok(())
 }
 
 /// Frees disk space of deleted rows. Returns whether the next call may free more.

@@ -15,6 +15,7 @@ use remex_state::ReadError;
 use tokio::sync::{Semaphore, oneshot};
 
 use crate::peers::cluster::Cluster;
+use crate::replica::background::Rewrites;
 use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -48,6 +49,7 @@ pub(crate) struct ReplicaHandle {
     pub(crate) started: Instant,
     /// One permit for each thread that may read a range.
     pub(crate) read_threads: Arc<Semaphore>,
+    pub(crate) rewrites: Rewrites,
 }
 
 /// Why no changes could be read.

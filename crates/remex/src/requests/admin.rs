@@ -19,8 +19,8 @@ use remex_model::{
 use crate::config::settings::host_name;
 use crate::config::timeouts::millis;
 use crate::membership::changes::ChangedMember;
-use crate::peers::cluster::{Cause, Cluster};
-use crate::peers::no_leader::{lost_quorum, no_leader};
+use crate::peers::cluster::Cluster;
+use crate::peers::no_leader::lost_quorum;
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::handshake::VERSION;
 use crate::peers::protocol::request::PeerResponse;
@@ -29,11 +29,9 @@ use crate::replica::snapshots::SnapshotUnavailable;
 use crate::requests::audit::describe_request;
 use crate::requests::context::NodeContext;
 use crate::requests::metrics;
+use crate::requests::readiness::failure_check;
 use crate::shared::status::{Stage, StatusValues};
 use crate::unpoisoned::read;
-
-/// Largest lag of a node that is ready, in log entries.
-const CAUGHT_UP_ENTRIES: u64 = 1000;
 
 /// Longest time to wait for the leader's confirmation that a snapshot will contain all acknowledged writes.
 const CONFIRM_MAX: Duration = Duration::from_secs(5);
@@ -52,7 +50,7 @@ impl NodeContext {
     }
 
     /// Describes what the node does while it has no replica with data.
-    fn describe_stage(&self) -> &'static str {
+    pub(super) fn describe_stage(&self) -> &'static str {
         match self.status.stage() {
             Stage::Waiting => "waiting for other nodes or for an invitation",
             Stage::Running => "installing a snapshot of another member",
@@ -165,6 +163,15 @@ impl Admin for NodeContext {
         self.requests.maintenance.load().get()
     }
 
+    fn stored_bytes(&self) -> u64 {
+        let engine_bytes = self.requests.replica().map_or(0, |replica| replica.engine.disk_bytes());
+        engine_bytes + self.status.read(|values| values.buffer_bytes)
+    }
+
+    fn defragment<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
+        Box::pin(self.defragment_engine(context))
+    }
+
     fn users(&self) -> Option<&dyn Users> {
         Some(self)
     }
@@ -238,48 +245,7 @@ impl Admin for NodeContext {
     }
 
     fn readiness(&self) -> Vec<HealthCheck> {
-        let Some(replica) = self.requests.ready_replica() else {
-            let join_problem = self.membership_service.join_problem();
-            let mut checks = vec![check("cluster", false, self.describe_stage())];
-            checks.extend(join_problem.map(|reason| check("join", false, &**reason)));
-            checks.push(failure_check(self));
-            return checks;
-        };
-        let (cluster, snapshot) = (&replica.cluster, replica.cluster.status.values());
-        let draining = self.requests.is_draining();
-        let leader = snapshot.leadership.leader;
-        let behind = snapshot.commit.get().saturating_sub(snapshot.applied.get());
-        let leader_state = match leader {
-            Some(leader) => format!("{} is the leader", cluster.name(leader)),
-            None => no_leader(cluster).detail,
-        };
-        let lag = format!("{behind} committed entries are not applied yet");
-        let mut applied = check("applied", behind <= CAUGHT_UP_ENTRIES, lag);
-        let mut disk = disk_check(cluster, &snapshot);
-        if let Some(obstacle) = cluster.obstacle(cluster.local_member.id) {
-            match obstacle.cause {
-                Cause::DiskFull | Cause::NoSpace => {}
-                Cause::DiskHangs => disk = check("disk", false, obstacle.detail),
-                _ => applied = check("applied", false, obstacle.detail),
-            }
-        }
-        vec![
-            match self.membership_service.check_restored(&cluster.membership()) {
-                Ok(()) => check("cluster", true, format!("cluster {}", cluster.id)),
-                Err(Error { detail, hint, .. }) => {
-                    check("cluster", false, format!("{detail}; {}", hint.unwrap_or_default()))
-                }
-            },
-            check("leader", leader.is_some(), leader_state),
-            applied,
-            disk,
-            check(
-                "serving",
-                !draining,
-                if draining { "is shutting down" } else { "accepts requests" },
-            ),
-            failure_check(self),
-        ]
+        self.check_readiness()
     }
 
     fn liveness(&self) -> Vec<HealthCheck> {
@@ -396,30 +362,6 @@ impl Admin for NodeContext {
 
     fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource> {
         Box::pin(self.take_snapshot(context))
-    }
-}
-
-fn check(name: &'static str, ok: bool, detail: impl Into<String>) -> HealthCheck {
-    HealthCheck { name, ok, detail: detail.into() }
-}
-
-/// Returns the health check of the disk. Clients should use another node if this node refuses puts that
-/// the leader accepts. If the disk of the leader is full too, all nodes refuse puts. Then clients must
-/// still reach a node to delete keys.
-fn disk_check(cluster: &Cluster, snapshot: &StatusValues) -> HealthCheck {
-    let peers = cluster.peers();
-    let leader = snapshot.leadership.leader.and_then(|leader| peers.get(&leader));
-    let leader_accepts_puts =
-        leader.is_some_and(|peer| peer.vitals().is_some_and(|vitals| !vitals.disk.full));
-    let is_ready = !(cluster.status.refuses_puts() && leader_accepts_puts);
-    let detail = format!("{} bytes are free", snapshot.disk.free_bytes);
-    check("disk", is_ready, detail)
-}
-
-fn failure_check(node_context: &NodeContext) -> HealthCheck {
-    match node_context.status.failure() {
-        None => check("process", true, "runs"),
-        Some(fatal) => check("process", false, fatal.to_string()),
     }
 }
 

@@ -144,6 +144,13 @@ fn push_gauges(
     let gauges = [
         ("remex_has_leader", "1 if this node knows a leader.", has_leader),
         ("remex_is_leader", "1 if this node is the leader.", is_leader),
+        ("etcd_server_has_leader", "remex_has_leader under the name in etcd.", has_leader),
+        ("etcd_server_is_leader", "remex_is_leader under the name in etcd.", is_leader),
+        (
+            "etcd_mvcc_db_total_size_in_bytes",
+            "Size of the engine and its buffer.",
+            engine_bytes + buffer,
+        ),
         ("remex_term", "The current term.", leadership.term.get()),
         ("remex_commit_index", "Last entry known to be committed.", snapshot.commit.get()),
         ("remex_applied_index", "Last entry that was applied.", snapshot.applied.get()),

@@ -9,6 +9,7 @@ pub(crate) mod audit;
 mod bulk;
 pub(crate) mod cluster_settings;
 pub(crate) mod context;
+mod defragment;
 pub(crate) mod handler;
 pub(crate) mod lease_cleanup;
 mod leases;
@@ -17,6 +18,7 @@ mod pacer;
 mod passwords;
 mod queue;
 mod range_delete;
+mod readiness;
 mod scanner;
 mod service;
 #[cfg(test)]

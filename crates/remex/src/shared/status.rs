@@ -36,6 +36,8 @@ pub(crate) struct StatusValues {
     pub(crate) turned_at: Option<Instant>,
     pub(crate) log_first: Index,
     pub(crate) log_bytes: u64,
+    /// Size of the changes that are not in the engine yet.
+    pub(crate) buffer_bytes: u64,
     pub(crate) disk: DiskUsage,
     /// Size of the disk space that must become free before the node accepts puts again, in bytes.
     pub(crate) missing_bytes: u64,
@@ -144,6 +146,11 @@ impl PublishedStatus {
         let bytes = bytes as u64;
         let take = |free_space: u64| free_space.checked_sub(bytes);
         self.free_space.0.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take).is_ok()
+    }
+
+    /// Returns the disk space that is left for puts.
+    pub(crate) fn available_bytes(&self) -> u64 {
+        self.free_space.0.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_free_space(&self, bytes: u64) {

@@ -1,4 +1,4 @@
-//! Alarms, and the quota that raises `NOSPACE`.
+//! Alarms.
 //!
 //! A client or the quota raises a replicated alarm, which stays until a client clears it. A full disk is reported as
 //! `NOSPACE` too, but it is not replicated, and ends when the disk has space again.

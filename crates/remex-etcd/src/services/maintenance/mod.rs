@@ -2,6 +2,7 @@
 
 pub(crate) mod alarm;
 mod hash;
+pub(crate) mod space;
 
 use remex_model::auth::Need;
 use remex_model::{MemberRole, MemberView, NodeId, NodeRole};
@@ -44,10 +45,12 @@ pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusR
 }
 
 pub(crate) async fn defragment(
-    _context: &Context,
+    context: &Context,
     _request: Empty,
 ) -> Result<HeaderResponse, Status> {
-    Err(Status::new(crate::status::Code::Unimplemented, "PLACEHOLDER"))
+    context.call.check_writable()?;
+    space::defragment(context.admin(), &context.call).await?;
+    Ok(HeaderResponse { header: context.current_header() })
 }
 
 pub(crate) async fn move_leader(

@@ -61,7 +61,10 @@ fn membership(role: NodeRole) -> HealthCheck {
 }
 
 fn respond(uri: &Uri, mut checks: Vec<HealthCheck>) -> HandlerResult {
-    let query = Query::parse(uri.query(), &["verbose", "pretty"])?;
+    let query =
+        Query::parse_repeatable(uri.query(), &["verbose", "pretty", "exclude"], &["exclude"])?;
+    // Unknown names are ignored, because probes that were written for etcd name its checks.
+    checks.retain(|check| query.texts("exclude").all(|name| name != check.name));
     let (is_verbose, is_pretty) = (query.flag("verbose")?, query.flag("pretty")?);
     let failed: Vec<&HealthCheck> = checks.iter().filter(|check| !check.ok).collect();
     if failed.is_empty() {

@@ -244,6 +244,7 @@ impl OutputHandler {
             }
             (snapshot.waits_for_space, snapshot.turned_at) = (replica.waits_for_space(), Some(now));
             snapshot.pending = replica.pending() as u64;
+            snapshot.buffer_bytes = replica.buffer_bytes() as u64;
             snapshot.write_pause = replica.write_pause();
             (snapshot.log_first, snapshot.log_bytes) = replica.log_extent();
             snapshot.blocked_since =

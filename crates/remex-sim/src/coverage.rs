@@ -185,6 +185,10 @@ coverage! {
     transactions_failed,
     /// Log entries that changed the settings of the cluster.
     settings_changed,
+    /// Compactions that raised the mark.
+    compactions,
+    /// Compactions whose revision was not after the mark, or did not exist.
+    compactions_refused,
     /// Requests that were refused because their session had ended.
     sessions_ended,
     /// Requests of a session that received the stored outcome.

@@ -83,6 +83,8 @@ planted_bugs! {
     SessionsLeftOut,
     /// Planted bug: a snapshot contains no settings of the cluster.
     SettingsLeftOut,
+    /// Planted bug: a snapshot contains no compaction mark.
+    CompactionMarkLeftOut,
     /// Planted bug: a node proposes a transaction without its comparisons.
     ComparisonsLeftOut,
     /// Planted bug: a node reports only the first change of a log entry.

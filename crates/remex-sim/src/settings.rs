@@ -34,7 +34,7 @@ macro_rules! settings {
 
 settings! {
     /// Settings of one run. Times are in microseconds unless the name has another unit.
-    Settings(rng) {
+    Settings(rng, seed: u64) {
         /// Number of nodes that create the cluster.
         initial_nodes: usize = rng.pick(&[1, 1, 3, 3, 3, 3, 3, 5]),
         /// Number of machines, including those without a node at the start.
@@ -59,6 +59,8 @@ settings! {
         sessions: bool = leases && rng.chance(5_000),
         /// Whether clients change the limits of the history.
         changes_settings: bool = leases && rng.chance(5_000),
+        /// Whether clients set the compaction mark. The choice takes no random number, so known seeds keep their runs.
+        compacts: bool = leases && seed % 4 == 1,
         watchers: usize = rng.pick(&[0, 1, 2, 4]),
         watch: watch::Options = watch::Options {
             queue_bytes_max: rng.pick(&[1_000, 16 << 20]),

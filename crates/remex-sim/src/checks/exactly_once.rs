@@ -9,6 +9,7 @@ use remex_model::{
     Batch, Command, Failure, Index, Outcome, ProposalId, RequestKey, Write, WriteResult, Written,
 };
 
+use super::compaction;
 use crate::coverage::Coverage;
 use crate::violation::{BrokenInvariant, CheckResult};
 
@@ -45,6 +46,9 @@ impl ExactlyOnce {
             if let Some(before) = self.proposals.insert(*id, index) {
                 let detail = format!("{id:?} was applied with entry {before} and entry {index}");
                 return Err((NAME, detail));
+            }
+            if compaction(&proposed.command).is_some() {
+                continue;
             }
             let command = Command::decode(proposed.command)
                 .map_err(|error| (NAME, format!("entry {index}: {error}")))?;

@@ -8,6 +8,7 @@ mod acknowledged_writes;
 mod applied_is_synced;
 mod batches;
 mod committed_log;
+mod compaction_mark;
 mod election_safety;
 mod equal_records;
 mod exactly_once;
@@ -33,11 +34,13 @@ use remex_state::{Applied, Retention};
 pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
 pub(crate) use self::batches::check as check_batch;
 pub(crate) use self::committed_log::CommittedLog;
+pub(crate) use self::compaction_mark::compaction;
 pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
 pub(crate) use self::lost_disks::LostDisks;
 pub(crate) use self::memberships::Memberships;
 pub(crate) use self::watches::ExpectedWatch;
 
+use self::compaction_mark::CompactionMarks;
 use self::election_safety::ElectionSafety;
 use self::equal_records::EqualRecords;
 use self::exactly_once::ExactlyOnce;
@@ -69,6 +72,7 @@ pub(crate) struct Checks {
     /// The node whose stored state was changed by a simulated fault.
     pub(crate) wrong_state: Option<NodeId>,
     pub(crate) history: HistoryRetention,
+    pub(crate) compaction_marks: CompactionMarks,
     pub(crate) leases: Leases,
     pub(crate) replay: Replay,
 }
@@ -263,6 +267,7 @@ impl Checks {
             let batch = Batch::decode(entry.data.clone())
                 .map_err(|error| ("codec", format!("entry {index}: {error}")))?;
             self.acknowledged.applied(index, &batch, outcomes);
+            self.compaction_marks.applied(index, &batch, outcomes, coverage)?;
             executed = self.exactly_once.check(index, batch, outcomes, coverage)?;
         }
         self.replay.check(&executed, &applied.changes)?;

@@ -1,7 +1,9 @@
 //! Generates the random operations of a client.
 
 use bytes::Bytes;
-use remex_model::{Command, Key, Predicate, Setting, Value, Write};
+use remex_model::{
+    Command, ExtendedCommand, Key, MaintenanceWrite, Predicate, Revision, Setting, Value, Write,
+};
 use remex_testkit::linearizability::Op;
 
 use super::transaction::to_transaction;
@@ -25,6 +27,9 @@ impl Client {
         if settings.sessions && self.session.is_none() {
             return self.open_session(env);
         }
+        if settings.compacts && self.rng.chance(500) {
+            return self.compact(env);
+        }
         let other_write = match self.rng.below(100) {
             0..10 if settings.transactions => Some(self.transaction(1, env)),
             10..16 if settings.changes_settings => Some(self.change_setting()),
@@ -47,6 +52,22 @@ impl Client {
                 self.write(vec![(key, Op::Delete)], command, env)
             }
             _ => self.compare_and_set(key, env),
+        }
+    }
+
+    /// Compacts to a revision near the newest one, which may be before the mark or in the future when it is applied.
+    fn compact(&mut self, env: &Environment) -> Operation {
+        let revision =
+            (env.checks.replay.revision().get() + 3).saturating_sub(self.rng.between(0, 12));
+        let command = ExtendedCommand::from(MaintenanceWrite::Compact(Revision(revision)));
+        let (call_at, request) = (env.now_us, ClientRequest::Write(command.to_bytes()));
+        Operation {
+            call_at,
+            ops: Vec::new(),
+            request,
+            attempts: 0,
+            may_be_applied: false,
+            has_request_key: false,
         }
     }
 

@@ -5,7 +5,8 @@ use remex_model::{
 };
 use remex_testkit::linearizability::{Op, Outcome};
 
-use super::{Client, ClientKind, Operation};
+use super::{Client, ClientKind, ClientRequest, Operation};
+use crate::checks::compaction;
 use crate::environment::Environment;
 use crate::violation::CheckResult;
 
@@ -24,6 +25,12 @@ impl Client {
             return Ok(());
         }
         let operation = self.current.take().expect("the client has an operation");
+        // The check of the compaction mark decides whether a compaction may fail.
+        if matches!(&operation.request, ClientRequest::Write(command) if compaction(command).is_some())
+        {
+            self.schedule_next(env);
+            return Ok(());
+        }
         self.update_session(&operation, response, env)?;
         let written = match response {
             Applied::Written(written) => flatten(written, env),

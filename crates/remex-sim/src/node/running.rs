@@ -7,7 +7,7 @@ use remex_consensus::Core;
 use remex_engine::MemoryEngine;
 use remex_log::Disk as _;
 use remex_log::memory_disk::MemoryDisk;
-use remex_model::{Command, Index, MemberChange, NodeId, Write};
+use remex_model::{Command, ExtendedCommand, Index, MemberChange, NodeId, Write};
 use remex_replica::{Damaged, Ending, Input, LogRequest, LogWriter, Now, Replica, SharedState};
 use remex_state::State;
 
@@ -291,6 +291,7 @@ impl Running {
         if env.checks.wrong_state == Some(id) {
             return Ok(());
         }
+        env.checks.compaction_marks.check(id, &state)?;
         env.checks.history.check(id, &state)
     }
 
@@ -348,13 +349,13 @@ impl Running {
 /// Whether a request writes a value. Deletes are accepted even if the disk is full.
 fn has_put(request: &ClientRequest) -> bool {
     let ClientRequest::Write(command) = request else { return false };
-    let command = Command::decode(command.clone()).expect("the client has encoded the command");
-    command.writes.iter().any(Write::needs_disk_space)
+    let command = ExtendedCommand::decode(command).expect("the client has encoded the command");
+    command.command().writes.iter().any(Write::needs_disk_space)
 }
 
 fn remove_comparisons(request: &mut ClientRequest) {
     let ClientRequest::Write(bytes) = request else { return };
-    let mut command = Command::decode(bytes.clone()).expect("the client has encoded the command");
+    let Ok(mut command) = Command::decode(bytes.clone()) else { return };
     if let [Write::Transaction(transaction)] = &mut command.writes[..] {
         transaction.comparisons.clear();
     }

@@ -32,6 +32,7 @@ const NEXT_REQUEST: std::ops::Range<usize> = 49..57;
 /// First byte of the rows with the sessions and with the settings.
 const SESSIONS_TABLE: u8 = 7;
 const SETTINGS_TABLE: u8 = 8;
+const MAINTENANCE_TABLE: u8 = 13;
 
 /// Size of a block that is written to the wrong position.
 const BLOCK_BYTES: usize = 4096;
@@ -270,6 +271,7 @@ impl Storage for SimulatedStorage {
                 change_first_row(&engine, forget)?;
             }
             Some(PlantedBug::SessionsLeftOut) => remove_table(&engine, SESSIONS_TABLE)?,
+            Some(PlantedBug::CompactionMarkLeftOut) => remove_table(&engine, MAINTENANCE_TABLE)?,
             Some(PlantedBug::SettingsLeftOut) => remove_table(&engine, SETTINGS_TABLE)?,
             Some(_) | None => {}
         }

@@ -111,13 +111,16 @@ struct Simulation {
 impl Simulation {
     fn new(seed: u64, bug: Option<PlantedBug>, output: Option<TraceOutput>) -> Self {
         let mut rng = Rng::new(seed);
-        let settings = Settings::random(&mut rng);
+        let settings = Settings::random(&mut rng, seed);
         let network = Network::new(settings.machines, settings.network.clone(), rng.fork());
         let node_ids = NodeIds::new(settings.initial_nodes, settings.machines);
         let nodes = (0..settings.machines).map(|machine| Node::new(machine, rng.fork())).collect();
         let mut initial_membership = node_ids.initial_membership(settings.initial_nodes);
         if settings.leases {
             initial_membership.raise_version(ClusterVersion::LEASES);
+        }
+        if settings.compacts {
+            initial_membership.raise_version(ClusterVersion::MAINTENANCE);
         }
         let mut clients: Vec<Client> =
             (0..settings.clients).map(|client| Client::load(client, rng.fork())).collect();

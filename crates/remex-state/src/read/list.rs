@@ -23,7 +23,18 @@ impl<E: Engine> State<E> {
     /// Returns an error if the revision is no longer available or does not exist yet, or if the
     /// engine fails.
     pub fn list(&self, request: &List) -> Result<ListResponse, ReadError> {
-        list(|| self, request, || true)
+        let Some(key) = request.range.as_key().filter(|_| request.after.is_none()) else {
+            return list(|| self, request, || true);
+        };
+        // Each failed compare-and-swap reads one key. A lookup uses the caches and filters, which a scan cannot.
+        let (revision, at) = self.listed_revision(request)?;
+        let mut record = self.get(&key, at)?.record;
+        if let Some(record) = record.as_mut().filter(|_| request.keys_only) {
+            record.value.bytes = Bytes::new();
+        }
+        let items: Vec<Item> = record.map(|record| Item { key, record }).into_iter().collect();
+        let count = (request.count_max > 0).then_some(items.len() as u64);
+        Ok(ListResponse { revision, items, more: false, count })
     }
 
     /// Returns the revision that a listing uses, like [`State::readable`], but prefers [`State::written_revision`].

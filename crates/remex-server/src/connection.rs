@@ -28,6 +28,7 @@ use crate::log_target::CONNECTION;
 use crate::request::credentials::Client;
 use crate::server::Server;
 use crate::traffic::Counted;
+use crate::transport::batched::Batched;
 use crate::transport::client_stream::ClientStream;
 use crate::transport::request_lines::RequestLines;
 
@@ -114,6 +115,7 @@ impl Acceptor {
         let prefixes = Arc::clone(&self.unescaped);
         let lines = (!prefixes.is_empty()).then(|| RequestLines::new(prefixes, HEAD_BYTES_MAX));
         let client_stream = ClientStream::new(stream, lines, Arc::clone(&activity));
+        let client_stream = Batched::new(client_stream, Arc::clone(&activity));
         let request_activity = Arc::clone(&activity);
         let service = service_fn(move |request: Request<Incoming>| {
             Arc::clone(&dispatch).respond(request, &request_activity, &client)

@@ -76,6 +76,9 @@ impl Dispatch {
     ) -> impl Future<Output = Result<Response, Infallible>> + use<> {
         let in_progress = RequestInProgress::begin(connection);
         let (head, body) = request.into_parts();
+        if head.version == Version::HTTP_2 {
+            connection.record_http2();
+        }
         let limits = self.server.service.limits();
         let (protocol, class) = self.protocols.classify(&head, &limits);
         let memory_bytes =
@@ -148,11 +151,11 @@ impl Dispatch {
         body: Incoming,
         connection: &Arc<Activity>,
     ) -> Handler {
-        let (class, mut body) = (plan.class, RequestBody::new(body, &head, connection));
+        let (class, mut body) = (plan.class, RequestBody::new(body, connection));
         let is_refused = connection.admission == Admission::HealthChecks && !class.is_health_check;
         let needs_capacity = class.waits_for_capacity
             && body.size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX);
-        let is_http2 = head.version == Version::HTTP_2;
+        let is_http2 = connection.is_http2();
         // One HTTP/2 connection can serve many callers, so one rejection must not delay all their requests.
         let is_early = (needs_capacity || (class.uses_queue && !is_http2))
             && plan.arrival < connection.paused_until();

@@ -184,7 +184,9 @@ impl Server {
         loop {
             let response = read().await;
             let bytes = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
-            if bytes <= SHORT_BYTES_MAX && !connection.is_http2 && !connection.activity.is_blocked()
+            if bytes <= SHORT_BYTES_MAX
+                && !connection.activity.is_http2()
+                && !connection.activity.is_blocked()
             {
                 return Ok(response);
             }

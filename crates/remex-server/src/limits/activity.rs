@@ -39,6 +39,7 @@ pub(crate) struct Activity {
     pub(crate) memory: Budget,
     /// Whether a request began or bytes were sent since the last check.
     is_active: AtomicBool,
+    is_http2: AtomicBool,
     /// See [`Self::keep_open`].
     stays_open: AtomicBool,
     /// Whether the socket accepted no bytes at the last write, because the client does not read.
@@ -68,6 +69,7 @@ impl Activity {
             paused_until_us: AtomicU64::new(0),
             memory,
             is_active: AtomicBool::new(false),
+            is_http2: AtomicBool::new(false),
             stays_open: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             has_input_ended: AtomicBool::new(false),
@@ -83,6 +85,15 @@ impl Activity {
     pub(crate) fn record_request(&self, time: Instant, stops_with_client: bool) {
         self.stops_with_client.store(stops_with_client, Ordering::Relaxed);
         self.last_request_us.store(self.since_opened_us(time), Ordering::Relaxed);
+    }
+
+    pub(crate) fn record_http2(&self) {
+        self.is_http2.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether a request has shown that the connection uses HTTP/2.
+    pub(crate) fn is_http2(&self) -> bool {
+        self.is_http2.load(Ordering::Relaxed)
     }
 
     /// Records that the client may retry after an overload when this time has passed.

@@ -5,7 +5,7 @@
 //! - `activity`: what each connection is doing, so that the server can close an idle or a slow one.
 
 pub(crate) mod activity;
-mod budget;
+pub(crate) mod budget;
 pub(crate) mod connections;
 pub(crate) mod memory;
 pub(crate) mod streams;

@@ -5,8 +5,6 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use bytes::Bytes;
-use http::Version;
-use http::request::Parts;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
 
@@ -16,7 +14,6 @@ use crate::limits::activity::Activity;
 #[derive(Clone, Debug)]
 pub struct Connection {
     pub(crate) activity: Arc<Activity>,
-    pub(crate) is_http2: bool,
 }
 
 /// The body of a request.
@@ -24,21 +21,20 @@ pub struct Connection {
 pub struct RequestBody {
     body: Incoming,
     connection: Arc<Activity>,
-    is_http2: bool,
     /// Whether the connection must record that the server waits for the client to send more.
     has_reserved_memory: bool,
     is_waiting: bool,
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: Incoming, head: &Parts, connection: &Arc<Activity>) -> Self {
-        let (connection, is_http2) = (Arc::clone(connection), head.version == Version::HTTP_2);
-        Self { body, connection, is_http2, has_reserved_memory: false, is_waiting: false }
+    pub(crate) fn new(body: Incoming, connection: &Arc<Activity>) -> Self {
+        let connection = Arc::clone(connection);
+        Self { body, connection, has_reserved_memory: false, is_waiting: false }
     }
 
     /// Returns the connection of the request.
     pub fn connection(&self) -> Connection {
-        Connection { activity: Arc::clone(&self.connection), is_http2: self.is_http2 }
+        Connection { activity: Arc::clone(&self.connection) }
     }
 
     /// Records that memory is reserved for the rest of the body. If other requests lack memory while the client does not send
@@ -70,7 +66,7 @@ impl Body for RequestBody {
         let is_truncated = match &frame {
             Poll::Pending => has_input_ended,
             // The HTTP library reports a stream that the client has reset with `NO_ERROR` as complete.
-            Poll::Ready(None) => self.is_http2 && !self.body.is_end_stream(),
+            Poll::Ready(None) => self.connection.is_http2() && !self.body.is_end_stream(),
             Poll::Ready(Some(_)) => false,
         };
         self.set_waiting(frame.is_pending() && !is_truncated);

@@ -1,5 +1,6 @@
 //! The bytes of a connection, below the HTTP library.
 
+pub(crate) mod batched;
 pub(crate) mod client_stream;
 pub(crate) mod request_lines;
 pub(crate) mod tls;

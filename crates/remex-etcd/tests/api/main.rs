@@ -1,5 +1,7 @@
 //! Tests of etcd's API with real nodes in this process, and real sockets.
 
+#![expect(clippy::unwrap_used, reason = "an unwrap on an error fails the test")]
+
 mod auth;
 mod cluster;
 mod differential;

@@ -19,7 +19,6 @@ pub(super) struct Etcd {
 }
 
 impl Etcd {
-    #[expect(clippy::disallowed_methods, reason = "the program is searched in PATH")]
     pub(super) async fn start() -> Self {
         let path = std::env::var_os("PATH").unwrap_or_default();
         let mut programs = std::env::split_paths(&path).map(|folder| folder.join("etcd"));

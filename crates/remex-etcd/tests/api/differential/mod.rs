@@ -26,6 +26,7 @@ const OPERATIONS: u64 = 4_000;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 #[ignore = "needs etcd"]
+#[expect(clippy::print_stdout, reason = "a long run reports what it has compared")]
 async fn random_programs_have_the_same_results_as_in_etcd() {
     let first = setting("REMEX_ETCD_SEED").unwrap_or(0);
     let operations_min = setting("REMEX_ETCD_OPERATIONS").unwrap_or(OPERATIONS);
@@ -45,7 +46,6 @@ async fn random_programs_have_the_same_results_as_in_etcd() {
     println!("{} programs have no difference: {total:?}", seed - first);
 }
 
-#[expect(clippy::disallowed_methods, reason = "`cargo xtask acceptance` sets the variables")]
 fn setting(name: &str) -> Option<u64> {
     let text = std::env::var(name).ok()?;
     Some(text.parse().unwrap_or_else(|_| panic!("{name} is `{text}`; it must be a number")))

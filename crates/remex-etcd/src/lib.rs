@@ -8,6 +8,7 @@
 //! - `services`: what each RPC does. gRPC and the gateway share these functions.
 //! - `transport`: the two encodings, and the memory of requests, responses and streams.
 //! - [`client`]: a client for etcd and Remex, which the import and the benchmark use.
+//! - [`import`]: moves the data of etcd into Remex.
 //!
 //! Invariants:
 //! - This crate stores nothing. Keys, leases, users and members are those of the native API.
@@ -21,6 +22,7 @@ pub mod client;
 mod context;
 mod convert;
 mod frame;
+pub mod import;
 pub mod proto;
 mod services;
 mod status;

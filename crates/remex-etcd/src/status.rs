@@ -127,6 +127,7 @@ etcd_errors! {
     ROLE_EMPTY = InvalidArgument "role name is empty";
     AUTHENTICATION_FAILED = InvalidArgument "authentication failed, invalid user ID or password";
     PERMISSION_NOT_GIVEN = InvalidArgument "permission not given";
+    AUTH_REVISION_OLD = InvalidArgument "revision of auth store is old";
     INVALID_AUTH_MANAGEMENT = InvalidArgument "invalid auth management";
     DOWNGRADE_VERSION_FORMAT = InvalidArgument "wrong downgrade target version format";
     DOWNGRADE_VERSION_INVALID = InvalidArgument "invalid downgrade target version";

@@ -9,9 +9,8 @@ use axum::Router;
 use remex_ops::lock::QueueReader;
 use remex_server::{Protocols, Server};
 use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 
-use crate::config::{Options, ServerConfig};
+use crate::config::ServerConfig;
 use crate::mount::adapter::Adapter;
 use crate::mount::{Availability, Protocol, ServerState};
 use crate::native::{Native, NativeState};
@@ -52,7 +51,7 @@ impl<L: Into<Listener>> From<L> for Port {
 
 /// Serves requests on all `listeners` until `shutdown` is ready. Then the server closes the listeners and the idle
 /// connections, and completes the requests in progress. Returns after the last request, or after
-/// [`Options::drain_timeout_ms`].
+/// [`Options::drain_timeout_ms`](crate::Options::drain_timeout_ms).
 ///
 /// Drop the future to close all connections at once.
 ///
@@ -112,7 +111,7 @@ pub async fn serve_with(
 /// in the HTTP server of another program.
 ///
 /// The router does not know whether a connection came over loopback, so it always rejects unknown host names. Add
-/// the host names to [`Options::allow_hosts`].
+/// the host names to [`Options::allow_hosts`](crate::Options::allow_hosts).
 pub fn router(config: ServerConfig) -> Router {
     let server = Server::new(server_config(&config));
     let native = Native::in_router(native_state(&server, &config));
@@ -140,6 +139,8 @@ fn server_config(config: &ServerConfig) -> remex_server::Config {
     to.connections_max = from.connections_max;
     to.memory_bytes_max = from.memory_bytes_max;
     to.streams_max = from.streams_max;
+    to.snapshots_max = from.snapshots_max;
+    to.snapshot_timeout_ms = from.snapshot_timeout_ms;
     to.allow_hosts.clone_from(&from.allow_hosts);
     to.allow_get_writes = names(&from.allow_get_writes);
     server
@@ -158,14 +159,10 @@ fn server_state(server: &Arc<Server>, config: &ServerConfig) -> Arc<ServerState>
 }
 
 fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
-    let Options { change_timeout_ms, snapshot_timeout_ms, snapshots_max, .. } = config.options;
     NativeState {
         server: Arc::clone(server),
         logs: config.logs.clone(),
-        change_timeout: Duration::from_millis(change_timeout_ms),
-        snapshot_timeout: Duration::from_millis(snapshot_timeout_ms),
-        snapshots_max,
-        snapshots: Arc::new(Semaphore::new(snapshots_max)),
+        change_timeout: Duration::from_millis(config.options.change_timeout_ms),
         watches: Arc::default(),
         lock_queues: QueueReader::default(),
         versions: BTreeMap::new(),

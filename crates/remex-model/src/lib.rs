@@ -26,6 +26,7 @@ pub use command::admin_write::AdminWrite;
 pub use command::batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use command::condition::{Condition, Predicate};
 pub use command::extended::ExtendedCommand;
+pub use command::import::{Import, ImportedChange, ImportedLease};
 pub use command::maintenance::{Alarm, AlarmKind, Maintenance, MaintenanceWrite};
 pub use command::origin::Origin;
 pub use command::outcome::{Failure, Outcome, Refusal, WriteResult, Written};
@@ -60,6 +61,7 @@ pub use ports::admin::{
 };
 pub use ports::context::{Caller, Consistency, Context};
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
+pub use ports::padding;
 pub use ports::problem::ClusterProblem;
 pub use ports::service::{ResultFuture, Service};
 pub use settings::cluster::{Setting, Settings};

@@ -52,6 +52,10 @@ pub struct Options {
     pub memory_bytes_max: usize,
     /// Maximum number of [streams](crate::Server::open_stream).
     pub streams_max: usize,
+    /// Maximum number of [snapshots](crate::Server::begin_snapshot) that are sent at the same time.
+    pub snapshots_max: usize,
+    /// Timeout for creating a snapshot. Sending it has no timeout.
+    pub snapshot_timeout_ms: u64,
     /// Additional host names of this node. A request over loopback must have a known host name.
     pub allow_hosts: Vec<String>,
     /// Names of the protocols whose GET requests may write while users are enabled.
@@ -89,6 +93,8 @@ impl Default for Options {
             connections_max: 10_000,
             memory_bytes_max: 256 * 1024 * 1024,
             streams_max: 10_000,
+            snapshots_max: 4,
+            snapshot_timeout_ms: 600_000,
             allow_hosts: Vec::new(),
             allow_get_writes: Vec::new(),
         }

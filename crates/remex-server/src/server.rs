@@ -8,13 +8,13 @@ use axum::response::Response;
 use http::Extensions;
 use http_body::Body;
 use remex_model::auth::{Need, Users};
-use remex_model::{Admin, Caller, Error, Metric, Service};
+use remex_model::{Admin, Caller, Error, ErrorCode, Metric, Service};
 use remex_ops::Call;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
 use crate::class::SHORT_BYTES_MAX;
 use crate::config::{Config, Options};
-use crate::limits::activity::Activity;
+use crate::limits::activity::{Activity, Admission};
 use crate::limits::memory::{RequestMemory, Reservation};
 use crate::limits::streams::{Stream, Streams};
 use crate::node_headers::NodeHeaders;
@@ -39,6 +39,7 @@ pub struct Server {
     pub(crate) memory: Arc<RequestMemory>,
     pub(crate) request_ids: RequestIds,
     pub(crate) node_headers: NodeHeaders,
+    snapshots: Arc<Semaphore>,
     is_draining: AtomicBool,
     drain: Notify,
 }
@@ -62,6 +63,7 @@ impl Server {
                 options.streams_max.saturating_mul(SUBSTREAMS_PER_STREAM),
             )),
             memory: Arc::new(RequestMemory::new(options.memory_bytes_max)),
+            snapshots: Arc::new(Semaphore::new(options.snapshots_max)),
             options,
             request_ids: RequestIds::new(),
             is_draining: AtomicBool::new(false),
@@ -97,6 +99,27 @@ impl Server {
         Call::new(Arc::clone(&self.service), caller, timeout)
     }
 
+    /// Returns a connection for calls from this process.
+    pub fn local_connection(&self) -> Connection {
+        let activity = Activity::new(Admission::All, self.memory.of_connection());
+        Connection { activity: Arc::new(activity) }
+    }
+
+    /// Returns the permit to send a snapshot, and the deadline for creating it.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if all protocols together already send too many snapshots.
+    pub fn begin_snapshot(&self, call: &Call) -> Result<(OwnedSemaphorePermit, Instant), Error> {
+        let Ok(permit) = Arc::clone(&self.snapshots).try_acquire_owned() else {
+            let max = self.options.snapshots_max;
+            let detail = format!("this node already sends {max} snapshots, which is the limit");
+            return Err(Error::new(ErrorCode::Overloaded, detail)
+                .hint("retry later, or use another node")
+                .retry_after(5_000));
+        };
+        Ok((permit, call.deadline_in(Duration::from_millis(self.options.snapshot_timeout_ms))))
+    }
+
     /// Checks a permission of the caller. Methods of `Service` and `Admin` with a context do this themselves.
     ///
     /// # Errors
@@ -115,7 +138,7 @@ impl Server {
     /// stream too for a response that waits for an event.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if too many streams are open, in total or
+    /// [`ErrorCode::Overloaded`] if too many streams are open, in total or
     /// by the same user.
     pub fn open_stream(&self, request: &Extensions) -> Result<Stream, Error> {
         self.open(&self.streams, request.get().cloned(), request.get())
@@ -159,7 +182,7 @@ impl Server {
     /// another reservation, because it could wait for its own memory.
     ///
     /// # Errors
-    /// [`ErrorCode::Overloaded`](remex_model::ErrorCode::Overloaded) if the memory is not free until the deadline.
+    /// [`ErrorCode::Overloaded`] if the memory is not free until the deadline.
     pub async fn reserve(
         &self,
         connection: &Connection,

@@ -327,6 +327,26 @@ impl Buffer {
         Ok(Some(Effect { previous, is_repeated }))
     }
 
+    /// Replaces all versions of a key, without a line in the change log. The store must have dropped its history.
+    pub(crate) fn overwrite(&mut self, key: &Bytes, previous: Option<Record>, latest: Version) {
+        let lease = |record: Option<&Record>| record.map_or(0, |record| record.lease);
+        self.attach(key, lease(previous.as_ref()), lease(latest.record()));
+        self.change_gaps(|gaps| gaps.exclude(key));
+        self.deletes += usize::from(latest.record().is_none());
+        match self.positions.entry(ChainKey::new(key.clone())) {
+            Entry::Occupied(entry) => {
+                let chain = &mut self.chains[*entry.get()];
+                (chain.earlier, chain.latest) = (Vec::new(), latest);
+            }
+            Entry::Vacant(entry) => {
+                let base = previous.map(crate::layers::owned);
+                self.bytes += CHAIN_BYTES + base.as_ref().map_or(0, |base| base.value.bytes.len());
+                entry.insert(self.chains.len());
+                self.chains.push(Chain { base, earlier: Vec::new(), latest });
+            }
+        }
+    }
+
     /// Records that a range has no existing key from a revision on.
     pub(crate) fn add_gap(&mut self, range: Range<Bytes>, revision: Revision) {
         self.change_gaps(|gaps| gaps.insert(range, revision, Revision::max));

@@ -135,8 +135,8 @@ impl<E: Engine> State<E> {
         let empty = spare.unwrap_or_else(|| Buffer::new(self.options.buffer_bytes_max));
         let buffer = Arc::new(std::mem::replace(&mut self.active, empty));
         assert!(
-            buffer.log.last().is_none_or(|line| line.revision == self.meta.revision),
-            "a frozen buffer ends with the revision of the store"
+            buffer.log.last().is_none_or(|line| line.revision <= self.meta.revision),
+            "no change in a frozen buffer is after the revision of the store"
         );
         self.active.deletes_before = buffer.deletes;
         self.lower.frozen = Some(Arc::clone(&buffer));

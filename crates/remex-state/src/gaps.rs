@@ -1,7 +1,8 @@
 //! Gaps in the sequence of revisions.
 //!
 //! A cluster that is created from a snapshot skips the revisions that the former cluster may have used after the
-//! snapshot. The revision after such a gap has no changes, so it has the same keys as the revision before the gap.
+//! snapshot. The revision after such a gap has no changes, so it has the same keys as the revision before the gap. An
+//! import skips the revisions that its source may have used in the same way.
 
 use remex_engine::Engine;
 use remex_model::{ClusterVersion, Revision};
@@ -23,20 +24,21 @@ impl<E: Engine> State<E> {
     /// # Panics
     /// Panics if `next` is not after the revision of the store, or if a flush is running.
     pub fn skip_revisions(&mut self, next: Revision) -> Result<(), Fatal> {
-        let (last, time_ms) = (self.meta.revision, self.meta.time_ms);
-        assert!(last < next, "revisions only increase");
-        // A write buffer must end with the revision of the store.
-        if self.durable < self.meta.applied {
-            self.flush()?;
-        }
-        self.meta.revision = next;
-        self.meta.history.skip(last, next, time_ms);
-        self.settings.update(|history, _| history.skip(last, next, time_ms));
+        self.add_revision_gap(next);
         // Releases with a lower cluster version cannot read the table of the audit log.
         if self.meta.membership.version() >= ClusterVersion::LEASES {
             self.audit.skip_to(next.get());
         }
         self.flush()
+    }
+
+    /// Makes `next` the revision of the store.
+    pub(crate) fn add_revision_gap(&mut self, next: Revision) {
+        let (last, time_ms) = (self.meta.revision, self.meta.time_ms);
+        assert!(last < next, "revisions only increase");
+        self.meta.revision = next;
+        self.meta.history.skip(last, next, time_ms);
+        self.settings.update(|history, _| history.skip(last, next, time_ms));
     }
 
     /// Returns the revision of the last write. Listings report it, so that until the first write after a restore, they

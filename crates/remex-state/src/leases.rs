@@ -166,6 +166,17 @@ impl Leases {
         lease
     }
 
+    /// Creates or replaces a lease without an owner, and returns its end.
+    pub(crate) fn import(&mut self, lease: &remex_model::ImportedLease) -> u64 {
+        self.remove(lease.id);
+        let (ttl_ms, end_ms) = (lease.ttl_ms, self.clock.now_ms.saturating_add(lease.remaining_ms));
+        self.insert(
+            lease.id,
+            Lease { ttl_ms, end_ms, ends_without_keys: false, owner: 0, stage: Stage::Live },
+        );
+        end_ms
+    }
+
     /// Starts the time to live of a lease again. Returns `None` if the lease has ended.
     pub(crate) fn renew(&mut self, id: u64) -> Option<Lease> {
         let lease = self.live(id)?;

@@ -27,6 +27,7 @@ Cluster:
   cluster    Manage members and leadership: list, add, remove, promote, transfer, recover
   settings   Show or change settings that are equal on all nodes
   snapshot   Save, verify and restore the whole store as a file
+  import     Copy the data of etcd, from a snapshot or while etcd runs
   auth       Manage users, roles and tokens
   audit      Show who changed what, and when
   quota      Limit what a user or a prefix may use

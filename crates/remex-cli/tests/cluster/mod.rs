@@ -14,6 +14,7 @@ mod documents;
 mod exact_values;
 mod first_start;
 mod http;
+mod import;
 mod joining;
 mod kill;
 mod leases;

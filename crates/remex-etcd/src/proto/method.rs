@@ -5,6 +5,7 @@ use std::marker::PhantomData;
 use super::auth::*;
 use super::cluster::*;
 use super::header::*;
+use super::import::*;
 use super::kv::*;
 use super::lease::*;
 use super::lock::*;
@@ -20,6 +21,14 @@ pub struct Method<Request, Response> {
     pub gateway: &'static [&'static str],
     types: PhantomData<fn(Request) -> Response>,
 }
+
+impl<Request, Response> Clone for Method<Request, Response> {
+    fn clone(&self) -> Self {
+        *self
+    }
+}
+
+impl<Request, Response> Copy for Method<Request, Response> {}
 
 macro_rules! methods {
     ($($name:ident: $request:ty => $response:ty, $path:literal $gateway:tt;)*) => {
@@ -83,6 +92,9 @@ methods! {
     LEADER: LeaderRequest => LeaderResponse, "/v3electionpb.Election/Leader" ["election/leader"];
     OBSERVE: LeaderRequest => LeaderResponse, "/v3electionpb.Election/Observe" ["election/observe"];
     RESIGN: ResignRequest => HeaderResponse, "/v3electionpb.Election/Resign" ["election/resign"];
+
+    PREPARE_IMPORT: PrepareImportRequest => PrepareImportResponse, "/remex.Import/Prepare" [];
+    IMPORT: ImportRequest => HeaderResponse, "/remex.Import/Step" [];
 
     HEALTH_CHECK: HealthCheckRequest => HealthCheckResponse, "/grpc.health.v1.Health/Check" [];
     HEALTH_WATCH: HealthCheckRequest => HealthCheckResponse, "/grpc.health.v1.Health/Watch" [];

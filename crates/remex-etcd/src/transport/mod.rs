@@ -1,6 +1,7 @@
 //! gRPC and the JSON gateway as protocols of the server.
 //!
 //! - `grpc`, `gateway`: find the RPC and the credentials of a request, and write responses and errors.
+//! - `in_process`: calls without a connection.
 //! - `table`: the function and the properties of each RPC.
 //! - `unary`, `streaming`: run a function with bounded memory.
 //!
@@ -9,6 +10,7 @@
 
 mod gateway;
 mod grpc;
+mod in_process;
 mod streaming;
 mod table;
 mod unary;
@@ -19,6 +21,7 @@ use remex_model::auth::Need;
 use remex_model::{AlarmKind, Limits};
 use remex_server::{Class, Protocol, Server};
 
+pub(crate) use self::in_process::InProcess;
 use self::table::Rpc;
 use crate::api::{Api, Options};
 use crate::context::Context;

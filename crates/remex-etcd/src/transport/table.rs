@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::frame::{Encode, Encoded};
 use crate::proto::method::{self, Method};
 use crate::services::{
-    auth, cluster, election, health, kv, lease, lock, maintenance, snapshot, watch,
+    auth, cluster, election, health, import, kv, lease, lock, maintenance, snapshot, watch,
 };
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
@@ -168,6 +168,8 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(LEADER, election::leader).label("lock"),
     stream!(OBSERVE, election::observe).label("lock"),
     unary!(RESIGN, election::resign).label("lock"),
+    unary!(PREPARE_IMPORT, import::prepare),
+    unary!(IMPORT, import::step).with_values(),
     unary!(HEALTH_CHECK, health::check).health_check(),
     stream!(HEALTH_WATCH, health::watch).label("health").public().on_learner(),
 ];

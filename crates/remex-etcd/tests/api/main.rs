@@ -5,6 +5,7 @@
 mod auth;
 mod cluster;
 mod differential;
+mod import;
 mod lease;
 mod lock;
 mod maintenance;

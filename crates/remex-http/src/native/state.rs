@@ -8,7 +8,6 @@ use axum::extract::State;
 use remex_model::Admin;
 use remex_ops::lock::QueueReader;
 use remex_server::Server;
-use tokio::sync::Semaphore;
 
 use super::watch::Watches;
 use crate::log_control::LogControl;
@@ -22,10 +21,6 @@ pub(crate) struct NativeState {
     pub(crate) server: Arc<Server>,
     pub(crate) logs: Option<Arc<dyn LogControl>>,
     pub(crate) change_timeout: Duration,
-    pub(crate) snapshot_timeout: Duration,
-    pub(crate) snapshots_max: usize,
-    /// One permit for each snapshot that may be sent at the same time.
-    pub(crate) snapshots: Arc<Semaphore>,
     pub(crate) watches: Arc<Watches>,
     pub(crate) lock_queues: QueueReader,
     /// See [`Protocol::versions`](remex_server::Protocol::versions).

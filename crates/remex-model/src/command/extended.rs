@@ -1,12 +1,13 @@
 //! The successor of [`Command`], which can also change every setting, the compaction mark and the alarms.
 //!
-//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`.
+//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`] is encoded as the only
+//! write of a command.
 
 use bytes::Bytes;
 
 use super::{Command, RequestKey};
 use crate::{
-    ClusterVersion, DecodeError, Decoder, Encoder, MaintenanceWrite, Origin, Setting,
+    ClusterVersion, DecodeError, Decoder, Encoder, Import, MaintenanceWrite, Origin, Setting,
     SettingChange, Write,
 };
 
@@ -24,12 +25,34 @@ pub struct ExtendedCommand {
     settings: Vec<SettingChange>,
     /// If this is set, the other fields have only an origin.
     maintenance: Option<MaintenanceWrite>,
+    /// If this is set, the other fields have only an origin and an idempotency key.
+    import: Option<Box<Import>>,
 }
 
 impl ExtendedCommand {
     /// Creates a command that makes all of these changes or none.
     pub fn change_settings(settings: Vec<SettingChange>, request_key: Option<RequestKey>) -> Self {
-        Self { command: Command { request_key, ..Command::default() }, settings, maintenance: None }
+        Self {
+            command: Command { request_key, ..Command::default() },
+            settings,
+            maintenance: None,
+            import: None,
+        }
+    }
+
+    /// Creates a command that applies one step of an import.
+    pub fn import(import: Import, request_key: Option<RequestKey>) -> Self {
+        Self { import: Some(Box::new(import)), ..Self::change_settings(Vec::new(), request_key) }
+    }
+
+    /// Returns the step of an import. Such a command has no other writes.
+    pub fn as_import(&self) -> Option<&Import> {
+        self.import.as_deref()
+    }
+
+    /// Returns whether the command needs the role root and [`ClusterVersion::MAINTENANCE`].
+    pub fn is_privileged(&self) -> bool {
+        self.maintenance.is_some() || self.import.is_some()
     }
 
     /// Returns the command without its changes of settings.
@@ -59,7 +82,7 @@ impl ExtendedCommand {
 
     /// Returns the equivalent [`Command`], or `None` if that type cannot express the command.
     pub fn to_released(&self) -> Option<Command> {
-        let mut command = self.maintenance.is_none().then(|| self.command.clone())?;
+        let mut command = (!self.is_privileged()).then(|| self.command.clone())?;
         for SettingChange { setting, prefix, value } in self.settings.iter().cloned() {
             command.writes.push(Write::Set { setting: Setting::from_id(setting)?, prefix, value });
         }
@@ -68,7 +91,7 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        if self.maintenance.is_some() {
+        if self.is_privileged() {
             return ClusterVersion::MAINTENANCE;
         }
         let settings = self.settings.iter().map(|change| ClusterVersion(change.setting.since()));
@@ -77,7 +100,7 @@ impl ExtendedCommand {
 
     /// Returns the encoded command.
     pub fn to_bytes(&self) -> Bytes {
-        if self.settings.is_empty() && self.maintenance.is_none() {
+        if self.settings.is_empty() && !self.is_privileged() {
             return self.command.to_bytes();
         }
         let mut out = Vec::new();
@@ -86,6 +109,10 @@ impl ExtendedCommand {
             self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
             encoder.u8(MAINTENANCE_VERSION);
             write.encode(&mut encoder);
+        } else if let Some(import) = &self.import {
+            self.command.encode_head(VERSION, &mut encoder);
+            encoder.count(1);
+            import.encode(&mut encoder);
         } else {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(self.settings.len());
@@ -104,6 +131,7 @@ impl ExtendedCommand {
             Ok(command) => Ok(command.into()),
             Err(error) => Self::decode_settings(input.clone())
                 .or_else(|_| Self::decode_maintenance(input.clone()))
+                .or_else(|_| Self::decode_import(input.clone()))
                 .or(Err(error)),
         }
     }
@@ -118,7 +146,17 @@ impl ExtendedCommand {
         };
         let settings = decoder.list(3, "number of writes", change)?;
         decoder.finish()?;
-        Ok(Self { command, settings, maintenance: None })
+        Ok(Self { command, settings, maintenance: None, import: None })
+    }
+
+    #[cold]
+    fn decode_import(input: Bytes) -> Result<Self, DecodeError> {
+        let (command, mut decoder) = Command::decode_head(input)?;
+        let import = match (decoder.u32("number of writes")?, decoder.u8("kind of write")?) {
+            (1, Import::KIND) => Some(Box::new(Import::decode(&mut decoder)?)),
+            (_, other) => return Err(DecodeError::unknown("kind of write", other)),
+        };
+        decoder.finish().map(|()| Self { import, ..command.into() })
     }
 
     #[cold]
@@ -134,7 +172,12 @@ impl ExtendedCommand {
 
 impl From<MaintenanceWrite> for ExtendedCommand {
     fn from(write: MaintenanceWrite) -> Self {
-        Self { command: Command::default(), settings: Vec::new(), maintenance: Some(write) }
+        Self {
+            command: Command::default(),
+            settings: Vec::new(),
+            maintenance: Some(write),
+            import: None,
+        }
     }
 }
 
@@ -150,10 +193,10 @@ impl From<Command> for ExtendedCommand {
         let settings: Option<Vec<_>> = command.writes.iter().map(change).collect();
         // The step of a range delete has its own outcome, whatever its writes are.
         let Some(settings) = settings.filter(|_| command.delete_step.is_none()) else {
-            return Self { command, settings: Vec::new(), maintenance: None };
+            return Self { command, settings: Vec::new(), maintenance: None, import: None };
         };
         command.writes.clear();
-        Self { command, settings, maintenance: None }
+        Self { command, settings, maintenance: None, import: None }
     }
 }
 
@@ -197,6 +240,32 @@ mod tests {
             for end in 0..bytes.len() {
                 assert!(ExtendedCommand::decode(&bytes.slice(..end)).is_err(), "{end} bytes");
             }
+        }
+    }
+
+    #[test]
+    fn import_can_be_decoded() {
+        let (revision, value) = (Revision(7), crate::Value::json("1"));
+        let (create_revision, mod_revision) = (Revision(3), revision);
+        let record = crate::Record {
+            create_revision,
+            mod_revision,
+            version: 2,
+            lease: 5,
+            owner: 0,
+            time_ms: 0,
+            value,
+        };
+        let changes =
+            [Some(record), None].map(|it| crate::ImportedChange::new("a".into(), revision, it));
+        let leases = vec![crate::ImportedLease::new(5, 2000, 9000)];
+        let import = Import { revision, is_copy: true, leases, changes: changes.into() };
+        let command = ExtendedCommand::import(import, Some(RequestKey::Text("key".into())));
+        assert_eq!((command.cluster_version().0, command.to_released()), (4, None));
+        let bytes = command.to_bytes();
+        assert_eq!(ExtendedCommand::decode(&bytes), Ok(command));
+        for end in 0..bytes.len() {
+            assert!(ExtendedCommand::decode(&bytes.slice(..end)).is_err(), "{end} bytes");
         }
     }
 

@@ -16,6 +16,7 @@
 //!     10 set a first value:  u8 setting, u64 value
 //!     11 change the rules:   see `auth`
 //!     12 quotas and audit:   see `admin_write`
+//!     32 step of an import:  see `import`; only an `ExtendedCommand` has it
 //! ```
 
 use bytes::Bytes;

@@ -3,5 +3,6 @@
 pub(crate) mod admin;
 pub(crate) mod context;
 pub(crate) mod metric;
+pub mod padding;
 pub(crate) mod problem;
 pub(crate) mod service;

@@ -145,7 +145,10 @@ impl Limits {
     /// # Errors
     /// See [`Limits::admit_command`].
     pub fn admit_extended(&self, command: &ExtendedCommand) -> Result<(), Error> {
-        if command.settings().is_empty() && command.maintenance().is_none() {
+        if let Some(import) = command.as_import() {
+            return self.admit_request_key(command.command()).and_then(|()| import.check(self));
+        }
+        if command.settings().is_empty() && !command.is_privileged() {
             return self.admit_command(command.command());
         }
         self.admit_request_key(command.command())?;

@@ -11,6 +11,7 @@
 mod audit;
 mod auth;
 mod condition;
+mod import;
 mod lease;
 mod maintenance;
 mod membership;
@@ -135,10 +136,11 @@ impl<E: Engine> State<E> {
         self.meta.applied = index;
         self.meta.term = term;
         self.poisoned = false;
-        assert_eq!(
-            applied.changes.last().map_or(applied.revision, |change| change.revision),
-            self.meta.revision,
-            "the last change of an entry has the revision of the store"
+        // Only an import raises the revision without a change.
+        assert!(
+            applied.changes.last().map_or(applied.revision, |change| change.revision)
+                <= self.meta.revision,
+            "no change is after the revision of the store"
         );
         applied.revision = self.meta.revision;
         if !Arc::ptr_eq(&settings, self.settings()) {
@@ -200,6 +202,9 @@ impl<E: Engine> State<E> {
     ) -> Result<Outcome, Fatal> {
         if let Some(write) = command.maintenance() {
             return Ok(self.apply_maintenance(write, command.command().origin.as_deref()));
+        }
+        if let Some(import) = command.as_import() {
+            return self.apply_import(command.command(), import, bytes, changes);
         }
         let (mut command, settings) = command.into_parts();
         let identity = match self.authorize(&command, &settings)? {

@@ -1,7 +1,7 @@
 //! [`Counts`]: the sizes of the ranges that clients are paging through.
 //!
 //! An etcd client requests the next page as a smaller range at the same revision, and gets the number of its keys. Counting
-//! them for each page would take quadratic time. The keys of a revision never change, so no entry becomes wrong.
+//! them for each page would take quadratic time. Only an import changes the keys of a revision, and it removes all entries.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};

@@ -31,6 +31,11 @@ pub use export::export;
 pub use import::import;
 pub use reader::Reader;
 
+/// Returns whether a file with this start has the format of a snapshot.
+pub fn is_snapshot(start: &[u8]) -> bool {
+    start.starts_with(&format::MAGIC)
+}
+
 /// The header of a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Header {

@@ -11,15 +11,17 @@ mod revisions;
 mod survivor;
 mod workspace;
 
-use std::io::ErrorKind;
+use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
 use remex_log::{FileDisk, Log, LogError};
-use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term};
+use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term, padding};
 use remex_replica::empty_log;
-pub use remex_state::snapshot::{SnapshotError, Summary};
+use remex_state::snapshot::Damage;
+pub use remex_state::snapshot::{SnapshotError, Summary, is_snapshot};
 use remex_state::{Options, State};
+use sha2::{Digest, Sha256};
 
 pub use self::contact::{RespondingMember, contact_members};
 pub use self::foreign::foreign_files;
@@ -27,7 +29,9 @@ pub use self::recover::recover;
 use self::revisions::skip_used_revisions;
 pub use self::survivor::{Survivor, inspect};
 use crate::disk::data_directory::{Directory, read_identity};
-use crate::disk::file_ops::{create_durably, holds_files, if_exists, remove_files, remove_folder};
+use crate::disk::file_ops::{
+    create_durably, holds_files, if_exists, open_file, remove_files, remove_folder,
+};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::random;
 use crate::disk::replica_storage;
@@ -65,7 +69,28 @@ pub fn node_name(data_dir: &Path) -> Option<String> {
 /// # Errors
 /// Returns an error if the file cannot be read, is damaged or is incomplete. The error contains the position.
 pub fn verify(path: &Path) -> Result<Summary, SnapshotError> {
-    replica_storage::open_snapshot(path)?.verify()
+    let summary = replica_storage::open_snapshot(path)?.verify()?;
+    verify_hash(path).map(|()| summary)
+}
+
+/// Verifies the SHA-256 at the end of a file that `etcdctl` has saved.
+fn verify_hash(path: &Path) -> Result<(), SnapshotError> {
+    let mut file = open_file(path)?;
+    if replica_storage::unpadded_bytes(&file)?.is_none() {
+        return Ok(());
+    }
+    let offset = file.metadata()?.len().saturating_sub(padding::HASH_BYTES);
+    let (mut hash, mut buffer) = (Sha256::new(), vec![0; 256 * 1024]);
+    let mut hashed = file.by_ref().take(offset);
+    while let count @ 1.. = hashed.read(&mut buffer)? {
+        hash.update(&buffer[..count]);
+    }
+    let mut stored = [0; 32];
+    file.read_exact(&mut stored)?;
+    match hash.finalize()[..] == stored {
+        true => Ok(()),
+        false => Err(SnapshotError::Damaged { offset, damage: Damage::Checksum("whole file") }),
+    }
 }
 
 /// A cluster of one node that was created from a snapshot or from the data of a stopped node.

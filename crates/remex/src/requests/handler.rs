@@ -297,7 +297,8 @@ impl RequestHandler {
             command: command.to_bytes(),
             version: command.cluster_version(),
             has_origin,
-            needs_disk_space: command.command().writes.iter().any(Write::needs_disk_space),
+            needs_disk_space: command.command().writes.iter().any(Write::needs_disk_space)
+                || command.as_import().is_some_and(|import| !import.changes.is_empty()),
             is_repeatable: command.command().request_key.is_some(),
             is_in_doubt: false,
         };

@@ -194,7 +194,7 @@ impl Service for NodeContext {
         Box::pin(async move {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
-            if command.maintenance().is_some() {
+            if command.is_privileged() {
                 requests.admit(context, Need::Root).await?;
             }
             for SettingChange { setting, prefix, .. } in command.settings() {

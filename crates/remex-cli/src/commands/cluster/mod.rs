@@ -1,6 +1,7 @@
 //! Commands that inspect, change and back up a cluster.
 
 pub(super) mod health;
+pub(super) mod import;
 pub(super) mod membership;
 pub(super) mod settings;
 pub(super) mod snapshot;

@@ -1,7 +1,5 @@
 //! Operation of a node: `/v1/snapshot`, `/metrics` and `/v1/log-level`.
 
-use std::sync::Arc;
-
 use axum::Extension;
 use axum::body::Body;
 use axum::extract::{Request, State};
@@ -37,15 +35,7 @@ pub(crate) async fn snapshot(
     uri: Uri,
 ) -> HandlerResult {
     let consistency = convert::consistency(&Query::parse(uri.query(), &["consistency"])?)?;
-    let Ok(permit) = Arc::clone(&shared.snapshots).try_acquire_owned() else {
-        let max = shared.snapshots_max;
-        let detail = format!("this node already sends {max} snapshots, which is the limit");
-        return Err(Error::new(ErrorCode::Overloaded, detail)
-            .hint("retry later, or use another node")
-            .retry_after(5_000)
-            .into());
-    };
-    let deadline = call.deadline_in(shared.snapshot_timeout);
+    let (permit, deadline) = shared.server.begin_snapshot(&call)?;
     let context = call.context_until(deadline).with(consistency);
     let source = within(deadline, shared.admin().snapshot(&context)).await?;
     let name = format!("remex-{}-{}.snapshot", source.cluster_id, source.index);

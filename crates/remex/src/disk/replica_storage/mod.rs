@@ -3,7 +3,9 @@
 mod replace;
 mod snapshot_dir;
 
-pub(crate) use self::replace::{check_space, import_engine, open_snapshot, replace_engine};
+pub(crate) use self::replace::{
+    check_space, import_engine, open_snapshot, replace_engine, unpadded_bytes,
+};
 pub(crate) use self::snapshot_dir::{SnapshotDir, pending_in};
 
 use std::fs::File;

@@ -1,12 +1,12 @@
 //! Replaces the engine by a snapshot.
 
 use std::fs::{self, File};
-use std::io;
-use std::os::unix::fs::MetadataExt;
+use std::io::{self, Read};
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
-use remex_model::Membership;
+use remex_model::{Membership, padding};
 use remex_replica::InstallSpace;
 use remex_state::snapshot;
 
@@ -14,16 +14,26 @@ use super::capacity;
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{folder_bytes, open_file, remove_folder};
 
-pub(crate) type FileReader = snapshot::Reader<io::BufReader<File>>;
+pub(crate) type FileReader = snapshot::Reader<io::BufReader<io::Take<File>>>;
 
 pub(crate) fn open_snapshot(path: &Path) -> Result<FileReader, snapshot::SnapshotError> {
-    snapshot::Reader::new(io::BufReader::new(open_file(path)?))
+    let file = open_file(path)?;
+    let bytes = unpadded_bytes(&file)?.unwrap_or(u64::MAX);
+    snapshot::Reader::new(io::BufReader::new(file.take(bytes)))
+}
+
+/// Returns the length of the snapshot in a file that has a [`padding`].
+pub(crate) fn unpadded_bytes(file: &File) -> io::Result<Option<u64>> {
+    let (bytes, mut end) = (file.metadata()?.len(), [0; padding::END_BYTES]);
+    let Some(offset) = bytes.checked_sub(end.len() as u64) else { return Ok(None) };
+    file.read_exact_at(&mut end, offset)?;
+    Ok(padding::snapshot_bytes(bytes, &end))
 }
 
 /// Creates a directory with an engine that contains the data of a snapshot.
 pub(crate) fn import_engine(
     folder: &Path,
-    reader: FileReader,
+    reader: snapshot::Reader<impl Read>,
     membership: Option<Membership>,
 ) -> Result<LsmEngine, snapshot::SnapshotError> {
     fs::create_dir_all(folder)?;
@@ -63,7 +73,7 @@ pub(crate) fn check_space(
 /// space for the new engine, the old one stays.
 pub(crate) fn replace_engine(
     directory: &Directory,
-    (reader, snapshot_bytes): (FileReader, u64),
+    (reader, snapshot_bytes): (snapshot::Reader<impl Read>, u64),
     membership: Option<Membership>,
 ) -> Result<(), snapshot::SnapshotError> {
     let (engine, fresh) = (directory.engine(), directory.engine_parent().join("engine.new"));

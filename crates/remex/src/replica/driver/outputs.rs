@@ -103,6 +103,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
     fn applied(&mut self, applied: &AppliedEntry) {
         match &applied.effect {
             EntryEffect::Commands(applied) => {
+                let before = self.status.revision();
                 self.status.set_revision(applied.revision);
                 if let Some(settings) = &applied.settings {
                     self.limits.apply(settings);
@@ -112,6 +113,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                     self.rules.advance(rules);
                 }
                 self.hub.publish(&applied.changes);
+                // An import has skipped revisions.
+                if applied.changes.last().map_or(before, |it| it.revision) < applied.revision {
+                    self.hub.restart(applied.revision);
+                }
                 if tracing::enabled!(target: WRITES, Level::DEBUG) {
                     applied.changes.iter().for_each(log_write);
                 }

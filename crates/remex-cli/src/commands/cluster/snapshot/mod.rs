@@ -2,7 +2,7 @@
 
 pub(super) mod restore;
 mod save;
-mod verify;
+pub(super) mod verify;
 
 use clap::{Args, Subcommand};
 

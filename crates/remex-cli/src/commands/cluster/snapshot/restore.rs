@@ -18,6 +18,7 @@ use crate::terminal::shell;
 Creates a data directory with the data of the snapshot, for a new cluster with a new id. Start a
 node with this directory, then add other nodes with empty directories. No server is needed.
 
+The file comes from `remex snapshot save`, or from `etcdctl snapshot save` with the URL of Remex.
 Restore the snapshot on one node only: the other nodes copy the data when they join. The new cluster
 skips all revisions that the former cluster may have used.
 
@@ -42,10 +43,7 @@ pub(crate) struct Restore {
 impl Restore {
     pub(crate) fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-        if let Some(name) = &self.name {
-            remex_model::check_node_name(name)
-                .map_err(|why| Failure::usage(format!("--name: '{name}' is invalid: {why}")))?;
-        }
+        check_name(self.name.as_deref())?;
         verify::check_file(&self.file)?;
         let restored = offline::restore(&self.file, &self.data_dir, self.name);
         let created = restored.map_err(|error| match error {
@@ -54,6 +52,13 @@ impl Restore {
         })?;
         print_created(&created, &self.data_dir, format, globals)
     }
+}
+
+/// Checks the option `--name`.
+pub(crate) fn check_name(name: Option<&str>) -> Result<(), Failure> {
+    let Some(name) = name else { return Ok(()) };
+    remex_model::check_node_name(name)
+        .map_err(|why| Failure::usage(format!("--name: '{name}' is invalid: {why}")))
 }
 
 /// Prints the result of `remex snapshot restore` or `remex cluster recover`: the new cluster in `data_dir`, and how

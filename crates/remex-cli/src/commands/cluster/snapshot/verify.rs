@@ -5,11 +5,13 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex::offline;
+use remex_etcd::import::EtcdSnapshot;
 use remex_input::text;
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
 
 /// Check the whole file for damage
 #[derive(Debug, Args)]
@@ -65,28 +67,39 @@ impl Verify {
     }
 }
 
-/// Checks that a snapshot can be read. A missing file is a usage error, not a damaged snapshot. A snapshot is
-/// read several times, so it cannot be a pipe.
+/// Checks that a file can be read, and has no other known format than that of a snapshot.
 pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
-    let mut start = Vec::new();
-    let opened = match std::fs::metadata(file) {
-        Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
-        Ok(_) => std::fs::File::open(file).and_then(|file| file.take(8).read_to_end(&mut start)),
-        Err(error) => Err(error),
-    };
-    opened.map_err(|error| {
-        Failure::usage(format!("cannot read {}: {error}", file.display())).hint(
-            "use the file of a saved snapshot; for examples, run: remex snapshot verify --help",
-        )
-    })?;
-    let (message, remedy) = if let Some(compressed) = text::compression(&start) {
-        let error = compressed.of(file.display());
-        (error.message(), error.remedy())
-    } else if let Some(encoding) = text::marked_encoding(&start) {
-        let message = format!("{} is {encoding} text, not a snapshot", file.display());
+    let hint = "use the file of a saved snapshot; for examples, run: remex snapshot verify --help";
+    let (start, name) = (read_start(file, hint)?, file.display().to_string());
+    let (message, remedy) = if let Some(encoding) = text::marked_encoding(&start) {
+        let message = format!("{name} is {encoding} text, not a snapshot");
         (message, "save without an editor or the > of PowerShell: remex snapshot save FILE".into())
+    } else if EtcdSnapshot::is_start(&start) {
+        let command = format!("remex import --from etcd-snapshot {}", shell::quoted(&name));
+        let message = format!("{name} is a snapshot of etcd, not of Remex");
+        (message, format!("to create a data directory from it: {command} --data-dir DIR"))
     } else {
         return Ok(());
     };
     Err(Failure::new(Exit::CheckFailed, message).hint(remedy))
+}
+
+/// Returns the first bytes of an uncompressed snapshot. A missing file is a usage error with this hint, not a damaged
+/// snapshot. A snapshot is read several times, so it cannot be a pipe.
+pub(crate) fn read_start(file: &Path, hint: &str) -> Result<Vec<u8>, Failure> {
+    let (mut start, bytes) = (Vec::new(), EtcdSnapshot::START_BYTES as u64);
+    let opened = match std::fs::metadata(file) {
+        Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
+        Ok(_) => {
+            std::fs::File::open(file).and_then(|file| file.take(bytes).read_to_end(&mut start))
+        }
+        Err(error) => Err(error),
+    };
+    opened.map_err(|error| {
+        Failure::usage(format!("cannot read {}: {error}", file.display())).hint(hint)
+    })?;
+    match text::compression(&start).map(|compressed| compressed.of(file.display())) {
+        Some(error) => Err(Failure::new(Exit::CheckFailed, error.message()).hint(error.remedy())),
+        None => Ok(start),
+    }
 }

@@ -1,0 +1,184 @@
+//! What an import prints: its progress, its summary and its failures.
+
+use std::cell::Cell;
+use std::io::{self, IsTerminal};
+use std::mem::{Discriminant, discriminant};
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use indicatif::{ProgressBar, ProgressStyle};
+use remex_etcd::import::{Error, Progress, Summary};
+use remex_etcd::{Code, Status};
+
+use super::source::SOURCE_HINT;
+use crate::options::Globals;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
+
+/// Without a terminal, each phase prints a line at this interval.
+const LINE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Shows the progress as a bar on a terminal, and otherwise as lines.
+#[derive(Debug)]
+pub(super) struct Reporter<'a> {
+    globals: &'a Globals,
+    bar: ProgressBar,
+    /// The phase of the last line, whether that phase was complete, and the time of the line.
+    printed: Cell<Option<((Discriminant<Progress>, bool), Instant)>>,
+}
+
+impl<'a> Reporter<'a> {
+    pub(super) fn new(globals: &'a Globals) -> Self {
+        let style = ProgressStyle::with_template("{bar:20} {wide_msg}").expect("a valid template");
+        let bar = match globals.quiet || !io::stderr().is_terminal() {
+            true => ProgressBar::hidden(),
+            false => ProgressBar::new(1).with_style(style),
+        };
+        Self { globals, bar, printed: Cell::new(None) }
+    }
+
+    pub(super) fn note(&self, text: &str) {
+        self.bar.suspend(|| self.globals.note(text));
+    }
+
+    pub(super) fn show(&self, progress: Progress) {
+        let (text, done, total) = match &progress {
+            &Progress::Downloading { bytes, total } => {
+                let [part, all] = [bytes, total].map(output::size);
+                (format!("Received {part} of {all} from etcd."), bytes, total)
+            }
+            &Progress::Copying { keys, total } => {
+                (format!("Copied {keys} of {total} keys."), keys, total)
+            }
+            Progress::Following { revision, behind: 0 } => {
+                (format!("Following etcd: in sync at revision {revision}."), 1, 1)
+            }
+            Progress::Following { revision, behind } => {
+                (format!("Following etcd: {behind} revisions to go after {revision}."), 0, 1)
+            }
+            Progress::Reconnecting(reason) => {
+                self.printed.set(None);
+                return self.note(&format!("Lost the connection to etcd, retrying: {reason}"));
+            }
+            Progress::Compacted => {
+                return self.note("etcd has compacted the next changes. Copying all keys again.");
+            }
+            _ => return,
+        };
+        if !self.bar.is_hidden() {
+            self.bar.set_length(total);
+            self.bar.set_position(done);
+            return self.bar.set_message(text);
+        }
+        let phase = (discriminant(&progress), done == total);
+        // A phase prints its first line and its completion at once. Following may fall behind again at any time.
+        let is_due = self.printed.get().is_none_or(|(last, time)| {
+            last.0 != phase.0 || (phase.1 && !last.1) || time.elapsed() >= LINE_INTERVAL
+        });
+        if is_due {
+            self.printed.set(Some((phase, Instant::now())));
+            self.globals.note(&text);
+        }
+    }
+}
+
+impl Drop for Reporter<'_> {
+    fn drop(&mut self) {
+        self.bar.finish_and_clear();
+    }
+}
+
+/// Prints the summary. Fails if the import is not a safe replacement of etcd.
+pub(super) fn print(
+    summary: &Summary,
+    data_dir: Option<&Path>,
+    format: Format,
+    globals: &Globals,
+) -> Result<(), Failure> {
+    let Summary { keys, leases, snapshot_revision, etcd_revision, revision, accounts, .. } =
+        summary;
+    let is_enabled = summary.authentication == Some(Ok(()));
+    if format == Format::Json {
+        output::json(&serde_json::json!({
+            "keys": keys,
+            "leases": leases,
+            "users": accounts.users,
+            "roles": accounts.roles,
+            "omissions": accounts.omissions,
+            "enabled_authentication": is_enabled,
+            "snapshot_revision": snapshot_revision,
+            "etcd_revision": etcd_revision,
+            "revision": revision,
+        }))?;
+    } else {
+        let table = output::fields([
+            ("keys", format!("{keys} at revision {snapshot_revision}")),
+            ("leases", leases.to_string()),
+            ("users", accounts.users.to_string()),
+            ("roles", accounts.roles.to_string()),
+            ("revision of etcd", etcd_revision.to_string()),
+            ("revision of Remex", revision.to_string()),
+        ]);
+        output::write(table.as_bytes())?;
+    }
+    accounts.omissions.iter().for_each(|omission| output::note_line(omission));
+    if is_enabled {
+        globals.note("Authentication is enabled, as in etcd. To log in: remex auth login root");
+    }
+    if let Some(data_dir) = data_dir {
+        let data_dir = shell::quoted(&data_dir.display().to_string());
+        globals.note(&format!("To start the node: remex serve --data-dir {data_dir}"));
+        globals.note("Other nodes start with empty directories, and copy the data when they join.");
+    }
+    if let Some(Err(status)) = &summary.authentication {
+        let message = format!(
+            "the keys are imported, but anyone can access them: cannot enable authentication as in \
+             etcd: {}",
+            status.message()
+        );
+        return Err(Failure::new(Exit::CheckFailed, message)
+            .hint(format!("before clients connect, run: {}", globals.suggest("auth enable"))));
+    }
+    summary.unconfirmed.as_ref().map_or(Ok(()), |status| {
+        let message = format!(
+            "Remex has the changes up to revision {etcd_revision}, but etcd may have later ones: {}",
+            status.message()
+        );
+        Err(Failure::new(Exit::Unavailable, message)
+            .hint("to be sure, start etcd again, and repeat the command with --replace"))
+    })
+}
+
+pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
+    const REPEAT: &str = "if the import has begun, repeat the command with --replace";
+    let exit_of = |status: &Status| match status.code() {
+        Code::Unauthenticated | Code::PermissionDenied => Exit::Denied,
+        _ if *status == Status::USER_EMPTY => Exit::Denied,
+        Code::Unavailable => Exit::Unavailable,
+        _ => Exit::Failure,
+    };
+    let (exit, hint) = match &error {
+        Error::Source(status) => (exit_of(status), SOURCE_HINT.to_owned()),
+        Error::Target(status) => match (status.code(), exit_of(status)) {
+            (Code::AlreadyExists, _) => {
+                (Exit::Protected, "to delete all of its keys first, add --replace".to_owned())
+            }
+            (Code::Unimplemented, exit) => {
+                (exit, "check that -e names a node of Remex, and upgrade the cluster".to_owned())
+            }
+            (_, Exit::Denied) => {
+                (Exit::Denied, "use --token-file with the token of a root user of Remex".to_owned())
+            }
+            (_, Exit::Unavailable) => (
+                Exit::Unavailable,
+                format!("{REPEAT}; to see the cause: {}", globals.suggest("status")),
+            ),
+            (_, exit) => (exit, REPEAT.to_owned()),
+        },
+        Error::File(_) => (Exit::CheckFailed, REPEAT.to_owned()),
+        Error::NegativeLease(_) => (Exit::Failure, format!("revoke the lease in etcd; {REPEAT}")),
+        _ => (Exit::Failure, "repeat the command with --replace".to_owned()),
+    };
+    Failure::new(exit, error).hint(hint)
+}

@@ -1,0 +1,190 @@
+//! `remex import` with a real etcd, and the way back.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::Path;
+use std::process::Command;
+
+use remex_testkit::cluster::ports::free_address;
+use remex_testkit::cluster::{Deadline, Logs, Process, TEST_TIMEOUT};
+use rustix::process::Signal;
+use serde_json::Value;
+
+use crate::cluster::{binary, prepare, run, run_on, start};
+
+/// An etcd of one member on the loopback interface.
+struct Etcd {
+    address: SocketAddr,
+    process: Process,
+}
+
+impl Etcd {
+    fn start(folder: &Path, name: &str) -> Self {
+        Self::start_at(folder, name, free_address().unwrap())
+    }
+
+    fn start_at(folder: &Path, name: &str, address: SocketAddr) -> Self {
+        let (client, peer) =
+            (format!("http://{address}"), format!("http://{}", free_address().unwrap()));
+        let mut command = Command::new("etcd");
+        command.arg("--data-dir").arg(folder.join(name));
+        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        command.args(["--initial-cluster", &format!("default={peer}"), "--bcrypt-cost", "4"]);
+        let process = Process::launch(command, &Logs::new(folder, name)).unwrap();
+        wait_until("etcd starts", || try_etcdctl(address, "get ready").is_ok());
+        Self { address, process }
+    }
+}
+
+fn wait_until(subject: &str, condition: impl Fn() -> bool) {
+    let mut deadline = Deadline::default();
+    while !condition() {
+        assert!(deadline.pause(), "timeout: {subject}");
+    }
+}
+
+fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
+    let mut command = Command::new("etcdctl");
+    command.args([format!("--endpoints={address}"), "--command-timeout=30s".into()]);
+    let output = command.args(line.split(' ')).output().unwrap();
+    let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
+    if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }
+}
+
+fn etcdctl(address: SocketAddr, line: &str) -> String {
+    try_etcdctl(address, line).unwrap()
+}
+
+/// Returns the revision, and all keys under `/` with their metadata. `login` is empty, or options after a space.
+fn contents(address: SocketAddr, login: &str) -> (u64, Value) {
+    let text = etcdctl(address, &format!("get / --prefix -w json{login}"));
+    let response: Value = serde_json::from_str(&text).unwrap();
+    (response["header"]["revision"].as_u64().unwrap(), response["kvs"].clone())
+}
+
+/// Grants a lease, attaches a key to it, and returns its id.
+fn put_leased(address: SocketAddr, key: &str) -> String {
+    let lease = etcdctl(address, "lease grant 600").split(' ').nth(1).unwrap().to_owned();
+    etcdctl(address, &format!("put {key} leased --lease {lease}"));
+    lease
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn snapshot_of_etcd_keeps_keys_leases_and_users() {
+    let (running, mut offline) = (start(1), prepare(1));
+    let etcd = Etcd::start(running.directory(), "etcd");
+    let lease = put_leased(etcd.address, "/leased");
+    let large = format!("put /large {}", "x".repeat(12_000));
+    for line in ["put /a 1", "put /a 2", "put /gone 1", &large, "del /gone", "compact 7"]
+        .into_iter()
+        .chain(["user add root:secret", "role add root", "user grant-role root root"])
+        .chain(["user add app:word", "role add reader", "user grant-role app reader"])
+        .chain(["role grant-permission reader read /a", "auth enable"])
+    {
+        etcdctl(etcd.address, line);
+    }
+    let (root, file) = (" --user root:secret", running.directory().join("etcd.db"));
+    let file = file.to_str().unwrap();
+    etcdctl(etcd.address, &format!("snapshot save {file}{root}"));
+    let refused = run(&["snapshot", "verify", file]);
+    assert!(refused.stderr.contains(" import --from etcd-snapshot "), "{refused:?}");
+
+    let import = ["import", "--from", "etcd-snapshot", file];
+    let imported = run_on(&running.nodes()[0], &import);
+    assert_eq!(imported.code, Some(0), "{imported:?}");
+    let node = offline.node(0);
+    let options = ["--data-dir", node.data_directory().to_str().unwrap(), "--name", node.name()];
+    let imported = run(&[import, options].concat());
+    assert_eq!(imported.code, Some(0), "{imported:?}");
+    node.start().unwrap();
+    offline.wait_ready().unwrap();
+
+    let (revision, keys) = contents(etcd.address, root);
+    for address in [running.nodes()[0].address(), offline.nodes()[0].address()] {
+        let moved = contents(address, root);
+        assert!(moved.0 > revision, "{moved:?}");
+        assert_eq!(moved.1, keys);
+        let shown = etcdctl(address, &format!("lease timetolive {lease} --keys{root}"));
+        assert!(shown.contains("TTL(600s)") && shown.contains("[/leased]"), "{shown}");
+        assert_eq!(etcdctl(address, "get /a --user app:word"), "/a\n2\n");
+        assert!(try_etcdctl(address, "get /large --user app:word").is_err());
+        assert!(try_etcdctl(address, "get /a").is_err());
+    }
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn import_follows_etcd_until_the_switch() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    let mut etcd = Etcd::start(folder, "etcd");
+    let (source, remex) = (etcd.address, node.address());
+    let first_lease = put_leased(source, "/first");
+    etcdctl(source, "put /a 1");
+    etcdctl(remex, "put /old 1");
+    let url = format!("http://{source}");
+    assert_eq!(run_on(node, &["import", "--from", "etcd", &url]).code, Some(9));
+    let mut command = Command::new(binary());
+    command.args([
+        "import",
+        "--from",
+        "etcd",
+        &url,
+        "--follow",
+        "--replace",
+        "-e",
+        &remex.to_string(),
+    ]);
+    let mut import = Process::launch(command, &Logs::new(folder, "import")).unwrap();
+    let is_equal = || contents(remex, "").1 == contents(source, "").1;
+    wait_until("the copy", || import.logs().stderr().unwrap().contains("in sync"));
+
+    let second_lease = put_leased(source, "/second");
+    etcdctl(source, &format!("lease revoke {first_lease}"));
+    wait_until("the changes", is_equal);
+    wait_until("the end of the lease", || !etcdctl(remex, "lease list").contains(&first_lease));
+
+    // The import misses changes, because etcd restarts and compacts them.
+    import.signal(Signal::STOP).unwrap();
+    etcd.process.kill().unwrap();
+    let _etcd = Etcd::start_at(folder, "etcd", source);
+    for line in ["put /b 1", "del /a", "put /b 2", "put /b 3", "compact 9"] {
+        etcdctl(source, line);
+    }
+    import.signal(Signal::CONT).unwrap();
+    wait_until("the second copy", is_equal);
+
+    etcdctl(source, "put /last 1");
+    import.signal(Signal::TERM).unwrap();
+    assert!(import.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", import.logs().tail());
+    let (revision, keys) = contents(source, "");
+    assert_eq!(contents(remex, ""), (revision + 1_000_000_000, keys));
+    assert!(etcdctl(remex, &format!("lease timetolive {second_lease}")).contains("TTL(600s)"));
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn etcdctl_saves_and_mirrors_remex() {
+    let cluster = start(1);
+    let (folder, remex) = (cluster.directory(), cluster.nodes()[0].address());
+    etcdctl(remex, "put /a 1");
+    let (file, restored) = (folder.join("remex.db"), folder.join("restored"));
+    let file = file.to_str().unwrap();
+    etcdctl(remex, &format!("snapshot save {file}"));
+    let done = run(&["snapshot", "restore", file, "--data-dir", restored.to_str().unwrap()]);
+    assert_eq!(done.code, Some(0), "{done:?}");
+    assert!(fs::exists(restored.join("identity")).unwrap());
+    let refused = run(&["import", "--from", "etcd-snapshot", file]);
+    assert!(refused.stderr.contains(" snapshot restore "), "{refused:?}");
+
+    let etcd = Etcd::start(folder, "etcd");
+    let mut command = Command::new("etcdctl");
+    command.args([format!("--endpoints={remex}"), "make-mirror".into(), etcd.address.to_string()]);
+    let _mirror = Process::launch(command, &Logs::new(folder, "mirror")).unwrap();
+    wait_until("the copy", || etcdctl(etcd.address, "get /a") == "/a\n1\n");
+    etcdctl(remex, "del /a");
+    etcdctl(remex, "put /b 2");
+    wait_until("the changes", || etcdctl(etcd.address, "get / --prefix") == "/b\n2\n");
+}

@@ -1,0 +1,203 @@
+//! Reads a database of bbolt, the storage library of etcd. Numbers are little-endian.
+//!
+//! ```text
+//! page:           u64 id, u16 kind, u16 number of elements, u32 number of further pages, elements, keys and values
+//! pages 0 and 1:  u32 magic, u32 version, u32 page size, u32 flags, bucket, u64 free list, u64 number of pages,
+//!                 u64 transaction, u64 FNV-1a of these fields
+//! branch element: u32 distance to the key, u32 key length, u64 page
+//! leaf element:   u32 flags, u32 distance to the key, u32 key length, u32 value length
+//! bucket:         u64 root page, u64 sequence; if the root is 0, the only leaf follows
+//! ```
+//!
+//! Only one page is in memory. A walk reads no more pages than the file has, so it ends even if the tree has a cycle.
+#![warn(clippy::indexing_slicing)]
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
+
+const MAGIC: u32 = 0xED0C_DAED;
+const VERSION: u32 = 2;
+const HEADER_BYTES: usize = 16;
+const ELEMENT_BYTES: usize = 16;
+const BUCKET_BYTES: usize = 16;
+const META_BYTES: usize = HEADER_BYTES + 64;
+const BRANCH: u16 = 1;
+const LEAF: u16 = 2;
+
+/// Maximum size of a page with its further pages. A leaf with large values has at most four of them.
+const PAGE_BYTES_MAX: u64 = 256 << 20;
+
+/// Maximum number of pages that a walk has found but not read yet.
+const PENDING_PAGES_MAX: usize = 1 << 20;
+
+/// Number of bytes that [`is_start`] needs.
+pub(super) const START_BYTES: usize = HEADER_BYTES + 4;
+
+/// Returns whether a file with this start is a database.
+pub(super) fn is_start(start: &[u8]) -> bool {
+    field(start, HEADER_BYTES).is_ok_and(|magic| u32::from_le_bytes(magic) == MAGIC)
+}
+
+pub(super) fn damaged(reason: impl Into<String>) -> io::Error {
+    io::Error::new(io::ErrorKind::InvalidData, reason.into())
+}
+
+fn field<const N: usize>(bytes: &[u8], at: usize) -> io::Result<[u8; N]> {
+    let found = bytes.get(at..).and_then(<[u8]>::first_chunk);
+    found.copied().ok_or_else(|| damaged("a field is outside of its page"))
+}
+
+fn length(bytes: &[u8], at: usize) -> io::Result<usize> {
+    Ok(u32::from_le_bytes(field(bytes, at)?) as usize)
+}
+
+fn number(bytes: &[u8], at: usize) -> io::Result<u64> {
+    field(bytes, at).map(u64::from_le_bytes)
+}
+
+pub(super) fn checksum(bytes: &[u8]) -> u64 {
+    let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
+}
+
+/// One key of a bucket.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entry<'a> {
+    pub(super) key: &'a [u8],
+    pub(super) value: &'a [u8],
+    /// Position of the value in the file.
+    pub(super) offset: u64,
+}
+
+type Visit<'a> = &'a mut dyn FnMut(Entry<'_>) -> io::Result<()>;
+
+#[derive(Clone, Copy, Debug)]
+struct Meta {
+    page_bytes: u64,
+    root: u64,
+    pages: u64,
+    transaction: u64,
+}
+
+impl Meta {
+    fn read(file: &File, offset: u64) -> Option<Self> {
+        let mut page = [0; META_BYTES];
+        file.read_exact_at(&mut page, offset).ok()?;
+        let (fields, sum) = page.get(HEADER_BYTES..)?.split_last_chunk()?;
+        let meta = Self {
+            page_bytes: length(fields, 8).ok()? as u64,
+            root: number(fields, 16).ok()?,
+            pages: number(fields, 40).ok()?,
+            transaction: number(fields, 48).ok()?,
+        };
+        let is_valid = is_start(&page)
+            && field(fields, 4).ok()? == VERSION.to_le_bytes()
+            && checksum(fields) == u64::from_le_bytes(*sum)
+            && meta.page_bytes >= 512;
+        is_valid.then_some(meta)
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct Database<'a> {
+    file: &'a File,
+    meta: Meta,
+}
+
+impl<'a> Database<'a> {
+    /// Opens the database in the first `bytes` of a file.
+    pub(super) fn open(file: &'a File, bytes: u64) -> io::Result<Self> {
+        // With one damaged header, the other one may describe an older state.
+        let first = Meta::read(file, 0);
+        let both = first.and_then(|first| Some((first, Meta::read(file, first.page_bytes)?)));
+        let (first, second) = both.ok_or_else(|| damaged("its header is damaged or incomplete"))?;
+        let meta = if first.transaction >= second.transaction { first } else { second };
+        let needed = meta.pages.saturating_mul(meta.page_bytes);
+        if needed > bytes {
+            return Err(damaged(format!("it is incomplete: it has {bytes} of {needed} bytes")));
+        }
+        Ok(Self { file, meta })
+    }
+
+    /// Visits the entries of a bucket in order. Returns false if the bucket does not exist.
+    pub(super) fn visit(&self, bucket: &str, visit: Visit<'_>) -> io::Result<bool> {
+        let mut root = None;
+        self.walk(self.meta.root, &mut |entry| {
+            if entry.key != bucket.as_bytes() || root.is_some() {
+                return Ok(());
+            }
+            root = Some(number(entry.value, 0)?);
+            match entry.value.get(BUCKET_BYTES..).filter(|_| root == Some(0)) {
+                Some(leaf) => visit_leaf(leaf, entry.offset + BUCKET_BYTES as u64, visit),
+                None => Ok(()),
+            }
+        })?;
+        if let Some(page @ 1..) = root {
+            self.walk(page, visit)?;
+        }
+        Ok(root.is_some())
+    }
+
+    fn walk(&self, root: u64, visit: Visit<'_>) -> io::Result<()> {
+        let (mut pending, mut unread, mut page) = (vec![root], self.meta.pages, Vec::new());
+        while let Some(id) = pending.pop() {
+            let pages = self.read_page(id, &mut page)?;
+            unread = unread
+                .checked_sub(pages)
+                .filter(|_| pending.len() < PENDING_PAGES_MAX)
+                .ok_or_else(|| damaged("its pages do not form a tree"))?;
+            if u16::from_le_bytes(field(&page, 8)?) == BRANCH {
+                for element in elements(&page)?.rev() {
+                    pending.push(number(&page, element + 8)?);
+                }
+            } else {
+                visit_leaf(&page, id * self.meta.page_bytes, visit)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Reads a page with its further pages, and returns their number.
+    fn read_page(&self, id: u64, page: &mut Vec<u8>) -> io::Result<u64> {
+        let invalid = || damaged(format!("the page {id} is invalid"));
+        if !(2..self.meta.pages).contains(&id) {
+            return Err(invalid());
+        }
+        let (mut header, offset) = ([0; HEADER_BYTES], id * self.meta.page_bytes);
+        self.file.read_exact_at(&mut header, offset)?;
+        let pages = length(&header, 12)? as u64 + 1;
+        let bytes = pages.saturating_mul(self.meta.page_bytes);
+        if number(&header, 0)? != id || pages > self.meta.pages - id || bytes > PAGE_BYTES_MAX {
+            return Err(invalid());
+        }
+        page.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
+        self.file.read_exact_at(page, offset)?;
+        Ok(pages)
+    }
+}
+
+/// Returns the position of each element of a page.
+fn elements(page: &[u8]) -> io::Result<impl DoubleEndedIterator<Item = usize> + use<>> {
+    let count = usize::from(u16::from_le_bytes(field(page, 10)?));
+    Ok((0..count).map(|index| HEADER_BYTES + index * ELEMENT_BYTES))
+}
+
+fn visit_leaf(page: &[u8], offset: u64, visit: Visit<'_>) -> io::Result<()> {
+    if u16::from_le_bytes(field(page, 8)?) != LEAF {
+        return Err(damaged(format!("the page at byte {offset} has an unexpected kind")));
+    }
+    let mut end = 0;
+    for element in elements(page)? {
+        let key = element.saturating_add(length(page, element + 4)?);
+        let value = key.saturating_add(length(page, element + 8)?);
+        // Entries do not overlap, so the work for a page is proportional to its size.
+        let is_in_order = key >= end;
+        end = value.saturating_add(length(page, element + 12)?);
+        let found = page.get(key..value).zip(page.get(value..end)).filter(|_| is_in_order);
+        let invalid = || damaged(format!("the page at byte {offset} has an invalid entry"));
+        let offset = offset.saturating_add(value as u64);
+        found.ok_or_else(invalid).and_then(|(key, value)| visit(Entry { key, value, offset }))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,218 @@
+//! [`Follower`]: repeats the changes of a running etcd in Remex.
+//!
+//! A watch delivers the keys. etcd has no watch for leases, so the follower lists them at intervals, which also shows
+//! whether the connection still works.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
+use tokio::time::{Instant, sleep, sleep_until};
+
+use super::link::{Link, RETRY_PAUSE, RETRY_TIME, in_time};
+use super::target::Target;
+use super::{Error, Progress, download};
+use crate::client::Receiver;
+use crate::proto::method::{LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, WATCH};
+use crate::proto::{
+    Empty, KeyValue, LeaseTimeToLiveRequest, RangeRequest, WatchCreateRequest, WatchRequest,
+    WatchResponse, event_type,
+};
+use crate::status::{Code, Status};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Number of leases whose time to live is requested at the same time.
+const CONCURRENT_REQUESTS: usize = 64;
+
+/// The follower collects changes that have already arrived up to this size, and writes them together.
+const BATCH_BYTES: usize = 1 << 20;
+
+/// The key and the end of the range with all keys.
+const ALL_KEYS: Bytes = Bytes::from_static(&[0]);
+
+pub(super) struct Follower<'a> {
+    pub(super) source: Link,
+    pub(super) target: &'a mut Target,
+    /// Remex has all changes of etcd up to this revision.
+    pub(super) position: i64,
+    pub(super) should_stop: &'a dyn Fn() -> bool,
+    pub(super) progress: &'a dyn Fn(Progress),
+    /// The id of etcd's cluster, or 0 before its first response.
+    pub(super) cluster_id: u64,
+    /// Since when etcd has not responded.
+    pub(super) lost: Option<Instant>,
+}
+
+/// What one poll has found.
+#[derive(Debug)]
+struct Poll {
+    /// The revision of etcd. The keys of the ended leases were deleted before.
+    revision: i64,
+    ended_leases: BTreeSet<i64>,
+    /// Whether the poll began after the request to stop.
+    is_last: bool,
+}
+
+impl Follower<'_> {
+    /// Follows until the request to stop, and then catches up. Returns the error of etcd if that is impossible.
+    pub(super) async fn run(&mut self) -> Result<Option<Status>, Error> {
+        loop {
+            let result = match self.watch().await {
+                Err(Error::Source(status)) if status == Status::COMPACTED => self.copy().await,
+                Ok(()) => return Ok(None),
+                failed => failed,
+            };
+            let status = match result {
+                Ok(()) => continue,
+                Err(Error::Source(status)) if self.source.is_temporary(&status) => status,
+                Err(error) => return Err(error),
+            };
+            if self.lost.is_none() {
+                (self.progress)(Progress::Reconnecting(status.message().to_owned()));
+            }
+            let lost = *self.lost.get_or_insert_with(Instant::now);
+            if (self.should_stop)() && lost.elapsed() > RETRY_TIME {
+                return Ok(Some(status));
+            }
+            self.source.disconnect();
+            self.target.extend_leases().await?;
+            sleep(RETRY_PAUSE).await;
+        }
+    }
+
+    /// Replaces all keys, because etcd no longer has the next changes.
+    async fn copy(&mut self) -> Result<(), Error> {
+        (self.progress)(Progress::Compacted);
+        let snapshot = download(&mut self.source, self.progress).await?;
+        self.target.copy(&snapshot, true, self.progress).await?;
+        self.position = snapshot.revision;
+        Ok(())
+    }
+
+    /// Follows one member of etcd until the last poll.
+    async fn watch(&mut self) -> Result<(), Error> {
+        let mut poll = self.poll().await?;
+        let create = WatchCreateRequest {
+            key: ALL_KEYS,
+            range_end: ALL_KEYS,
+            // After a compaction at the next revision, some versions of etcd omit its deletes without an error.
+            start_revision: self.position,
+            ..WatchCreateRequest::default()
+        };
+        let request = WatchRequest { create_request: Some(create), ..WatchRequest::default() };
+        let (_sender, mut events) =
+            self.source.open(WATCH, &request).await.map_err(Error::Source)?;
+        let mut next_poll = Instant::now() + POLL_INTERVAL;
+        loop {
+            let is_behind = self.position < poll.revision;
+            (self.progress)(Progress::Following {
+                revision: self.position,
+                behind: (poll.revision - self.position).max(0),
+            });
+            if !is_behind {
+                self.target.end_leases(&std::mem::take(&mut poll.ended_leases)).await?;
+                if poll.is_last {
+                    return Ok(());
+                }
+                if Instant::now() >= next_poll || (self.should_stop)() {
+                    poll = self.poll().await?;
+                    next_poll = Instant::now() + POLL_INTERVAL;
+                    continue;
+                }
+            }
+            let response = tokio::select! {
+                response = in_time(events.next()) => response,
+                () = sleep_until(next_poll), if !is_behind => continue,
+            };
+            let changes = self.collect(response, &mut events).map_err(Error::Source)?;
+            // A client may have granted a new lease with the id of an ended one.
+            for change in changes.iter().filter(|change| change.lease != 0) {
+                poll.ended_leases.remove(&change.lease);
+            }
+            self.repeat(&changes).await?;
+        }
+    }
+
+    /// Returns the new changes in a response, and in those that have arrived after it. Each response has whole revisions.
+    fn collect(
+        &self,
+        first: Result<Option<WatchResponse>, Status>,
+        events: &mut Receiver<WatchResponse>,
+    ) -> Result<Vec<KeyValue>, Status> {
+        let (mut changes, mut bytes, mut next) = (Vec::new(), 0, Some(first));
+        while let Some(response) = next {
+            let response = response?.ok_or(Status::STOPPED)?;
+            if response.compact_revision != 0 {
+                return Err(Status::COMPACTED);
+            }
+            if response.canceled {
+                // The first request of the next attempt reports a permanent cause.
+                return Err(Status::new(Code::Canceled, response.cancel_reason));
+            }
+            for event in response.events {
+                let mut kv = event.kv.unwrap_or_default();
+                if event.kind == event_type::DELETE {
+                    (kv.version, kv.lease) = (0, 0);
+                }
+                bytes += size_of::<KeyValue>() + kv.key.len() + kv.value.len();
+                changes.extend((kv.mod_revision > self.position).then_some(kv));
+            }
+            next = if bytes < BATCH_BYTES { events.next().now_or_never() } else { None };
+        }
+        Ok(changes)
+    }
+
+    async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        self.add_leases(changes.iter().map(|kv| kv.lease).filter(|id| *id != 0).collect()).await?;
+        self.target.repeat(changes).await?;
+        self.position = changes.last().map_or(self.position, |kv| kv.mod_revision);
+        self.target.extend_leases().await
+    }
+
+    async fn poll(&mut self) -> Result<Poll, Error> {
+        let is_last = (self.should_stop)();
+        // The list of leases is local to the member, so a linearizable read must come first.
+        self.source_revision().await?;
+        let listed = self.source.call_once(LEASE_LEASES, &Empty {}).await.map_err(Error::Source)?;
+        let live: BTreeSet<i64> = listed.leases.iter().map(|lease| lease.id).collect();
+        let known = self.target.leases.keys().copied();
+        let ended_leases = known.filter(|id| !live.contains(id)).collect();
+        let revision = self.source_revision().await?;
+        self.add_leases(live).await?;
+        self.target.extend_leases().await?;
+        self.lost = None;
+        Ok(Poll { revision, ended_leases, is_last })
+    }
+
+    async fn source_revision(&mut self) -> Result<i64, Error> {
+        let request = RangeRequest { key: ALL_KEYS, count_only: true, ..RangeRequest::default() };
+        let response = self.source.call_once(RANGE, &request).await.map_err(Error::Source)?;
+        let header = response.header.unwrap_or_default();
+        let is_other = ![0, header.cluster_id].contains(&self.cluster_id);
+        if is_other || header.revision < self.position {
+            return Err(Error::OtherCluster);
+        }
+        self.cluster_id = header.cluster_id;
+        Ok(header.revision)
+    }
+
+    /// Imports the unknown ones of these leases. One that has already ended is needed until its keys are deleted.
+    async fn add_leases(&mut self, mut ids: BTreeSet<i64>) -> Result<(), Error> {
+        ids.retain(|id| !self.target.leases.contains_key(id));
+        match ids.first() {
+            None => return Ok(()),
+            Some(&id @ ..0) => return Err(Error::NegativeLease(id)),
+            Some(_) => {}
+        }
+        let client = &self.source.client().await.map_err(Error::Source)?;
+        let requests = stream::iter(ids).map(|id| async move {
+            let request = LeaseTimeToLiveRequest { id, keys: false };
+            Ok((id, in_time(client.call(LEASE_TIME_TO_LIVE, &request)).await?.granted_ttl))
+        });
+        let leases: Result<Vec<_>, Status> =
+            requests.buffer_unordered(CONCURRENT_REQUESTS).try_collect().await;
+        self.target.add_leases(&leases.map_err(Error::Source)?).await
+    }
+}

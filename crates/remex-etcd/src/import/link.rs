@@ -1,0 +1,172 @@
+//! [`Link`]: the connection to etcd or to Remex, with retries.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use remex_model::{Admin, Service};
+use remex_tls::ClientTls;
+use tokio::time::{Instant, sleep, timeout};
+
+use crate::client::{Client, Receiver, Sender};
+use crate::proto::method::{AUTHENTICATE, Method};
+use crate::proto::{AuthenticateRequest, Message};
+use crate::status::{Code, Status};
+use crate::transport::InProcess;
+
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
+pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(250);
+
+/// Time for which [`Link::call`] repeats a request.
+pub(super) const RETRY_TIME: Duration = Duration::from_secs(20);
+
+/// How the import proves its identity, apart from a client certificate.
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum Credentials {
+    /// No user.
+    None,
+    /// The value of the header `Authorization`.
+    Authorization(String),
+    /// The name and the password of a user.
+    Password(String, String),
+}
+
+impl std::fmt::Debug for Credentials {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Credentials(..)")
+    }
+}
+
+/// The connection to a cluster. After a failure, it uses the next member.
+#[derive(Debug)]
+pub struct Link {
+    /// `host:port` and the TLS of each member. The first one is in use.
+    members: Vec<(String, Option<ClientTls>)>,
+    credentials: Credentials,
+    client: Option<Client>,
+    in_process: Option<InProcess>,
+}
+
+impl Link {
+    /// Connects to one of these members, each given as `host:port`.
+    ///
+    /// # Errors
+    /// Fails if no member is reachable, or if the password is wrong.
+    pub async fn connect(
+        members: Vec<(String, Option<ClientTls>)>,
+        credentials: Credentials,
+    ) -> Result<Self, Status> {
+        let mut link = Self { members, credentials, client: None, in_process: None };
+        link.client().await?;
+        Ok(link)
+    }
+
+    /// Returns the link to a node in this process, as the target of an import.
+    pub fn in_process(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
+        let in_process = Some(InProcess::new(service, admin));
+        Self { members: Vec::new(), credentials: Credentials::None, client: None, in_process }
+    }
+
+    /// Sends a request, and repeats it after temporary errors.
+    pub(super) async fn call<Q: Message, R: Message>(
+        &mut self,
+        method: Method<Q, R>,
+        request: &Q,
+    ) -> Result<R, Status> {
+        let start = Instant::now();
+        loop {
+            match self.call_once(method, request).await {
+                Err(status) if self.is_temporary(&status) && start.elapsed() < RETRY_TIME => {
+                    self.disconnect();
+                    sleep(RETRY_PAUSE).await;
+                }
+                result => return result,
+            }
+        }
+    }
+
+    pub(super) async fn call_once<Q: Message, R: Message>(
+        &mut self,
+        method: Method<Q, R>,
+        request: &Q,
+    ) -> Result<R, Status> {
+        match &self.in_process {
+            Some(node) => node.call(method, request).await,
+            None => in_time(self.client().await?.call(method, request)).await,
+        }
+    }
+
+    /// Opens a stream, and sends its first request.
+    pub(super) async fn open<Q: Message, R: Message>(
+        &mut self,
+        method: Method<Q, R>,
+        request: &Q,
+    ) -> Result<(Sender<Q>, Receiver<R>), Status> {
+        let (mut sender, receiver) = in_time(self.client().await?.open(method)).await?;
+        sender.send(request)?;
+        Ok((sender, receiver))
+    }
+
+    /// Returns whether a new connection or a later attempt may succeed.
+    pub(super) fn is_temporary(&self, status: &Status) -> bool {
+        let can_log_in = matches!(self.credentials, Credentials::Password(..));
+        matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Canceled)
+            || [Status::TOO_MANY_REQUESTS, Status::NOT_FOR_LEARNER].contains(status)
+            || can_log_in && [Status::INVALID_TOKEN, Status::AUTH_REVISION_OLD].contains(status)
+    }
+
+    /// Makes the next request connect to the next member.
+    pub(super) fn disconnect(&mut self) {
+        if self.client.take().is_some() {
+            self.members.rotate_left(1);
+        }
+    }
+
+    pub(super) async fn client(&mut self) -> Result<Client, Status> {
+        let mut failure = Status::NO_LEADER;
+        for _ in 0..self.members.len() {
+            if let Some(client) = &self.client {
+                return Ok(client.clone());
+            }
+            match self.log_in().await {
+                Ok(client) => return Ok(self.client.insert(client).clone()),
+                Err(status) => failure = status,
+            }
+            self.members.rotate_left(1);
+        }
+        Err(failure)
+    }
+
+    async fn log_in(&self) -> Result<Client, Status> {
+        let (address, tls) = &self.members[0];
+        let unreachable = |reason: &str| {
+            Status::new(Code::Unavailable, format!("cannot connect to {address}: {reason}"))
+        };
+        let client = match timeout(CONNECT_TIMEOUT, Client::connect(address, tls.as_ref())).await {
+            Ok(connected) => connected.map_err(|status| unreachable(status.message()))?,
+            Err(_) => return Err(unreachable("no response")),
+        };
+        match &self.credentials {
+            Credentials::None => Ok(client),
+            Credentials::Authorization(value) => client.with_metadata("authorization", value),
+            Credentials::Password(name, password) => {
+                let request =
+                    AuthenticateRequest { name: name.clone(), password: password.clone() };
+                match in_time(client.call(AUTHENTICATE, &request)).await {
+                    Ok(response) => client.with_metadata("token", &response.token),
+                    Err(status) if status == Status::AUTH_NOT_ENABLED => Ok(client),
+                    Err(status) => Err(status),
+                }
+            }
+        }
+    }
+}
+
+/// Fails if the server does not respond in time.
+pub(super) async fn in_time<T>(
+    response: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let late = Status::fixed(Code::Unavailable, "the server does not respond");
+    timeout(REQUEST_TIMEOUT, response).await.unwrap_or(Err(late))
+}

@@ -1,0 +1,118 @@
+use std::io::Write;
+
+use super::*;
+
+const PAGE_BYTES: usize = 512;
+
+type Entries = Vec<(Vec<u8>, Vec<u8>)>;
+
+fn header(id: u64, kind: u16, count: usize) -> Vec<u8> {
+    let count = u16::try_from(count).unwrap();
+    [&id.to_le_bytes()[..], &kind.to_le_bytes(), &count.to_le_bytes(), &[0; 4]].concat()
+}
+
+fn leaf(id: u64, entries: &Entries) -> Vec<u8> {
+    let (mut page, mut data) = (header(id, 2, entries.len()), Vec::new());
+    for (index, (key, value)) in entries.iter().enumerate() {
+        let distance = 16 * (entries.len() - index) + data.len();
+        let fields = [0, distance, key.len(), value.len()];
+        page.extend(fields.into_iter().flat_map(|it| u32::try_from(it).unwrap().to_le_bytes()));
+        data.extend([&key[..], value].concat());
+    }
+    [page, data].concat()
+}
+
+fn revision(number: i64) -> Vec<u8> {
+    [&number.to_be_bytes()[..], b"_", &[0; 8]].concat()
+}
+
+fn record(key: &'static str, mod_revision: i64, lease: i64) -> KeyValue {
+    let value = mod_revision.to_string().into();
+    KeyValue { key: key.into(), create_revision: 2, mod_revision, version: 1, value, lease }
+}
+
+/// Returns a database whose bucket `key` is a branch with these children. The pages 4 and 5 are leaves.
+fn database(children: [u64; 2]) -> Vec<u8> {
+    let put = |key, number, lease| (revision(number), record(key, number, lease).encode_to_vec());
+    let deleted = KeyValue { key: "b".into(), ..KeyValue::default() }.encode_to_vec();
+    let meta = |id: u64| {
+        let start = [0xED0C_DAED_u32, 2, 512, 0].map(u32::to_le_bytes).concat();
+        let fields = [start, [2, 0, 0, 6, id].map(u64::to_le_bytes).concat()].concat();
+        [header(id, 4, 0), fields.clone(), bolt::checksum(&fields).to_le_bytes().into()].concat()
+    };
+    let inline = |key: &[u8], value| [vec![0; 16], leaf(0, &vec![(key.into(), value)])].concat();
+    let buckets = vec![
+        (b"key".into(), [3_u64, 0].map(u64::to_le_bytes).concat()),
+        (b"lease".into(), inline(b"7", StoredLease { id: 7, ttl: 30 }.encode_to_vec())),
+        (b"meta".into(), inline(b"finishedCompactRev", revision(9))),
+    ];
+    let branch = [0, children[0], 0, children[1]].map(u64::to_le_bytes).concat();
+    let pages = [
+        meta(0),
+        meta(1),
+        leaf(2, &buckets),
+        [header(3, 1, 2), branch].concat(),
+        leaf(4, &vec![put("c", 2, 8), put("a", 3, 0), put("b", 4, 0)]),
+        leaf(5, &vec![put("a", 5, 7), ([revision(6), b"t".into()].concat(), deleted)]),
+    ];
+    let pad = |mut page: Vec<u8>| {
+        page.resize(PAGE_BYTES, 0);
+        page
+    };
+    pages.map(pad).concat()
+}
+
+fn with_hash(database: &[u8]) -> Vec<u8> {
+    [database, &Sha256::digest(database)[..]].concat()
+}
+
+fn read(bytes: &[u8]) -> io::Result<EtcdSnapshot> {
+    let mut file = tempfile::tempfile()?;
+    file.write_all(bytes)?;
+    EtcdSnapshot::read(file)
+}
+
+#[test]
+fn snapshot_and_bare_database_have_the_newest_state() {
+    for bytes in [database([4, 5]), with_hash(&database([4, 5]))] {
+        let snapshot = read(&bytes).unwrap();
+        let records: Vec<_> = snapshot.records().map(Result::unwrap).collect();
+        assert_eq!(records, [record("a", 5, 7), record("c", 2, 0)]);
+        assert_eq!((snapshot.revision, snapshot.leases), (9, [(7, 30)].into()));
+    }
+}
+
+#[test]
+fn cycles_and_repeated_or_missing_pages_are_errors() {
+    for children in [[3, 3], [4, 3], [4, 4], [5, 4], [4, 6], [4, 0], [4, u64::MAX]] {
+        let error = read(&database(children)).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::InvalidData, "{children:?}");
+    }
+}
+
+#[test]
+fn truncated_database_is_an_error() {
+    let bytes = database([4, 5]);
+    for end in (0..bytes.len()).step_by(8) {
+        assert_eq!(read(&bytes[..end]).unwrap_err().kind(), io::ErrorKind::InvalidData, "{end}");
+    }
+}
+
+#[test]
+fn damage_never_panics_and_the_hash_detects_it() {
+    let intact = with_hash(&database([4, 5]));
+    let mut refused = 0;
+    for seed in 0..2000 {
+        let (mut random, mut bytes) = (fastrand::Rng::with_seed(seed), intact.clone());
+        for _ in 0..random.usize(1..4) {
+            let at = PAGE_BYTES * random.usize(..6) + random.usize(..160);
+            bytes[at] = random.choice([0, 1, 3, 255, random.clone().u8(..)]).unwrap();
+        }
+        assert_eq!(read(&bytes).is_ok(), bytes == intact, "seed {seed}");
+        match read(&bytes[..6 * PAGE_BYTES]) {
+            Ok(snapshot) => assert!(snapshot.records().all(|it| it.is_ok()), "seed {seed}"),
+            Err(_) => refused += 1,
+        }
+    }
+    assert!(refused > 500, "{refused}");
+}

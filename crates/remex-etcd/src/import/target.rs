@@ -1,0 +1,206 @@
+//! [`Target`]: writes to Remex in steps, and keeps the imported leases alive.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use prost::Message;
+use remex_model::Import;
+use tokio::time::Instant;
+
+use super::link::Link;
+use super::snapshot::EtcdSnapshot;
+use super::{Error, Progress};
+use crate::proto::method::{IMPORT, PREPARE_IMPORT};
+use crate::proto::{ImportRequest, KeyValue, LeaseTimeToLiveResponse, PrepareImportRequest};
+
+/// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
+/// import is killed.
+const HOLD_S: i64 = 120;
+
+/// Interval at which the import extends all leases.
+const EXTENSION_INTERVAL: Duration = Duration::from_secs(20);
+
+/// Shortest time to live in seconds.
+const TTL_MIN_S: i64 = 2;
+
+/// A step with several revisions, or with keys of a copy, ends at this size.
+const STEP_BYTES: usize = 512 * 1024;
+
+/// Size of the fields of a request apart from its changes.
+const REQUEST_FIELDS_BYTES: usize = 64;
+
+#[derive(Debug)]
+pub(super) struct Target {
+    pub(super) link: Link,
+    /// The time to live of each imported lease, in seconds.
+    pub(super) leases: BTreeMap<i64, i64>,
+    /// The revision of Remex after the last step.
+    pub(super) revision: i64,
+    request_bytes_max: usize,
+    extended: Instant,
+}
+
+impl Target {
+    pub(super) fn new(link: Link) -> Self {
+        let extended = Instant::now();
+        Self { link, leases: BTreeMap::new(), revision: 0, request_bytes_max: 0, extended }
+    }
+
+    /// Writes the keys and leases of a snapshot. Writes nothing if the cluster is not empty or its limits are too low.
+    pub(super) async fn copy(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        replace: bool,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        if let Some((&id, _)) = snapshot.leases.first_key_value().filter(|(id, _)| **id <= 0) {
+            return Err(Error::NegativeLease(id));
+        }
+        let request = PrepareImportRequest { replace, ..snapshot.needs() };
+        let prepared = self.link.call(PREPARE_IMPORT, &request).await.map_err(Error::Target)?;
+        self.request_bytes_max = usize::try_from(prepared.request_bytes_max).unwrap_or(usize::MAX);
+        // Clients of the cluster must notice the copy, so it needs a revision that they have not seen.
+        let is_new = prepared.revision == 1;
+        let revision = snapshot.revision.max(prepared.revision + i64::from(!is_new));
+        self.leases.clone_from(&snapshot.leases);
+        self.write_all_leases(HOLD_S).await?;
+        let (mut step, mut keys) = (Changes::default(), 0);
+        for record in snapshot.records() {
+            let record = record.map_err(Error::File)?;
+            if !step.has_space(std::slice::from_ref(&record), self.step_bytes()) {
+                self.write_changes(&mut step, revision, true).await?;
+                progress(Progress::Copying { keys, total: snapshot.keys() });
+                self.extend_leases().await?;
+            }
+            step.push(&record);
+            keys += 1;
+        }
+        self.write_changes(&mut step, revision, true).await?;
+        progress(Progress::Copying { keys, total: snapshot.keys() });
+        Ok(())
+    }
+
+    /// Repeats the changes of complete revisions. A revision is split only if it does not fit into one request.
+    pub(super) async fn repeat(&mut self, changes: &[KeyValue]) -> Result<(), Error> {
+        let (mut step, mut last) = (Changes::default(), 0);
+        for revision in changes.chunk_by(|a, b| a.mod_revision == b.mod_revision) {
+            if !step.has_space(revision, self.step_bytes()) {
+                self.write_changes(&mut step, last, false).await?;
+            }
+            for change in revision {
+                if !step.has_space(std::slice::from_ref(change), self.request_bytes_max) {
+                    self.write_changes(&mut step, last, false).await?;
+                }
+                step.push(change);
+                last = change.mod_revision;
+            }
+        }
+        if step.count > 0 { self.write_changes(&mut step, last, false).await } else { Ok(()) }
+    }
+
+    /// Raises the revision of Remex, and keeps its history.
+    pub(super) async fn skip_to(&mut self, revision: i64) -> Result<(), Error> {
+        self.write(ImportRequest { revision, ..ImportRequest::default() }).await
+    }
+
+    /// Adds leases, each with its time to live in seconds.
+    pub(super) async fn add_leases(&mut self, leases: &[(i64, i64)]) -> Result<(), Error> {
+        self.leases.extend(leases.iter().copied());
+        self.write_leases(leases, Some(HOLD_S)).await
+    }
+
+    pub(super) async fn end_leases(&mut self, ids: &BTreeSet<i64>) -> Result<(), Error> {
+        let leases: Vec<_> = ids.iter().filter_map(|id| self.leases.remove_entry(id)).collect();
+        self.write_leases(&leases, None).await
+    }
+
+    /// Extends all leases if that is due.
+    pub(super) async fn extend_leases(&mut self) -> Result<(), Error> {
+        if self.extended.elapsed() < EXTENSION_INTERVAL {
+            return Ok(());
+        }
+        self.check_leases()?;
+        self.write_all_leases(HOLD_S).await
+    }
+
+    /// Starts the time to live of all leases, as after a change of the leader.
+    pub(super) async fn release_leases(&mut self) -> Result<(), Error> {
+        self.check_leases()?;
+        self.write_all_leases(0).await
+    }
+
+    fn check_leases(&self) -> Result<(), Error> {
+        let is_late = self.extended.elapsed().as_secs() >= HOLD_S.cast_unsigned();
+        if is_late && !self.leases.is_empty() { Err(Error::Stalled) } else { Ok(()) }
+    }
+
+    async fn write_all_leases(&mut self, hold_s: i64) -> Result<(), Error> {
+        self.extended = Instant::now();
+        let leases: Vec<_> = self.leases.iter().map(|(id, ttl)| (*id, *ttl)).collect();
+        self.write_leases(&leases, Some(hold_s)).await
+    }
+
+    /// Without `hold_s`, the leases end at once.
+    async fn write_leases(
+        &mut self,
+        leases: &[(i64, i64)],
+        hold_s: Option<i64>,
+    ) -> Result<(), Error> {
+        // A lease has at most 32 bytes.
+        for part in leases.chunks((self.step_bytes() / 32).clamp(1, Import::ITEMS_MAX)) {
+            let encoded = part.iter().flat_map(|&(id, ttl)| {
+                let granted_ttl = ttl.max(TTL_MIN_S);
+                let ttl = hold_s.map_or(0, |hold_s| granted_ttl.saturating_add(hold_s));
+                LeaseTimeToLiveResponse { id, ttl, granted_ttl, ..Default::default() }
+                    .encode_length_delimited_to_vec()
+            });
+            self.write(ImportRequest { leases: encoded.collect(), ..ImportRequest::default() })
+                .await?;
+        }
+        Ok(())
+    }
+
+    async fn write_changes(
+        &mut self,
+        step: &mut Changes,
+        revision: i64,
+        is_copy: bool,
+    ) -> Result<(), Error> {
+        let changes = std::mem::take(step).encoded.into();
+        self.write(ImportRequest { revision, is_copy, changes, ..ImportRequest::default() }).await
+    }
+
+    async fn write(&mut self, mut request: ImportRequest) -> Result<(), Error> {
+        request.id = Bytes::from(format!("import-{:x}", fastrand::u128(..)));
+        let response = self.link.call(IMPORT, &request).await.map_err(Error::Target)?;
+        self.revision = response.header.unwrap_or_default().revision;
+        Ok(())
+    }
+
+    fn step_bytes(&self) -> usize {
+        STEP_BYTES.min(self.request_bytes_max)
+    }
+}
+
+/// The changes of the next step.
+#[derive(Debug, Default)]
+struct Changes {
+    encoded: Vec<u8>,
+    count: usize,
+}
+
+impl Changes {
+    /// An empty step accepts everything.
+    fn has_space(&self, changes: &[KeyValue], bytes_max: usize) -> bool {
+        let bytes: usize = changes.iter().map(|change| change.encoded_len() + 4).sum();
+        self.count == 0
+            || self.count + changes.len() <= Import::ITEMS_MAX
+                && self.encoded.len() + bytes + REQUEST_FIELDS_BYTES <= bytes_max
+    }
+
+    fn push(&mut self, change: &KeyValue) {
+        change.encode_length_delimited(&mut self.encoded).expect("a vector has enough space");
+        self.count += 1;
+    }
+}

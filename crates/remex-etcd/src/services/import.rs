@@ -1,0 +1,144 @@
+//! The server's side of `remex import`.
+
+use bytes::Bytes;
+use remex_model::auth::Need;
+use remex_model::{
+    Consistency, Error, ExtendedCommand, Import, ImportedChange, ImportedLease, Key, KeyRange,
+    List, Order, Outcome, ReadOptions, Record, RequestKey, Revision, SettingId, Write,
+};
+
+use crate::context::Context;
+use crate::convert;
+use crate::proto::{
+    HeaderResponse, ImportRequest, KeyValue, LeaseTimeToLiveResponse, Message,
+    PrepareImportRequest, PrepareImportResponse,
+};
+use crate::status::{Code, Status};
+
+/// Checks that the cluster accepts keys and values of these sizes, and that it is empty. With `replace`, deletes all keys.
+pub(crate) async fn prepare(
+    context: &Context,
+    request: PrepareImportRequest,
+) -> Result<PrepareImportResponse, Status> {
+    context.authorize(Need::Root).await?;
+    context.check_space().await?;
+    let first_key = List {
+        range: KeyRange::all(),
+        after: None,
+        limit: 1,
+        order: Order::Ascending,
+        keys_only: true,
+        count_max: 0,
+        options: ReadOptions::default(),
+    };
+    let page = context.call.list(first_key, Consistency::Linearizable).await?;
+    check_limits(context, &request)?;
+    let mut revision = context.admin().revision();
+    if !page.items.is_empty() {
+        if !request.replace {
+            return Err(Status::fixed(Code::AlreadyExists, "the cluster already has keys"));
+        }
+        // A cluster whose members cannot apply an import must keep its keys.
+        write(context, Import::default(), None).await?;
+        let delete = vec![Write::DeleteRange { range: KeyRange::all() }];
+        revision = context.call.restarted().write_all(delete).await?.revision;
+    }
+    let call = context.call.restarted();
+    context.admin().record_action(&call.context(), "import", "begin an import from etcd").await;
+    Ok(PrepareImportResponse {
+        revision: convert::signed(revision.get()),
+        request_bytes_max: call.service().limits().request_bytes_max as u64,
+    })
+}
+
+fn check_limits(context: &Context, request: &PrepareImportRequest) -> Result<(), Status> {
+    let limits = context.call.service().limits();
+    // The limit for requests must rise before that for values.
+    let needs = [
+        (SettingId::REQUEST_BYTES, limits.request_bytes_max, request.entry_bytes_max),
+        (SettingId::VALUE_BYTES, limits.value_bytes_max, request.value_bytes_max),
+        (SettingId::KEY_CHARS, limits.key_chars_max, request.key_chars_max),
+    ];
+    let mut commands = Vec::new();
+    for (setting, _, needed) in needs.into_iter().filter(|(_, max, needed)| *needed > *max as u64) {
+        let (name, ceiling) = (setting.name(), *setting.range().end());
+        if needed > ceiling {
+            let text = format!(
+                "the data needs {name} of {needed}, but Remex allows at most {ceiling}; delete the \
+                 largest keys in etcd"
+            );
+            return Err(Status::new(Code::FailedPrecondition, text));
+        }
+        commands.push(format!("remex settings {name} {needed}"));
+    }
+    if commands.is_empty() {
+        return Ok(());
+    }
+    let commands = commands.join(" && ");
+    let text = format!("the data exceeds the limits of the cluster; to raise them: {commands}");
+    Err(Status::new(Code::FailedPrecondition, text))
+}
+
+pub(crate) async fn step(
+    context: &Context,
+    request: ImportRequest,
+) -> Result<HeaderResponse, Status> {
+    context.authorize(Need::Root).await?;
+    context.check_space().await?;
+    let mut import = Import::default();
+    (import.revision, import.is_copy) = (revision(request.revision), request.is_copy);
+    import.leases = sequence(request.leases, |lease: LeaseTimeToLiveResponse| {
+        let ms = |seconds: i64| seconds.max(0).cast_unsigned().saturating_mul(1000);
+        ImportedLease::new(convert::lease(lease.id), ms(lease.granted_ttl), ms(lease.ttl))
+    })?;
+    import.changes = sequence(request.changes, change)?;
+    let request_key = (!request.id.is_empty()).then_some(RequestKey::Text(request.id));
+    let revision = write(context, import, request_key).await?;
+    Ok(HeaderResponse { header: context.header(revision) })
+}
+
+async fn write(
+    context: &Context,
+    import: Import,
+    request_key: Option<RequestKey>,
+) -> Result<Revision, Error> {
+    match context.call.write_extended(ExtendedCommand::import(import, request_key)).await? {
+        Outcome::Written(written) => Ok(written.revision),
+        Outcome::Failed { failure, .. } => Err(failure.into()),
+        Outcome::Refused(_) | Outcome::KeyReused { .. } => {
+            Err(Error::new(remex_model::ErrorCode::Internal, "the store has refused an import"))
+        }
+    }
+}
+
+/// A negative number becomes too high, so the store refuses it.
+fn revision(number: i64) -> Revision {
+    Revision(number.cast_unsigned())
+}
+
+fn change(kv: KeyValue) -> ImportedChange {
+    let record = (kv.version != 0).then(|| Record {
+        create_revision: revision(kv.create_revision),
+        mod_revision: revision(kv.mod_revision),
+        version: kv.version.cast_unsigned(),
+        lease: convert::lease(kv.lease),
+        owner: 0,
+        time_ms: 0,
+        value: convert::value(kv.value),
+    });
+    ImportedChange::new(Key::new(kv.key), revision(kv.mod_revision), record)
+}
+
+fn sequence<M: Message, T>(mut bytes: Bytes, convert: impl Fn(M) -> T) -> Result<Vec<T>, Status> {
+    let mut items = Vec::new();
+    while !bytes.is_empty() {
+        if items.len() == Import::ITEMS_MAX {
+            return Err(Status::TOO_MANY_OPERATIONS);
+        }
+        let message = M::decode_length_delimited(&mut bytes);
+        items.push(convert(
+            message.map_err(|error| Status::new(Code::InvalidArgument, error.to_string()))?,
+        ));
+    }
+    Ok(items)
+}

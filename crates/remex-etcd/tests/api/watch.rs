@@ -3,12 +3,14 @@
 use std::io::{Read, Write as _};
 use std::time::{Duration, Instant};
 
+use remex_etcd::Status;
 use remex_etcd::client::{Client, Receiver, Sender};
 use remex_etcd::proto::{
-    Empty, Event, KeyValue, WatchCancelRequest, WatchCreateRequest, WatchRequest, WatchResponse,
-    event_type, method, watch_filter,
+    CompactionRequest, Empty, Event, KeyValue, WatchCancelRequest, WatchCreateRequest,
+    WatchRequest, WatchResponse, event_type, method, watch_filter,
 };
-use remex_model::{Command, Context, Value, Write};
+use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
+use remex_model::{Command, Context, KeyRange, Value, Write};
 
 use crate::cluster::{Cluster, TIMEOUT, bytes, soon};
 
@@ -33,6 +35,14 @@ impl Stream {
         let response = self.next().await;
         assert!(response.created, "{response:?}");
         response
+    }
+
+    /// Creates a watch that cannot start. Returns its `compact_revision`.
+    async fn create_compacted(&mut self, request: WatchCreateRequest) -> i64 {
+        let (created, canceled) = (self.create(request).await, self.next().await);
+        assert!(!created.canceled && canceled.canceled, "{created:?} {canceled:?}");
+        assert_eq!((canceled.watch_id, revision(&canceled)), (created.watch_id, 0));
+        canceled.compact_revision
     }
 
     fn cancel(&mut self, watch_id: i64) {
@@ -325,4 +335,88 @@ async fn gateway_sends_events_after_the_end_of_the_request() {
     let events = r#""events":[{"kv":{"key":"YQ==","create_revision":"2","mod_revision":"2","version":"1","value":"MQ=="}}]"#;
     let text = read_until("]}}\n");
     assert!(text.contains(events), "{text}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_may_start_at_the_compaction_mark_but_not_below() {
+    let (cluster, mut stream) = start().await;
+    cluster.put("a", "1").await;
+    write(&cluster, vec![Write::Delete { key: "a".into() }]).await;
+    let compact = CompactionRequest { revision: 3, physical: false };
+    cluster.client(0).await.call(method::COMPACT, &compact).await.unwrap();
+    assert_eq!(stream.create_compacted(key("a", 2)).await, 3);
+    stream.create(WatchCreateRequest { prev_kv: true, ..key("a", 3) }).await;
+    let [event] = &stream.next().await.events[..] else { panic!("the deletion is one event") };
+    assert_eq!((event.kind, &event.prev_kv), (event_type::DELETE, &None));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_history_new_events_have_previous_records_and_old_ones_are_compacted() {
+    let cluster = Cluster::start_with(1, |it| it.node.history_bytes = 0).await;
+    let mut stream = Stream::open(&cluster.client(0).await).await;
+    cluster.put("a", "1").await;
+    stream.create(WatchCreateRequest { prev_kv: true, ..key("a", 0) }).await;
+    cluster.put("a", "2").await;
+    assert_eq!(stream.next().await.events[0].prev_kv.as_ref().unwrap().value, "1");
+    assert_eq!(stream.create_compacted(key("a", 2)).await, 4);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn client_that_outlives_a_restore_must_list_again() {
+    let (former, folder) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
+    let (file, data_dir) = (folder.path().join("snapshot"), folder.path().join("restored"));
+    former.put("a", "saved").await;
+    let context = Context::of_node(Instant::now() + TIMEOUT);
+    let mut snapshot = former.node(0).admin().snapshot(&context).await.unwrap();
+    std::io::copy(&mut snapshot.read, &mut std::fs::File::create(&file).unwrap()).unwrap();
+    let restored = remex::offline::restore(&file, &data_dir, Some("n0".into())).unwrap();
+    let first = restored.revision.get().cast_signed();
+    let cluster = Cluster::start_with(1, |it| it.node.data_dir.clone_from(&data_dir)).await;
+    let mut stream = Stream::open(&cluster.client(0).await).await;
+    // The client has seen revision 3 of the former cluster.
+    assert_eq!(stream.create_compacted(key("a", 4)).await, first);
+    stream.create(key("a", 3)).await;
+    assert_eq!(stream.progress().await, (vec![], first));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn watch_ends_with_its_permission_but_not_with_its_login() {
+    let (cluster, mut anonymous) = start().await;
+    let change = |change| write(&cluster, vec![Write::Auth(Box::new(change))]);
+    let (ada, hash, ttl_ms) = (Name::new("ada").unwrap(), TokenHash::of(b"secret"), 600_000);
+    let permit = |prefix, is_granted| {
+        let permissions = vec![Permission { verb: Verb::Read, range: KeyRange::prefix(prefix) }];
+        RuleChange::SetPermissions { role: ada, permissions, is_granted }
+    };
+    for step in [
+        RuleChange::AddRootToken { hash: TokenHash::of(b"root"), ttl_ms },
+        RuleChange::AddRole(ada),
+        permit("a", true),
+        permit("b", true),
+        RuleChange::AddUser { user: ada, password: None, roles: [ada].into() },
+        RuleChange::AddToken { user: ada, hash, ttl_ms, is_login: true },
+        RuleChange::SetEnabled(true),
+    ] {
+        change(step).await;
+    }
+    let refused = anonymous.create(key("a", 0)).await;
+    assert_eq!(refused.cancel_reason, Status::USER_EMPTY.to_string());
+    let client = cluster.client(0).await.with_metadata("token", "secret").unwrap();
+    let mut stream = Stream::open(&client).await;
+    let denied = "rpc error: code = PermissionDenied desc = etcdserver: permission denied";
+    let endless = WatchCreateRequest { range_end: bytes("\0"), ..key("a", 0) };
+    for (request, reason) in [(key("a", 0), ""), (key("b", 0), ""), (endless, denied)] {
+        assert_eq!(stream.create(request).await.cancel_reason, reason);
+    }
+
+    // This change ends all logins of the user.
+    change(RuleChange::SetPassword { user: ada, password: None }).await;
+    assert_eq!(stream.create(key("a", 0)).await.cancel_reason, Status::INVALID_TOKEN.to_string());
+    change(permit("b", false)).await;
+    let ended = stream.next().await;
+    assert_eq!((ended.watch_id, ended.canceled, &*ended.cancel_reason), (1, true, denied));
+    cluster.put("a", "1").await;
+    assert_eq!(revisions(&[stream.next().await], 0), [2]);
+    change(RuleChange::RemoveUser(ada)).await;
+    assert!(stream.next().await.canceled);
 }

@@ -234,3 +234,48 @@ impl Reader {
         Read { reader: self, revisions, has_arrived }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use remex_model::{ResultFuture, RevisionChanges};
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    /// Returns the revisions from a channel, and counts how often it is polled.
+    #[derive(Debug)]
+    struct Counting(mpsc::UnboundedReceiver<Revision>, Arc<AtomicUsize>);
+
+    impl Watcher for Counting {
+        fn next(&mut self) -> ResultFuture<'_, Arc<RevisionChanges>> {
+            Box::pin(std::future::poll_fn(|context| {
+                self.1.fetch_add(1, Ordering::Relaxed);
+                let changes = |revision| RevisionChanges { revision, changes: Vec::new() };
+                self.0.poll_recv(context).map(|it| Ok(Arc::new(changes(it.unwrap()))))
+            }))
+        }
+
+        fn position(&self) -> Revision {
+            Revision(0)
+        }
+    }
+
+    #[tokio::test]
+    async fn change_does_not_poll_idle_watches() {
+        let (mut set, polls) = (WatchSet::default(), Arc::new(AtomicUsize::new(0)));
+        for id in 0..10_000 {
+            let (sender, receiver) = mpsc::unbounded_channel();
+            set.insert(id, Box::new(Counting(receiver, Arc::clone(&polls))), sender);
+        }
+        for revision in (2..10).map(Revision) {
+            polls.store(0, Ordering::Relaxed);
+            set.get_mut(9_999).unwrap().send(revision).unwrap();
+            let update = tokio::task::coop::unconstrained(set.next()).await;
+            assert!(matches!(update, Update::Changes { id: 9_999, .. }), "{update:?}");
+        }
+        assert_eq!(polls.load(Ordering::Relaxed), 2, "for the change, and for further ones");
+    }
+}

@@ -152,6 +152,8 @@ impl Session<'_> {
     }
 
     async fn send(&mut self, update: Update) -> Result<(), Status> {
+        // A long history whose events are filtered out never waits for the client, but must let other tasks run.
+        tokio::task::coop::consume_budget().await;
         match update {
             Update::Changes { id, revisions, position } => {
                 self.send_events(id, &revisions, position).await

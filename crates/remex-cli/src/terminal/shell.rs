@@ -63,7 +63,8 @@ fn executable_off_path() -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let mut found = env::split_paths(&path).map(|directory| directory.join("remex"));
     let is_on_path = canonical.is_some() && found.any(|file| file.canonicalize().ok() == canonical);
-    (!is_on_path).then_some(executable)
+    // A copy with this name has only the command line of etcd.
+    (!is_on_path && !executable.ends_with("etcd")).then_some(executable)
 }
 
 /// Returns the option ` -e URL`, or nothing for the default URL.

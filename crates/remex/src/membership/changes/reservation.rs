@@ -69,7 +69,11 @@ impl MembershipService {
             }
         }
         let member = Member { id, ..node.clone() };
-        proposer.propose(vec![MemberChange::Add(member.clone())]).await?;
+        let added = proposer.propose(vec![MemberChange::Add(member.clone())]).await;
+        // The node may ask to join while the leader invites it. Then one of the two changes fails.
+        if cluster.membership().get(id).is_none_or(|(it, _)| it.incarnation != node.incarnation) {
+            added?;
+        }
         // The new member counts as running until it connects.
         if let Some(peer) = cluster.peers().get(&id) {
             cluster.record_contact(peer);

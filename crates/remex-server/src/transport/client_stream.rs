@@ -1,5 +1,5 @@
-//! The byte stream of a client connection. It escapes characters in request lines that the HTTP library would reject,
-//! and records when bytes are sent.
+//! The byte stream of a client connection. It repairs requests that the HTTP library would reject, and records when bytes are
+//! sent.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
@@ -13,9 +13,10 @@ use remex_tls::Stream;
 use tokio::time::{Sleep, sleep_until};
 
 use super::request_lines::RequestLines;
+use super::url_authority::UrlAuthority;
 use crate::limits::activity::Activity;
 
-/// Size of one read from the socket while request lines are escaped, in bytes.
+/// Size of one read from the socket while the input is repaired, in bytes.
 const CHUNK_BYTES: usize = 4 * 1024;
 
 /// Up to this size, copying the parts of a response for the system call `send` costs less than `writev`.
@@ -28,6 +29,8 @@ pub(crate) struct ClientStream {
     /// Escapes characters in request lines that the HTTP library would reject. `None` once the rest of the input needs
     /// no escaping.
     lines: Option<RequestLines>,
+    /// `None` after the first request.
+    authority: Option<UrlAuthority>,
     activity: Arc<Activity>,
     /// Whether the client has closed its sending side, and the HTTP library does not know it yet.
     hides_end: bool,
@@ -41,7 +44,14 @@ impl ClientStream {
         lines: Option<RequestLines>,
         activity: Arc<Activity>,
     ) -> Self {
-        Self { stream: TokioIo::new(stream), lines, activity, hides_end: false, stop_timer: None }
+        Self {
+            stream: TokioIo::new(stream),
+            lines,
+            authority: Some(UrlAuthority::new()),
+            activity,
+            hides_end: false,
+            stop_timer: None,
+        }
     }
 
     /// Waits for more bytes. Hides the end of the input from the HTTP library, which would drop the response: a client
@@ -92,9 +102,7 @@ impl Read for ClientStream {
                 break;
             }
             let mut chunk = [0; CHUNK_BYTES];
-            let mut read = ReadBuf::new(&mut chunk);
-            ready!(Pin::new(&mut this.stream).poll_read(context, read.unfilled()))?;
-            match read.filled() {
+            match ready!(poll_chunk(&mut this.stream, &mut this.authority, context, &mut chunk))? {
                 // An empty read means the end of the stream. The next read returns the end again.
                 [] => lines.finish(),
                 bytes => lines.feed(bytes),
@@ -103,8 +111,33 @@ impl Read for ClientStream {
         if this.activity.completes_response() {
             ready!(this.poll_more(context))?;
         }
+        if this.authority.is_some() {
+            let chunk = &mut [0; CHUNK_BYTES][..buffer.remaining().min(CHUNK_BYTES)];
+            buffer.put_slice(ready!(poll_chunk(
+                &mut this.stream,
+                &mut this.authority,
+                context,
+                chunk
+            ))?);
+            return Poll::Ready(Ok(()));
+        }
         Pin::new(&mut this.stream).poll_read(context, buffer)
     }
+}
+
+/// Reads into `chunk`, and returns the bytes with a repaired authority.
+fn poll_chunk<'a>(
+    stream: &mut TokioIo<Stream>,
+    authority: &mut Option<UrlAuthority>,
+    context: &mut Context<'_>,
+    chunk: &'a mut [u8],
+) -> Poll<io::Result<&'a [u8]>> {
+    let mut read = ReadBuf::new(chunk);
+    ready!(Pin::new(stream).poll_read(context, read.unfilled()))?;
+    let length = read.filled().len();
+    let bytes = &mut chunk[..length];
+    authority.take_if(|authority| authority.repair(bytes).is_break());
+    Poll::Ready(Ok(bytes))
 }
 
 impl Write for ClientStream {

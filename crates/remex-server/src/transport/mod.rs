@@ -4,3 +4,4 @@ pub(crate) mod batched;
 pub(crate) mod client_stream;
 pub(crate) mod request_lines;
 pub(crate) mod tls;
+pub(crate) mod url_authority;

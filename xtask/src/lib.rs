@@ -1,7 +1,7 @@
 //! Commands for developers and CI: `cargo xtask COMMAND`. Most of them need only Rust and a C compiler.
 //!
 //! - [`commands`]: checks, fixes and benchmarks
-//! - [`long_tests`]: long repetitions, and tests that need other programs
+//! - [`long_tests`]: long repetitions, outside judges, and tests that need other programs
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`

@@ -8,13 +8,16 @@ use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
 
-use crate::commands::{self, cargo, print, root, run};
+use crate::commands::{self, cargo, print, print_heading, root, run};
 
 /// The release from which [`nightly`] upgrades. `.ci/run` upgrades from the newest release.
 const OLDEST_RELEASE: &str = "e368541c";
 
 /// Number of simulator seeds in one run of [`nightly`].
 const NIGHTLY_SEEDS: u64 = 50_000;
+
+/// Number of operations that the differential fuzzer sends to Remex and to etcd.
+const FUZZER_OPERATIONS: &str = "100000";
 
 /// The test that needs the program of an earlier commit.
 const UPGRADE_TEST: &str = "upgrade_and_downgrade_fail_no_request";
@@ -30,7 +33,7 @@ pub fn nightly() -> anyhow::Result<()> {
     let steps = [
         commands::sim(&["--first", &first, "--seeds", &seeds, "--keep-going"]),
         crash(&["--points", "all", "--power-cuts", "100", "--minutes", "10"]),
-        acceptance(&["--seed", &first, "--operations", "100000"]),
+        acceptance(&["--seed", &first]),
         test("false frames", &["false_frames::"], &[("REMEX_FUZZ_SEEDS", "200")]),
         upgrade(OLDEST_RELEASE),
     ];
@@ -60,15 +63,80 @@ pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
     test("crash", &filter, &variables)
 }
 
-/// Runs the tests that need root or other programs, except for the test of [`upgrade`].
+/// Runs the outside judges in the folder `acceptance`, and the tests that need root or other
+/// programs, except for the test of [`upgrade`]. Names select judges or tests.
 ///
 /// # Errors
-/// Fails if a test fails, a program is not installed, or an argument is unknown.
+/// Fails if a judge or a test fails, a program is not installed, or an argument is unknown.
 pub fn acceptance(arguments: &[&str]) -> anyhow::Result<()> {
+    let Selection { judges, tests } = Selection::parse(arguments)?;
+    let judged = judges.map_or(Ok(()), run_judges);
+    tests.map_or(Ok(()), |tests| run_ignored_tests(&tests)).and(judged)
+}
+
+/// The arguments for the judges and for the tests. `None` means that they do not run.
+#[derive(Debug, PartialEq)]
+struct Selection<'a> {
+    judges: Option<Vec<&'a str>>,
+    tests: Option<Vec<&'a str>>,
+}
+
+impl<'a> Selection<'a> {
+    fn parse(arguments: &[&'a str]) -> anyhow::Result<Self> {
+        let (mut judges, mut tests) = (Vec::new(), Vec::new());
+        let (mut names_judge, mut names_test) = (false, false);
+        let mut rest = arguments.iter().copied();
+        while let Some(argument) = rest.next() {
+            let mut value = || rest.next().with_context(|| format!("{argument} needs a value"));
+            match argument {
+                "--timed" => judges.push(argument),
+                "--store" | "--program" | "--jobs" => judges.extend([argument, value()?]),
+                "--seed" | "--operations" => tests.extend([argument, value()?]),
+                _ if argument.starts_with('-') => bail!("unknown option {argument}"),
+                _ if is_judge(argument) => {
+                    names_judge = true;
+                    judges.insert(0, argument);
+                }
+                _ => {
+                    names_test = true;
+                    tests.push(argument);
+                }
+            }
+        }
+        let everything = !names_judge && !names_test;
+        // The tests always run on Remex.
+        let runs_tests = names_test || (everything && !is_for_etcd(&judges));
+        Ok(Self {
+            judges: (names_judge || everything).then_some(judges),
+            tests: runs_tests.then_some(tests),
+        })
+    }
+}
+
+fn is_judge(name: &str) -> bool {
+    root().join(format!("acceptance/judges/{}.py", name.replace('-', "_"))).exists()
+}
+
+fn is_for_etcd(arguments: &[&str]) -> bool {
+    arguments.windows(2).any(|pair| pair == ["--store", "etcd"])
+}
+
+fn run_judges(arguments: Vec<&str>) -> anyhow::Result<()> {
+    let needs_program = !is_for_etcd(&arguments) && !arguments.contains(&"--program");
+    let built = needs_program.then(commands::build).transpose()?;
+    let built = built.map(|path| format!("--program={}", path.display()));
+    let arguments: Vec<&str> = arguments.into_iter().chain(built.as_deref()).collect();
+    print_heading("outside judges")?;
+    run(&root().join("acceptance/run").display().to_string(), &arguments, &[])
+}
+
+fn run_ignored_tests(arguments: &[&str]) -> anyhow::Result<()> {
     let options = [("--seed", "REMEX_ETCD_SEED"), ("--operations", "REMEX_ETCD_OPERATIONS")];
-    let (mut filter, variables) = parse_options(arguments, &options)?;
+    // A later value of an option replaces this default.
+    let arguments = [&["--operations", FUZZER_OPERATIONS], arguments].concat();
+    let (mut filter, variables) = parse_options(&arguments, &options)?;
     filter.extend(["--ignored", "--skip", UPGRADE_TEST]);
-    test("acceptance", &filter, &variables)
+    test("ignored tests", &filter, &variables)
 }
 
 /// Builds an earlier commit, and upgrades a cluster from it to the current program while clients
@@ -128,4 +196,24 @@ fn parse_options<'a>(
         variables.push((*variable, *value));
     }
     Ok((filter, variables))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn arguments_select_judges_or_tests() {
+        let select = |arguments: &[&'static str]| {
+            let Selection { judges, tests } = Selection::parse(arguments).expect("valid arguments");
+            (judges.map(|words| words.join(" ")), tests.map(|words| words.join(" ")))
+        };
+        let words = |text: &str| Some(text.to_owned());
+        assert_eq!(select(&["--timed", "--seed", "7"]), (words("--timed"), words("--seed 7")));
+        assert_eq!(select(&["--store", "etcd"]), (words("--store etcd"), None));
+        assert_eq!(select(&["--timed", "etcd-client"]), (words("etcd-client --timed"), None));
+        assert_eq!(select(&["documents"]), (None, words("documents")));
+        assert!(Selection::parse(&["--store"]).is_err());
+        assert!(Selection::parse(&["--unknown"]).is_err());
+    }
 }

@@ -1,0 +1,47 @@
+"""The test suite of the Rust library etcd-client, which uses gRPC."""
+
+import re
+import subprocess
+from collections.abc import Sequence
+from pathlib import Path
+
+from acceptance import tools
+from acceptance.cluster import Cluster
+from acceptance.processes import WAIT_SECONDS_MAX, run
+from acceptance.suites import Results, judge_suite
+from acceptance.trial import Trial
+
+
+def judge(trial: Trial) -> None:
+    def run_tests(names: Sequence[str]) -> Results:
+        # The suite waits 4 s for a token to expire, and expects this user.
+        with Cluster(trial.store, options=["--auth-token-ttl=2"]) as cluster:
+            cluster.etcdctl("user", "add", "root:rootpwd")
+            cluster.etcdctl("user", "grant-role", "root", "root")
+            results: Results = {}
+            for program, name in list_tests():
+                if name in names or not names:
+                    # The suite is written for one node, so it expects to talk to the leader.
+                    if name == "test_move_leader":
+                        cluster.make_leader(cluster.nodes[0])
+                    results[name] = run_test(program, name)
+            return results
+
+    judge_suite(trial, 26, run_tests)
+
+
+def list_tests() -> list[tuple[Path, str]]:
+    """Leaves out the ignored tests, which need etcd 3.7 or containers."""
+
+    def list_names(program: Path, *options: str) -> set[str]:
+        return set(re.findall(r"^(\w+): test$", run(program, "--list", *options), re.MULTILINE))
+
+    files = (tools.ETCD_CLIENT_SOURCE / "target/debug/deps").iterdir()
+    programs = sorted(file for file in files if re.fullmatch(r"(client|namespace)-\w+", file.name))
+    return [(p, name) for p in programs for name in sorted(list_names(p) - list_names(p, "--ignored"))]
+
+
+def run_test(program: Path, name: str) -> str | None:
+    command = ["timeout", "--verbose", str(WAIT_SECONDS_MAX), str(program), "--exact", name]
+    result = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+    return result.stdout if result.returncode != 0 else None

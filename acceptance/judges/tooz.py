@@ -1,0 +1,19 @@
+"""The test suite of OpenStack's tooz: groups, locks and elections through the JSON gateway."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+from acceptance.cluster import Cluster
+from acceptance.suites import Results, judge_suite, run_pytest
+from acceptance.trial import Trial
+
+MODULES = ["tooz.tests.test_coordination", "tooz.tests.test_partitioner::TestPartitioner"]
+
+
+def judge(trial: Trial) -> None:
+    def run_tests(names: Sequence[str]) -> Results:
+        with Cluster(trial.store) as cluster:
+            url = f"etcd3+{cluster.nodes[0].client_url}"
+            return run_pytest(Path(), ["--pyargs", *MODULES], names, TOOZ_TEST_URL=url)
+
+    judge_suite(trial, 70, run_tests)

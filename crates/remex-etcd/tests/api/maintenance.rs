@@ -192,7 +192,7 @@ async fn compaction_defragmentation_and_disarming_lead_out_of_no_space() {
 
     let mark = admin.revision();
     compact(&client, mark.get().cast_signed()).await.unwrap();
-    client.call(method::DEFRAGMENT, &Empty::default()).await.unwrap();
+    assert!(client.call(method::DEFRAGMENT, &Empty::default()).await.unwrap().header.is_none());
     assert!(size().await < QUOTA / 4);
     assert_eq!(cluster.http(0, "GET", "/v1/kv/a?rev=2", "").await.status, 410);
     assert_eq!(put_large(&client).await, Err(Status::NO_SPACE), "the alarm stays");

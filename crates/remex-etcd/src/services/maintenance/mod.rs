@@ -50,7 +50,8 @@ pub(crate) async fn defragment(
 ) -> Result<HeaderResponse, Status> {
     context.call.check_writable()?;
     space::defragment(context.admin(), &context.call).await?;
-    Ok(HeaderResponse { header: context.current_header() })
+    // etcd sends no header, and the tests of its client libraries check that.
+    Ok(HeaderResponse { header: None })
 }
 
 pub(crate) async fn move_leader(

@@ -13,10 +13,6 @@ FLAGS =
 # If tmux is installed, each node runs in a pane until `make stop-local-cluster`.
 USE_TMUX = $(if $(findstring --tmux,$(FLAGS)),,$(shell command -v tmux > /dev/null && echo --tmux))
 
-# The imitated store has no limits for keys and values, so the nodes use the highest limits of Remex.
-run-docker-cluster: export REMEX_MAX_KEY_CHARS = 4096
-run-docker-cluster: export REMEX_MAX_VALUE_BYTES = 1536KiB
-
 # Create the namespace with: kubectl create namespace raft-k8s
 NAMESPACE = raft-k8s
 

@@ -23,8 +23,8 @@ x-settings: &settings
   REMEX_JOIN: node-1:7481,node-2:7481,node-3:7481
   REMEX_EXPECT: "3"
   # The shell that starts the cluster can set other limits for keys and values.
-  REMEX_MAX_KEY_CHARS: ${REMEX_MAX_KEY_CHARS:-128}
-  REMEX_MAX_VALUE_BYTES: ${REMEX_MAX_VALUE_BYTES:-16KiB}
+  REMEX_MAX_KEY_CHARS: ${REMEX_MAX_KEY_CHARS:-4096}
+  REMEX_MAX_VALUE_BYTES: ${REMEX_MAX_VALUE_BYTES:-1536KiB}
 
 services:
   node-1:

@@ -18,7 +18,7 @@ use crate::error::ReadError;
 use crate::read::list;
 use crate::state::State;
 
-/// Maximum work of one revision. A batch within the default limits always fits. For leases, it is part of the log format.
+/// Maximum work of one revision. A batch that replaces 1,024 values of 16 KiB fits. For leases, it is part of the log format.
 pub const ATOMIC_BYTES_MAX: usize = 20 << 20;
 
 /// Work of one step of a larger delete. For leases, it is part of the log format.

@@ -87,8 +87,8 @@ fn invalid_request_gets_problem_with_code_and_outcome() {
     assert_eq!(not_allowed.status, 405);
     let allow = not_allowed.header("allow").unwrap();
     assert!(["GET", "HEAD", "PUT", "DELETE"].iter().all(|verb| allow.contains(verb)), "{allow}");
-    let long_key = format!("/v1/kv/{}", "k".repeat(129));
-    let long_value = format!("\"{}\"", "v".repeat(16 * 1024));
+    let long_key = format!("/v1/kv/{}", "k".repeat(4097));
+    let long_value = format!("\"{}\"", "v".repeat(1536 * 1024));
     let cases = [
         ("GET", "/v1/kv/color?colour=1", "", 400, "unknown_parameter"),
         ("PUT", "/v1/kv/color", "{", 400, "invalid_json"),

@@ -41,7 +41,7 @@ fn limit_is_equal_on_nodes_with_different_options() {
     restart_all(&mut cluster);
     assert_value_limit(&cluster, 20 * 1024);
     settings(&cluster.nodes()[2], "max-value-bytes --unset");
-    assert_value_limit(&cluster, 16 * 1024);
+    assert_value_limit(&cluster, 1536 * 1024);
 }
 
 #[test]

@@ -55,7 +55,7 @@ fn h4_paths_with_a_directory_accept_the_requests_of_huffleraft() {
 fn h4_invalid_requests_have_the_statuses_of_huffleraft() {
     let mut sandbox = Sandbox::new();
     let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
-    let large = json!({"key": "a", "val": "v".repeat(16 * 1024 + 1)}).to_string();
+    let large = json!({"key": "a", "val": "v".repeat(1536 * 1024 + 1)}).to_string();
     for (method, target, body, status) in [
         ("POST", "/raft1/key", "", 400),
         ("POST", "/raft1/key", "{", 400),
@@ -204,8 +204,8 @@ fn h10_pairs_of_one_request_are_written_atomically() {
 fn h10_invalid_pair_rejects_the_whole_request() {
     let mut sandbox = Sandbox::new();
     let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
-    let large = json!({"a": "1", "b": "v".repeat(16 * 1024 + 1)}).to_string();
-    let long = json!({"a": "1", "k".repeat(129): "2"}).to_string();
+    let large = json!({"a": "1", "b": "v".repeat(1536 * 1024 + 1)}).to_string();
+    let long = json!({"a": "1", "k".repeat(4097): "2"}).to_string();
     for body in [
         "",
         "user1=batman",

@@ -44,14 +44,14 @@ fn u1_invalid_body_has_status_400_and_changes_nothing() {
     let cluster = cluster(1);
     let node = cluster.nodes()[0].address();
     let before = send(node, "GET", "/v1/status", "").json().unwrap()["revision"].clone();
-    let long = format!(r#"{{"k":"{}","v":"1"}}"#, "k".repeat(129));
+    let long = format!(r#"{{"k":"{}","v":"1"}}"#, "k".repeat(4097));
     for (body, expected) in [
         ("{\"k\":\"a\"", "EOF"),
         ("a=1", "expected value"),
         (r#"{"k":"a"}"#, "missing field `v`"),
         (r#"{"k":"a","v":1}"#, "invalid type"),
         (r#"{"k":"","v":"1"}"#, "empty"),
-        (&long, "129 characters, the limit is 128"),
+        (&long, "4097 characters, the limit is 4096"),
     ] {
         let reply = send_with(node, "POST", "/v1/data", &[JSON], body);
         assert_eq!(reply.status, 400, "{body}: {}", reply.text());
@@ -59,10 +59,10 @@ fn u1_invalid_body_has_status_400_and_changes_nothing() {
         assert_eq!(reply.header("content-type"), Some("text/plain; charset=utf-8"));
         assert_eq!(reply.header("retry-after"), None);
     }
-    let large = format!(r#"{{"k":"a","v":"{}"}}"#, "v".repeat(16 * 1024 + 1));
+    let large = format!(r#"{{"k":"a","v":"{}"}}"#, "v".repeat(1536 * 1024 + 1));
     let reply = send(node, "POST", "/v1/data", &large);
     assert_eq!(reply.status, 413);
-    assert!(reply.text().contains("16385 bytes, the limit is 16384"), "{}", reply.text());
+    assert!(reply.text().contains("1572865 bytes, the limit is 1572864"), "{}", reply.text());
     assert_eq!(send(node, "GET", "/v1/status", "").json().unwrap()["revision"], before);
 }
 

@@ -185,8 +185,8 @@ fn e8_set_rejects_an_invalid_body_before_the_log() {
         (status["role"] == "leader" && is_committed).then_some(())
     });
     let before = index();
-    let large = format!(r#"{{"key":"x","value":"{}"}}"#, "v".repeat(16 * 1024 + 1));
-    let long = format!(r#"{{"key":"{}","value":"v"}}"#, "k".repeat(129));
+    let large = format!(r#"{{"key":"x","value":"{}"}}"#, "v".repeat(1536 * 1024 + 1));
+    let long = format!(r#"{{"key":"{}","value":"v"}}"#, "k".repeat(4097));
     for body in [
         "",
         "key=x&value=23",

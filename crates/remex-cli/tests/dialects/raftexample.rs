@@ -37,11 +37,11 @@ fn r1_put_responds_after_the_commit() {
 fn r2_put_rejects_a_key_or_value_over_the_limit() {
     let mut sandbox = Sandbox::new();
     let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
-    let large = "v".repeat(16 * 1024 + 1);
-    let key = format!("/{}", "k".repeat(129));
+    let large = "v".repeat(1536 * 1024 + 1);
+    let key = format!("/{}", "k".repeat(4097));
     for (target, body, why) in [
-        ("/key", large.as_str(), "16385 bytes, the limit is 16384"),
-        (key.as_str(), "value", "129 characters, the limit is 128"),
+        ("/key", large.as_str(), "1572865 bytes, the limit is 1572864"),
+        (key.as_str(), "value", "4097 characters, the limit is 4096"),
     ] {
         let reply = send(node.dialect, "PUT", target, body);
         assert_eq!(reply.status, 400);

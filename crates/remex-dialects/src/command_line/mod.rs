@@ -30,7 +30,7 @@ pub struct CommandLine {
     pub has_option: fn(&str) -> bool,
     /// Options of `remex serve`, each with the option of the other store that replaces it in messages.
     pub option_names: OptionNames,
-    /// Whether keys and values have the default limits of Remex. Otherwise they have the highest allowed
+    /// Whether keys and values have at most 128 characters and 16 KiB. Otherwise they have the highest allowed
     /// limits.
     pub has_limits: bool,
 }

@@ -1,7 +1,7 @@
 //! The RPC `Range`.
 
 use remex_etcd::client::Client;
-use remex_etcd::proto::{RangeRequest, method, sort_order, sort_target};
+use remex_etcd::proto::{PutRequest, RangeRequest, method, sort_order, sort_target};
 use remex_etcd::{Code, Status};
 
 use crate::cluster::{Cluster, bytes};
@@ -101,7 +101,6 @@ async fn old_revision_has_its_own_keys_and_the_current_header() {
 #[tokio::test(flavor = "multi_thread")]
 async fn large_range_needs_memory_only_for_its_result() {
     let cluster = Cluster::start_with(1, |settings| {
-        settings.node.limits.value_bytes_max = 1 << 20;
         settings.http.memory_bytes_max = 8 << 20;
     })
     .await;
@@ -119,4 +118,52 @@ async fn large_range_needs_memory_only_for_its_result() {
     let smallest = RangeRequest { sort_target: sort_target::VALUE, limit: 2, ..all() };
     assert_eq!(keys(smallest).await, Ok(("87".into(), true, 9)));
     assert_eq!(keys(all()).await.unwrap_err().code(), Code::ResourceExhausted);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_cluster_accepts_the_largest_keys_and_values_of_any_bytes() {
+    let cluster = Cluster::start(1).await;
+    let client = cluster.client(0).await;
+    for key in ["ü".repeat(4096).into_bytes(), vec![0xff, 0, b'\n'], vec![0, b'\n']] {
+        let (key, value) = (key.into(), vec![0xfe; 1500 * 1024].into());
+        let put = PutRequest { key, value, ..PutRequest::default() };
+        client.call(method::PUT, &put).await.unwrap();
+        let get = RangeRequest { key: put.key, ..RangeRequest::default() };
+        assert!(client.call(method::RANGE, &get).await.unwrap().kvs[0].value == put.value);
+    }
+    let listing = cluster.http(0, "GET", "/v1/kv?prefix=", "").await.text();
+    for key in [r#""\u0000\n""#, r#"{"base64":"/wAK"}"#] {
+        assert!(listing.contains(&format!(r#""key":{key}"#)), "{key}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn error_for_a_lower_limit_names_the_command_that_raises_it() {
+    let cluster = Cluster::start_with(1, |settings| {
+        (settings.node.limits.key_chars_max, settings.node.limits.value_bytes_max) = (5, 5);
+    })
+    .await;
+    let client = cluster.client(0).await;
+    for (key, value, command) in [
+        ("longer", "", "remex settings max-key-chars 4096"),
+        ("k", "longer", "remex settings max-value-bytes 1536KiB"),
+    ] {
+        let put = PutRequest { key: bytes(key), value: bytes(value), ..PutRequest::default() };
+        let error = client.call(method::PUT, &put).await.unwrap_err();
+        assert!(error.message().ends_with(command), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_serializable_ranges_work_without_a_quorum() {
+    let mut cluster = Cluster::start(2).await;
+    cluster.put("a", "1").await;
+    let client = cluster.client(0).await;
+    cluster.stop(1).await;
+    let hasty = client.with_metadata("grpc-timeout", "200m").unwrap();
+    for request in [between("a", ""), all()] {
+        assert!(read(&hasty, request.clone()).await.is_err());
+        let stale = RangeRequest { serializable: true, ..request };
+        assert_eq!(read(&client, stale).await.unwrap(), "a=1 of 1 at 2");
+    }
 }

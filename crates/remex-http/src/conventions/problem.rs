@@ -174,7 +174,7 @@ fn default_hint(code: ErrorCode) -> &'static str {
              parameters"
         }
         ErrorCode::InvalidKey | ErrorCode::KeyTooLong => {
-            "use 1 to 128 printable characters, percent-encoded; --max-key-chars raises the limit"
+            "use printable characters, percent-encoded, and at most as many as the setting max-key-chars allows"
         }
         ErrorCode::InvalidJson => "check the body with a JSON parser, for example: jq . FILE",
         ErrorCode::Unauthenticated => {

@@ -66,7 +66,12 @@ impl Fake {
             cluster: Cluster::default(),
             changed: watch::Sender::new(()),
         };
-        let limits = Arc::new(Limits { request_bytes_max: 64 * 1024, ..Limits::default() });
+        let limits = Arc::new(Limits {
+            key_chars_max: 128,
+            value_bytes_max: 16 * 1024,
+            request_bytes_max: 64 * 1024,
+            ..Limits::default()
+        });
         Self { limits, state: Arc::new(Mutex::new(state)), held: watch::Sender::new(false) }
     }
 

@@ -1,6 +1,6 @@
 //! Tests that the API returns keys and values unchanged.
 
-use remex_model::{Key, Limits};
+use remex_model::{Key, Limits, Service};
 
 use crate::client::Client;
 use crate::server::Server;
@@ -12,7 +12,7 @@ const CHARACTERS: [&str; 28] = [
 ];
 
 fn random_key(random: &mut fastrand::Rng) -> String {
-    let length = random.usize(1..=Limits::default().key_chars_max);
+    let length = random.usize(1..=128);
     let length = if random.bool() { length } else { length.min(8) };
     let pick = |_| match random.u8(0..10) {
         0 => loop {
@@ -105,7 +105,7 @@ async fn json_is_returned_byte_for_byte() {
 async fn any_bytes_are_returned_unchanged() {
     let server = Server::start().await;
     let mut client = server.connect().await;
-    let limit = Limits::default().value_bytes_max;
+    let limit = server.fake.limits().value_bytes_max;
     for seed in 0..60 {
         let mut random = fastrand::Rng::with_seed(seed);
         let length = [0, 1, random.usize(..200), random.usize(..limit), limit][random.usize(..5)];
@@ -199,7 +199,7 @@ async fn request_can_have_key_of_maximum_length() {
     let key = "🪶".repeat(Limits::KEY_CHARS_CEILING);
     let path = "%F0%9F%AA%B6".repeat(Limits::KEY_CHARS_CEILING);
     let response = client.request(&format!("GET /v1/kv/{path} HTTP/1.1"), b"").await;
-    // The fake store has the default limit of 128 characters. Its error shows that it received the key.
+    // The fake store has a limit of 128 characters. Its error shows that it received the key.
     assert_eq!(response.json()["code"], "key_too_long");
     assert!(Key::from(key.as_str()).chars() == Limits::KEY_CHARS_CEILING);
     assert!(response.json()["detail"].as_str().unwrap().contains("4096 characters"));

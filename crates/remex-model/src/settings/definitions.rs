@@ -91,7 +91,7 @@ settings! {
         allows_prefix: false,
         unit: Unit::Count,
         range: 1..=4096,
-        default: 128,
+        default: 4096,
     };
 
     /// Maximum size of a value.
@@ -105,10 +105,10 @@ settings! {
         unit: Unit::Bytes,
         // The maximum is the request limit of etcd.
         range: 1..=3 * MIB / 2,
-        default: 16 * 1024,
+        default: 3 * MIB / 2,
     };
 
-    /// Maximum size of a batch or a transaction.
+    /// Maximum size of a batch or a transaction. A value below `max-value-bytes` counts as that limit.
     REQUEST_BYTES = Definition {
         number: 2,
         since: 3,
@@ -299,6 +299,15 @@ impl SettingId {
     /// Returns the value in a cluster whose operator has not chosen one.
     pub const fn default_value(self) -> u64 {
         self.definition().default
+    }
+
+    /// Returns the default of the releases before etcd's API. A node that such a release has created keeps it.
+    pub const fn earlier_default(self) -> u64 {
+        match self {
+            Self::KEY_CHARS => 128,
+            Self::VALUE_BYTES => 16 * 1024,
+            _ => self.default_value(),
+        }
     }
 
     /// Returns whether the setting can have a value for a prefix.

@@ -67,6 +67,18 @@ impl Limits {
         limits.into_iter().map(|(setting, value)| (setting, value as u64))
     }
 
+    /// Returns the limits with which a node starts. The default limit for values falls to a lower limit for requests, but
+    /// not below its [earlier default](SettingId::earlier_default), so that lowering one option needs no second one.
+    #[must_use]
+    pub fn fitted(&self) -> Self {
+        let (setting, mut limits) = (SettingId::VALUE_BYTES, self.clone());
+        if self.value_bytes_max == to_usize(setting.default_value()) {
+            let lowest = to_usize(setting.earlier_default());
+            limits.value_bytes_max = self.request_bytes_max.clamp(lowest, self.value_bytes_max);
+        }
+        limits
+    }
+
     /// Checks the settings when a node starts.
     ///
     /// # Errors
@@ -78,7 +90,7 @@ impl Limits {
                 return Err(format!("--{name} is {value}; it must be from {min} to {max}"));
             }
         }
-        if self.value_bytes_max > self.request_bytes_max {
+        if self.fitted().value_bytes_max > self.request_bytes_max {
             return Err(format!(
                 "--max-value-bytes ({}) is greater than --max-request-bytes ({}); raise \
                  --max-request-bytes too",
@@ -200,7 +212,7 @@ impl Limits {
         let (chars, max) = (key.chars(), self.key_chars_max);
         if chars > max {
             let detail = format!("the key has {chars} characters, the limit is {max}");
-            let hint = hint("shorten the key", "max-key-chars", max, Self::KEY_CHARS_CEILING);
+            let hint = hint("shorten the key", SettingId::KEY_CHARS, max);
             return Err(Error::new(ErrorCode::KeyTooLong, detail).hint(hint));
         }
         Ok(())
@@ -214,8 +226,7 @@ impl Limits {
     /// Returns the error for a value of `length` bytes if the limit is `max`.
     pub fn value_too_large(length: usize, max: usize) -> Error {
         let detail = format!("the value has {length} bytes, the limit is {max}");
-        let ceiling = Self::VALUE_BYTES_CEILING;
-        let hint = hint("store a smaller value", "max-value-bytes", max, ceiling);
+        let hint = hint("store a smaller value", SettingId::VALUE_BYTES, max);
         Error::new(ErrorCode::ValueTooLarge, detail).hint(hint)
     }
 }
@@ -239,13 +250,15 @@ fn separate(write: &Write) -> Option<&'static str> {
     }
 }
 
-/// Returns the hint of an error: `advice`, and the setting that raises the limit. Omits the setting if
+/// Returns the hint of an error: `advice`, and the command that raises the limit. Omits the command if
 /// `limit` cannot be raised.
-fn hint(advice: &str, setting: &str, limit: usize, ceiling: usize) -> String {
-    if limit >= ceiling {
+fn hint(advice: &str, setting: SettingId, limit: usize) -> String {
+    let (name, ceiling) = (setting.name(), *setting.range().end());
+    if limit >= to_usize(ceiling) {
         return advice.to_owned();
     }
-    format!("{advice}, or raise the cluster setting {setting} (up to {ceiling})")
+    let ceiling = setting.unit().format(ceiling);
+    format!("{advice}, or raise the cluster setting {name}: remex settings {name} {ceiling}")
 }
 
 #[cfg(test)]
@@ -256,17 +269,17 @@ mod tests {
     #[test]
     fn hint_names_setting_only_below_its_ceiling() {
         let hint = |max| Limits::value_too_large(max + 1, max).hint.unwrap().to_string();
-        assert!(hint(16).contains("raise the cluster setting max-value-bytes"));
+        assert!(hint(16).ends_with("remex settings max-value-bytes 1536KiB"));
         assert_eq!(hint(Limits::VALUE_BYTES_CEILING), "store a smaller value");
     }
 
     #[test]
     fn admit_key_accepts_key_at_limit_and_rejects_longer_and_empty_key() {
         let limits = Limits::default();
-        assert!(limits.admit_key(&Key::from("ü".repeat(128).as_str())).is_ok());
-        let error = limits.admit_key(&Key::from("ü".repeat(129).as_str())).unwrap_err();
+        assert!(limits.admit_key(&Key::from("ü".repeat(4096).as_str())).is_ok());
+        let error = limits.admit_key(&Key::from("ü".repeat(4097).as_str())).unwrap_err();
         assert_eq!(error.code, ErrorCode::KeyTooLong);
-        assert!(error.detail.contains("129") && error.detail.contains("128"));
+        assert!(error.detail.contains("4097") && error.detail.contains("4096"));
         assert_eq!(limits.admit_key(&Key::from("")).unwrap_err().code, ErrorCode::InvalidKey);
     }
 
@@ -279,6 +292,14 @@ mod tests {
         assert!(zero.check().is_err_and(|text| text.contains("max-key-chars")));
         let small_requests = Limits { request_bytes_max: 1024, ..Limits::default() };
         assert!(small_requests.check().is_err_and(|text| text.contains("max-request-bytes")));
+    }
+
+    #[test]
+    fn only_the_default_limit_for_values_follows_a_lower_limit_for_requests() {
+        let limits = Limits { request_bytes_max: 65_536, ..Limits::default() };
+        assert_eq!((limits.check(), limits.fitted().value_bytes_max), (Ok(()), 65_536));
+        assert!(Limits { value_bytes_max: 100_000, ..limits }.check().is_err());
+        assert_eq!(Limits::default().fitted(), Limits::default());
     }
 
     #[test]
@@ -303,7 +324,7 @@ mod tests {
         let command = Command {
             writes: vec![
                 Write::Delete { key: "a".into() },
-                Write::Put { key: "b".into(), value: Value::raw(vec![0; 16_385]), lease: 0 },
+                Write::Put { key: "b".into(), value: Value::raw(vec![0; 1_600_000]), lease: 0 },
             ],
             ..Command::default()
         };

@@ -176,3 +176,110 @@ impl fmt::Debug for RangeScan {
         formatter.debug_struct("RangeScan").field("request", &self.request).finish_non_exhaustive()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::sync::Arc;
+
+    use remex_engine::MemoryEngine;
+    use remex_model::{
+        BatchBuilder, BatchTime, ClusterVersion, Command, Proposal, ProposalId, Term, Value, Write,
+    };
+
+    use super::*;
+    use crate::{Options, Retention};
+
+    const KEYS: usize = 20_000;
+    const PAGE: usize = 100;
+
+    fn key(number: usize) -> Key {
+        format!("k{number:05}").into()
+    }
+
+    fn put(state: &mut State<MemoryEngine>, numbers: impl Iterator<Item = usize>, value: &str) {
+        let put = |number| Write::Put { key: key(number), value: Value::from(value), lease: 0 };
+        let command = Command { writes: numbers.map(put).collect(), ..Command::default() };
+        let time = BatchTime { wall_ms: 0, steady_ms: 0 };
+        let mut batch = BatchBuilder::new(ClusterVersion::FIRST, time, 0);
+        batch.push(&Proposal {
+            id: ProposalId { session: 1, sequence: 1 },
+            command: command.to_bytes(),
+        });
+        state.apply(state.applied().next(), Term(1), batch.finish().into()).unwrap();
+    }
+
+    fn filled(retention: Retention) -> State<MemoryEngine> {
+        let options = Options { retention, ..Options::default() };
+        let mut state = State::open(Arc::new(MemoryEngine::new()), options, None).unwrap();
+        put(&mut state, 0..KEYS, "old");
+        state
+    }
+
+    fn request(range: KeyRange, order: Order, limit: usize, at: Option<Revision>) -> Scan {
+        let mut scan = Scan::default();
+        (scan.range, scan.order, scan.limit, scan.at) = (range, order, limit, at);
+        scan
+    }
+
+    /// Returns the keys, the count, and the number of visited keys.
+    fn run(state: &State<MemoryEngine>, request: Scan) -> (Vec<Item>, u64, usize) {
+        let (mut scan, mut items) = (RangeScan::new(request), Vec::new());
+        loop {
+            let page = scan.step(|| state, || true).unwrap();
+            items.extend(page.items);
+            if let Some(count) = page.count {
+                let Attempt { cursor, larger, .. } = scan.attempt.unwrap();
+                return (items, count, cursor.visited + larger.map_or(0, |(_, it)| it.visited));
+            }
+        }
+    }
+
+    #[test]
+    fn only_the_first_page_counts_the_whole_range() {
+        let mut state = filled(Retention::default());
+        let at = Some(state.revision());
+        state.flush().unwrap();
+        put(&mut state, (0..KEYS).step_by(2), "flushed");
+        state.flush().unwrap();
+        put(&mut state, (0..KEYS + PAGE / 2).step_by(3), "buffered");
+        // A client continues after a page, within it, or after other nodes have served two pages.
+        for (order, steps) in [
+            (Order::Ascending, [PAGE, PAGE, PAGE / 2, 3 * PAGE]),
+            (Order::Descending, [PAGE, PAGE / 2, 3 * PAGE, PAGE]),
+        ] {
+            let (mut range, mut done) = (KeyRange::prefix("k"), 0);
+            for step in steps.into_iter().cycle().take(20) {
+                let (items, count, visited) = run(&state, request(range.clone(), order, PAGE, at));
+                assert_eq!((items.len(), count), (PAGE, (KEYS - done) as u64));
+                assert!(items.iter().all(|item| item.record.value.bytes == "old"));
+                assert!(done == 0 || visited < 4 * PAGE, "{visited} keys after {done}");
+                done += step;
+                match order {
+                    Order::Ascending => range.start = KeyRange::single(&key(done - 1)).end.unwrap(),
+                    Order::Descending => range.end = Some(key(KEYS - done).bytes().clone()),
+                }
+            }
+        }
+        let newest = request(KeyRange::prefix("k"), Order::Ascending, 0, Some(state.revision()));
+        assert_eq!(run(&state, newest).1, KEYS as u64 + 17, "another revision has its own count");
+    }
+
+    #[test]
+    fn scan_without_history_ends_at_one_revision_during_writes() {
+        let nothing = Retention { history_bytes_max: 0, history_age_ms: 0, ..Retention::UNLIMITED };
+        let state = RefCell::new(filled(nothing));
+        let access = || {
+            let value = state.borrow().revision().next().to_string();
+            put(&mut state.borrow_mut(), [0, KEYS - 1].into_iter(), &value);
+            state.borrow()
+        };
+        let mut scan = RangeScan::new(request(KeyRange::all(), Order::Ascending, usize::MAX, None));
+        let page = scan.step(access, || true).unwrap();
+        assert!(scan.copies_all, "the first attempt has lost its revision");
+        assert_eq!((page.items.len(), page.count), (KEYS, Some(KEYS as u64)));
+        for item in [&page.items[0], &page.items[KEYS - 1]] {
+            assert_eq!(item.record.value.bytes, page.revision.to_string());
+        }
+    }
+}

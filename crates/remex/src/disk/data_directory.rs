@@ -5,6 +5,7 @@
 //! identity    id, name and cluster of the node (docs/reference/data-format.md)
 //! places      separate parent directories of log, engine and snapshots
 //! owner       random number of the node, which all its parent directories contain
+//! defaults    marks a node that was created with the current default limits
 //! restored    marks a restored node that other nodes have not joined yet
 //! protections TLS, peer secret and client certificates of the last start
 //! log/        the log
@@ -36,6 +37,9 @@ const LOCK: &str = "lock";
 
 /// Name of the empty file that marks a restored node.
 pub(crate) const RESTORED: &str = "restored";
+
+/// Name of the empty file that marks a node which was created with the current default limits.
+pub(crate) const DEFAULTS: &str = "defaults";
 
 /// Start of an identity file of version 1.
 const MAGIC: &[u8; 8] = b"remexid\x01";
@@ -207,8 +211,12 @@ impl Directory {
         let magic = if identity.claims.is_empty() { MAGIC } else { MAGIC_WITH_CLAIMS };
         add_checksum(&mut body);
         let content = [magic.as_slice(), &body].concat();
+        let is_new =
+            !["identity", "identity.recovering"].iter().any(|it| self.path.join(it).exists());
         self.check()
             .and_then(|()| replace(&self.path, "identity", &content))
+            // Earlier releases refuse a directory that has an unknown file and no identity.
+            .and_then(|()| if is_new { replace(&self.path, DEFAULTS, &[]) } else { Ok(()) })
             .map_err(|source| OpenError::DataDir { path: self.path.join("identity"), source })
     }
 }

@@ -6,7 +6,7 @@ use std::io::{self, Read};
 use std::path::Path;
 
 use super::{RECOVERING, RECOVERY_SNAPSHOT};
-use crate::disk::data_directory::RESTORED;
+use crate::disk::data_directory::{DEFAULTS, RESTORED};
 use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
 use crate::disk::protections::PROTECTIONS;
 
@@ -14,13 +14,14 @@ use crate::disk::protections::PROTECTIONS;
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 17] = [
+const OWN: [&str; 18] = [
     "lock",
     "identity",
     RECOVERING,
     "places",
     "owner",
     "members",
+    DEFAULTS,
     RESTORED,
     "applied",
     PROTECTIONS,

@@ -28,7 +28,7 @@ pub use self::foreign::foreign_files;
 pub use self::recover::recover;
 use self::revisions::skip_used_revisions;
 pub use self::survivor::{Survivor, inspect};
-use crate::disk::data_directory::{Directory, read_identity};
+use crate::disk::data_directory::{DEFAULTS, Directory, read_identity};
 use crate::disk::file_ops::{
     create_durably, holds_files, if_exists, open_file, remove_files, remove_folder,
 };
@@ -57,6 +57,12 @@ fn is_recovering(data_dir: &Path) -> bool {
 pub fn is_member(data_dir: &Path) -> bool {
     let identity = read_identity(&data_dir.join("identity"));
     matches!(identity, Ok(Some(Identity { phase: Phase::Member { .. }, .. })))
+}
+
+/// Returns whether a release with [earlier default limits](remex_model::SettingId::earlier_default) has created the node in this
+/// directory.
+pub fn has_earlier_defaults(data_dir: &Path) -> bool {
+    data_dir.join("identity").exists() && !data_dir.join(DEFAULTS).exists()
 }
 
 /// Returns the name of the node that a data directory belongs to. Returns `None` if the directory cannot be read.

@@ -11,14 +11,15 @@ use std::time::{Duration, Instant};
 
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, Limits, Operation,
-    Outcome, Transaction, Write,
+    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, KeyRange, Limits,
+    Operation, Outcome, Transaction, Write,
 };
-use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, STEP_BYTES, Work};
+use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, Work};
 use tokio::sync::SemaphorePermit;
 
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::handler::RequestHandler;
+use crate::shared::large_values::{LargeValues, SMALL_BYTES_MAX};
 use crate::unpoisoned::read;
 
 /// A command with less work never waits.
@@ -31,32 +32,61 @@ const FLUSH_WAIT_MAX: Duration = Duration::from_secs(2);
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
 /// The keys that a command names, in all branches.
-#[derive(Debug, Default)]
-struct Shape {
+#[derive(Debug)]
+struct Shape<'a> {
+    large_values: &'a LargeValues,
     keys: usize,
     deletes: usize,
     /// Size of the new values.
     put_bytes: usize,
+    /// Size of the large values that the keys are known to have.
+    large_bytes: usize,
     /// Whether the command can read any number of values.
     has_range: bool,
 }
 
-impl Shape {
-    fn of(command: &Command) -> Self {
-        let mut shape = Self { keys: command.conditions.len(), ..Self::default() };
+impl<'a> Shape<'a> {
+    fn of(command: &Command, large_values: &'a LargeValues) -> Self {
+        let mut shape = Self {
+            large_values,
+            keys: 0,
+            deletes: 0,
+            put_bytes: 0,
+            large_bytes: 0,
+            has_range: false,
+        };
+        command.conditions.iter().for_each(|condition| shape.add_key(condition.key.as_bytes()));
         command.writes.iter().for_each(|write| shape.add_write(write));
         shape
     }
 
-    fn add_write(&mut self, write: &Write) {
+    fn add_key(&mut self, key: &[u8]) {
         self.keys += 1;
+        self.large_bytes += self.large_values.bytes(key);
+    }
+
+    fn add_range(&mut self, range: &KeyRange) {
+        self.has_range |= range.as_key().is_none();
+        self.add_key(&range.start);
+    }
+
+    fn add_write(&mut self, write: &Write) {
         match write {
-            Write::Put { value, .. } => self.put_bytes += value.bytes.len(),
-            Write::Delete { .. } => self.deletes += 1,
-            Write::DeleteRange { .. } => self.has_range = true,
+            Write::Put { key, value, .. } => {
+                self.put_bytes += value.bytes.len();
+                self.add_key(key.as_bytes());
+            }
+            Write::Delete { key } => {
+                self.deletes += 1;
+                self.add_key(key.as_bytes());
+            }
+            Write::DeleteRange { range } => {
+                self.deletes += 1;
+                self.add_range(range);
+            }
+            Write::SetLease { key, .. } => self.add_key(key.as_bytes()),
             Write::Transaction(transaction) => self.add_transaction(transaction),
-            Write::SetLease { .. }
-            | Write::GrantLease { .. }
+            Write::GrantLease { .. }
             | Write::RenewLease { .. }
             | Write::RevokeLease { .. }
             | Write::Set { .. }
@@ -67,35 +97,40 @@ impl Shape {
     }
 
     fn add_transaction(&mut self, transaction: &Transaction) {
-        self.keys += transaction.comparisons.len();
-        self.has_range |= transaction.comparisons.iter().any(|it| it.range.as_key().is_none());
+        transaction.comparisons.iter().for_each(|comparison| self.add_range(&comparison.range));
         for operation in transaction.operations() {
             match operation {
                 Operation::Write(write) => self.add_write(write),
-                Operation::Read(list) => {
-                    self.keys += 1;
-                    self.has_range |= list.keys_only || list.count_max > 0;
+                Operation::Read(list) if list.keys_only || list.count_max > 0 => {
+                    self.add_range(&list.range);
                 }
+                Operation::Read(_) => self.keys += 1,
             }
         }
     }
+
+    /// Returns the work that must wait for its turn. The request queue already limits the work that is proportional to the
+    /// size of the command.
+    fn paced(&self, work_bytes: usize) -> usize {
+        work_bytes.saturating_sub(2 * self.put_bytes)
+    }
 }
 
-/// Returns whether the work of a command must be measured. Measuring reads each key once more, so a single put and a
-/// batch of puts within the default limits are never measured.
-pub(crate) fn may_be_bulk(command: &Command, limits: &Limits) -> bool {
-    if let [Write::Put { .. } | Write::DeleteRange { .. }] = command.writes[..]
-        && command.conditions.len() <= 1
-    {
+/// Returns whether the work of a command must be measured. Measuring reads each key once more, so a put or a transaction of
+/// a few keys is measured only if a key is known to have a large value.
+pub(crate) fn may_be_bulk(command: &Command, limits: &Limits, large_values: &LargeValues) -> bool {
+    // A range delete measures its own steps.
+    if let [Write::DeleteRange { .. }] = command.writes[..] {
         return false;
     }
-    let (Shape { keys, deletes, has_range, .. }, value_bytes) =
-        (Shape::of(command), limits.value_bytes_max);
-    let has_large_values = value_bytes > Limits::default().value_bytes_max;
-    let unmeasured_bytes_max = if has_large_values { STEP_BYTES } else { ATOMIC_BYTES_MAX };
-    has_range
-        || keys.saturating_mul(value_bytes) > unmeasured_bytes_max
-        || deletes.saturating_mul(value_bytes) > PACED_BYTES_MIN
+    let shape = Shape::of(command, large_values);
+    let other_bytes_max = match large_values.is_complete() {
+        true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
+        false => limits.value_bytes_max,
+    };
+    shape.has_range
+        || shape.keys * other_bytes_max + shape.large_bytes > ATOMIC_BYTES_MAX
+        || shape.deletes * other_bytes_max + shape.paced(shape.large_bytes) > PACED_BYTES_MIN
 }
 
 impl RequestHandler {
@@ -131,8 +166,7 @@ impl RequestHandler {
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
             self.membership_service.require_version(version, context.deadline).await.ok();
         }
-        // The request queue already limits the work that is proportional to the size of the command.
-        self.pace(context, work.bytes.saturating_sub(2 * Shape::of(command).put_bytes)).await
+        self.pace(context, Shape::of(command, &self.limits.large_values).paced(work.bytes)).await
     }
 
     /// Proposes one step of a large delete when it has its turn.
@@ -217,17 +251,31 @@ mod tests {
 
     use super::*;
 
+    fn put(key: &str, bytes: usize) -> Write {
+        Write::Put { key: key.into(), value: Value::raw(vec![0; bytes]), lease: 0 }
+    }
+
+    fn is_measured(large_values: &LargeValues, write: &Write, count: usize) -> bool {
+        let command = Command { writes: vec![write.clone(); count], ..Command::default() };
+        may_be_bulk(&command, &Limits::default(), large_values)
+    }
+
     #[test]
     fn ordinary_writes_are_not_measured() {
-        let put = Write::Put { key: "k".into(), value: Value::raw("v"), lease: 0 };
-        let delete = Write::Delete { key: "k".into() };
-        let is_measured = |write: &Write, count, value_bytes_max| {
-            let command = Command { writes: vec![write.clone(); count], ..Command::default() };
-            may_be_bulk(&command, &Limits { value_bytes_max, ..Limits::default() })
-        };
-        let (small, large) = (Limits::default().value_bytes_max, Limits::VALUE_BYTES_CEILING);
-        assert!(!is_measured(&put, 1, large) && !is_measured(&put, 1024, small));
-        assert!(!is_measured(&delete, 16, small));
-        assert!(is_measured(&put, 3, large) && is_measured(&delete, 17, small));
+        let (known, put, delete) =
+            (LargeValues::new(), put("k", 1), Write::Delete { key: "k".into() });
+        assert!(!is_measured(&known, &put, 13));
+        assert!(is_measured(&known, &put, 14) && is_measured(&known, &delete, 1));
+        known.set_complete(true);
+        assert!(!is_measured(&known, &put, 1024) && !is_measured(&known, &delete, 16));
+        assert!(is_measured(&known, &delete, 17));
+    }
+
+    #[test]
+    fn short_put_over_a_large_value_is_measured() {
+        let known = LargeValues::new();
+        known.add(b"k", 1 << 20);
+        assert!(is_measured(&known, &put("k", 1), 1));
+        assert!(!is_measured(&known, &put("k", 1 << 20), 1));
     }
 }

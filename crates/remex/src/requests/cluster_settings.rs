@@ -64,7 +64,7 @@ fn first_values(config: &Config) -> impl Iterator<Item = (Setting, u64)> + use<>
         (SettingId::HISTORY_AGE, config.history_age_ms),
         (SettingId::HISTORY_BYTES, config.history_bytes),
     ];
-    let values = config.limits.as_settings().chain(history);
+    let values = config.limits.fitted().as_settings().chain(history);
     values.filter_map(|(id, value)| Some((Setting::from_id(id)?, value)))
 }
 
@@ -73,7 +73,7 @@ fn warn_about_ignored_options(node_context: &NodeContext) {
     let Some(replica) = node_context.requests.ready_replica() else { return };
     let settings = Arc::clone(read(&replica.state).settings());
     for (setting, value) in first_values(&node_context.config) {
-        if setting.id().default_value() != value
+        if ![setting.id().default_value(), setting.id().earlier_default()].contains(&value)
             && settings.get(setting).is_some_and(|stored| stored != value)
         {
             let (name, stored) = (setting.name(), settings.get(setting).unwrap_or_default());

@@ -87,7 +87,7 @@ impl RequestHandler {
         measurements: Arc<Measurements>,
     ) -> Self {
         Self {
-            limits: Arc::new(NodeLimits::new(config.limits.clone())),
+            limits: Arc::new(NodeLimits::new(config.limits.fitted())),
             queue: RequestQueue::new(config.pending_bytes_max),
             draining: watch::Sender::new(false),
             replica: ArcSwapOption::empty(),
@@ -110,6 +110,7 @@ impl RequestHandler {
     /// Uses the settings and rules of a replica that starts.
     pub(crate) fn adopt_state(&self, state: &State<LsmEngine>) {
         self.limits.apply(state.settings());
+        self.limits.large_values.set_complete(state.revision() == Revision(1));
         // While a repair fetches the state, the previous rules stay in force.
         if !state.membership().is_empty() {
             self.rules.replace(state.rules());

@@ -153,7 +153,7 @@ impl Service for NodeContext {
                 requests.check_lease_share(&identity, lease)?;
             }
             // The boxes keep the future of a put small, which is copied several times.
-            let _permit = match may_be_bulk(&command, &limits) {
+            let _permit = match may_be_bulk(&command, &limits, &requests.limits.large_values) {
                 true => Box::pin(requests.admit_bulk(context, &identity, &command)).await?,
                 false => None,
             };

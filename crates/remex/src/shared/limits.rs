@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use arc_swap::ArcSwap;
 use remex_model::{Limits, Settings};
 
+use crate::shared::large_values::LargeValues;
 use crate::shared::quotas::NodeQuotas;
 
 /// The limits for requests on this node.
@@ -15,6 +16,7 @@ pub(crate) struct NodeLimits {
     own: Limits,
     current: ArcSwap<Limits>,
     pub(crate) quotas: NodeQuotas,
+    pub(crate) large_values: LargeValues,
     audits_keys: AtomicBool,
 }
 
@@ -24,6 +26,7 @@ impl NodeLimits {
             current: ArcSwap::from_pointee(own.clone()),
             own,
             quotas: NodeQuotas::default(),
+            large_values: LargeValues::new(),
             audits_keys: AtomicBool::new(false),
         }
     }

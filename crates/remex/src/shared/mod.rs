@@ -5,6 +5,7 @@
 //! data with the driver without importing it.
 
 pub(crate) mod driver_inbox;
+pub(crate) mod large_values;
 pub(crate) mod limits;
 pub(crate) mod measurements;
 pub(crate) mod quotas;

@@ -21,7 +21,12 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// needs a snapshot.
 fn builder(directory: &Path) -> Builder {
     Store::builder(directory)
-        .limits(Limits { request_bytes_max: 64 * 1024, ..Limits::default() })
+        .limits(Limits {
+            key_chars_max: 128,
+            value_bytes_max: 16 * 1024,
+            request_bytes_max: 64 * 1024,
+            ..Limits::default()
+        })
         .timeout(TIMEOUT)
         .config(|config| {
             config.limits.batch_writes_max = 64;

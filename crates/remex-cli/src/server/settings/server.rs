@@ -1,12 +1,12 @@
 //! All settings of a server, parsed and checked.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use remex::Config;
 use remex_client::Endpoint;
 use remex_dialects::Dialect;
-use remex_model::Limits;
+use remex_model::{Limits, SettingId};
 
 use super::layers::Layers;
 use super::security::SecuritySettings;
@@ -71,7 +71,7 @@ impl Server {
         node.buffer_bytes = layers.value(&setting::BUFFER_BYTES)?;
         node.heartbeat_ms = layers.value(&setting::HEARTBEAT)?;
         node.election_timeout_ms = layers.value(&setting::ELECTION_TIMEOUT)?;
-        node.limits = limits(layers)?;
+        node.limits = limits(layers, &node.data_dir)?;
         node.peer_timeout_ms = layers.value(&setting::PEER_TIMEOUT)?;
         node.forward_timeout_ms = layers.optional(&setting::FORWARD_TIMEOUT)?;
         let retries = layers.value(&setting::CONNECT_RETRIES)?;
@@ -154,10 +154,17 @@ fn check(node: &Config, join_urls: &[Endpoint]) -> Result<(), Failure> {
         .remedy("add --peer-advertise HOST:PORT with an address that the other nodes can reach"))
 }
 
-fn limits(layers: &Layers) -> Result<Limits, Failure> {
+/// Returns the limits that apply until the cluster has stored its own. An upgrade does not change their defaults, because
+/// a cluster with members of an earlier release may never store them.
+fn limits(layers: &Layers, data_dir: &Path) -> Result<Limits, Failure> {
+    let is_earlier = remex::offline::has_earlier_defaults(data_dir);
+    let kept = |id: SettingId, value| match is_earlier && !layers.is_given(id.name()) {
+        true => usize::try_from(id.earlier_default()).unwrap_or(value),
+        false => value,
+    };
     Ok(Limits {
-        key_chars_max: layers.value(&setting::MAX_KEY_CHARS)?,
-        value_bytes_max: layers.value(&setting::MAX_VALUE_BYTES)?,
+        key_chars_max: kept(SettingId::KEY_CHARS, layers.value(&setting::MAX_KEY_CHARS)?),
+        value_bytes_max: kept(SettingId::VALUE_BYTES, layers.value(&setting::MAX_VALUE_BYTES)?),
         batch_writes_max: layers.value(&setting::MAX_BATCH_OPS)?,
         transaction_operations_max: layers.value(&setting::MAX_TXN_OPS)?,
         request_bytes_max: layers.value(&setting::MAX_REQUEST_BYTES)?,
@@ -174,6 +181,22 @@ mod tests {
     fn read(flags: &[(&'static str, &str)]) -> Result<Server, Failure> {
         let flags = flags.iter().map(|&(name, text)| (name, text.to_owned())).collect();
         Server::from_layers(&Layers::read(Flags(flags), None)?)
+    }
+
+    #[test]
+    fn node_of_an_earlier_release_keeps_its_default_limits() {
+        let folder = tempfile::tempdir().unwrap();
+        let limits = |more: &[(&'static str, &str)]| {
+            let flags = [&[("data-dir", folder.path().to_str().unwrap())], more].concat();
+            let limits = read(&flags).unwrap().node.limits;
+            (limits.key_chars_max, limits.value_bytes_max >> 10)
+        };
+        assert_eq!(limits(&[]), (4096, 1536));
+        std::fs::write(folder.path().join("identity"), "").unwrap();
+        assert_eq!(limits(&[]), (128, 16));
+        assert_eq!(limits(&[("max-value-bytes", "1536KiB")]), (128, 1536));
+        std::fs::write(folder.path().join("defaults"), "").unwrap();
+        assert_eq!(limits(&[]), (4096, 1536));
     }
 
     #[test]

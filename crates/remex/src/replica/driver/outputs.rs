@@ -108,6 +108,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                 if let Some(settings) = &applied.settings {
                     self.limits.apply(settings);
                 }
+                for change in &applied.changes {
+                    let bytes = change.record.as_ref().map_or(0, |it| it.value.bytes.len());
+                    self.limits.large_values.add(change.key.as_bytes(), bytes);
+                }
                 // Watchers must see new rules before the changes that follow them.
                 if let Some(rules) = &applied.rules {
                     self.rules.advance(rules);

@@ -114,9 +114,7 @@ fn run(system: &ImitatedStore, words: Vec<String>, globals: &Globals) -> Result<
     native::check_ports(&plan, &options)?;
     let is_list = |name: &str| settings::find(name).is_some_and(|setting| setting.is_list());
     plan.add_options(&options.flags.0, is_list, &ThisMachine);
-    if !command_line.has_limits {
-        native::raise_limits(&mut plan, options.config.as_deref());
-    }
+    native::set_limits(&mut plan, command_line.has_limits, options.config.as_deref());
     // Options of `remex as`, such as `--quiet`, can precede or follow the name of the other store.
     let mut globals = globals.clone();
     globals.quiet |= options.globals.quiet;

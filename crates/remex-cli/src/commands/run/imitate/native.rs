@@ -67,16 +67,16 @@ pub(super) fn check_ports(plan: &Plan, options: &ServeOptions) -> Result<(), Fai
     Ok(())
 }
 
-/// Raises the limits on keys and values to the maximum of Remex, unless the user sets them.
-pub(super) fn raise_limits(plan: &mut Plan, config: Option<&Path>) {
+/// Sets the limits on keys and values to those of TailFeather, or else to the maximum of Remex, unless the user sets them.
+pub(super) fn set_limits(plan: &mut Plan, has_limits: bool, config: Option<&Path>) {
     // Invalid settings are ignored here, because the server reports them when it starts.
     let layers = Layers::read(Flags(plan.settings.clone()), config);
-    for (name, ceiling) in [
-        ("max-key-chars", Limits::KEY_CHARS_CEILING),
-        ("max-value-bytes", Limits::VALUE_BYTES_CEILING),
+    for (name, limit, ceiling) in [
+        ("max-key-chars", 128, Limits::KEY_CHARS_CEILING),
+        ("max-value-bytes", 16 * 1024, Limits::VALUE_BYTES_CEILING),
     ] {
         if !layers.as_ref().is_ok_and(|layers| layers.is_given(name)) {
-            plan.set(name, ceiling.to_string());
+            plan.set(name, if has_limits { limit } else { ceiling }.to_string());
         }
     }
 }

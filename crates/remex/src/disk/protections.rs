@@ -232,6 +232,7 @@ mod tests {
             let options = SecurityOptions {
                 requires_client_cert: (!has("embedded")).then(|| has("cert")),
                 dropped: dropped.map(|name| name.parse().unwrap()).collect(),
+                ..SecurityOptions::default()
             };
             result = Protections::check(&directory, &security, &options)
                 .and_then(|changed| changed.map_or(Ok(()), |it| it.store(&directory)))

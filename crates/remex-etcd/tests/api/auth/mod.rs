@@ -1,5 +1,6 @@
 //! Users, roles, tokens and permissions.
 
+mod matrix;
 mod tokens;
 mod users;
 

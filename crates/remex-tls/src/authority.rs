@@ -268,10 +268,7 @@ impl Authority {
     }
 }
 
-pub(crate) fn parameters(
-    subject: &Subject,
-    validity: Duration,
-) -> Result<CertificateParams, Error> {
+fn parameters(subject: &Subject, validity: Duration) -> Result<CertificateParams, Error> {
     use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
     let Subject { kind, name, hosts } = subject;
     if hosts.len() > HOSTS_MAX {
@@ -306,4 +303,16 @@ pub(crate) fn parameters(
     }
     parameters.distinguished_name.push(DnType::CommonName, name.as_str());
     Ok(parameters)
+}
+
+/// Writes a new key, and a certificate that this key has signed.
+///
+/// # Errors
+/// Fails if the subject has an invalid host, or a file cannot be written.
+pub fn create_self_signed(files: &Files, subject: &Subject) -> Result<(), Error> {
+    let key = KeyPair::generate().map_err(failed("cannot create a private key"))?;
+    let certificate = parameters(subject, CA_VALIDITY)?.self_signed(&key);
+    let certificate = certificate.map_err(failed("cannot create the certificate"))?;
+    files::write_key(&files.key, key.serialized_der())?;
+    files::write_chain(&files.cert, std::slice::from_ref(certificate.der()))
 }

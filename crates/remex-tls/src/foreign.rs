@@ -3,12 +3,11 @@
 
 use std::io;
 
-use rcgen::KeyPair;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::server::ParsedCertificate;
 
-use crate::{CA_VALIDITY, Error, Files, Kind, Subject, authority, failed, files};
+use crate::{Kind, Subject};
 
 /// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of
 /// a trusted CA.
@@ -45,16 +44,4 @@ impl ForeignRules {
         }
         Ok(Subject { kind: if self.names_users { Kind::Client } else { Kind::Node }, ..subject })
     }
-}
-
-/// Writes a new key, and a certificate that this key has signed.
-///
-/// # Errors
-/// Fails if the subject has an invalid host, or a file cannot be written.
-pub fn create_self_signed(files: &Files, subject: &Subject) -> Result<(), Error> {
-    let key = KeyPair::generate().map_err(failed("cannot create a private key"))?;
-    let certificate = authority::parameters(subject, CA_VALIDITY)?.self_signed(&key);
-    let certificate = certificate.map_err(failed("cannot create the certificate"))?;
-    files::write_key(&files.key, key.serialized_der())?;
-    files::write_chain(&files.cert, std::slice::from_ref(certificate.der()))
 }

@@ -30,11 +30,11 @@ mod tests;
 mod validation;
 mod verifier;
 
-pub use authority::{Authority, CA_VALIDITY, NewKey, VALIDITY};
+pub use authority::{Authority, CA_VALIDITY, NewKey, VALIDITY, create_self_signed};
 pub use certificate::{Certificate, EXPIRY_WARNING_DAYS, Kind, Subject, days_until};
 pub use client::{ClientTls, explain_refusal};
 pub use files::Files;
-pub use foreign::{ForeignRules, create_self_signed};
+pub use foreign::ForeignRules;
 pub use join_token::JoinToken;
 pub use keepalive::set_keepalive;
 pub use node::{Expiry, NodeTls, Verified};

@@ -30,10 +30,16 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         reason: "the storage library is known to remex-engine alone",
     },
     LibraryRule {
-        libraries: &["rustls", "tokio-rustls", "rcgen", "x509-parser", "yasna"],
+        libraries: &["rustls", "tokio-rustls", "x509-parser", "yasna"],
         crates: &["remex-tls"],
         allowed_in_tests: false,
         reason: "the TLS libraries are known to remex-tls alone",
+    },
+    LibraryRule {
+        libraries: &["rcgen"],
+        crates: &["remex-tls"],
+        allowed_in_tests: true,
+        reason: "remex-tls alone creates certificates; tests may imitate those of other tools",
     },
     LibraryRule {
         libraries: &["tokio"],
@@ -42,6 +48,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-server",
             "remex-http",
             "remex-dialects",
+            "remex-etcd",
             "remex-ops",
             "remex-client",
             "remex-cli",
@@ -53,7 +60,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
     },
     LibraryRule {
         libraries: &["axum"],
-        crates: &["remex-server", "remex-http", "remex-dialects"],
+        crates: &["remex-server", "remex-http", "remex-dialects", "remex-etcd"],
         allowed_in_tests: true,
         reason: "the node knows nothing of HTTP",
     },

@@ -14,7 +14,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::run::bind;
+use super::bind::bind;
 use super::secure::with_host_name;
 use super::settings::Server;
 use crate::terminal::exit::Failure;

@@ -4,6 +4,7 @@
 
 mod announce;
 mod audit_file;
+mod bind;
 pub(crate) mod etcd;
 pub(crate) mod foreign_files;
 mod join;

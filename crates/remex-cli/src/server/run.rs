@@ -10,13 +10,13 @@ use std::{future, io};
 use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
-use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 use super::announce::{Addresses, announce, client_url};
+use super::bind::bind;
 use super::etcd::{EtcdSettings, Sockets};
 use super::logs::{LogFormat, Logs};
 use super::notify::Notifier;
@@ -295,25 +295,4 @@ async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
         listeners.push(Listener { socket, protocol: Some(dialect.protocol()) });
     }
     Ok(listeners)
-}
-
-pub(super) async fn bind(
-    address: SocketAddr,
-    clients: &str,
-    option: &str,
-) -> Result<TcpListener, Failure> {
-    TcpListener::bind(address).await.map_err(|error| {
-        let (why, remedy) = match error.kind() {
-            io::ErrorKind::AddrNotAvailable => (
-                "this machine does not have the address".to_owned(),
-                "wait until the network is up",
-            ),
-            io::ErrorKind::AddrInUse => {
-                ("the port is in use".to_owned(), "stop the program that uses the port")
-            }
-            _ => (error.to_string(), "check the permissions of this process"),
-        };
-        Failure::new(Exit::Failure, format!("cannot listen for {clients} on {address}: {why}"))
-            .remedy(format!("{remedy}, or change {option}"))
-    })
 }

@@ -45,6 +45,13 @@ fn cluster(nodes: usize) -> Cluster {
     Cluster::start(&Plan { binary: PathBuf::from(binary()), nodes, arguments }).unwrap()
 }
 
+/// Starts a cluster like [`cluster`], with the limits of `remex as tailfeather`.
+fn limited_cluster(nodes: usize) -> Cluster {
+    let arguments = ["--dialect=tailfeather", "--max-key-chars=128", "--max-value-bytes=16KiB"];
+    let arguments = arguments.map(str::to_owned).to_vec();
+    Cluster::start(&Plan { binary: PathBuf::from(binary()), nodes, arguments }).unwrap()
+}
+
 /// A directory for processes. Dropping it kills the processes.
 struct Sandbox {
     processes: Vec<Process>,

@@ -7,7 +7,7 @@ use remex_testkit::cluster::{Deadline, ports};
 use serde_json::json;
 
 use super::{sorted, value};
-use crate::dialects::cluster;
+use crate::dialects::{cluster, limited_cluster};
 
 fn run<T>(work: impl Future<Output = T>) -> T {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -16,7 +16,7 @@ fn run<T>(work: impl Future<Output = T>) -> T {
 
 #[test]
 fn t23_client_finds_the_leader_through_any_node() {
-    let cluster = cluster(3);
+    let cluster = limited_cluster(3);
     let (leader, others) = sorted(&cluster);
     // The client has two URLs: one without a running node, and that of a follower.
     let dead = ports::free_address().unwrap();

@@ -1,17 +1,15 @@
 //! Requests that set keys, also with characters that are invalid in URLs.
 
-use remex_testkit::cluster::{Cluster, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::{DOCUMENT, error, raw, read, set, value};
-use crate::dialects::{binary, cluster, send};
+use crate::dialects::{cluster, limited_cluster, send};
 
 #[test]
 fn t1_set_rejects_a_key_or_value_over_the_limit() {
-    let arguments = ["--dialect=tailfeather", "--max-key-chars=128", "--max-value-bytes=16KiB"];
-    let arguments = arguments.map(str::to_owned).to_vec();
-    let cluster = Cluster::start(&Plan { binary: binary().into(), nodes: 1, arguments }).unwrap();
+    let cluster = limited_cluster(1);
     let node = cluster.nodes()[0].address();
     let key = "k".repeat(128);
     assert_eq!(set(node, &key, "1").status, 202);

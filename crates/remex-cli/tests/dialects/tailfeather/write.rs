@@ -6,7 +6,7 @@ use std::thread;
 use serde_json::json;
 
 use super::{error, read, set, value};
-use crate::dialects::{cluster, send};
+use crate::dialects::{cluster, limited_cluster, send};
 
 #[test]
 fn t13_delete_has_status_202_for_existing_and_missing_keys() {
@@ -22,7 +22,7 @@ fn t13_delete_has_status_202_for_existing_and_missing_keys() {
 
 #[test]
 fn t14_batch_is_applied_in_order_and_atomically() {
-    let cluster = cluster(1);
+    let cluster = limited_cluster(1);
     let node = cluster.nodes()[0].address();
     let batch = |body: &str| send(node, "POST", "/tailfeather/key-val/batch", body);
     let revision =

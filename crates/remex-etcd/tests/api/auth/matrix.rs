@@ -222,6 +222,14 @@ fn other_rows(own_peer_url: &str) -> Vec<Row> {
         row!(SNAPSHOT, Root),
         row!(MOVE_LEADER, Root, MoveLeaderRequest { target_id: 1 }).failing(),
         row!(DOWNGRADE, Root).failing(),
+        row!(
+            PREPARE_IMPORT,
+            Root,
+            PrepareImportRequest { key_chars_max: u64::MAX, ..Default::default() }
+        )
+        .failing(),
+        row!(IMPORT, Root, ImportRequest { changes: bytes("damaged"), ..Default::default() })
+            .failing(),
         row!(HEALTH_CHECK, Nothing),
         row!(HEALTH_WATCH, Nothing),
         row!(

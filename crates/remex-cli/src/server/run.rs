@@ -34,6 +34,9 @@ const LOG_TARGET: &str = "remex::commands::serve";
 
 /// Time limit for requests in progress after a request to stop: the default limit of a request.
 const DRAIN_MAX_MS: u64 = 5_000;
+/// Time in which a stopping node still executes the requests that clients have sent before they learned of the stop. Clients of
+/// etcd do not repeat a refused write.
+const LAST_REQUESTS_MAX: Duration = Duration::from_secs(2);
 /// Time limit of the whole shutdown.
 const STOP_MAX: Duration = Duration::from_millis(9_500);
 /// Maximum number of threads for requests, if `--worker-threads` is not given.
@@ -187,7 +190,6 @@ async fn serve(
     tracing::info!(target: LOG_TARGET, "stopping the node");
     announcing.abort_all();
     notifier.stopping();
-    node.drain();
     drop(begin_drain);
     tokio::select! {
         stopped = timeout(STOP_MAX, finish(node, http)) => match stopped {
@@ -235,8 +237,14 @@ fn not_served(ended: io::Result<()>) -> Failure {
 }
 
 /// Waits for the requests in progress, and shuts the node down.
-async fn finish(node: Node, http: JoinHandle<io::Result<()>>) -> Result<(), Fatal> {
-    if let Err(error) = http.await.map_err(io::Error::other).flatten() {
+async fn finish(node: Node, mut http: JoinHandle<io::Result<()>>) -> Result<(), Fatal> {
+    let served = timeout(LAST_REQUESTS_MAX, &mut http).await;
+    node.drain();
+    let served = match served {
+        Ok(served) => served,
+        Err(_elapsed) => http.await,
+    };
+    if let Err(error) = served.map_err(io::Error::other).flatten() {
         tracing::warn!(target: LOG_TARGET, %error, "the HTTP server stopped with an error");
     }
     node.shutdown().await

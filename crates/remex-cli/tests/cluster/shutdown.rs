@@ -1,6 +1,8 @@
 //! A node that receives SIGTERM finishes its requests, transfers its leadership and exits with code 0.
 
-use std::time::Duration;
+use std::io::{Read, Write};
+use std::net::TcpStream;
+use std::time::{Duration, Instant};
 
 use crate::cluster::load::Load;
 use crate::cluster::{get, put, start};
@@ -44,6 +46,28 @@ fn stopping_leader_causes_one_election() {
     // A leadership transfer needs exactly one election. Without a transfer, several elections can be necessary.
     assert_eq!(term(next, &cluster), before + 1);
     put(&cluster.nodes()[next], "color", "blue");
+}
+
+#[test]
+fn stopping_node_executes_a_write_that_has_begun_to_arrive() {
+    let mut cluster = start(1);
+    let (address, body) = (cluster.nodes()[0].address(), r#"{"key":"YQ=="}"#);
+    let mut socket = TcpStream::connect(address).unwrap();
+    socket.set_read_timeout(Some(EXIT_LIMIT)).unwrap();
+    let head = "POST /v3/kv/put HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue";
+    write!(socket, "{head}\r\ncontent-length: {}\r\n\r\n", body.len()).unwrap();
+    socket.read_exact(&mut [0; "HTTP/1.1 100 Continue\r\n\r\n".len()]).unwrap();
+    cluster.nodes()[0].terminate().unwrap();
+    let deadline = Instant::now() + EXIT_LIMIT;
+    while TcpStream::connect(address).is_ok() {
+        assert!(Instant::now() < deadline, "the node closes its port");
+        std::thread::sleep(Duration::from_millis(10));
+    }
+    socket.write_all(body.as_bytes()).unwrap();
+    let mut response = String::new();
+    socket.read_to_string(&mut response).unwrap();
+    assert!(response.starts_with("HTTP/1.1 200"), "{response}");
+    assert!(cluster.node(0).wait_exit(EXIT_LIMIT).unwrap().success());
 }
 
 #[test]

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use http::StatusCode;
-use remex_model::{Error, ErrorCode};
+use remex_model::{Effect, Error, ErrorCode};
 
 /// A status code of gRPC. The order of the variants gives their numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -215,6 +215,14 @@ impl Status {
         }
     }
 
+    /// Returns the status after which clients resume their watches. They give up after other codes, and after
+    /// [`Status::NO_LEADER`], which etcd sends only to a stream that requires a leader.
+    pub(crate) fn resumable(error: &Error) -> Self {
+        let status = Self::from(error.clone());
+        let is_resumable = status.code == Code::Unavailable && status != Self::NO_LEADER;
+        if is_resumable { status } else { Self::described(Code::Unavailable, error) }
+    }
+
     /// Appends the explanation of Remex to the text of etcd.
     pub(crate) fn with_detail(self, error: &Error) -> Self {
         let detail = Self::described(self.code, error).message;
@@ -226,7 +234,14 @@ impl From<Error> for Status {
     fn from(error: Error) -> Self {
         use ErrorCode as E;
         let described = |code| Self::described(code, &error);
-        let status = match error.code {
+        // Clients take these errors as a proof that nothing was written, and send the request again.
+        let is_refusal = matches!(
+            error.code,
+            E::Unauthenticated | E::Overloaded | E::RateLimited | E::NoLeader | E::NotReady
+        );
+        let cause =
+            if is_refusal && error.effect != Effect::None { E::Timeout } else { error.code };
+        let status = match cause {
             E::Unauthenticated => Self::INVALID_TOKEN,
             E::Denied => Self::PERMISSION_DENIED,
             E::KeyNotFound => Self::KEY_NOT_FOUND,
@@ -268,6 +283,33 @@ impl From<Error> for Status {
                 described(Code::Internal)
             }
         };
-        Self { origin: Origin::Store(error.code), ..status }
+        Self { origin: Origin::Store(cause), ..status }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn write_that_may_be_applied_is_never_reported_as_refused() {
+        for (code, refusal) in [
+            (ErrorCode::Unauthenticated, Status::INVALID_TOKEN),
+            (ErrorCode::Overloaded, Status::TOO_MANY_REQUESTS),
+            (ErrorCode::NoLeader, Status::NO_LEADER),
+        ] {
+            assert_eq!(Status::from(Error::new(code, "why")), refusal);
+            let status = Status::from(Error::new(code, "why").effect_unknown());
+            assert_eq!((status.cause(), status), (Some(ErrorCode::Timeout), Status::TIMEOUT));
+        }
+    }
+
+    #[test]
+    fn failure_of_the_node_lets_clients_resume_their_watches() {
+        let status = |code| Status::resumable(&Error::new(code, "why"));
+        assert_eq!(status(ErrorCode::Draining), Status::STOPPED);
+        for code in [ErrorCode::NotReady, ErrorCode::NoLeader, ErrorCode::Overloaded] {
+            assert_eq!(status(code), Status::new(Code::Unavailable, "why"));
+        }
     }
 }

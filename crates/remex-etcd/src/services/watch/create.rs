@@ -103,10 +103,10 @@ impl Session<'_> {
     async fn refuse_with(&mut self, error: Error) -> Result<(), Status> {
         let status = match error.code {
             ErrorCode::Overloaded => Status::TOO_MANY_REQUESTS.with_detail(&error),
-            _ => self.context.explain(error.into()),
+            _ => self.context.explain(error.clone().into()),
         };
         if status.code() == Code::Unavailable {
-            return Err(status);
+            return Err(Status::resumable(&error));
         }
         self.refuse(status.to_string()).await
     }

@@ -23,7 +23,7 @@ use self::events::Selection;
 use crate::context::Context;
 use crate::convert::signed;
 use crate::proto::{WatchRequest, WatchResponse};
-use crate::status::{Code, Status};
+use crate::status::Status;
 use crate::stream::{Requests, Responses};
 
 /// The id in a response that belongs to no single watch.
@@ -202,14 +202,7 @@ impl Session<'_> {
                 WatchResponse { canceled: true, cancel_reason, ..self.response(id, revision) };
             self.responses.send(&response).await;
         } else {
-            // Clients resume their watches only after this code.
-            let status = Status::from(error.clone());
-            let is_unavailable = status.code() == Code::Unavailable;
-            return Err(if is_unavailable {
-                status
-            } else {
-                Status::described(Code::Unavailable, &error)
-            });
+            return Err(Status::resumable(&error));
         }
         Ok(())
     }

@@ -249,7 +249,10 @@ impl<E: Engine> State<E> {
     /// Drops the history before the compaction mark. After the next flush, a compaction of the engine removes its rows.
     /// Other nodes and the state hash are not affected.
     pub fn drop_compacted_history(&mut self) {
-        self.meta.history.drop_before(self.maintenance().get().compaction_mark.unwrap_or_default());
+        let mark = self.maintenance().get().compaction_mark.unwrap_or_default();
+        // The oldest revision is readable, so it must not be in a gap.
+        let oldest = self.meta.history.end_of_gap(mark).unwrap_or(mark);
+        self.meta.history.drop_before(oldest);
     }
 
     /// Returns the oldest readable revision of the state in the engine.

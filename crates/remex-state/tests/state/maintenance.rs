@@ -64,3 +64,18 @@ fn dropped_history_is_flushed_without_a_new_entry() {
     state.freeze().unwrap().write().unwrap();
     assert_eq!((state.durable_oldest_revision(), state.hash()), (Revision(3), hash));
 }
+
+#[test]
+fn mark_in_a_gap_does_not_become_readable() {
+    let engine = Arc::default();
+    let mut state = compacted(&engine, 3);
+    state.skip_revisions(Revision(1000)).unwrap();
+    apply(&mut state, MaintenanceWrite::Compact(Revision(500)));
+    state.drop_compacted_history();
+    state.flush().unwrap();
+    drop(state);
+
+    let state = State::open(engine, Options::default(), None).unwrap();
+    let is_readable = |at| state.get(&"a".into(), Some(Revision(at))).is_ok();
+    assert_eq!([4, 500, 1000].map(is_readable), [false, false, true]);
+}

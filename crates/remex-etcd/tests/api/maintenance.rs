@@ -219,3 +219,20 @@ async fn compaction_defragmentation_and_disarming_lead_out_of_no_space() {
     cluster.wait_until_ready(0).await;
     assert_eq!(cluster.node(0).admin().status().oldest_revision, oldest);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_of_the_cluster_version_names_its_cause() {
+    let mut cluster = Cluster::start(3).await;
+    // After its restart, n0 does not know which versions n2 supports.
+    cluster.stop(2).await;
+    cluster.stop(0).await;
+    cluster.restart(0).await;
+    cluster.wait_until_ready(0).await;
+    let client = cluster.client(0).await;
+    soon(async {
+        while !compact(&client, 1).await.unwrap_err().message().contains("n2 has not reported") {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    })
+    .await;
+}

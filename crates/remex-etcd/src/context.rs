@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use remex_model::auth::Need;
-use remex_model::{Admin, AlarmKind, Caller, ErrorCode, Revision};
+use remex_model::{Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, ReadOptions, Revision};
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
@@ -50,6 +50,13 @@ impl Context {
     /// Checks a permission. The methods of `Service` and `Admin` that have a context do this themselves.
     pub(crate) async fn authorize(&self, need: Need<'_>) -> Result<(), Status> {
         Ok(self.api.server.authorize(&self.call, need).await?)
+    }
+
+    /// Waits until this node can serve a read with this consistency. The caller needs no permission.
+    pub(crate) async fn catch_up(&self, consistency: Consistency) -> Result<(), Status> {
+        let get = Get { key: "health".into(), options: ReadOptions::default() };
+        self.call.clone().with_caller(Caller::Node).get(get, consistency).await?;
+        Ok(())
     }
 
     /// Keeps the token of `Authenticate` valid until the future is dropped.

@@ -6,8 +6,7 @@
 use remex_input::address::{Address, Scheme};
 use remex_model::auth::Need;
 use remex_model::{
-    Caller, Consistency, ErrorCode, Get, Key, MemberAction, MemberRole, MemberView, NodeId,
-    ReadOptions, majority,
+    Caller, Consistency, ErrorCode, MemberAction, MemberRole, MemberView, NodeId, majority,
 };
 
 use crate::context::Context;
@@ -31,7 +30,7 @@ pub(crate) async fn list(
     if !is_stranger {
         context.authorize(Need::User).await?;
         if request.linearizable {
-            catch_up(context).await?;
+            context.catch_up(Consistency::Linearizable).await?;
         }
     }
     let mut cluster = context.admin().cluster();
@@ -94,7 +93,7 @@ pub(crate) async fn update(
     let mut members = members_before_change(context).await?;
     let id = take(&mut members, request.id)?.id;
     members.push(context.admin().move_member(&context.call.context(), id, address).await?);
-    catch_up(context).await?;
+    context.catch_up(Consistency::Linearizable).await?;
     Ok(response(context, members))
 }
 
@@ -116,16 +115,9 @@ pub(crate) async fn promote(
     Ok(response(context, members))
 }
 
-/// Waits until this node has applied all changes that were acknowledged before.
-async fn catch_up(context: &Context) -> Result<(), Status> {
-    let get = Get { key: Key::from("members"), options: ReadOptions::default() };
-    context.call.clone().with_caller(Caller::Node).get(get, Consistency::Linearizable).await?;
-    Ok(())
-}
-
 async fn members_before_change(context: &Context) -> Result<Vec<MemberView>, Status> {
     context.authorize(Need::Root).await?;
-    catch_up(context).await?;
+    context.catch_up(Consistency::Linearizable).await?;
     Ok(context.admin().cluster().members)
 }
 
@@ -134,7 +126,7 @@ async fn change(context: &Context, action: MemberAction) -> Result<MemberView, S
     let member = context.admin().change_members(&context.call.context(), action.into()).await?;
     if member.id != context.admin().id() {
         // The change is committed, even if this node cannot confirm that it has applied it.
-        catch_up(context).await.ok();
+        context.catch_up(Consistency::Linearizable).await.ok();
     }
     Ok(member)
 }

@@ -56,6 +56,6 @@ pub(crate) async fn problem(
         return Some("RAFT NO LEADER".to_owned());
     }
     let consistency = if is_serializable { Consistency::Stale } else { Consistency::Linearizable };
-    let error = alarm::catch_up(context, consistency).await.err()?;
+    let error = context.catch_up(consistency).await.err()?;
     Some(format!("RANGE ERROR:{}", error.message()))
 }

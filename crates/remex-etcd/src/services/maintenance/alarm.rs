@@ -5,9 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use remex_model::{
-    Alarm, AlarmKind, Caller, Consistency, Get, MaintenanceWrite, NodeId, ReadOptions,
-};
+use remex_model::{Alarm, AlarmKind, Consistency, MaintenanceWrite, NodeId};
 
 use crate::context::Context;
 use crate::proto::{AlarmMember, AlarmRequest, AlarmResponse, alarm_action, alarm_type};
@@ -26,7 +24,7 @@ pub(crate) async fn alarm(
     let named = kind.map(|kind| Alarm { kind, member: NodeId(request.member_id) });
     let alarms: Vec<Alarm> = match (request.action, named) {
         (alarm_action::GET, _) => {
-            catch_up(context, Consistency::Linearizable).await?;
+            context.catch_up(Consistency::Linearizable).await?;
             raised(context)
                 .into_iter()
                 .filter(|it| kind.is_none_or(|kind| it.kind == kind))
@@ -50,13 +48,6 @@ pub(crate) async fn alarm(
     };
     let alarms = alarms.into_iter().map(to_message).collect();
     Ok(AlarmResponse { header: context.current_header(), alarms })
-}
-
-/// Waits until this node can serve a read with this consistency.
-pub(crate) async fn catch_up(context: &Context, consistency: Consistency) -> Result<(), Status> {
-    let get = Get { key: "health".into(), options: ReadOptions::default() };
-    context.call.clone().with_caller(Caller::Node).get(get, consistency).await?;
-    Ok(())
 }
 
 /// Returns the alarms that this node knows, including those of full disks.

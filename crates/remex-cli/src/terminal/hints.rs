@@ -46,7 +46,7 @@ pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
         }
         "key_not_found" => run("list the keys", "ls"),
         "compacted" | "future_revision" => "read the current value: omit --rev".to_owned(),
-        "invalid_key" => "keys are 1 to 128 printable characters".to_owned(),
+        "invalid_key" => "use only printable characters in the key".to_owned(),
         "member_not_found" | "member_exists" | "change_in_progress" => {
             run("list the members", "cluster members")
         }

@@ -166,6 +166,21 @@ fn import_follows_etcd_until_the_switch() {
 
 #[test]
 #[ignore = "needs etcd and etcdctl"]
+fn import_into_a_cluster_that_is_ahead_ends_its_history() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let (remex, url) = (node.address(), format!("http://{}", etcd.address));
+    etcdctl(etcd.address, "put /a 1");
+    etcdctl(remex, "put /old 1");
+    let imported = run_on(node, &["import", "--from", "etcd", &url, "--replace"]);
+    assert_eq!(imported.code, Some(0), "{imported:?}");
+    assert_eq!(contents(remex, "").1, contents(etcd.address, "").1);
+    // The delete has the revision 3, and the copy 4. A watch must not continue from there.
+    assert!(try_etcdctl(remex, "get /a --rev 4").unwrap_err().contains("compacted"));
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
 fn etcdctl_saves_and_mirrors_remex() {
     let cluster = start(1);
     let (folder, remex) = (cluster.directory(), cluster.nodes()[0].address());

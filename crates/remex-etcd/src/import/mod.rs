@@ -153,7 +153,7 @@ impl Importer {
     /// Fails if Remex is unavailable.
     pub async fn finish(self) -> Result<Summary, Error> {
         let Self { mut target, mut summary, needs_authentication } = self;
-        target.skip_to(summary.etcd_revision + REVISION_MARGIN).await?;
+        target.skip_to(summary.etcd_revision + REVISION_MARGIN, summary.etcd_revision).await?;
         target.release_leases().await?;
         if needs_authentication {
             summary.authentication = Some(target.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));

@@ -99,9 +99,12 @@ impl Target {
         if step.count > 0 { self.write_changes(&mut step, last, false).await } else { Ok(()) }
     }
 
-    /// Raises the revision of Remex, and keeps its history.
-    pub(super) async fn skip_to(&mut self, revision: i64) -> Result<(), Error> {
-        self.write(ImportRequest { revision, ..ImportRequest::default() }).await
+    /// Raises the revision of Remex to at least `revision`. Keeps the history only if Remex is not ahead of `etcd_revision`.
+    /// Otherwise, earlier watches may have received only the first step of the copy, and their clients must list again.
+    pub(super) async fn skip_to(&mut self, revision: i64, etcd_revision: i64) -> Result<(), Error> {
+        let is_copy = self.revision > etcd_revision;
+        let revision = revision.max(self.revision + 1);
+        self.write(ImportRequest { revision, is_copy, ..ImportRequest::default() }).await
     }
 
     /// Adds leases, each with its time to live in seconds.

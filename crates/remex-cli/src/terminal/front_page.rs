@@ -5,7 +5,6 @@ pub(crate) const FRONT_PAGE: &str = "\
 Remex, a highly available key/value store: server, command line, benchmark.
 
 Usage: remex COMMAND [OPTIONS]
-
 Run:
   serve      Run a node
   dev        Run a whole cluster on this machine

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use remex::{Config, Node, OpenError};
 use remex_model::{
-    ClusterView, Error, Limits, MemberAction, MemberRequest, MemberRole, MemberView, Service,
+    ClusterVersion, ClusterView, Error, Limits, MemberAction, MemberRequest, MemberRole, MemberView, Service,
 };
 
 use super::{TIMEOUT, config, context, free_addresses, put};
@@ -36,6 +36,23 @@ impl TestCluster {
             put(&cluster.service(name), &format!("hello-{name}"), "x").await;
         }
         cluster
+    }
+
+    /// Returns a cluster that keeps version 1 until a request needs more. A new cluster soon stores its first settings, which
+    /// raises the version, but a restarted one does not.
+    pub(crate) async fn at_first_version(names: &[&'static str]) -> Self {
+        loop {
+            let mut cluster = Self::founded(names).await;
+            for &name in names {
+                put(&cluster.service(name), "restarts", name).await;
+                cluster.stop(name).await;
+                cluster.start(name).await;
+            }
+            put(&cluster.service(names[0]), "restarts", "done").await;
+            if cluster.view(names[0]).version == ClusterVersion::FIRST {
+                return cluster;
+            }
+        }
     }
 
     pub(crate) fn directory(&self, name: &str) -> PathBuf {

@@ -120,7 +120,7 @@ async fn waiting_node_rejects_requests_with_command_to_add_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_that_needs_newer_cluster_version_raises_it() {
-    let cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let cluster = TestCluster::at_first_version(&["n1", "n2", "n3"]).await;
     let leader = cluster.leader().unwrap();
     let follower = ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).unwrap();
     let service = cluster.service(follower);

@@ -70,19 +70,11 @@ fn failed(error: impl std::fmt::Display) -> Failure {
     Failure::new(Exit::Failure, format!("cannot create the data directory: {error}"))
 }
 
-/// Returns the default limits, raised as far as the data needs and Remex allows.
+/// Returns the default limits, with requests as large as the data needs and Remex allows. Keys and values have their highest
+/// limits by default.
 fn limits(needs: &PrepareImportRequest) -> Limits {
-    let raise = |limit: usize, needed: u64, ceiling: usize| {
-        limit.max(usize::try_from(needed).unwrap_or(ceiling).min(ceiling))
-    };
-    let mut limits = Limits::default();
-    let Limits {
-        key_chars_max: keys, value_bytes_max: values, request_bytes_max: requests, ..
-    } = &mut limits;
-    *keys = raise(*keys, needs.key_chars_max, Limits::KEY_CHARS_CEILING);
-    *values = raise(*values, needs.value_bytes_max, Limits::VALUE_BYTES_CEILING);
-    *requests = raise(*requests, needs.entry_bytes_max, Limits::REQUEST_BYTES_CEILING);
-    limits
+    let (default, needed) = (Limits::default(), usize::try_from(needs.entry_bytes_max).unwrap_or(usize::MAX));
+    Limits { request_bytes_max: needed.clamp(default.request_bytes_max, Limits::REQUEST_BYTES_CEILING), ..default }
 }
 
 /// Returns the writes that store the limits which differ from the defaults, so that clients can update all keys.

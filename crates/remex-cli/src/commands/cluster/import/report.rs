@@ -19,13 +19,16 @@ use crate::terminal::shell;
 /// Without a terminal, each phase prints a line at this interval.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
 
+/// A kind of progress, and whether it is complete.
+type Phase = (Discriminant<Progress>, bool);
+
 /// Shows the progress as a bar on a terminal, and otherwise as lines.
 #[derive(Debug)]
 pub(super) struct Reporter<'a> {
     globals: &'a Globals,
     bar: ProgressBar,
-    /// The phase of the last line, whether that phase was complete, and the time of the line.
-    printed: Cell<Option<((Discriminant<Progress>, bool), Instant)>>,
+    /// The phase of the last line, and its time.
+    printed: Cell<Option<(Phase, Instant)>>,
 }
 
 impl<'a> Reporter<'a> {

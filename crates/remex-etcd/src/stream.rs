@@ -62,8 +62,8 @@ impl Requests {
         }
     }
 
-    /// Returns the only request of an RPC that streams its responses.
-    pub(crate) async fn first<M: Message>(&mut self) -> Result<M, Status> {
+    /// Returns the only request of an RPC that streams its responses. Further input is discarded.
+    pub(crate) async fn first<M: Message>(mut self) -> Result<M, Status> {
         match (self.next().await?, self.encoding) {
             (Some(message), _) => Ok(message),
             (None, Encoding::Json) => Ok(M::default()),

@@ -97,7 +97,7 @@ pub(crate) async fn leader(
 /// Sends the current leader, each of its new values, and then the next leader.
 pub(crate) async fn observe(
     context: &Context,
-    mut requests: Requests,
+    requests: Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
     let name = lock_name(&requests.first::<LeaderRequest>().await?.name)?;

@@ -24,7 +24,7 @@ pub(crate) async fn check(
 /// Sends the status once. The stream ends when the node stops.
 pub(crate) async fn watch(
     context: &Context,
-    mut requests: Requests,
+    requests: Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
     let status = status(context, &requests.first().await?);

@@ -20,7 +20,7 @@ const BLOB_BYTES: usize = 32 * 1024;
 
 pub(crate) async fn snapshot(
     context: &Context,
-    mut requests: Requests,
+    requests: Requests,
     responses: &Responses,
 ) -> Result<(), Status> {
     requests.first::<Empty>().await?;

@@ -32,7 +32,7 @@ const EXHAUSTED_MAX: Duration = Duration::from_millis(100);
 const WAITING_MAX: u64 = 4096;
 
 /// Maximum number of bytes of a request body that a client may send on HTTP/2 before the server reads them.
-pub(crate) const STREAM_WINDOW_BYTES: usize = 256 * 1024;
+pub(crate) const STREAM_WINDOW_BYTES: usize = 128 * 1024;
 
 /// Maximum size of the bodies that clients can send while their requests wait for the memory of their connection. The server
 /// rejects further requests that would wait for it.

@@ -15,8 +15,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::bind::bind;
-use super::secure::with_host_name;
-use super::settings::Server;
+use super::subject::with_host_name;
 use crate::terminal::exit::Failure;
 
 /// The paths of a port in `--listen-metrics-urls`.
@@ -117,10 +116,10 @@ impl EtcdSettings {
         Some(ServerTls { certificates: Arc::clone(security.client_port.tls()?), clients })
     }
 
-    /// Warns once if other machines can reach a port for clients or nodes without TLS.
-    pub(super) fn warn_if_open(&self, server: &Server, config: &Config) {
+    /// Warns once if other machines can reach a port for clients or nodes without TLS. `listen` is the first address for clients.
+    pub(super) fn warn_if_open(&self, listen: SocketAddr, config: &Config) {
         let peers = self.peers.iter().filter(|_| config.security.peer_secret.is_none());
-        let first = self.clients.first().map(|url| ListenUrl { address: server.listen, ..*url });
+        let first = self.clients.first().map(|url| ListenUrl { address: listen, ..*url });
         let mut urls = first.iter().chain(&self.clients).chain(peers);
         if let Some(url) = urls.find(|url| url.is_plain && !url.address.ip().is_loopback()) {
             tracing::warn!(

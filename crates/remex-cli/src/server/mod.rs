@@ -14,5 +14,6 @@ mod peers;
 mod run;
 pub(crate) mod secure;
 pub(crate) mod settings;
+pub(crate) mod subject;
 
 pub(crate) use run::{RunOptions, failed, not_opened, read, run};

@@ -4,13 +4,14 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use remex::{Config, ErrorCode, Security, host_name, offline};
+use remex::{Config, ErrorCode, Security, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
 use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, Subject, VALIDITY};
 
 use super::join;
 use super::settings::{Certificates, JOIN_TOKEN_VARIABLE, Server, TokenSource};
+use super::subject::with_host_name;
 use crate::options::variables::variable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
@@ -113,12 +114,6 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
     Ok(files)
 }
 
-/// Returns a node on this machine.
-pub(crate) fn with_host_name(name: &str, hosts: Vec<String>) -> Subject {
-    let own = Some(host_name()).filter(|host| Subject::is_host(host));
-    Subject::node(name, hosts.into_iter().chain(own))
-}
-
 /// Returns the hosts under which clients reach this node.
 fn hosts(server: &Server) -> impl Iterator<Item = String> {
     let advertised = server.advertise.as_ref().and_then(|url| url.parse::<Endpoint>().ok());
@@ -216,7 +211,7 @@ pub(super) fn warn_if_open(server: &Server, config: &Config) {
         );
     }
     if let Some(etcd) = &server.etcd {
-        return etcd.warn_if_open(server, config);
+        return etcd.warn_if_open(server.listen, config);
     }
     let dialects = server.dialects.iter().map(|(_, address)| *address);
     let mut addresses = [server.listen]

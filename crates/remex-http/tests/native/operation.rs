@@ -37,7 +37,7 @@ fn documented_metrics_follow_naming_conventions() {
         assert_eq!(name.ends_with("_total"), kind == "counter", "{name}");
         assert!(kind != "histogram" || name.ends_with("_seconds"), "{name}");
         assert!(["node", "http"].contains(&&*from), "{name}: {from}");
-        assert!(name.starts_with("remex_") || name.starts_with("process_"), "{name}");
+        assert!(["remex_", "process_", "etcd_"].iter().any(|it| name.starts_with(it)), "{name}");
         let known = ["version", "peer", "role", "cause", "method", "route", "status"];
         assert!(labels.iter().all(|label| known.contains(&&**label)), "{name}: {labels:?}");
     }

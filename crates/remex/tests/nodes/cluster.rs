@@ -7,7 +7,8 @@ use std::time::{Duration, Instant};
 
 use remex::{Config, Node, OpenError};
 use remex_model::{
-    ClusterVersion, ClusterView, Error, Limits, MemberAction, MemberRequest, MemberRole, MemberView, Service,
+    ClusterVersion, ClusterView, Error, Limits, MemberAction, MemberRequest, MemberRole,
+    MemberView, Service,
 };
 
 use super::{TIMEOUT, config, context, free_addresses, put};

@@ -11,7 +11,7 @@ use remex_model::units;
 use remex_tls::{Authority, CA_VALIDITY, Certificate, Files, Kind, Subject, VALIDITY, days_until};
 
 use crate::options::Globals;
-use crate::server::secure::with_host_name;
+use crate::server::subject::with_host_name;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;

@@ -168,7 +168,9 @@ fn key_rows() -> Vec<Row> {
         (put("b"), Needs::Keys("", "b")),
         (PutRequest { prev_kv: true, ..put("b") }, Needs::Keys("b", "b")),
         (PutRequest { lease: LEASE, ..put("c") }, Needs::Keys("", "Bc")),
-        (PutRequest { ignore_value: true, ignore_lease: true, ..put("b/7") }, Needs::Keys("", "B")),
+        (PutRequest { ignore_value: true, ..put("b/7") }, Needs::Keys("", "B")),
+        // The node reads the lease of the key.
+        (PutRequest { ignore_lease: true, ..put("b/7") }, Needs::Keys("B", "B")),
     ] {
         rows.push(row!(PUT, needs, request.clone()).with_lease());
         rows.extend(

@@ -73,8 +73,12 @@ fn failed(error: impl std::fmt::Display) -> Failure {
 /// Returns the default limits, with requests as large as the data needs and Remex allows. Keys and values have their highest
 /// limits by default.
 fn limits(needs: &PrepareImportRequest) -> Limits {
-    let (default, needed) = (Limits::default(), usize::try_from(needs.entry_bytes_max).unwrap_or(usize::MAX));
-    Limits { request_bytes_max: needed.clamp(default.request_bytes_max, Limits::REQUEST_BYTES_CEILING), ..default }
+    let (default, needed) =
+        (Limits::default(), usize::try_from(needs.entry_bytes_max).unwrap_or(usize::MAX));
+    Limits {
+        request_bytes_max: needed.clamp(default.request_bytes_max, Limits::REQUEST_BYTES_CEILING),
+        ..default
+    }
 }
 
 /// Returns the writes that store the limits which differ from the defaults, so that clients can update all keys.

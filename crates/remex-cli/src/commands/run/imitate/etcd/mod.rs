@@ -6,6 +6,7 @@
 mod config_file;
 mod given;
 mod plan;
+mod sources;
 mod table;
 mod tls;
 mod urls;

@@ -6,7 +6,7 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use remex::offline;
+use remex::{Config, offline};
 
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
@@ -14,9 +14,10 @@ use crate::terminal::shell;
 /// Maximum number of file names in the error message.
 const NAMES_MAX: usize = 3;
 
-/// Returns an error if `data_dir` contains files of other programs and no data of a node. The files in
+/// Returns an error if the data directory contains files of other programs and no data of a node. The files in
 /// `settings` and the output of this process are allowed.
-pub(crate) fn check(data_dir: &Path, settings: &[&str]) -> Result<(), Failure> {
+pub(crate) fn check(node: &Config, settings: &[&str]) -> Result<(), Failure> {
+    let data_dir = &node.data_dir;
     // If the directory cannot be read, the node reports the error when it opens the directory.
     let mut names = offline::foreign_files(data_dir).unwrap_or_default();
     names.retain(|name| {
@@ -27,7 +28,7 @@ pub(crate) fn check(data_dir: &Path, settings: &[&str]) -> Result<(), Failure> {
         return Ok(());
     }
     if names.iter().any(|name| name == "member") {
-        check_etcd(data_dir)?;
+        check_etcd(data_dir, &node.node_name())?;
     }
     let shown = names.iter().take(NAMES_MAX).map(|name| name.display().to_string());
     let mut shown: Vec<String> = shown.collect();
@@ -45,7 +46,7 @@ pub(crate) fn check(data_dir: &Path, settings: &[&str]) -> Result<(), Failure> {
 }
 
 /// Returns an error if the directory has the files of etcd.
-fn check_etcd(data_dir: &Path) -> Result<(), Failure> {
+fn check_etcd(data_dir: &Path, name: &str) -> Result<(), Failure> {
     let database = data_dir.join("member/snap/db");
     if !database.exists() && !data_dir.join("member/wal").exists() {
         return Ok(());
@@ -56,8 +57,9 @@ fn check_etcd(data_dir: &Path) -> Result<(), Failure> {
     );
     Err(Failure::new(Exit::Protected, message).remedy(format!(
         "stop etcd, copy its data to a new directory, and use that as --data-dir: remex import \
-         --from etcd-snapshot {} --data-dir NEW",
-        shell::quoted(&database.display().to_string())
+         --from etcd-snapshot {} --data-dir NEW --name {}",
+        shell::quoted(&database.display().to_string()),
+        shell::quoted(name)
     )))
 }
 

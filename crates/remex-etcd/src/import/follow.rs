@@ -198,7 +198,7 @@ impl Follower<'_> {
         Ok(header.revision)
     }
 
-    /// Imports the unknown ones of these leases. One that has already ended is needed until its keys are deleted.
+    /// Imports the unknown ones of these leases. A lease that has already ended is needed until its keys are deleted.
     async fn add_leases(&mut self, mut ids: BTreeSet<i64>) -> Result<(), Error> {
         ids.retain(|id| !self.target.leases.contains_key(id));
         match ids.first() {

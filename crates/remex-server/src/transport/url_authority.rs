@@ -5,7 +5,7 @@
 //!
 //! The URL is overwritten with letters, which form a host name without a dot. No browser can send such a URL, so the checks
 //! of host names lose nothing. The new value is shorter after decoding, so the table of HPACK keeps every entry that the
-//! client refers to. The client writes the frame at once; one that arrives in parts stays as it is.
+//! client refers to. The client writes the frame at once; a frame that arrives in parts stays as it is.
 
 use std::ops::ControlFlow;
 

@@ -40,7 +40,7 @@ pub(crate) async fn enable(context: &Context, _request: Empty) -> Result<HeaderR
         if !root.is_root() {
             return Err(Status::ROOT_ROLE_MISSING);
         }
-        // The rules demand a password or a token of root, but in etcd a certificate is enough. Nobody gets this token.
+        // The rules demand a password or a token of root, but in etcd a certificate is enough. No client gets this token.
         let hash = TokenHash::of(token.0.as_bytes());
         let stand_in = RuleChange::AddRootToken { hash, ttl_ms: CERTIFICATE_TOKEN_TTL_MS };
         let stand_in = root.password.is_none().then_some(stand_in);

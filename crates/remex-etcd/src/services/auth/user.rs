@@ -61,7 +61,7 @@ pub(crate) async fn user_delete(
     .await
 }
 
-/// As in etcd, only root changes passwords, and nobody can log in after a change to the empty password.
+/// As in etcd, only root changes passwords, and a user cannot log in after a change to the empty password.
 pub(crate) async fn user_change_password(
     context: &Context,
     request: UserChangePasswordRequest,

@@ -5,6 +5,7 @@ mod report;
 mod source;
 
 use std::cell::Cell;
+use std::io::{self, IsTerminal};
 use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
@@ -47,7 +48,7 @@ pub(crate) struct Import {
     /// Repeat the changes of etcd until Ctrl-C or SIGTERM
     #[arg(long, conflicts_with = "data_dir")]
     follow: bool,
-    /// First delete all keys of the cluster
+    /// First delete all keys of the cluster; on a terminal, this needs a confirmation or --yes
     #[arg(long, conflicts_with = "data_dir")]
     replace: bool,
     /// Create this data directory for a new cluster, without a server
@@ -78,7 +79,11 @@ impl Import {
         }
         check_name(self.name.as_deref())?;
         self.data_dir.as_deref().map_or(Ok(()), directory::check_empty)?;
-        // Ctrl-C at the prompt for a password must end the program, so the handlers come later.
+        if self.replace && !globals.yes && io::stdin().is_terminal() {
+            let question = "Delete all keys of the cluster before the import? [y/N] ";
+            output::confirm(question, &["y", "yes"], "nothing was changed").await?;
+        }
+        // Ctrl-C at a prompt must end the program, so the handlers come later.
         let etcd = match self.from {
             Kind::Etcd => Some(self.access.connect(&self.source).await?),
             Kind::EtcdSnapshot => None,
@@ -89,16 +94,20 @@ impl Import {
             stop.requested().await;
             if self.follow {
                 should_stop.set(true);
-                reporter.note("Catching up with etcd. To abort instead, press Ctrl-C again.");
+                reporter.note("Catching up with etcd, which must still run. To abort instead, press Ctrl-C again.");
                 stop.requested().await;
             }
         };
         let summary = tokio::select! {
             summary = Box::pin(self.import(etcd, &should_stop, &reporter, globals)) => summary?,
             () = interrupted => {
-                let option = if self.data_dir.is_some() { "" } else { " with --replace" };
+                let hint = match self.data_dir {
+                    Some(_) => "repeat the command",
+                    None => "do not connect clients, because keys can be missing, revisions can fall, and \
+                             etcd's authentication is not enabled; repeat the command with --replace",
+                };
                 return Err(Failure::new(Exit::Interrupted, "the import is incomplete")
-                    .hint(format!("repeat the command{option}")));
+                    .hint(hint));
             }
         };
         drop(reporter);

@@ -84,7 +84,7 @@ fn create_cluster(flags: Flags, config: Option<&Path>) -> Result<(), Failure> {
     if offline::is_member(&config.data_dir) {
         return Ok(());
     }
-    foreign_files::check(&config.data_dir, &layers.files())?;
+    foreign_files::check(&config, &layers.files())?;
     runtime::build(Builder::new_multi_thread().worker_threads(1).enable_all())?.block_on(async {
         let node = Box::pin(Node::open(config)).await.map_err(server::not_opened)?;
         node.shutdown().await.map_err(server::failed)

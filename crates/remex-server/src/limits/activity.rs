@@ -13,6 +13,9 @@ use super::budget::Budget;
 /// A client is slow if the server has had unsent responses for it during this whole time.
 const UNSENT_TIME_MAX: Duration = Duration::from_millis(500);
 
+/// A client that reads this much within [`UNSENT_TIME_MAX`] is not slow, however long its response is.
+const PROGRESS_BYTES: u64 = 1024 * 1024;
+
 /// A request that stops if its client disconnects runs for at least this time. The server cannot distinguish a client
 /// that has disconnected from a client that has only closed its sending side.
 const RUN_TIME_MIN: Duration = Duration::from_secs(2);
@@ -46,6 +49,9 @@ pub(crate) struct Activity {
     is_blocked: AtomicBool,
     /// Whether the client has closed its sending side while a request was in progress.
     has_input_ended: AtomicBool,
+    written_bytes: AtomicU64,
+    /// Time from the start of the connection until which its progress counts, in microseconds. See [`PROGRESS_BYTES`].
+    fast_until_us: AtomicU64,
     /// Number of request bodies whose next bytes have not arrived yet.
     waiting_bodies: AtomicUsize,
     /// Number of unsent responses with reserved memory, and since when the number is above 0.
@@ -73,6 +79,8 @@ impl Activity {
             stays_open: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             has_input_ended: AtomicBool::new(false),
+            written_bytes: AtomicU64::new(0),
+            fast_until_us: AtomicU64::new(0),
             waiting_bodies: AtomicUsize::new(0),
             unsent: Mutex::new((0, Instant::now())),
             requests: AtomicUsize::new(0),
@@ -155,7 +163,9 @@ impl Activity {
     /// socket is not blocked.
     pub(crate) fn is_slow(&self) -> bool {
         let (count, since) = *self.unsent();
-        self.is_blocked() || (count > 0 && since.elapsed() > UNSENT_TIME_MAX)
+        let is_fast =
+            self.since_opened_us(Instant::now()) < self.fast_until_us.load(Ordering::Relaxed);
+        !is_fast && (self.is_blocked() || (count > 0 && since.elapsed() > UNSENT_TIME_MAX))
     }
 
     /// Counts a response with reserved memory until [`Self::end_response`].
@@ -209,9 +219,18 @@ impl Activity {
         if self.is_blocked.load(Ordering::Relaxed) != bytes.is_none() {
             self.is_blocked.store(bytes.is_none(), Ordering::Relaxed);
         }
-        if bytes.is_some_and(|bytes| bytes > 0) {
-            self.is_active.store(true, Ordering::Relaxed);
+        let Some(bytes @ 1..) = bytes else { return };
+        self.is_active.store(true, Ordering::Relaxed);
+        if self.written_bytes.fetch_add(bytes as u64, Ordering::Relaxed) + bytes as u64
+            >= PROGRESS_BYTES
+        {
+            self.record_progress(Instant::now());
         }
+    }
+
+    fn record_progress(&self, now: Instant) {
+        self.written_bytes.store(0, Ordering::Relaxed);
+        self.fast_until_us.store(self.since_opened_us(now + UNSENT_TIME_MAX), Ordering::Relaxed);
     }
 
     /// Counts a new stream. Returns whether it is the only one.
@@ -249,5 +268,24 @@ impl RequestInProgress {
 impl Drop for RequestInProgress {
     fn drop(&mut self) {
         self.0.requests.fetch_sub(1, Ordering::Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn blocked_client_is_slow_unless_it_has_just_read_much() {
+        let activity = Activity::new(Admission::All, Budget::new(0));
+        activity.record_write(Some(1024));
+        activity.record_write(None);
+        assert!(activity.is_slow());
+        activity.record_write(Some(1024 * 1024));
+        assert!(activity.fast_until_us.load(Ordering::Relaxed) > 0);
+        // The progress lies in the future, so that it counts even if this thread pauses.
+        activity.record_progress(Instant::now() + Duration::from_secs(3600));
+        activity.record_write(None);
+        assert!(!activity.is_slow());
     }
 }

@@ -25,6 +25,16 @@ pub(crate) enum Encoding {
     Json,
 }
 
+impl Encoding {
+    /// Returns about the size of a message that has this size in gRPC.
+    pub(crate) fn bytes(self, grpc_bytes: usize) -> usize {
+        match self {
+            Self::Protobuf => grpc_bytes,
+            Self::Json => grpc_bytes / 2 * 3 + 256,
+        }
+    }
+}
+
 /// The bytes of one request.
 #[derive(Clone, Debug)]
 pub(crate) struct Encoded {
@@ -137,14 +147,6 @@ pub(crate) trait Encode: Send + Sync {
     /// Appends the prefix of gRPC and the message.
     fn write_grpc(&self, out: &mut Vec<u8>);
     fn write_gateway(&self, out: &mut Vec<u8>);
-
-    /// Returns about the size of the encoding, without creating it.
-    fn bytes(&self, encoding: Encoding) -> usize {
-        match encoding {
-            Encoding::Protobuf => self.grpc_bytes(),
-            Encoding::Json => self.grpc_bytes() / 2 * 3 + 256,
-        }
-    }
 }
 
 impl<M: Message> Encode for M {

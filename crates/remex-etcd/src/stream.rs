@@ -153,6 +153,18 @@ impl Responses {
     /// Sends a message. Waits while the client has not read the earlier ones, or while a long message gets no memory. If the
     /// caller drops the future, the message is not sent.
     pub(crate) async fn send(&self, message: &dyn Encode) {
+        let memory = self.prepare(message.grpc_bytes()).await;
+        self.push(message, memory);
+    }
+
+    /// Like [`Responses::send`], but creates the message only after the wait. It has at most `grpc_bytes` in gRPC.
+    pub(crate) async fn send_with<M: Encode>(&self, grpc_bytes: usize, create: impl FnOnce() -> M) {
+        let memory = self.prepare(grpc_bytes).await;
+        self.push(&create(), memory);
+    }
+
+    /// Waits until a message can be sent. Returns the memory of a long message.
+    async fn prepare(&self, grpc_bytes: usize) -> Option<Reservation> {
         poll_fn(|context| {
             let mut unsent = self.unsent();
             if unsent.bytes < UNSENT_BYTES_MAX {
@@ -164,14 +176,16 @@ impl Responses {
             Poll::Pending
         })
         .await;
-        let bytes = message.bytes(self.encoding);
-        let memory =
-            if bytes > UNSENT_BYTES_MAX { Some(Box::pin(self.reserve(bytes)).await) } else { None };
+        let bytes = self.encoding.bytes(grpc_bytes);
+        if bytes > UNSENT_BYTES_MAX { Some(Box::pin(self.reserve(bytes)).await) } else { None }
+    }
+
+    fn push(&self, message: &dyn Encode, memory: Option<Reservation>) {
         let mut unsent = self.unsent();
         let mut part = Vec::new();
         match self.encoding {
             Encoding::Protobuf if memory.is_none() => {
-                unsent.bytes += bytes;
+                unsent.bytes += message.grpc_bytes();
                 return message.write_grpc(&mut unsent.short);
             }
             Encoding::Protobuf => message.write_grpc(&mut part),

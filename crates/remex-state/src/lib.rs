@@ -70,5 +70,5 @@ pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use history::Retention;
 pub use leases::LeaseTime;
 pub use maintenance::MaintenanceView;
-pub use read::{ChangePage, RangeScan, list};
+pub use read::{ChangePage, ChangedKeys, RangeScan, list};
 pub use state::{Options, State};

@@ -49,8 +49,15 @@ pub(super) fn check_response(head: Head, body: &[u8]) -> Result<bool, Failed> {
     }
     // 408 and 429 mean that the server is overloaded, not that the request is invalid.
     let is_rejected = (400..500).contains(&status) && !matches!(status, 408 | 429);
-    let default_hint = if problem.is_object() { DEFAULT_HINT } else { "if the server is etcd, add --protocol grpc" };
+    let default_hint = if problem.is_object() {
+        DEFAULT_HINT
+    } else {
+        "if the server is etcd, add --protocol grpc"
+    };
     let hint = is_rejected.then(|| field("hint", default_hint));
-    let (detail, pause) = (field("detail", &format!("HTTP status {status}")), Duration::from_secs(head.retry_after_s));
+    let (detail, pause) = (
+        field("detail", &format!("HTTP status {status}")),
+        Duration::from_secs(head.retry_after_s),
+    );
     Err(Failed { code, detail, hint, has_response: true, pause })
 }

@@ -101,8 +101,7 @@ fn run_server(
     }
     let mut files = layers.files();
     files.extend(server.etcd.iter().flat_map(|etcd| &etcd.files).map(String::as_str));
-    foreign_files::check(&server.node, &files)
-        .map_err(|failure| logged(failure, format))?;
+    foreign_files::check(&server.node, &files).map_err(|failure| logged(failure, format))?;
     runtime::raise_open_files_limit();
     let workers = server.worker_threads.unwrap_or_else(|| {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);

@@ -8,6 +8,8 @@ use remex_model::{
     Command, Consistency, Error, ErrorCode, Failure, Outcome, ReadLeases, Write, WriteResult,
     Written, new_lease_id,
 };
+use remex_ops::Call;
+use tokio::task::JoinError;
 
 use crate::context::Context;
 use crate::convert;
@@ -68,12 +70,10 @@ pub(crate) async fn keep_alive(
     loop {
         tokio::select! {
             biased;
-            Some(response) = renewals.next() => {
-                let response: LeaseResponse = response?;
-                responses.send(&response).await;
-            }
+            Some(renewed) = renewals.next() => responses.send(&renewal_response(context, renewed)?).await,
             request = requests.next(), if has_requests && renewals.len() < RENEWALS_MAX => match request? {
-                Some(request) => renewals.push_back(renew(context, request)),
+                // A task, because a client that does not read must not keep places in the queue of the node.
+                Some(request) => renewals.push_back(tokio::spawn(renew(context.call.restarted(), request))),
                 None => has_requests = false,
             },
             else => return Ok(()),
@@ -81,10 +81,19 @@ pub(crate) async fn keep_alive(
     }
 }
 
-/// Renews a lease. The response for a lease that has ended has no time to live.
-async fn renew(context: &Context, LeaseId { id }: LeaseId) -> Result<LeaseResponse, Status> {
-    let renew = Write::RenewLease { lease: convert::lease(id) };
-    match context.call.restarted().write_all(vec![renew]).await {
+type Renewed = (i64, Result<Written, Error>);
+
+async fn renew(call: Call, LeaseId { id }: LeaseId) -> Renewed {
+    (id, call.write_all(vec![Write::RenewLease { lease: convert::lease(id) }]).await)
+}
+
+/// The response for a lease that has ended has no time to live.
+fn renewal_response(
+    context: &Context,
+    renewed: Result<Renewed, JoinError>,
+) -> Result<LeaseResponse, Status> {
+    let (id, result) = renewed.or(Err(Status::STOPPED))?;
+    match result {
         Ok(written) => started(context, &written),
         Err(Error { code: ErrorCode::LeaseNotFound, .. }) => {
             Ok(LeaseResponse { header: context.current_header(), id, ttl: 0 })

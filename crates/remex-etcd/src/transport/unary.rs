@@ -45,7 +45,7 @@ pub(super) async fn run(
     drop(body);
     let request = Encoded { encoding, bytes };
     let response = context.repeat(&context.call, || function(context, request.clone())).await?;
-    let bytes = response.bytes(encoding);
+    let bytes = encoding.bytes(response.grpc_bytes());
     if !rpc.is_health_check && context.claim(bytes).is_err() {
         // The request may have written, so it cannot run again.
         let reserved = Box::pin(context.reserve(bytes, context.call.restarted().deadline())).await;

@@ -420,3 +420,34 @@ async fn watch_ends_with_its_permission_but_not_with_its_login() {
     change(RuleChange::RemoveUser(ada)).await;
     assert!(stream.next().await.canceled);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn long_revision_reaches_each_watch_whole_and_in_order() {
+    const KEYS: usize = 1_500;
+    let cluster = Cluster::start_with(1, |it| it.node.limits.batch_writes_max = KEYS).await;
+    write(&cluster, vec![put("a", "1")]).await;
+    for value in ["old", "new"] {
+        write(&cluster, (0..KEYS).map(|number| put(&format!("k{number:04}"), value)).collect())
+            .await;
+    }
+    write(&cluster, vec![put("z", "1")]).await;
+    let client = cluster.client(0).await;
+    let mut streams = Vec::new();
+    // The watches can share a revision only if they have the same range and the same `prev_kv`.
+    for (end, prev_kv) in [("\0", false), ("\0", true), ("\0", true), ("k1200", true)] {
+        let mut stream = Stream::open(&client).await;
+        stream.create(WatchCreateRequest { prev_kv, range_end: bytes(end), ..all(2) }).await;
+        streams.push((stream, if end == "\0" { KEYS } else { 1_200 }, prev_kv));
+    }
+    for (mut stream, keys, prev_kv) in streams {
+        let (responses, _) = stream.progress().await;
+        let last = if keys == KEYS { vec![5] } else { Vec::new() };
+        assert_eq!(
+            revisions(&responses, 0),
+            [vec![2], vec![3; keys], vec![4; keys], last].concat()
+        );
+        let previous =
+            responses.iter().flat_map(|it| &it.events).filter_map(|it| it.prev_kv.as_ref());
+        assert_eq!(previous.filter(|it| it.value == "old").count(), if prev_kv { keys } else { 0 });
+    }
+}

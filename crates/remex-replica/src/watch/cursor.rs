@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use remex_engine::Engine;
 use remex_model::{Change, ExtendedChanges, KeyRange, Record, Revision, RevisionChanges};
-use remex_state::{ChangePage, ReadError, State};
+use remex_state::{ReadError, State};
 
-use super::hub::{Hub, copy};
+use super::Signal;
+use super::history::{HistoryPage, HistoryReader};
+use super::hub::Hub;
 use super::subscription::{Next, Subscription};
-use super::{Signal, lock};
 use crate::Bug;
 
 /// Returns each revision that changed a watched key once and in order. Drop the cursor to end the watch.
@@ -22,15 +23,6 @@ pub struct Cursor<S: Signal> {
     /// The revision after which the watcher must read the stored history. `None` while the watcher receives
     /// new changes directly.
     read_after: Option<Revision>,
-}
-
-/// Changes that [`Cursor::read`] has read from the stored history.
-#[derive(Debug)]
-pub struct HistoryPage {
-    after: Revision,
-    page: ChangePage,
-    /// The revision of the state during the read.
-    newest: Revision,
 }
 
 /// The result of [`Cursor::accept`].
@@ -108,33 +100,23 @@ impl<S: Signal> Cursor<S> {
     /// # Errors
     /// Returns an error if the next changes are no longer stored, or if the engine fails.
     pub fn read<E: Engine>(&self, state: &State<E>) -> Result<HistoryPage, ReadError> {
-        let (mut after, newest, options) = (self.position(), state.revision(), &self.hub.options);
-        if options.has_bug(Bug::CompactionHidden) {
-            after = after.max(state.oldest_revision());
-        }
-        if options.has_bug(Bug::CompactionInvented) && after < newest {
-            return Err(ReadError::Compacted { oldest: newest });
-        }
-        let has_previous = self.subscription.has_previous();
-        let page =
-            state.changes_within(self.ranges(), after, options.page_changes, has_previous)?;
-        Ok(HistoryPage { after, page, newest })
+        self.history_reader().read(|| state)
+    }
+
+    /// Returns what [`Cursor::read`] does as a value, which another thread can execute.
+    pub fn history_reader(&self) -> HistoryReader<S> {
+        let (hub, subscription) = (Arc::clone(&self.hub), Arc::clone(&self.subscription));
+        HistoryReader { hub, subscription, after: self.position() }
     }
 
     /// Continues with a page of the history. After the newest revision, the watcher receives new changes
     /// directly.
-    pub fn accept(&mut self, HistoryPage { after, page, newest }: HistoryPage) -> Accepted {
-        let through = page.through;
+    pub fn accept(
+        &mut self,
+        HistoryPage { after, through, history, newest }: HistoryPage,
+    ) -> Accepted {
         assert!(through >= after, "reading the history never moves a watcher back");
-        let mut history = revisions(&page, self.subscription.has_previous());
-        for changes in &mut history {
-            let bytes = changes.bytes();
-            if bytes > self.hub.options.buffer_bytes_max
-                && !lock(&self.hub.large_revisions).share(changes, bytes)
-            {
-                return Accepted::NoMemory;
-            }
-        }
+        let Some(history) = history else { return Accepted::NoMemory };
         let is_live = through >= newest && self.hub.go_live(&self.subscription, through);
         self.history = history;
         self.read_after = (!is_live).then_some(through);
@@ -169,10 +151,4 @@ impl<S: Signal> Drop for Cursor<S> {
     fn drop(&mut self) {
         self.hub.unsubscribe(&self.subscription);
     }
-}
-
-/// Groups changes by their revision.
-fn revisions(page: &ChangePage, has_previous: bool) -> VecDeque<ExtendedChanges> {
-    let revisions = page.changes.chunk_by(|a, b| a.revision == b.revision);
-    revisions.map(|changes| copy(changes[0].revision, changes.iter(), has_previous)).collect()
 }

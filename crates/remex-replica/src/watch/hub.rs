@@ -197,7 +197,8 @@ impl<S: Signal> Hub<S> {
     /// Prepares changes for the buffers.
     fn delivery(&self, mut changes: ExtendedChanges) -> Delivery {
         let (bytes, bytes_max) = (changes.bytes(), self.options.buffer_bytes_max);
-        let is_large = bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes);
+        let is_large =
+            bytes > bytes_max && lock(&self.large_revisions).share(&mut changes, bytes, &[]);
         Delivery { changes, bytes: if is_large { bytes_max / 2 } else { bytes }, is_large }
     }
 

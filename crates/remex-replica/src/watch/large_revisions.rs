@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use remex_model::{ExtendedChanges, Record, RevisionChanges};
+use remex_model::{ExtendedChanges, KeyRange, Record, Revision, RevisionChanges};
 
 /// Maximum size of all large revisions that watchers keep in memory.
 const BYTES_MAX: usize = 256 << 20;
@@ -16,6 +16,8 @@ struct Known {
     released: Weak<RevisionChanges>,
     previous: Option<Weak<[Option<Record>]>>,
     bytes: usize,
+    /// The watched ranges that have selected the changes. Empty if they are those of several watchers.
+    ranges: Vec<KeyRange>,
 }
 
 impl Known {
@@ -26,19 +28,41 @@ impl Known {
 }
 
 impl LargeRevisions {
+    /// Returns a revision that another watcher of the same ranges has read.
+    pub(super) fn find(
+        &self,
+        revision: Revision,
+        ranges: &[KeyRange],
+        has_previous: bool,
+    ) -> Option<ExtendedChanges> {
+        let mut known =
+            self.0.iter().filter(|known| known.ranges == ranges).filter_map(Known::upgrade);
+        known.find(|it| it.revision() == revision && it.previous.is_some() == has_previous)
+    }
+
     /// Replaces `changes` by an equal copy that is in memory already. Returns false if no such copy exists, and
     /// other revisions use all memory.
-    pub(super) fn share(&mut self, changes: &mut ExtendedChanges, bytes: usize) -> bool {
+    pub(super) fn share(
+        &mut self,
+        changes: &mut ExtendedChanges,
+        bytes: usize,
+        ranges: &[KeyRange],
+    ) -> bool {
         self.0.retain(|known| known.released.strong_count() > 0);
-        let mut known = self.0.iter().filter_map(Known::upgrade);
-        if let Some(equal) = known.find(|known| known == changes) {
-            *changes = equal;
+        let mut known = self.0.iter_mut().filter_map(|known| Some((known.upgrade()?, known)));
+        if let Some((equal, known)) = known.find(|(equal, _)| equal == changes) {
+            (*changes, known.ranges) = (equal, ranges.to_vec());
             return true;
         }
         let has_memory = self.0.iter().map(|known| known.bytes).sum::<usize>() < BYTES_MAX;
         if has_memory {
             let previous = changes.previous.as_ref().map(Arc::downgrade);
-            self.0.push(Known { released: Arc::downgrade(&changes.released), previous, bytes });
+            self.0.push(Known {
+                released: Arc::downgrade(&changes.released),
+                previous,
+                bytes,
+                ranges: ranges.to_vec(),
+            });
         }
         has_memory
     }
@@ -58,10 +82,10 @@ mod tests {
         };
         let (mut large, [mut first, mut equal, mut other]) =
             (LargeRevisions::default(), [2, 2, 3].map(create));
-        assert!(large.share(&mut first, BYTES_MAX) && large.share(&mut equal, BYTES_MAX));
+        assert!(large.share(&mut first, BYTES_MAX, &[]) && large.share(&mut equal, BYTES_MAX, &[]));
         assert!(Arc::ptr_eq(&first.released, &equal.released));
-        assert!(!large.share(&mut other, 1));
+        assert!(!large.share(&mut other, 1, &[]));
         drop((first, equal));
-        assert!(large.share(&mut other, 1));
+        assert!(large.share(&mut other, 1, &[]));
     }
 }

@@ -16,6 +16,7 @@
 //! This module never waits. The host runs the hub and the cursors, and a [`Signal`] reports that they have work.
 
 mod cursor;
+mod history;
 mod hub;
 mod index;
 mod large_revisions;
@@ -25,10 +26,11 @@ mod tests;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-pub use self::cursor::{Accepted, Cursor, HistoryPage};
+pub use self::cursor::{Accepted, Cursor};
 pub use self::hub::Hub;
 pub use self::subscription::Next;
 use crate::Bug;
+pub use history::{HistoryPage, HistoryReader};
 
 /// Wakes the task that runs a [`Hub`] or a [`Cursor`].
 pub trait Signal: Default {

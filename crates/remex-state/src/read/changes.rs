@@ -1,6 +1,6 @@
 //! Returns the changes since a revision. A lagging watcher catches up with them.
 
-use std::ops::Bound;
+use std::ops::{Bound, Deref};
 
 use remex_engine::{Direction, Engine};
 use remex_model::{Key, KeyRange, Revision};
@@ -11,9 +11,14 @@ use crate::error::{Fatal, ReadError};
 use crate::rows;
 use crate::state::State;
 
-/// A page ends after values of this size, in bytes. Each watcher holds a page in memory, and reads
-/// it while writes are locked out.
+/// A page ends after values of this size, in bytes. Each watcher holds a page in memory.
 const PAGE_BYTES_MAX: usize = 64 * 1024;
+
+/// Number of changes whose records are read with one access to the state, while writes are locked out.
+const ACCESS_CHANGES_MAX: usize = 256;
+
+/// A revision with more watched changes than this is long. It has a page of its own, which watchers can share.
+const LONG_CHANGES_MIN: usize = 1024;
 
 /// A page of changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -22,6 +27,54 @@ pub struct ChangePage {
     pub changes: Vec<Change>,
     /// The last revision of this page. The next page starts after it.
     pub through: Revision,
+}
+
+/// The changed keys of a page, before their records are read.
+#[derive(Debug)]
+pub struct ChangedKeys {
+    lines: Vec<ChangeLine>,
+    through: Revision,
+}
+
+impl ChangedKeys {
+    /// Returns whether the page is one revision that takes long to read.
+    pub fn is_long(&self) -> bool {
+        self.lines.get(LONG_CHANGES_MIN).is_some_and(|line| line.revision == self.lines[0].revision)
+    }
+
+    /// Reads the records, and [`Change::previous`] only with `has_previous`. `state` gives access to the state, for example
+    /// by locking it. Writes can be applied between two accesses.
+    ///
+    /// # Errors
+    /// Returns an error if the changes are no longer available, or if the engine fails.
+    pub fn read<E: Engine, S: Deref<Target = State<E>>>(
+        self,
+        state: impl Fn() -> S,
+        has_previous: bool,
+    ) -> Result<ChangePage, ReadError> {
+        let (mut changes, mut bytes) = (Vec::<Change>::new(), 0);
+        for lines in self.lines.chunks(ACCESS_CHANGES_MAX) {
+            let state = state();
+            for line in lines {
+                let (key, at) = (Key::new(line.key.clone()), line.revision);
+                let before = Revision(at.get() - 1);
+                if bytes > PAGE_BYTES_MAX && changes.last().is_some_and(|last| last.revision < at) {
+                    return Ok(ChangePage { changes, through: before });
+                }
+                let record = match line.kind {
+                    ChangeKind::Put => state.get(&key, Some(at))?.record,
+                    ChangeKind::Deleted | ChangeKind::Expired => None,
+                };
+                let previous =
+                    if has_previous { state.get(&key, Some(before))?.record } else { None };
+                bytes +=
+                    record.iter().chain(&previous).map(|it| it.value.bytes.len()).sum::<usize>();
+                let is_expired = line.kind == ChangeKind::Expired;
+                changes.push(Change { revision: at, key, record, previous, is_expired });
+            }
+        }
+        Ok(ChangePage { changes, through: self.through })
+    }
 }
 
 impl<E: Engine> State<E> {
@@ -40,37 +93,44 @@ impl<E: Engine> State<E> {
         changes_max: usize,
         has_previous: bool,
     ) -> Result<ChangePage, ReadError> {
-        let lines = self.lines(ranges, after, changes_max)?;
-        let mut through = after;
+        self.changed_keys(ranges, after, changes_max)?.read(|| self, has_previous)
+    }
+
+    /// The first half of [`State::changes_within`].
+    ///
+    /// # Errors
+    /// See [`State::changes_within`].
+    pub fn changed_keys(
+        &self,
+        ranges: &[KeyRange],
+        after: Revision,
+        changes_max: usize,
+    ) -> Result<ChangedKeys, ReadError> {
+        let mut lines = self.lines(ranges, after, changes_max)?;
+        let mut through = lines.last().map_or(after, |line| line.revision);
         if lines.len() < changes_max {
             through = through.max(self.revision());
         }
-        let (mut changes, mut bytes) = (Vec::new(), 0);
-        for revision in lines.chunk_by(|a, b| a.revision == b.revision) {
-            let at = revision[0].revision;
-            if bytes > PAGE_BYTES_MAX {
-                return Ok(ChangePage { changes, through: Revision(at.get() - 1) });
-            }
-            let is_watched =
-                |line: &&ChangeLine| ranges.iter().any(|range| range.contains(&line.key));
-            for line in revision.iter().filter(is_watched) {
-                let key = Key::new(line.key.clone());
-                let record = match line.kind {
-                    ChangeKind::Put => self.get(&key, Some(at))?.record,
-                    ChangeKind::Deleted | ChangeKind::Expired => None,
-                };
-                let previous = match has_previous {
-                    true => self.get(&key, Some(Revision(at.get() - 1)))?.record,
-                    false => None,
-                };
-                bytes +=
-                    record.iter().chain(&previous).map(|it| it.value.bytes.len()).sum::<usize>();
-                let is_expired = line.kind == ChangeKind::Expired;
-                changes.push(Change { revision: at, key, record, previous, is_expired });
-            }
-            through = through.max(at);
+        lines.retain(|line| ranges.iter().any(|range| range.contains(&line.key)));
+        let long =
+            lines.chunk_by(|a, b| a.revision == b.revision).find(|it| it.len() > LONG_CHANGES_MIN);
+        if let Some(long) = long.map(|lines| lines[0].revision) {
+            through = if long == after.next() { long } else { Revision(long.get() - 1) };
+            lines.truncate(lines.partition_point(|line| line.revision <= through));
         }
-        Ok(ChangePage { changes, through })
+        Ok(ChangedKeys { lines, through })
+    }
+
+    /// Checks that the changes of some ranges after a revision are stored.
+    ///
+    /// # Errors
+    /// Returns why they are not available.
+    pub fn check_changes_in(&self, ranges: &[KeyRange], after: Revision) -> Result<(), ReadError> {
+        let oldest = ranges.iter().map(|range| self.oldest_in(range)).max().unwrap_or_default();
+        if after < oldest {
+            return Err(ReadError::Compacted { oldest });
+        }
+        self.check_changes_after(after)
     }
 
     /// Returns the keys that were changed after a revision. Stops after the revision that reaches
@@ -81,11 +141,7 @@ impl<E: Engine> State<E> {
         after: Revision,
         changes_max: usize,
     ) -> Result<Vec<ChangeLine>, ReadError> {
-        let oldest = ranges.iter().map(|range| self.oldest_in(range)).max().unwrap_or_default();
-        if after < oldest {
-            return Err(ReadError::Compacted { oldest });
-        }
-        self.check_changes_after(after)?;
+        self.check_changes_in(ranges, after)?;
         let mut lines = self.stored_lines(after, changes_max)?;
         for buffer in [self.lower.frozen.as_deref(), Some(&self.active)].into_iter().flatten() {
             let start = buffer.log.partition_point(|line| line.revision <= after);

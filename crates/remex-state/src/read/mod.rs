@@ -24,7 +24,7 @@ use crate::error::ReadError;
 use crate::state::State;
 
 pub(crate) use bounds::Bounds;
-pub use changes::ChangePage;
+pub use changes::{ChangePage, ChangedKeys};
 pub(crate) use counts::Counts;
 pub use list::list;
 pub use scan::RangeScan;

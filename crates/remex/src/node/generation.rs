@@ -179,6 +179,7 @@ impl Generation {
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
             read_threads: ReplicaHandle::new_read_threads(),
+            long_history: Arc::new(tokio::sync::Semaphore::new(1)),
             rewrites,
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));

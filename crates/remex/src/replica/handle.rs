@@ -20,7 +20,7 @@ use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::rules::authorize_now;
-use crate::shared::watch_hub::Cursor;
+use crate::shared::watch_hub::HistoryReader;
 use crate::unpoisoned::read;
 
 /// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
@@ -49,6 +49,8 @@ pub(crate) struct ReplicaHandle {
     pub(crate) started: Instant,
     /// One permit for each thread that may read a range.
     pub(crate) read_threads: Arc<Semaphore>,
+    /// Has one permit. See [`Self::long_changes`].
+    pub(crate) long_history: Arc<Semaphore>,
     pub(crate) rewrites: Rewrites,
 }
 
@@ -95,9 +97,33 @@ impl ReplicaHandle {
         read.map_err(|error| self.cannot_read(&error))
     }
 
-    /// Reads the next changes of a watch from the stored history.
-    pub(crate) fn changes(&self, cursor: &Cursor) -> Result<HistoryPage, ChangesError> {
-        let read = cursor.read(&read(&self.state));
+    /// Reads the next changes of a watch from the stored history. Returns `None` if they need [`Self::long_changes`].
+    pub(crate) fn changes(
+        &self,
+        reader: &HistoryReader,
+    ) -> Option<Result<HistoryPage, ChangesError>> {
+        let page = reader.read_short(&read(&self.state)).transpose()?;
+        Some(self.check_changes(page))
+    }
+
+    /// Reads a long revision in another thread. Watchers take turns, so that those of the same keys share what the first one has
+    /// read.
+    pub(crate) async fn long_changes(
+        self: &Arc<Self>,
+        reader: HistoryReader,
+    ) -> Result<HistoryPage, ChangesError> {
+        let turn = Arc::clone(&self.long_history).acquire_owned().await;
+        let reading = self.read_in_thread(move |replica| {
+            let _turn = turn;
+            Ok(reader.read(|| read(&replica.state)))
+        });
+        self.check_changes(reading.await.or(Err(ChangesError::GenerationEnded))?)
+    }
+
+    fn check_changes(
+        &self,
+        read: Result<HistoryPage, ReadError>,
+    ) -> Result<HistoryPage, ChangesError> {
         if self.snapshot_server.is_closed() {
             return Err(ChangesError::GenerationEnded);
         }

@@ -9,9 +9,10 @@ use remex_model::{
     Caller, Effect, Error, ErrorCode, ExtendedChanges, KeyRange, ResultFuture, Revision,
     RevisionChanges, Watcher as Port,
 };
-use remex_replica::watch::{Accepted, Next};
+use remex_replica::watch::{Accepted, HistoryPage, Next};
+use tokio::task::JoinSet;
 
-use crate::replica::handle::{ChangesError, stopped};
+use crate::replica::handle::{ChangesError, ReplicaHandle, stopped};
 use crate::requests::handler::RequestHandler;
 use crate::shared::quotas::WatchPermit;
 use crate::shared::rules::{NodeRules, authorize_now, wall_ms};
@@ -33,6 +34,9 @@ pub(crate) struct Sources {
 pub(crate) struct Watcher {
     sources: Sources,
     cursor: Cursor,
+    /// The read of a long revision, if one runs. It is a task, because a client that does not read would otherwise keep its turn,
+    /// and because the caller may drop the future of `next`.
+    long_read: JoinSet<Result<HistoryPage, ChangesError>>,
     is_over: bool,
     caller: Caller,
     /// The id of the user, if `caller` only names it. A new user with the same name must not inherit the watch.
@@ -49,6 +53,7 @@ impl Watcher {
         Self {
             sources,
             cursor,
+            long_read: JoinSet::new(),
             is_over: false,
             caller: Caller::Node,
             user_id: None,
@@ -147,13 +152,29 @@ impl Watcher {
         Ok(None)
     }
 
+    async fn read_page(&mut self) -> Result<HistoryPage, ChangesError> {
+        let requests = Arc::clone(&self.sources.requests);
+        // The driver may not have published the rules of the state that was read.
+        let with_rules = move |replica: &ReplicaHandle, page| {
+            requests.rules.advance(read(&replica.state).rules());
+            page
+        };
+        if self.long_read.is_empty() {
+            let replica = self.sources.requests.next_replica().await;
+            let reader = self.cursor.history_reader();
+            if let Some(page) = replica.changes(&reader) {
+                return with_rules(&replica, page);
+            }
+            self.long_read
+                .spawn(async move { with_rules(&replica, replica.long_changes(reader).await) });
+        }
+        let page = self.long_read.join_next().await.and_then(Result::ok);
+        page.unwrap_or(Err(ChangesError::GenerationEnded))
+    }
+
     /// Reads the next changes from the stored history.
     async fn read(&mut self, after: Revision) -> Result<(), Error> {
-        let replica = self.sources.requests.next_replica().await;
-        let page = replica.changes(&self.cursor);
-        // The driver may not have published the rules of this state yet.
-        self.sources.requests.rules.advance(read(&replica.state).rules());
-        drop(replica);
+        let page = self.read_page().await;
         match page.map(|page| self.cursor.accept(page)) {
             Ok(Accepted::Progress) => return Ok(()),
             Ok(Accepted::NoMemory) => {

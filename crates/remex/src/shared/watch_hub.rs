@@ -12,6 +12,7 @@ const STEPS_MAX: u64 = 1000;
 
 pub(crate) type Hub = watch::Hub<TaskSignal>;
 pub(crate) type Cursor = watch::Cursor<TaskSignal>;
+pub(crate) type HistoryReader = watch::HistoryReader<TaskSignal>;
 
 #[derive(Debug, Default)]
 pub(crate) struct TaskSignal(Notify);

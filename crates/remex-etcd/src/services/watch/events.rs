@@ -1,6 +1,5 @@
 //! Turns the changes of one watch into the events of its responses.
 
-use prost::Message;
 use remex_model::{Change, ExtendedChanges, Record, Revision};
 
 use crate::convert::{key_value, signed};
@@ -8,6 +7,9 @@ use crate::proto::{Event, KeyValue, WatchCreateRequest, event_type, watch_filter
 
 /// Size at which a response is split if the client allows it. etcd uses its largest request plus 512 KiB.
 const FRAGMENT_BYTES: usize = 2 << 20;
+
+/// Upper bound for the encoding of a record without its key and its value, in bytes.
+const RECORD_BYTES: usize = 64;
 
 /// A watch with more waiting revisions than this is lagging.
 const SINGLE_REVISIONS_MAX: usize = 8;
@@ -21,6 +23,17 @@ pub(super) fn groups(
     let is_past = revisions.first().is_some_and(|first| first.revision() <= created);
     let is_lagging = is_past || revisions.len() > SINGLE_REVISIONS_MAX;
     revisions.chunk_by(move |_, _| is_lagging)
+}
+
+/// The events of one response. They are created only when the response has memory.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Fragment {
+    /// Number of events in the earlier fragments.
+    start: usize,
+    count: usize,
+    /// Upper bound for the size of the events in gRPC.
+    pub(super) bytes: usize,
+    pub(super) is_last: bool,
 }
 
 /// Which events a watch gets, and in which form.
@@ -43,41 +56,62 @@ impl Selection {
         }
     }
 
-    /// Returns the events of one response, or of its fragments. Returns nothing if the filters remove all events.
-    pub(super) fn fragments(&self, revisions: &[ExtendedChanges]) -> Vec<Vec<Event>> {
-        let (mut fragments, mut events, mut bytes) =
-            (Vec::new(), Vec::with_capacity(revisions.len()), 0);
-        for changes in revisions {
-            for event in changes.iter().filter_map(|it| self.event(changes.revision(), it)) {
-                let event_bytes = if self.allows_fragments { event.encoded_len() } else { 0 };
-                bytes += event_bytes;
-                if bytes >= FRAGMENT_BYTES && !events.is_empty() {
-                    fragments.push(std::mem::take(&mut events));
-                    bytes = event_bytes;
-                }
-                events.push(event);
+    /// Returns the fragment after `previous`, whose default precedes the first one. Returns `None` if no events are left.
+    pub(super) fn next_fragment(
+        &self,
+        revisions: &[ExtendedChanges],
+        previous: Fragment,
+    ) -> Option<Fragment> {
+        let mut next =
+            Fragment { start: previous.start + previous.count, count: 0, bytes: 0, is_last: true };
+        for (_, change, previous) in self.select(revisions).skip(next.start) {
+            let bytes = |record: Option<&Record>| {
+                RECORD_BYTES
+                    + change.key.as_bytes().len()
+                    + record.map_or(0, |it| it.value.bytes.len())
+            };
+            let bytes = next.bytes
+                + bytes(change.record.as_ref())
+                + previous.map_or(0, |it| bytes(Some(it)));
+            if self.allows_fragments && bytes >= FRAGMENT_BYTES && next.count > 0 {
+                return Some(Fragment { is_last: false, ..next });
             }
+            (next.count, next.bytes) = (next.count + 1, bytes);
         }
-        fragments.extend((!events.is_empty()).then_some(events));
-        fragments
+        (next.count > 0).then_some(next)
     }
 
-    fn event(
-        &self,
-        revision: Revision,
-        (change, previous): (&Change, Option<&Record>),
-    ) -> Option<Event> {
-        let key = &change.key;
-        let (kind, kv) = match &change.record {
-            Some(record) if self.has_puts => (event_type::PUT, key_value(key, record)),
-            None if self.has_deletes => {
-                let (key, mod_revision) = (key.bytes().clone(), signed(revision.get()));
-                (event_type::DELETE, KeyValue { key, mod_revision, ..KeyValue::default() })
-            }
-            Some(_) | None => return None,
-        };
-        let is_creation = kv.create_revision == kv.mod_revision;
-        let previous = previous.filter(|_| !is_creation && revision > self.mark);
-        Some(Event { kind, kv: Some(kv), prev_kv: previous.map(|record| key_value(key, record)) })
+    pub(super) fn events(&self, revisions: &[ExtendedChanges], fragment: Fragment) -> Vec<Event> {
+        let mut events = Vec::with_capacity(fragment.count);
+        events.extend(self.select(revisions).skip(fragment.start).take(fragment.count).map(event));
+        events
     }
+
+    /// Returns the changes that pass the filters, with their revisions and their visible previous records.
+    fn select<'a>(
+        &self,
+        revisions: &'a [ExtendedChanges],
+    ) -> impl Iterator<Item = (Revision, &'a Change, Option<&'a Record>)> {
+        revisions.iter().flat_map(move |changes| {
+            changes.iter().filter_map(move |(change, previous)| {
+                let (revision, record) = (changes.revision(), change.record.as_ref());
+                let is_creation = record.is_some_and(|it| it.create_revision == it.mod_revision);
+                let previous = previous.filter(|_| !is_creation && revision > self.mark);
+                let is_wanted = if record.is_some() { self.has_puts } else { self.has_deletes };
+                is_wanted.then_some((revision, change, previous))
+            })
+        })
+    }
+}
+
+fn event((revision, change, previous): (Revision, &Change, Option<&Record>)) -> Event {
+    let key = &change.key;
+    let (kind, kv) = match &change.record {
+        Some(record) => (event_type::PUT, key_value(key, record)),
+        None => {
+            let (key, mod_revision) = (key.bytes().clone(), signed(revision.get()));
+            (event_type::DELETE, KeyValue { key, mod_revision, ..KeyValue::default() })
+        }
+    };
+    Event { kind, kv: Some(kv), prev_kv: previous.map(|record| key_value(key, record)) }
 }

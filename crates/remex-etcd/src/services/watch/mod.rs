@@ -19,7 +19,7 @@ use remex_model::{Error, ErrorCode, ExtendedChanges, Revision};
 use remex_ops::watch::{Update, WatchSet, catch_up};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use self::events::Selection;
+use self::events::{Fragment, Selection};
 use crate::context::Context;
 use crate::convert::signed;
 use crate::proto::{WatchRequest, WatchResponse};
@@ -174,19 +174,18 @@ impl Session<'_> {
             // position.
             let revision = last.max(position.min(watch.created));
             self.reported = self.reported.max(revision);
-            let mut fragments = watch.selection.fragments(group).into_iter().peekable();
-            while let Some(events) = fragments.next() {
-                let (header, fragment) =
-                    (self.context.header(revision), fragments.peek().is_some());
-                let response = WatchResponse {
-                    header,
+            let mut fragment = Fragment::default();
+            while let Some(next) = watch.selection.next_fragment(group, fragment) {
+                let (context, selection) = (self.context, &watch.selection);
+                let response = || WatchResponse {
+                    header: context.header(revision),
                     watch_id: id,
-                    fragment,
-                    events,
+                    fragment: !next.is_last,
+                    events: selection.events(group, next),
                     ..WatchResponse::default()
                 };
-                self.responses.send(&response).await;
-                watch.has_sent = true;
+                self.responses.send_with(next.bytes, response).await;
+                (fragment, watch.has_sent) = (next, true);
             }
         }
     }

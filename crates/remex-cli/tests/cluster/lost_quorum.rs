@@ -66,11 +66,11 @@ fn status_names_members_that_run_without_data() {
             status.code == Some(8) && parts.iter().all(|part| status.stderr.contains(part))
         });
     }
-    let status = run_on(&cluster.nodes()[2], &["status"]);
-    assert!(
-        status.stderr.contains("n1, n2: running without data; start with the data"),
-        "{status:?}"
-    );
+    // The hint also appears while the node has heard from only one of the two.
+    wait_for("both members without data", || {
+        let status = run_on(&cluster.nodes()[2], &["status"]);
+        status.stderr.contains("n1, n2: running without data; start with the data")
+    });
     let read = run_on(&cluster.nodes()[2], &[&["get", "a"][..], &TIMEOUT].concat());
     assert!(read.stderr.contains("n1, n2: running without data; start with the data"), "{read:?}");
 }

@@ -1,4 +1,4 @@
-//! Transactions that can do more than the [`Transaction`](remex_model::Transaction) of the log. Each is still one log entry,
+//! Transactions that can do more than the [`Transaction`] of the log. Each is still one log entry,
 //! or none if it only reads.
 //!
 //! | step | how it is done |

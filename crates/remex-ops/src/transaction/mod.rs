@@ -5,7 +5,7 @@
 //! |---|---|
 //! | a read of an earlier revision | It is read first, because its result cannot change. If it fails, its branch aborts. |
 //! | a put that keeps the lease | The lease is read first. If the key has another one by then, the transaction aborts and begins again. |
-//! | a read with a sort order, filters or a count | The log entry returns the range, and the [`Query`](crate::range::Query) selects from it. |
+//! | a read with a sort order, filters or a count | The log entry returns the range, and the [`Query`] selects from it. |
 //! | a delete that returns its keys | The log entry reads the range before it deletes it. |
 //! | a range with more than one page | It is read afterwards, from the history. |
 

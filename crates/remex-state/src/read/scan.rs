@@ -49,10 +49,10 @@ impl RangeScan {
         &self.request.range
     }
 
-    /// Reads the next page. The arguments are those of [`list`](super::list).
+    /// Reads the next page. The arguments are those of [`list`](super::list()).
     ///
     /// # Errors
-    /// See [`list`](super::list).
+    /// See [`list`](super::list()).
     pub fn step<E: Engine, S: Deref<Target = State<E>>>(
         &mut self,
         state: impl Fn() -> S,

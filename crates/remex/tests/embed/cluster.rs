@@ -160,7 +160,9 @@ async fn e12_h8_node_restored_from_snapshot_has_no_deleted_keys() {
     let back = back.open().await.unwrap();
     assert_eq!(back.get("gone").await.unwrap(), None);
     assert_eq!(text(back.get("changed").await.unwrap()).as_deref(), Some("2"));
-    assert!(back.status().state.log.first_index.get() > 100, "the node has installed a snapshot");
+    // The node publishes its status after it has answered the reads.
+    let has_snapshot = || (back.status().state.log.first_index.get() > 100).then_some(());
+    until("an installed snapshot", has_snapshot).await;
     let keys = |listing: remex::Listing| listing.entries.len();
     assert_eq!(keys(back.list("").await.unwrap()), keys(stores[0].list("").await.unwrap()));
     for store in stores.into_iter().chain([back]) {

@@ -264,7 +264,7 @@ impl Rules {
         Ok(())
     }
 
-    /// Frees a place for a sliding token. The user with the most tokens loses the one that was unused for the longest time.
+    /// Frees a place for a sliding token. The user with the most tokens loses its least recently used token.
     fn limit_sliding_tokens(&mut self) {
         let sliding = || self.tokens.iter().filter(|(hash, _)| hash.is_sliding());
         if sliding().count() < SLIDING_TOKENS_MAX {

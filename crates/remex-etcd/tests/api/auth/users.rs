@@ -29,7 +29,7 @@ async fn enabling_needs_root_and_then_protects_it() {
     grant(&client, "root", permission(READ, "a", "")).await.unwrap();
     client.call(method::AUTH_ENABLE, &empty).await.unwrap();
 
-    for (name, password) in [("root", "wrong"), ("nobody", "pw"), ("a b", "pw"), ("", "")] {
+    for (name, password) in [("root", "wrong"), ("stranger", "pw"), ("a b", "pw"), ("", "")] {
         assert_eq!(authenticate(&client, name, password).await, Err(Status::AUTHENTICATION_FAILED));
     }
     let root = with_token(&client, &authenticate(&client, "root", "pw").await.unwrap());

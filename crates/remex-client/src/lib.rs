@@ -101,6 +101,7 @@ pub use lock::{Lock, LockGuard, LockKey, LockState, Loss};
 pub use members::{AddMember, ChangeMember, Leader, Members, Transfer};
 pub use nodes::{CertificateExpiry, Cluster, Disk, Member, Node, Quorum};
 pub use put::{Condition, Put, PutResult};
+pub use remex_input::moment::Moment;
 pub use remex_tls::ClientTls;
 pub use response::Response;
 pub use settings::SettingAction;

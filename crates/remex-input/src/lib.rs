@@ -9,6 +9,7 @@
 //! Stored values are not input in this sense: they keep their bytes.
 
 pub mod address;
+pub mod moment;
 mod number;
 pub mod path;
 pub mod size;

@@ -40,6 +40,7 @@ pub use command::{Command, DeleteStep, RequestKey, SessionRequest, audit};
 pub use deprecated::{BoxFuture, Check, MemberStep, Part, Proposed, Response, Test};
 pub use error::{Effect, Error, ErrorCode, ErrorKind, Retry};
 pub use ids::{ClusterId, Incarnation, Index, NodeId, Revision, Term};
+pub use kv::history::{HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory};
 pub use kv::key::{Key, KeyRange};
 pub use kv::lease::{
     LEASES_MAX, Lease, LeasePage, ReadLeases, SESSION_ID_MIN, SESSIONS_MAX, is_lock_key, lock_key,
@@ -64,6 +65,7 @@ pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::padding;
 pub use ports::problem::ClusterProblem;
 pub use ports::service::{ResultFuture, Service};
+pub use remex_input::moment::Moment;
 pub use settings::cluster::{Setting, Settings};
 pub use settings::definitions::SettingId;
 pub use settings::limits::Limits;

@@ -322,7 +322,7 @@ impl Call {
         Error::new(ErrorCode::Timeout, detail)
     }
 
-    fn late_read(&self) -> Error {
+    pub(crate) fn late_read(&self) -> Error {
         self.late().retry_after(1_000)
     }
 

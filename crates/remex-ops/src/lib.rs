@@ -22,6 +22,7 @@ mod deadline;
 mod fake;
 pub mod lease;
 pub mod lock;
+mod past;
 pub mod pool;
 pub mod range;
 pub mod transaction;

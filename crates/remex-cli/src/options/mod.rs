@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice};
-use remex_client::{Consistency, Endpoint};
+use remex_client::{Consistency, Endpoint, Moment};
 use remex_model::units;
 
 use self::tls::TlsOptions;
@@ -108,4 +108,9 @@ fn consistency() -> impl TypedValueParser<Value = Consistency> {
 pub(crate) fn revision(text: &str) -> Result<u64, String> {
     let revision = text.parse().ok().filter(|revision| *revision > 0);
     revision.ok_or_else(|| "a revision must be a number of at least 1".to_owned())
+}
+
+/// Parses a revision, an age or a time from an option. A time without an offset is local.
+pub(crate) fn moment(text: &str) -> Result<Moment, String> {
+    Moment::parse_local(text, &jiff::Zoned::now())
 }

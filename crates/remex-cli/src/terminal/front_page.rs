@@ -6,34 +6,34 @@ Remex, a highly available key/value store: server, command line, benchmark.
 
 Usage: remex COMMAND [OPTIONS]
 Run:
-  serve      Run a node
-  dev        Run a whole cluster on this machine
-  as         Run a node with the command line and the API of another store
+  serve, dev         Run a node, or a whole cluster on this machine
+  as                 Run a node with the command line and the API of another store
 Data:
-  get        Read a key
-  put        Write a key
-  del        Delete a key, or all keys under a prefix
-  ls         List keys
-  watch      Print the changes of keys, or run a command for each change
-  txn        Write and read several keys at once, depending on conditions
-  lock       Run a command while holding a lock
-  elect      Become the leader of a group of processes, or follow its leaders
-  touch      Set the time after which a key is deleted
-  lease      Manage leases, which delete keys after a time
+  get, put, del      Read, write or delete a key
+  ls, tree, search   List keys, show them as a tree, or find a text in keys and values
+  edit, patch, incr  Change a value in an editor, change a part of JSON, or add to a number
+  watch, run         Follow the changes of keys, or pass values to a command as variables
+  txn                Write and read several keys at once, depending on conditions
+  lock, elect        Run a command while holding a lock, or elect a leader among processes
+  touch, lease       Set the time after which a key is deleted, or manage leases
+  export, import     Copy keys to and from a file or a directory, or from etcd and Consul
+History:
+  history, diff      Show who changed a key and when, or what has changed
+  revert             Undo the changes of a key or a prefix
+  forget             Erase the earlier values of a key, such as a leaked secret
 Cluster:
-  status     Show the leader, the members, and how many more may fail
-  health     Check whether nodes accept requests
-  cluster    Manage members and leadership: list, add, remove, promote, transfer, recover
-  settings   Show or change settings that are equal on all nodes
-  snapshot   Save, verify and restore the whole store as a file
-  import     Copy the data of etcd, from a snapshot or while etcd runs
-  auth       Manage users, roles and tokens
-  audit      Show who changed what, and when
-  quota      Limit what a user or a prefix may use
-  cert       Create, show and replace certificates for TLS
+  status, top        Show the leader, the members and how many more may fail, or watch the load
+  doctor, health     Find problems and their fixes, or check whether nodes accept requests
+  cluster            Manage members and leadership: list, add, remove, promote, transfer, recover
+  settings           Show or change settings that are equal on all nodes
+  snapshot           Save, verify and restore the whole store as a file
+  auth, quota        Manage users, roles and tokens, or limit what a user or a prefix may use
+  audit, cert        Show the audit log, or create, show and replace certificates for TLS
 Other:
-  bench      Measure the speed of a cluster
-  version    Print the version
+  context, config    Switch between clusters, or check and show the configuration of a node
+  bench              Measure the speed of a cluster
+  completions        Print the completion script for bash, zsh or fish
+  version            Print the version
 
 Options of the data and cluster commands:
   -e, --endpoint URL[,URL]   Node URLs [env: REMEX_ENDPOINTS] [default: http://127.0.0.1:7480]
@@ -58,8 +58,9 @@ nothing written, 7 write may have been applied, 8 check failed, 9 refused to pro
 pub(crate) fn commands() -> impl Iterator<Item = &'static str> {
     let entries = FRONT_PAGE.lines().filter_map(|line| line.strip_prefix("  "));
     entries
-        .filter_map(|entry| entry.split_whitespace().next())
-        .filter(|name| !name.starts_with('-'))
+        .filter(|entry| entry.starts_with(char::is_alphabetic))
+        .filter_map(|entry| entry.split("  ").next())
+        .flat_map(|names| names.split(", "))
 }
 
 #[cfg(test)]

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Revision, Scan, Scanner, Settings,
-    Watch, Watcher,
+    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, ReadHistory,
+    ReadLeases, Revision, Scan, Scanner, Settings, Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -34,6 +34,37 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// See [`ErrorCode`]. The default refuses every scan.
     fn scan<'a>(&'a self, _: &'a Context<'a>, _: Scan) -> ResultFuture<'a, Box<dyn Scanner>> {
         Box::pin(async { Err(Error::new(ErrorCode::BadRequest, "this store has no scans")) })
+    }
+
+    /// Reads one page of the changes in a range of keys. The caller needs the permission to read the whole range.
+    ///
+    /// # Errors
+    /// See [`ErrorCode`]. The end of the history is not an error. The default refuses every read.
+    fn history<'a>(&'a self, _: &'a Context<'a>, _: ReadHistory) -> ResultFuture<'a, HistoryPage> {
+        Box::pin(async { Err(no_history()) })
+    }
+
+    /// Returns the newest revision that was written at or before a time, in milliseconds since 1970. The caller needs the
+    /// permission to read the range.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Compacted`] if the history of the range begins after this time. The default refuses every read.
+    fn revision_at<'a>(
+        &'a self,
+        _: &'a Context<'a>,
+        _range: KeyRange,
+        _time_ms: u64,
+    ) -> ResultFuture<'a, Revision> {
+        Box::pin(async { Err(no_history()) })
+    }
+
+    /// Makes the earlier values of a key unreadable on all nodes. Its current value stays. Returns the oldest revision at
+    /// which the key is still readable.
+    ///
+    /// # Errors
+    /// See [`Service::write`]. Only admins may call it. The default refuses every key.
+    fn forget<'a>(&'a self, _: &'a Context<'a>, _: Key) -> ResultFuture<'a, Revision> {
+        Box::pin(async { Err(no_history()) })
     }
 
     /// Waits until the store can accept another write. An API calls this method before it reads a long request body, so
@@ -116,4 +147,8 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
 
     /// Returns the limits of this node. An API uses them to bound the request body that it reads.
     fn limits(&self) -> Arc<Limits>;
+}
+
+fn no_history() -> Error {
+    Error::new(ErrorCode::BadRequest, "this store does not offer its history")
 }

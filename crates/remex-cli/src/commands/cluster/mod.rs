@@ -1,8 +1,10 @@
 //! Commands that inspect, change and back up a cluster.
 
+pub(super) mod doctor;
 pub(super) mod health;
 pub(super) mod import;
 pub(super) mod membership;
 pub(super) mod settings;
 pub(super) mod snapshot;
 pub(super) mod status;
+pub(super) mod top;

@@ -1,13 +1,20 @@
 //! Commands for keys, leases and locks.
 
 pub(super) mod del;
+pub(super) mod edit;
 pub(super) mod elect;
+pub(super) mod export;
 pub(super) mod get;
+pub(super) mod incr;
 mod known_keys;
 pub(super) mod lease;
 pub(super) mod lock;
 pub(super) mod ls;
+pub(super) mod patch;
 pub(super) mod put;
+pub(super) mod run;
+pub(super) mod search;
 pub(super) mod touch;
+pub(super) mod tree;
 pub(super) mod txn;
 pub(super) mod watch;

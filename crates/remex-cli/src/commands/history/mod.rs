@@ -1,0 +1,6 @@
+//! Commands that show, undo and erase earlier changes.
+
+pub(super) mod diff;
+pub(super) mod forget;
+pub(super) mod log;
+pub(super) mod revert;

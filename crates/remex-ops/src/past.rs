@@ -1,0 +1,57 @@
+//! The methods of [`Call`] for the history.
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use remex_model::{
+    Consistency, Error, ErrorCode, HistoryPage, Key, KeyRange, Moment, ReadHistory, Revision,
+};
+
+use crate::{Call, within};
+
+impl Call {
+    /// Reads a page of the history.
+    ///
+    /// # Errors
+    /// See [`Service::history`](remex_model::Service::history).
+    pub async fn history(
+        &self,
+        read: ReadHistory,
+        consistency: Consistency,
+    ) -> Result<HistoryPage, Error> {
+        let context = self.context().with(consistency);
+        within(context.deadline, self.service().history(&context, read), || self.late_read()).await
+    }
+
+    /// Returns the revision at which to read a range, so that it has its state of a moment.
+    ///
+    /// # Errors
+    /// See [`Service::revision_at`](remex_model::Service::revision_at).
+    pub async fn resolve(
+        &self,
+        range: &KeyRange,
+        moment: Moment,
+        consistency: Consistency,
+    ) -> Result<Revision, Error> {
+        let time = match moment {
+            Moment::Revision(revision) => return Ok(Revision(revision)),
+            Moment::Time(time) => time,
+            Moment::Ago(age) => SystemTime::now().checked_sub(age).unwrap_or(UNIX_EPOCH),
+            _ => return Err(Error::new(ErrorCode::BadRequest, format!("unknown moment {moment}"))),
+        };
+        let time_ms = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+        let time_ms = u64::try_from(time_ms).unwrap_or(u64::MAX);
+        let context = self.context().with(consistency);
+        let read = self.service().revision_at(&context, range.clone(), time_ms);
+        within(context.deadline, read, || self.late_read()).await
+    }
+
+    /// Erases the earlier values of a key.
+    ///
+    /// # Errors
+    /// See [`Service::forget`](remex_model::Service::forget) and [`Call::check_writable`].
+    pub async fn forget(&self, key: Key) -> Result<Revision, Error> {
+        self.check_writable()?;
+        let context = self.context();
+        within(context.deadline, self.service().forget(&context, key), || self.late_write()).await
+    }
+}

@@ -19,6 +19,7 @@ mod ids;
 mod kv;
 mod membership;
 mod ports;
+mod reason;
 mod settings;
 
 pub use codec::{DecodeError, Decoder, Encoder};
@@ -34,6 +35,7 @@ pub use command::setting_change::SettingChange;
 pub use command::transaction::{
     Comparison, Field, Operation, OperationResult, Relation, Transaction, TransactionResult,
 };
+pub use command::update::{Base, Update};
 pub use command::write::Write;
 pub use command::{Command, DeleteStep, RequestKey, SessionRequest, audit};
 #[expect(deprecated, reason = "released names stay available")]
@@ -65,6 +67,7 @@ pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::padding;
 pub use ports::problem::ClusterProblem;
 pub use ports::service::{ResultFuture, Service};
+pub use reason::{ExtendedError, Reason};
 pub use remex_input::moment::Moment;
 pub use settings::cluster::{Setting, Settings};
 pub use settings::definitions::SettingId;

@@ -4,6 +4,8 @@
 //! Every operation takes a [`Call`], which names the service, the caller and the deadline.
 //!
 //! - [`auth`]: logins, tokens, and changes of users and roles.
+//! - [`json`]: JSON that keeps its text, with pointers and patches.
+//! - [`patch`]: applies patches and increments to a key.
 //! - [`lock`]: locks and elections.
 //! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
@@ -20,9 +22,11 @@ mod call;
 mod deadline;
 #[cfg(test)]
 mod fake;
+pub mod json;
 pub mod lease;
 pub mod lock;
 mod past;
+pub mod patch;
 pub mod pool;
 pub mod range;
 pub mod transaction;

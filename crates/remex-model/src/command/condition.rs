@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use crate::{DecodeError, Decoder, Encoder, Key, Revision};
+use crate::{DecodeError, Decoder, Encoder, Key, Record, Revision};
 
 /// A condition on one key, checked immediately before the writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -24,6 +24,18 @@ pub enum Predicate {
     Absent,
     /// The key exists and has this value.
     Value(Bytes),
+}
+
+impl Predicate {
+    /// Returns whether a key has this state. `record` is `None` if the key does not exist.
+    pub fn holds(&self, record: Option<&Record>) -> bool {
+        match self {
+            Self::Revision(revision) => record.is_some_and(|it| it.mod_revision == *revision),
+            Self::Exists => record.is_some(),
+            Self::Absent => record.is_none(),
+            Self::Value(value) => record.is_some_and(|it| it.value.bytes == *value),
+        }
+    }
 }
 
 impl Condition {

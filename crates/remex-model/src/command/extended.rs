@@ -1,14 +1,14 @@
 //! The successor of [`Command`], which can also change every setting, the compaction mark and the alarms.
 //!
-//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`] is encoded as the only
-//! write of a command.
+//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`] or an [`Update`] is
+//! encoded as the only write of a command.
 
 use bytes::Bytes;
 
 use super::{Command, RequestKey};
 use crate::{
-    ClusterVersion, DecodeError, Decoder, Encoder, Import, MaintenanceWrite, Origin, Setting,
-    SettingChange, Write,
+    Base, ClusterVersion, DecodeError, Decoder, Encoder, Import, Key, MaintenanceWrite, Origin,
+    Setting, SettingChange, Update, Value, Write,
 };
 
 /// The version of the encoding that has changes of settings.
@@ -27,6 +27,8 @@ pub struct ExtendedCommand {
     maintenance: Option<MaintenanceWrite>,
     /// If this is set, the other fields have only an origin and an idempotency key.
     import: Option<Box<Import>>,
+    /// If this is set, `command` has no conditions, and at most one put.
+    update: Option<Box<Update>>,
 }
 
 impl ExtendedCommand {
@@ -37,12 +39,36 @@ impl ExtendedCommand {
             settings,
             maintenance: None,
             import: None,
+            update: None,
         }
     }
 
     /// Creates a command that applies one step of an import.
     pub fn import(import: Import, request_key: Option<RequestKey>) -> Self {
         Self { import: Some(Box::new(import)), ..Self::change_settings(Vec::new(), request_key) }
+    }
+
+    /// Creates an [`Update`] that writes a value if the key has the state `base`.
+    pub fn update(
+        request_key: Option<RequestKey>,
+        fingerprint: u64,
+        key: Key,
+        value: Value,
+        base: Base,
+    ) -> Self {
+        let update = Some(Box::new(Update { fingerprint, base: Some(base) }));
+        Self { update, ..Command { request_key, ..Command::put(key, value) }.into() }
+    }
+
+    /// Creates an [`Update`] that ends a request without a write.
+    pub fn failed_update(request_key: Option<RequestKey>, fingerprint: u64) -> Self {
+        let update = Some(Box::new(Update { fingerprint, base: None }));
+        Self { update, ..Self::change_settings(Vec::new(), request_key) }
+    }
+
+    /// Returns the update. Its put is in [`ExtendedCommand::command`].
+    pub fn as_update(&self) -> Option<Update> {
+        self.update.as_deref().copied()
     }
 
     /// Returns the step of an import. Such a command has no other writes.
@@ -82,7 +108,8 @@ impl ExtendedCommand {
 
     /// Returns the equivalent [`Command`], or `None` if that type cannot express the command.
     pub fn to_released(&self) -> Option<Command> {
-        let mut command = (!self.is_privileged()).then(|| self.command.clone())?;
+        let is_released = !self.is_privileged() && self.update.is_none();
+        let mut command = is_released.then(|| self.command.clone())?;
         for SettingChange { setting, prefix, value } in self.settings.iter().cloned() {
             command.writes.push(Write::Set { setting: Setting::from_id(setting)?, prefix, value });
         }
@@ -94,13 +121,16 @@ impl ExtendedCommand {
         if self.is_privileged() {
             return ClusterVersion::MAINTENANCE;
         }
+        if self.update.is_some() {
+            return ClusterVersion::UPDATES;
+        }
         let settings = self.settings.iter().map(|change| ClusterVersion(change.setting.since()));
         settings.fold(self.command.cluster_version(), Ord::max)
     }
 
     /// Returns the encoded command.
     pub fn to_bytes(&self) -> Bytes {
-        if self.settings.is_empty() && !self.is_privileged() {
+        if self.settings.is_empty() && !self.is_privileged() && self.update.is_none() {
             return self.command.to_bytes();
         }
         let mut out = Vec::new();
@@ -113,6 +143,10 @@ impl ExtendedCommand {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(1);
             import.encode(&mut encoder);
+        } else if let Some(update) = self.as_update() {
+            self.command.encode_head(VERSION, &mut encoder);
+            encoder.count(1);
+            update.encode(&self.command.writes, &mut encoder);
         } else {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(self.settings.len());
@@ -129,11 +163,23 @@ impl ExtendedCommand {
     pub fn decode(input: &Bytes) -> Result<Self, DecodeError> {
         match Command::decode(input.clone()) {
             Ok(command) => Ok(command.into()),
-            Err(error) => Self::decode_settings(input.clone())
+            Err(error) => Self::decode_update(input.clone())
+                .or_else(|_| Self::decode_settings(input.clone()))
                 .or_else(|_| Self::decode_maintenance(input.clone()))
                 .or_else(|_| Self::decode_import(input.clone()))
                 .or(Err(error)),
         }
+    }
+
+    fn decode_update(input: Bytes) -> Result<Self, DecodeError> {
+        let (command, mut decoder) = Command::decode_head(input)?;
+        let (update, writes) =
+            match (decoder.u32("number of writes")?, decoder.u8("kind of write")?) {
+                (1, Update::KIND) => Update::decode(&mut decoder)?,
+                (_, other) => return Err(DecodeError::unknown("kind of write", other)),
+            };
+        let update = Some(Box::new(update));
+        decoder.finish().map(|()| Self { update, ..Command { writes, ..command }.into() })
     }
 
     /// Decodes a command whose writes all change settings.
@@ -146,7 +192,7 @@ impl ExtendedCommand {
         };
         let settings = decoder.list(3, "number of writes", change)?;
         decoder.finish()?;
-        Ok(Self { command, settings, maintenance: None, import: None })
+        Ok(Self { command, settings, maintenance: None, import: None, update: None })
     }
 
     #[cold]
@@ -177,6 +223,7 @@ impl From<MaintenanceWrite> for ExtendedCommand {
             settings: Vec::new(),
             maintenance: Some(write),
             import: None,
+            update: None,
         }
     }
 }
@@ -193,10 +240,16 @@ impl From<Command> for ExtendedCommand {
         let settings: Option<Vec<_>> = command.writes.iter().map(change).collect();
         // The step of a range delete has its own outcome, whatever its writes are.
         let Some(settings) = settings.filter(|_| command.delete_step.is_none()) else {
-            return Self { command, settings: Vec::new(), maintenance: None, import: None };
+            return Self {
+                command,
+                settings: Vec::new(),
+                maintenance: None,
+                import: None,
+                update: None,
+            };
         };
         command.writes.clear();
-        Self { command, settings, maintenance: None, import: None }
+        Self { command, settings, maintenance: None, import: None, update: None }
     }
 }
 

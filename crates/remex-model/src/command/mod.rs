@@ -32,6 +32,7 @@ pub(crate) mod outcome;
 pub(crate) mod setting_change;
 pub(crate) mod transaction;
 mod transaction_check;
+pub(crate) mod update;
 pub(crate) mod write;
 
 use bytes::Bytes;

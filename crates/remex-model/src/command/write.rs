@@ -17,6 +17,7 @@
 //!     11 change the rules:   see `auth`
 //!     12 quotas and audit:   see `admin_write`
 //!     32 step of an import:  see `import`; only an `ExtendedCommand` has it
+//!     40 update:             see `update`; only an `ExtendedCommand` has it
 //! ```
 
 use bytes::Bytes;

@@ -6,6 +6,7 @@
 //! | 2 | the cluster version in the membership; conditions on the value of a key |
 //! | 3 | leases, transactions, sessions, settings, users, quotas and the audit log; the leader's monotonic clock in log entries |
 //! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports |
+//! | 5 | updates, which patches and increments need |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -35,6 +36,9 @@ impl ClusterVersion {
 
     /// The first version with sliding tokens, and with password hashes of bcrypt.
     pub const SLIDING_TOKENS: Self = Self(4);
+
+    /// The first version with [`Update`](crate::Update).
+    pub const UPDATES: Self = Self(5);
 
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
@@ -66,7 +70,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::LARGE_LEASES.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::UPDATES.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

@@ -160,7 +160,8 @@ impl Limits {
         if let Some(import) = command.as_import() {
             return self.admit_request_key(command.command()).and_then(|()| import.check(self));
         }
-        if command.settings().is_empty() && !command.is_privileged() {
+        let has_failed = command.as_update().is_some_and(|update| update.base.is_none());
+        if command.settings().is_empty() && !command.is_privileged() && !has_failed {
             return self.admit_command(command.command());
         }
         self.admit_request_key(command.command())?;

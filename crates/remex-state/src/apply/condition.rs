@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::{Condition, Predicate, Record, Refusal};
+use remex_model::{Condition, Record, Refusal};
 
 use crate::error::Fatal;
 use crate::state::State;
@@ -24,15 +24,7 @@ impl<E: Engine> State<E> {
         for (position, condition) in conditions.iter().enumerate() {
             let record = self.current(condition.key.bytes(), &mut fetched)?;
             let current = record.map(|record| record.mod_revision);
-            let holds = match &condition.test {
-                Predicate::Revision(revision) => current == Some(*revision),
-                Predicate::Exists => current.is_some(),
-                Predicate::Absent => current.is_none(),
-                Predicate::Value(value) => {
-                    record.is_some_and(|record| record.value.bytes == *value)
-                }
-            };
-            if !holds {
+            if !condition.test.holds(record) {
                 let revision = self.meta.revision;
                 return Ok((Some(Refusal { revision, condition: position, current }), fetched));
             }

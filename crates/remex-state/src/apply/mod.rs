@@ -17,6 +17,7 @@ mod maintenance;
 mod membership;
 mod quota;
 mod transaction;
+mod update;
 mod write;
 
 use std::sync::Arc;
@@ -206,6 +207,7 @@ impl<E: Engine> State<E> {
         if let Some(import) = command.as_import() {
             return self.apply_import(command.command(), import, bytes, changes);
         }
+        let update = command.as_update();
         let (mut command, settings) = command.into_parts();
         let identity = match self.authorize(&command, &settings)? {
             Ok(identity) => identity,
@@ -220,7 +222,10 @@ impl<E: Engine> State<E> {
         let gets_previous =
             identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
         let (origin, first_change) = (command.origin.take(), changes.len());
-        let mut outcome = self.apply_once(command, settings, &identity, bytes, reads, changes)?;
+        let mut outcome = match update {
+            Some(update) => self.apply_update(command, update, &identity, changes)?,
+            None => self.apply_once(command, settings, &identity, bytes, reads, changes)?,
+        };
         self.audit_command(&records, &outcome);
         self.audit_keys(&changes[first_change..], origin.as_deref(), identity.user);
         if !gets_previous && let Outcome::Written(written) = &mut outcome {

@@ -197,6 +197,10 @@ impl Service for NodeContext {
             if command.is_privileged() {
                 requests.admit(context, Need::Root).await?;
             }
+            if command.as_update().is_some() {
+                let need = Need::Command { command: command.command(), wants_previous: false };
+                requests.admit(context, need).await?;
+            }
             for SettingChange { setting, prefix, .. } in command.settings() {
                 requests.admit(context, SettingNeed::of(*setting, prefix).need()).await?;
             }

@@ -1,0 +1,187 @@
+//! [`Json`]: the checked text of a JSON value.
+
+use std::borrow::Cow;
+use std::collections::HashMap;
+use std::fmt;
+
+use serde_json::value::RawValue;
+
+use super::number::Decimal;
+use super::scan::{self, children, is_space, split_head};
+
+/// Maximum number of nested arrays and objects.
+pub const DEPTH_MAX: usize = 128;
+
+/// A JSON value, as a slice of the text that contains it. `==` compares the texts, and [`Json::is_equal`] the values.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Json<'a>(pub(super) &'a str);
+
+/// The top level of a [`Json`].
+// Exhaustive: JSON has no other types.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Content<'a> {
+    /// A number, a string, `true`, `false` or `null`.
+    Scalar,
+    /// The items of an array.
+    Array(Vec<Json<'a>>),
+    /// The members of an object, in the order of the text. A repeated name appears once, with its last value.
+    Object(Vec<Member<'a>>),
+}
+
+/// A member of an object.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Member<'a> {
+    /// The name without quotes and escapes.
+    pub name: Cow<'a, str>,
+    /// The name as the text has it, with quotes.
+    pub quoted_name: &'a str,
+    /// The value of the member.
+    pub value: Json<'a>,
+}
+
+/// Why bytes are not a [`Json`]. It is displayed as a predicate: "the value {invalid}".
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Invalid(String);
+
+impl fmt::Display for Invalid {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.0)
+    }
+}
+
+impl std::error::Error for Invalid {}
+
+impl<'a> Json<'a> {
+    /// Checks a text.
+    ///
+    /// # Errors
+    /// The bytes are not JSON, or have more than [`DEPTH_MAX`] levels.
+    pub fn parse(bytes: &'a [u8]) -> Result<Self, Invalid> {
+        let raw: &RawValue = serde_json::from_slice(bytes)
+            .map_err(|error| Invalid(format!("is not JSON: {error}")))?;
+        let text = raw.get().trim_matches(is_space);
+        match scan::measure(text).depth {
+            ..=DEPTH_MAX => Ok(Self(text)),
+            depth => Err(Invalid(format!("has {depth} levels; the limit is {DEPTH_MAX}"))),
+        }
+    }
+
+    /// Returns the text, without the white space around it.
+    pub fn text(self) -> &'a str {
+        self.0
+    }
+
+    /// Returns the text without white space between its tokens.
+    pub fn compact(self) -> Cow<'a, str> {
+        if !self.0.contains(is_space) {
+            return Cow::Borrowed(self.0);
+        }
+        let (mut compact, mut rest) = (String::new(), self.0);
+        while let Some(start) = rest.find(|character| character == '"' || is_space(character)) {
+            let (before, after) = rest.split_at(start);
+            let (string, after) = after.split_at(scan::measure(after).bytes);
+            compact.extend([before, string]);
+            rest = scan::split_space(after).1;
+        }
+        Cow::Owned(compact + rest)
+    }
+
+    /// Returns the children. This reads the whole text.
+    pub fn open(self) -> Content<'a> {
+        if self.is_object() {
+            Content::Object(self.members())
+        } else if self.is_array() {
+            Content::Array(self.items().collect())
+        } else {
+            Content::Scalar
+        }
+    }
+
+    /// Returns whether the value is an object.
+    pub fn is_object(self) -> bool {
+        self.0.starts_with('{')
+    }
+
+    /// Returns whether the value is an array.
+    pub fn is_array(self) -> bool {
+        self.0.starts_with('[')
+    }
+
+    /// Returns the characters of a string. `None` for all other types.
+    pub fn as_str(self) -> Option<Cow<'a, str>> {
+        self.0.starts_with('"').then(|| unquote(self.0))
+    }
+
+    /// Returns whether two values are equal as in RFC 6902: `1.0` equals `1`, and the order of names, escapes and white space
+    /// do not matter.
+    pub fn is_equal(self, other: Json<'_>) -> bool {
+        if self.0 == other.0 {
+            return true;
+        }
+        if self.is_array() && other.is_array() {
+            let mut others = other.items();
+            return self.items().all(|item| others.next().is_some_and(|it| item.is_equal(it)))
+                && others.next().is_none();
+        }
+        if self.is_object() && other.is_object() {
+            let (mut members, mut others) = (self.members(), other.members());
+            members.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+            others.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+            let is_equal =
+                |(a, b): (&Member<'_>, &Member<'_>)| a.name == b.name && a.value.is_equal(b.value);
+            return members.len() == others.len() && members.iter().zip(&others).all(is_equal);
+        }
+        match (Decimal::parse(self.0), Decimal::parse(other.0)) {
+            (Some(number), Some(other)) => number.is_equal(&other),
+            _ => self.as_str().is_some_and(|text| Some(text) == other.as_str()),
+        }
+    }
+
+    /// Returns the items of an array, or the values of an object.
+    pub(super) fn items(self) -> impl Iterator<Item = Json<'a>> {
+        children(self.0).map(|child| Json(child.value))
+    }
+
+    /// Returns the members of an object, as [`Content::Object`] has them.
+    pub(super) fn members(self) -> Vec<Member<'a>> {
+        let (mut members, mut positions) = (Vec::new(), HashMap::new());
+        for child in children(self.0) {
+            let quoted_name = split_head(child.head).1;
+            let (name, value) = (unquote(quoted_name), Json(child.value));
+            let position = *positions.entry(name.clone()).or_insert(members.len());
+            match members.get_mut(position) {
+                Some(Member { value: earlier, .. }) => *earlier = value,
+                None => members.push(Member { name, quoted_name, value }),
+            }
+        }
+        members
+    }
+
+    /// Returns the name of the type for a message, with its article.
+    pub(super) fn describe(self) -> &'static str {
+        match self.0.as_bytes().first() {
+            Some(b'{') => "an object",
+            Some(b'[') => "an array",
+            Some(b'"') => "a string",
+            Some(b't' | b'f') => "a boolean",
+            Some(b'n') => "null",
+            _ => "a number",
+        }
+    }
+}
+
+impl fmt::Display for Json<'_> {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(self.0)
+    }
+}
+
+/// Returns the characters of a JSON string. A string with half of a surrogate pair is not Unicode, so it keeps its quotes and
+/// escapes.
+pub(super) fn unquote(quoted: &str) -> Cow<'_, str> {
+    match quoted.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(plain) if !plain.contains('\\') => Cow::Borrowed(plain),
+        _ => serde_json::from_str(quoted).map_or(Cow::Borrowed(quoted), Cow::Owned),
+    }
+}

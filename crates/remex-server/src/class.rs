@@ -17,6 +17,11 @@ pub struct Class {
     pub memory: Option<Memory>,
     /// Whether the request works without credentials while users are enabled.
     pub is_public: bool,
+    /// Whether the request only reads a file of the program, which is the same for all clients. Any web page may then
+    /// link to it, under any host name.
+    pub is_static: bool,
+    /// Whether the request is public because its body has the credentials.
+    pub is_login: bool,
     /// Whether the server admits the request even if no connection or memory is free.
     pub is_health_check: bool,
     /// Whether the request skips the reservation if it needs little memory and is the only one on its connection.
@@ -42,6 +47,8 @@ impl Class {
             label,
             memory: Some(Memory::new(limits.request_bytes_max, SHORT_BYTES_MAX)),
             is_public: false,
+            is_static: false,
+            is_login: false,
             is_health_check: false,
             skips_small_reservation: false,
             uses_queue: false,

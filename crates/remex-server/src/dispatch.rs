@@ -91,10 +91,10 @@ impl Dispatch {
             connection.keep_open();
         }
         let exchange = Exchange::new(&self.server, mounted, arrival, &head);
-        let is_public = class.is_public || self.public_paths.is_some();
+        let class = Class { is_public: class.is_public || self.public_paths.is_some(), ..class };
         let reserved = self.check_path(&head).and_then(|()| self.reserve_head(&class, &head));
         let (head_memory, checked) = match reserved {
-            Ok(memory) => (memory, exchange.check(&self.server, mounted, client, &head, is_public)),
+            Ok(memory) => (memory, exchange.check(&self.server, mounted, client, &head, &class)),
             Err(error) => (None, Err(error)),
         };
         let handler = match checked {

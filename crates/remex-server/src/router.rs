@@ -36,7 +36,7 @@ async fn respond(
     let conventions = protocol.conventions();
     let exchange = Exchange::new(server, protocol, Arrival::now(class.label, &head.method), &head);
     let client = Client { over_loopback: true, ..Client::default() };
-    let response = match exchange.check(server, protocol, &client, &head, class.is_public) {
+    let response = match exchange.check(server, protocol, &client, &head, &class) {
         Ok(CheckedRequest { call, needs_user }) => {
             if needs_user && let Err(error) = server.authorize(&call, Need::User).await {
                 discard_refused(&head, body, call.deadline()).await;

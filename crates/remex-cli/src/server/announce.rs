@@ -154,6 +154,7 @@ fn banner(config: &Config, peers: SocketAddr, addresses: &Addresses) -> String {
     let stop = if io::stdout().is_terminal() { "Ctrl-C stops the node.\n" } else { "" };
     format!(
         "Remex {} serves {url}\n  data   {}\n  peers  {peers}\n{listening}\
+         Console: {url}/console/\n\
          Try:\n  curl{cacert} -X PUT {url}/v1/kv/hello -d '\"world\"'\n  {program} get hello{option}\n\
          {examples}{stop}",
         env!("CARGO_PKG_VERSION"),

@@ -14,6 +14,11 @@ pub(crate) fn is_key(path: &str) -> bool {
     path.starts_with(KEY_PATH)
 }
 
+/// Returns whether a path belongs to the files of the console.
+pub(crate) fn is_console(path: &str) -> bool {
+    path == "/console" || path.starts_with("/console/")
+}
+
 /// Returns whether a request renews a lease.
 pub(crate) fn is_keepalive(path: &str) -> bool {
     path.starts_with("/v1/leases/") && path.ends_with("/keepalive")
@@ -52,6 +57,7 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
 pub(crate) fn is_public(path: &str) -> bool {
     matches!(path, "/v1/auth/login" | "/v1/auth/recover" | "/v1/node" | "/version" | "/docs/errors")
         || path.starts_with("/docs/errors/")
+        || is_console(path)
         || route_of(path) == Some(Route::Health)
 }
 

@@ -55,6 +55,8 @@ impl Protocol for Native {
         let route = path::route_of(path).or((is_public || is_keepalive).then_some(Route::Other))?;
         let mut class = route.class(head, limits);
         class.is_public = is_public;
+        class.is_static = path::is_console(path);
+        class.is_login = path == "/v1/auth/login";
         class.waits_for_capacity = class.uses_queue;
         // A keepalive must not wait for the memory of other clients, or its lease could expire.
         class.skips_small_reservation = is_keepalive;

@@ -13,6 +13,9 @@
 //! loopback such a request is rejected, because the user can use `localhost`. On other connections a foreign page can
 //! send a GET request, but cannot read the response. This is harmless unless a GET request writes. So protocols that write
 //! with GET are served only if an option turns them on.
+//!
+//! The console shows its site with the header `Remex-Same-Origin`. A page of another site can add a header only after a
+//! preflight request, which has `Origin` and is rejected. The header does not exclude DNS rebinding.
 
 use std::borrow::Cow;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -27,6 +30,7 @@ use remex_model::{Error, ErrorCode};
 use crate::server::Server;
 
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
+const SAME_ORIGIN: HeaderName = HeaderName::from_static("remex-same-origin");
 
 /// Domains in which no name can be registered: of the machine itself, of private networks, of containers, and of Kubernetes
 /// services.
@@ -105,7 +109,7 @@ fn check_browser(
     headers: &HeaderMap,
     is_allowed: impl Fn(&str) -> bool,
 ) -> Result<(), Error> {
-    if !hides_site(headers) {
+    if !hides_site(headers) || is_from_own_script(headers) {
         return Ok(());
     }
     let is_rejected = |host: &&str| {
@@ -117,6 +121,11 @@ fn check_browser(
     let Some(host) = hosts(uri, headers).find(is_rejected) else { return Ok(()) };
     let detail = format!("the browser does not say which page sent the request to `{host}`");
     Err(Error::new(ErrorCode::Denied, detail).hint("use localhost as the host name in the browser"))
+}
+
+/// Returns whether a script has sent the request to the origin of its own page, if the client is a browser.
+pub(super) fn is_from_own_script(headers: &HeaderMap) -> bool {
+    headers.contains_key(SAME_ORIGIN)
 }
 
 /// Returns whether a browser has sent the request without reporting the site of the page.

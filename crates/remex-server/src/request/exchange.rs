@@ -10,8 +10,9 @@ use http_body::Body;
 use remex_model::{Admin, Error, ErrorCode};
 use remex_ops::{Call, WriteCheck};
 
-use super::access::{check_access, check_browser_host};
+use super::access::{check_access, check_browser_host, is_from_own_script};
 use super::credentials::Client;
+use crate::class::Class;
 use crate::log_target::RESPONSE;
 use crate::protocol::{Conventions, Protocol, RewriteError};
 use crate::request_id::{REQUEST_ID, RequestId};
@@ -72,14 +73,20 @@ impl Exchange {
         protocol: &dyn Protocol,
         client: &Client,
         head: &Parts,
-        is_public: bool,
+        class: &Class,
     ) -> Result<CheckedRequest, Error> {
         let (conventions, arrival) = (protocol.conventions(), self.arrival.time);
-        check_access(server, head, client.over_loopback && !conventions.is_for_programs_only())?;
-        let has_users = server.has_users();
-        if has_users && is_public {
+        let (has_users, is_public) = (server.has_users(), class.is_public);
+        if !class.is_static {
+            check_access(
+                server,
+                head,
+                client.over_loopback && !conventions.is_for_programs_only(),
+            )?;
             // Without credentials, only the host shows a web page that has pointed its own name at this node.
-            check_browser_host(server, head)?;
+            if has_users && is_public && !(class.is_login && is_from_own_script(&head.headers)) {
+                check_browser_host(server, head)?;
+            }
         }
         let timeout = conventions.timeout(&head.headers)?;
         let mut call = server

@@ -86,6 +86,7 @@ GET             /v1/auth/whoami     user and permissions of a token
 GET POST        /v1/auth/users      list users, add one; also /roles and /tokens
 GET             /v1/snapshot        download a snapshot
 GET PUT         /v1/log-level       log level of this node
+GET             /console/           the console, for a browser
 GET             /metrics            metrics for Prometheus
 GET             /livez /readyz      health checks; ?verbose shows all of them
 GET             /docs/errors/{code} cause and fix of an error

@@ -10,6 +10,7 @@ mod body;
 mod certificates;
 mod cluster;
 mod collection;
+mod console;
 mod errors;
 mod health;
 mod key;
@@ -109,6 +110,9 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/livez", only(READ, get(health::live)))
         .route("/readyz", only(READ, get(health::ready)))
         .route("/readyz/{check}", only(READ, get(health::ready_check)))
+        .route("/console", only(READ, get(console::file)))
+        .route("/console/", only(READ, get(console::file)))
+        .route("/console/{*file}", only(READ, get(console::file)))
         .route("/docs/errors", only(READ, get(errors::page)))
         .route("/docs/errors/", only(READ, get(errors::page)))
         .route("/docs/errors/{code}", only(READ, get(errors::page)))

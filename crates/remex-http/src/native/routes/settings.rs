@@ -23,8 +23,9 @@ const PREFIXES_MAX: usize = 100;
 
 const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 
-/// Lists all settings that have a value.
+/// Lists all settings that have a value, and with `describe` the definitions of all settings.
 pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerResult {
+    let query = Query::parse(uri.query(), &["describe", "pretty"])?;
     let settings = call.settings().await?;
     let of_prefix = |prefix: &Bytes| {
         let values = settings.all().filter(|(other, ..)| *other == prefix);
@@ -39,7 +40,21 @@ pub(crate) async fn list(Extension(call): Extension<Call>, uri: Uri) -> HandlerR
         .map(|prefix| (String::from_utf8_lossy(prefix).into_owned(), of_prefix(prefix)))
         .collect();
     let settings = of_prefix(&Bytes::new());
-    response::info(&uri, &BTreeMap::from([("settings", settings), ("prefixes", prefixes.into())]))
+    let mut body = BTreeMap::from([("settings", settings), ("prefixes", prefixes.into())]);
+    if query.flag("describe")? {
+        body.insert("definitions", SettingId::ALL.iter().copied().map(describe).collect());
+    }
+    Ok(response::json(StatusCode::OK, &body, query.flag("pretty")?))
+}
+
+fn describe(setting: SettingId) -> Value {
+    let default = Some(setting.default_value()).filter(|value| *value != u64::MAX);
+    serde_json::json!({
+        "name": setting.name(),
+        "description": setting.description(),
+        "default": default.map(|value| value_json(setting, value)),
+        "for_prefix": setting.allows_prefix(),
+    })
 }
 
 /// Changes several settings together, or none of them.

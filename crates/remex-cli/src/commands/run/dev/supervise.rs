@@ -116,7 +116,8 @@ fn banner(cluster: &Cluster, process_ids: &[u32], data_note: &str) -> String {
     let cacert = shell::cacert_option(cluster.directory.cacert().as_deref());
     let program = shell::program();
     text.push_str(&format!(
-        "Data: {} ({data_note})\nTry:\n  curl{cacert} -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
+        "Data: {} ({data_note})\nConsole: {first}/console/\n\
+         Try:\n  curl{cacert} -X PUT {first}/v1/kv/hello -d '\"world\"'\n  \
          curl{cacert} -i {other}/v1/kv/hello\n  {program} status{}{cacert}\n",
         cluster.directory.path,
         shell::endpoint_option(&first),

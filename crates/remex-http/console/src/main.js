@@ -1,0 +1,161 @@
+// The frame of the console: login, navigation, and the choice of the view for the URL.
+
+import { hasStatus, hasToken } from './api.js';
+import { display } from './bytes.js';
+import { connect, health, live, subscribe } from './cluster.js';
+import { fill, h, icon, refresh, set } from './dom.js';
+import { current, link } from './route.js';
+import { identify, isRoot, logOut, session } from './session.js';
+import { button, empty, heading, notice, problem, toasts } from './ui.js';
+import { audit } from './views/audit.js';
+import { changes } from './views/changes.js';
+import { history } from './views/history.js';
+import { keys } from './views/keys.js';
+import { leases } from './views/leases.js';
+import { login } from './views/login.js';
+import { members } from './views/members.js';
+import { overview } from './views/overview.js';
+import { settings } from './views/settings.js';
+import { snapshot } from './views/snapshot.js';
+import { users } from './views/users.js';
+
+/** @import {Child, Icon} from './dom.js' */
+/** @import {View} from './route.js' */
+
+/** @type {{name: Icon, title: string, view: View, group?: string, needsRoot?: boolean}[]} */
+const PAGES = [
+  { name: 'overview', title: 'Overview', view: overview },
+  { name: 'keys', title: 'Keys', view: keys },
+  { name: 'history', title: 'History', view: history },
+  { name: 'live', title: 'Live changes', view: changes },
+  { name: 'members', title: 'Members', view: members, group: 'Administration' },
+  { name: 'leases', title: 'Leases and locks', view: leases },
+  { name: 'users', title: 'Users and tokens', view: users },
+  { name: 'audit', title: 'Audit log', view: audit, needsRoot: true },
+  { name: 'settings', title: 'Settings', view: settings },
+  { name: 'snapshot', title: 'Snapshot', view: snapshot, needsRoot: true },
+];
+
+const THEME = 'remex.theme';
+
+/** Aborts when the frame is replaced. */
+let frame = new AbortController();
+
+/**
+ * Replaces the whole page.
+ * @param {...Child} content
+ * @returns {AbortSignal}
+ */
+function replace(...content) {
+  frame.abort();
+  frame = new AbortController();
+  connect(false);
+  fill(document.body, ...content, toasts);
+  return frame.signal;
+}
+
+/** @returns {HTMLElement} */
+function brand() {
+  return h('div', { class: 'brand' }, h('img', { src: 'icon.svg', alt: '' }), 'Remex');
+}
+
+/** @returns {void} */
+function switchTheme() {
+  const system = matchMedia('(prefers-color-scheme: dark)').matches ? 'dark' : 'light';
+  const next = (document.documentElement.dataset.theme ?? system) === 'dark' ? 'light' : 'dark';
+  if (next === system) localStorage.removeItem(THEME);
+  else localStorage.setItem(THEME, next);
+  set(document.documentElement, { 'data-theme': localStorage.getItem(THEME) });
+}
+
+/**
+ * Explains that the node of this page is down, and links to the other members.
+ * @returns {Child}
+ */
+function lostConnection() {
+  const others = live.cluster?.members.filter((it) => it.name !== live.cluster?.node && /^https?:\/\//.test(it.client_url)) ?? [];
+  return notice('bad',
+    h('p', {}, h('strong', {}, `${live.cluster?.node ?? 'The node'} does not respond.`), ' This page may be out of date, and reconnects by itself.'),
+    others.length > 0 && h('p', {}, 'Open the console of another member: ',
+      others.flatMap((it, index) => [index > 0 && ', ', h('a', { href: `${it.client_url.replace(/\/$/, '')}/console/` }, it.name)])));
+}
+
+/** @returns {void} */
+function showFrame() {
+  const main = h('main', { tabindex: -1 });
+  const [status, alert] = [h('a', { href: link('overview') }), h('div', { class: 'connection', role: 'alert' })];
+  const pages = PAGES.filter((page) => !page.needsRoot || isRoot());
+  const links = pages.map(({ name, title }) => h('a', { href: link(name) }, icon(name), title));
+  const menu = button(icon('menu'), () => set(menu, { 'aria-expanded': String(menu.ariaExpanded !== 'true') }),
+    { class: 'menu plain', 'aria-label': 'Menu', 'aria-expanded': 'false' });
+  const signal = replace(
+    h('header', { class: 'side' },
+      button('Skip to the content', () => main.focus(), { class: 'skip' }),
+      h('div', { class: 'side-top' }, brand(), status, menu),
+      h('nav', { 'aria-label': 'Pages' }, pages.map(({ group }, index) => [group && h('span', {}, group), links[index]])),
+      h('div', { class: 'side-end' },
+        h('span', { class: 'muted' }, session.identity?.user ?? (hasToken() ? 'Token' : 'No login needed')),
+        hasToken() && button('Log out', logOut, { class: 'small' }),
+        button(icon('theme'), switchTheme, { class: 'plain', 'aria-label': 'Switch between light and dark' }))),
+    h('div', { class: 'content' }, alert, main));
+
+  subscribe(signal, () => {
+    const { tone, text } = health();
+    refresh(set(status, { class: `health ${tone}` }), text);
+    refresh(alert, live.isLost && lostConnection());
+  });
+
+  let [shown, visit] = ['', new AbortController()];
+  const draw = () => {
+    visit.abort();
+    visit = new AbortController();
+    const { view, params } = current();
+    const page = pages.find((it) => it.name === view);
+    const detail = params.get('key') || params.get('prefix');
+    document.title = `${detail ? `${display(detail)} · ` : ''}${page?.title ?? 'Not found'} · Remex`;
+    links.forEach((it, index) => set(it, { 'aria-current': pages[index] === page && 'page' }));
+    set(menu, { 'aria-expanded': 'false' });
+    if (view !== shown) {
+      fill(main);
+      scrollTo(0, 0);
+    }
+    if (page) page.view(main, params, AbortSignal.any([signal, visit.signal]));
+    else fill(main, heading('Not found', ''), empty('This page does not exist, or needs the role root.'));
+    if (shown && (view !== shown || document.activeElement === document.body)) main.focus({ preventScroll: true });
+    shown = view;
+  };
+  addEventListener('hashchange', () => {
+    document.querySelectorAll('dialog').forEach((it) => it.close());
+    draw();
+  }, { signal });
+  addEventListener('redraw', draw, { signal });
+  addEventListener('identity', (event) => start().then(/** @type {CustomEvent<() => void>} */ (event).detail), { signal });
+  addEventListener('unauthenticated', showLogin, { signal });
+  document.addEventListener('visibilitychange', () => connect(!document.hidden), { signal });
+  connect(true);
+  draw();
+}
+
+/** @returns {void} */
+function showLogin() {
+  document.title = 'Log in · Remex';
+  // The next user must not see what the last one was allowed to see.
+  Object.assign(live, { cluster: null, samples: [], findings: null, happenings: [], isLost: false });
+  replace(h('main', { class: 'gate' }, brand(), login(start)));
+  document.querySelector('input')?.focus();
+}
+
+/** @returns {Promise<void>} */
+async function start() {
+  try {
+    await identify();
+    showFrame();
+  } catch (error) {
+    if (hasStatus(error, 401)) return showLogin();
+    replace(h('main', { class: 'gate' }, brand(),
+      h('div', { class: 'card stack' }, h('h1', {}, 'The console cannot start'), problem(error), button('Try again', start))));
+  }
+}
+
+set(document.documentElement, { 'data-theme': localStorage.getItem(THEME) });
+void start();

@@ -1,0 +1,194 @@
+// Edits the value of a key. The tab keeps the text until it is saved or discarded, also across a reload or a new login.
+
+import { call, get, hasStatus } from '../api.js';
+import { display, encode, fromText, toText, toWire } from '../bytes.js';
+import { showDifference } from '../difference.js';
+import { fill, h, set } from '../dom.js';
+import { ask, field, form, input, select } from '../forms.js';
+import { go } from '../route.js';
+import { session } from '../session.js';
+import { button, loading, notice, toast } from '../ui.js';
+import { compact, indent, jsonError, showValue, valueOf } from '../value.js';
+
+/** @import {Bytes} from '../bytes.js' */
+/** @import {Child} from '../dom.js' */
+/** @import {Comparison, Item, Listing} from '../wire.js' */
+
+/**
+ * @typedef {object} Draft
+ * @property {string} name the key as the user has typed it
+ * @property {string} text
+ * @property {string} type
+ * @property {number} revision of the value on which the text is based, or 0 for a new key
+ */
+
+/** @type {Map<string, string>} The drafts that exceed the storage of the tab. */
+const largeDrafts = new Map();
+
+/** @type {(key: Bytes) => string} */
+const draftName = (key) => `remex.draft.${session.identity?.user ?? ''} ${key}`;
+
+/** @type {(key: Bytes) => Draft | null} */
+const readDraft = (key) => JSON.parse(largeDrafts.get(draftName(key)) ?? sessionStorage.getItem(draftName(key)) ?? 'null');
+
+/** @type {(key: Bytes) => boolean} */
+export const hasDraft = (key) => readDraft(key) !== null;
+
+/**
+ * @param {Bytes} key
+ * @param {Draft | null} draft
+ * @returns {void}
+ */
+function storeDraft(key, draft) {
+  largeDrafts.delete(draftName(key));
+  sessionStorage.removeItem(draftName(key));
+  try {
+    if (draft) sessionStorage.setItem(draftName(key), JSON.stringify(draft));
+  } catch {
+    largeDrafts.set(draftName(key), JSON.stringify(draft));
+  }
+}
+
+addEventListener('beforeunload', (event) => {
+  if (largeDrafts.size > 0 || Object.keys(sessionStorage).some((it) => it.startsWith(draftName('')))) event.preventDefault();
+});
+
+/**
+ * Returns whether a PUT can name the key. Browsers remove the segments `.` and `..` from a URL.
+ * @param {Bytes} key
+ * @returns {boolean}
+ */
+export function isWritable(key) {
+  return !/\p{Cc}|^\.{0,2}$/u.test(toText(key) ?? '');
+}
+
+/** @type {(key: Bytes) => string} */
+export const keyPath = (key) => `/v1/kv/${encode(key).replaceAll('/', '%2F')}`;
+
+/**
+ * Reads a key through a listing, which accepts any bytes.
+ * @param {Bytes} key
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<Item | null>}
+ */
+export async function readKey(key, signal) {
+  const page = /** @type {Listing} */ (await get('/v1/kv', { start: key, end: `${key}\0` }, signal));
+  return page.items[0] ?? null;
+}
+
+/**
+ * Shows a key after a write.
+ * @param {Bytes} key
+ * @param {string} message
+ * @returns {void}
+ */
+export function announce(key, message) {
+  toast(message);
+  dispatchEvent(new Event('written'));
+  go('keys', { key });
+}
+
+/**
+ * Shows the change of another client next to that of the user.
+ * @param {Bytes} key
+ * @param {number} base the revision from which both have started, or 0
+ * @param {Item | null} theirs
+ * @param {string} text
+ * @returns {Child}
+ */
+function showConflict(key, base, theirs, text) {
+  const differences = (/** @type {Comparison} */ { items }) =>
+    (items.length > 0 ? items.map((it) => showDifference(it, false)) : h('p', { class: 'muted' }, 'No difference'));
+  const side = (/** @type {string} */ title, /** @type {() => Promise<Child>} */ load) => h('div', { class: 'stack' }, h('h3', {}, title), loading(load));
+  // Without the common revision, the values themselves are shown.
+  const compare = (/** @type {() => Promise<Comparison>} */ request, /** @type {Child} */ value) =>
+    (base ? request().then(differences, () => value) : Promise.resolve(value));
+  return h('div', { class: 'columns' },
+    side('Their change', async () => (theirs
+      ? compare(() => get('/v1/diff', { key, from: base, to: theirs.revision }), showValue(valueOf(theirs)))
+      : h('p', {}, 'The key was deleted.'))),
+    side('Your change', () => compare(
+      () => call('POST', '/v1/diff', { json: { key: toWire(key), from: base, text } }), showValue({ kind: 'text', text }))));
+}
+
+/**
+ * @param {{key: Bytes, item: Item | null, isNew: boolean}} target with `isNew`, the key is only a proposed beginning
+ * @returns {HTMLElement}
+ */
+export function editor({ key, item, isNew }) {
+  const value = item && valueOf(item);
+  const stored = value && value.kind !== 'binary' ? value.text : '';
+  // Compact JSON is edited with indentation, and stored compact again. A text area turns CRLF into LF.
+  const isCompact = value?.kind === 'json' && compact(stored) === stored;
+  const hasCrlf = stored.includes('\r\n') && !/(?<!\r)\n/.test(stored);
+  const slot = isNew ? '' : key;
+  const draft = readDraft(slot) ?? {
+    name: toText(key) ?? '', text: isCompact ? indent(stored) : stored, type: value?.kind === 'text' ? 'Text' : 'JSON', revision: item?.revision ?? 0,
+  };
+  const [name, type] = [input({ value: draft.name, required: true, class: 'key' }), select(['JSON', 'Text'], draft.type)];
+  const text = h('textarea', { spellcheck: 'false', autocapitalize: 'off', rows: 16, 'aria-describedby': 'validation' });
+  text.value = draft.text;
+  const [validation, conflict] = [h('p', { id: 'validation', role: 'status' }), h('div', { class: 'stack' })];
+
+  const validate = () => {
+    const error = type.value === 'JSON' ? jsonError(text.value) : null;
+    const isShown = error !== null && text.value !== '';
+    set(text, { 'aria-invalid': String(isShown) });
+    fill(set(validation, { class: isShown ? 'invalid' : 'muted' }), isShown ? `Not valid JSON: ${error}` : !error && type.value === 'JSON' && 'Valid JSON');
+    return error;
+  };
+  const remember = () => {
+    storeDraft(slot, Object.assign(draft, { name: name.value, text: text.value, type: type.value }));
+    validate();
+  };
+  name.oninput = text.oninput = type.oninput = remember;
+  validate();
+
+  /** @type {(base: Item | null, revision: number) => Promise<void>} Writes unless the key has changed since the revision. */
+  const save = async (base, revision) => {
+    const [target, error, isJson] = [isNew ? fromText(name.value) : key, validate(), type.value === 'JSON'];
+    if (error !== null) throw new Error('the value is not valid JSON: correct it, or save it as text');
+    if (!isWritable(target)) throw new Error('the console cannot write a key with this name');
+    const body = isCompact && isJson ? compact(text.value) : hasCrlf ? text.value.replaceAll('\n', '\r\n') : text.value;
+    const headers = {
+      'Content-Type': isJson ? 'application/json' : 'application/octet-stream',
+      ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }),
+    };
+    try {
+      const written = /** @type {{revision: number}} */ (await call('PUT', keyPath(target), { body, headers, query: { lease: base?.lease } }));
+      storeDraft(slot, null);
+      announce(target, `Saved ${display(target)} as revision ${written.revision}.`);
+    } catch (reason) {
+      if (!hasStatus(reason, 412)) throw reason;
+      const theirs = await readKey(target);
+      const title = revision ? 'The key has changed while you edited it.' : 'A key with this name exists.';
+      const message = notice('warn', h('strong', {}, title), ' Nothing was saved, and your text is still below. Add their change to it if you want to keep both.');
+      fill(conflict, set(message, { tabindex: -1, role: 'alert' }), showConflict(target, revision, theirs, body));
+      fill(overwrite, button('Replace their value with my text', () => save(theirs, theirs?.revision ?? 0), { class: 'danger' }));
+      message.focus();
+    }
+  };
+
+  const leave = () => {
+    storeDraft(slot, null);
+    go('keys', isNew ? { prefix: key } : { key });
+  };
+  const discard = () => (hasDraft(slot) ? ask('Discard your changes?', { body: [], label: 'Discard', tone: 'danger', action: leave }) : leave());
+  const overwrite = h('span');
+  const element = form({
+    body: [
+      conflict,
+      !hasCrlf && stored.includes('\r') && notice('warn', 'This value has mixed line ends. Saving changes all of them to line feeds.'),
+      h('div', { class: 'inline' }, isNew && field('Key', name), field('Type', type)),
+      field('Value', text), validation,
+    ],
+    label: 'Save',
+    others: [overwrite, button('Cancel', discard)],
+    action: () => save(item, draft.revision),
+  });
+  text.onkeydown = (event) => {
+    if (event.key === 'Enter' && (event.ctrlKey || event.metaKey)) element.requestSubmit();
+  };
+  requestAnimationFrame(() => (isNew ? name : text).focus());
+  return element;
+}

@@ -1,0 +1,179 @@
+// The timeline of a key or a prefix, the difference of two revisions, and the revert to an earlier one.
+
+import { call, getPage } from '../api.js';
+import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
+import { showDifference, TONES } from '../difference.js';
+import { append, fill, h, set } from '../dom.js';
+import { clip, count, time } from '../format.js';
+import { ask, field, form, inform, input, select } from '../forms.js';
+import { go, link, subjectOf } from '../route.js';
+import { may, readable } from '../session.js';
+import { badge, button, card, empty, heading, loading, notice, pager, sentence, toast } from '../ui.js';
+import { nameOf } from './tree.js';
+
+/** @import {Params, View} from '../route.js' */
+/** @import {Subject} from '../session.js' */
+/** @import {Change, Comparison, HistoryPage, Reverted} from '../wire.js' */
+
+const PAGE = 40;
+/** The timeline names this many keys of a revision, and counts the others. */
+const KEYS_SHOWN = 4;
+
+/** @type {{name: string, element: HTMLElement, detail: HTMLElement, life: AbortController} | null} Stays while the subject is the same. */
+let shown = null;
+
+/** @type {View} */
+export function history(main, params, signal) {
+  const subject = subjectOf(params) ?? readable()[0] ?? { prefix: '' };
+  if (!shown?.element.isConnected || shown.name !== link('history', subject)) {
+    shown?.life.abort();
+    const [life, detail] = [new AbortController(), h('div')];
+    const element = h('div', { class: 'history' }, card('Timeline', timeline(subject, life.signal)), detail);
+    shown = { name: link('history', subject), element, detail, life };
+    fill(main, heading('History', 'Who changed what, and how to undo it'), subjectForm(subject), element);
+  }
+  shown.element.classList.toggle('has-detail', params.has('from'));
+  markSelection(shown.element);
+  fill(shown.detail, comparison(subject, params, signal));
+}
+
+/**
+ * @param {HTMLElement} root
+ * @returns {void}
+ */
+function markSelection(root) {
+  root.querySelectorAll('.timeline a').forEach((it) => set(it, { 'aria-current': it.getAttribute('href') === location.hash && 'true' }));
+}
+
+/**
+ * @param {Subject} subject
+ * @returns {HTMLElement}
+ */
+function subjectForm(subject) {
+  const kind = select(['Prefix', 'Key'], 'key' in subject ? 'Key' : 'Prefix');
+  const name = input({ value: toText(nameOf(subject)), placeholder: 'all keys', class: 'key' });
+  return form({
+    body: [field('History of', kind), field('Name', name)],
+    label: 'Show',
+    tone: '',
+    isInline: true,
+    action() {
+      if (shown) shown.name = '';
+      go('history', kind.value === 'Key' && name.value ? { key: fromText(name.value) } : { prefix: fromText(name.value) });
+    },
+  });
+}
+
+/**
+ * @param {Subject} subject
+ * @param {AbortSignal} signal
+ * @returns {HTMLElement}
+ */
+function timeline(subject, signal) {
+  return loading(async () => {
+    const [list, end] = [h('ol', { class: 'timeline' }), h('div', { class: 'muted' })];
+    let last = { revision: 0, total: 0, entry: h('a'), others: h('div') };
+    const add = (/** @type {Change} */ { revision, key, type, user, time: when, diff }) => {
+      if (revision !== last.revision) {
+        const entry = h('a', { href: link('history', { ...subject, from: Math.max(revision - 1, 1), to: revision }) },
+          h('div', { class: 'when' }, h('strong', {}, `Revision ${revision}`), user && badge(user), time(when)));
+        last = { revision, total: 0, entry, others: h('div', { class: 'muted' }) };
+        append(list, h('li', { class: TONES[type] }, entry));
+      }
+      last.total += 1;
+      if (last.total > KEYS_SHOWN) {
+        append(last.entry, fill(last.others, `and ${count(last.total - KEYS_SHOWN)} more`));
+      } else {
+        append(last.entry, h('div', { class: 'what' },
+          'prefix' in subject && h('span', { class: 'key' }, display(fromWire(key))),
+          type === 'put' ? h('code', { class: 'muted' }, clip(diff?.summary ?? 'written', 120)) : badge(type === 'expire' ? 'expired' : 'deleted', TONES[type])));
+      }
+    };
+    const more = await pager('Show older changes', async (cursor) => {
+      const page = /** @type {HistoryPage} */ (await getPage('/v1/history', { ...subject, keys: true, diff: true, limit: PAGE, cursor }, signal));
+      page.items.forEach(add);
+      markSelection(list.parentElement ?? h('div', {}, list));
+      if (page.end) fill(end, h('p', {}, sentence(page.end.detail)), page.end.hint && h('p', {}, `Hint: ${page.end.hint}`));
+      return page.next;
+    });
+    return [list.hasChildNodes() ? list : empty('No changes'), more, end];
+  });
+}
+
+/**
+ * Sends a local time with its zone. Revisions and ages pass unchanged.
+ * @param {string} text
+ * @returns {string | null}
+ */
+function moment(text) {
+  const local = text.trim().replace(/^(\d\d:\d\d)/, `${new Date().toLocaleDateString('sv')}T$1`).replace(/^[\d-]{10}$/, '$&T00:00');
+  const date = new Date(/^\d{4}-\d\d-\d\d[T ]\d/.test(local) ? local.replace(' ', 'T') : NaN);
+  return Number.isNaN(date.getTime()) ? fromText(text.trim()) || null : date.toISOString();
+}
+
+/**
+ * @param {Subject} subject
+ * @param {Params} params
+ * @param {AbortSignal} signal
+ * @returns {HTMLElement}
+ */
+function comparison(subject, params, signal) {
+  const [from, to] = ['from', 'to'].map((name) => params.get(name) || null);
+  const fromInput = input({ value: toText(from ?? ''), placeholder: '41, 10m or 14:05', required: true });
+  const toInput = input({ value: toText(to ?? ''), placeholder: 'now' });
+  const [title, actions] = [h('span', {}, 'Difference'), h('span', { class: 'actions' })];
+  const choice = form({
+    body: [field('From', fromInput), field('To', toInput)],
+    label: 'Compare',
+    tone: '',
+    isInline: true,
+    action: () => go('history', { ...subject, from: moment(fromInput.value), to: moment(toInput.value) }),
+  });
+  const differences = loading(async () => {
+    const list = h('div', { class: 'stack' });
+    const more = await pager('Show more keys', async (cursor) => {
+      const page = /** @type {Comparison} */ (await getPage('/v1/diff', { ...subject, from, to, limit: PAGE, cursor }, signal));
+      append(list, page.items.map((it) => showDifference(it)));
+      if (!list.hasChildNodes()) return null;
+      fill(title, `${from ? 'Revision' : 'Last change: revision'} ${page.from} → ${page.to}`);
+      fill(actions, may('write', subject) && [
+        to && button(`Revert to ${page.to}`, () => previewRevert(subject, page.to)),
+        button(`Revert to ${page.from}`, () => previewRevert(subject, page.from), { class: 'primary' }),
+      ]);
+      return page.next;
+    }).catch((error) => {
+      if (from || error.status !== 404) throw error;
+    });
+    return list.hasChildNodes() ? [list, more ?? null] : empty('No difference');
+  });
+  return card(title, h('div', { class: 'stack' }, choice, differences), actions);
+}
+
+/**
+ * Shows what a revert would change, and applies exactly that.
+ * @param {Subject} subject
+ * @param {number} to
+ * @returns {Promise<void>}
+ */
+async function previewRevert(subject, to) {
+  const target = { ['key' in subject ? 'key' : 'prefix']: toWire(nameOf(subject)), to };
+  const plan = /** @type {Reverted} */ (await call('POST', '/v1/revert', { json: { ...target, dry_run: true } }));
+  const title = `Revert ${clip(display(nameOf(subject)), 60) || 'all keys'} to revision ${to}`;
+  if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change, because the values are those of this revision.'));
+  ask(`${title}?`, {
+    body: [
+      h('p', {}, `This changes ${count(plan.count, 'key')} in one new revision. The history stays, so you can undo the revert.`),
+      plan.warnings.map((it) => notice('warn', sentence(it))),
+      h('div', { class: 'stack scroll', tabindex: 0, role: 'group', 'aria-label': 'Changes' }, plan.changes.map((it) => showDifference(it))),
+      plan.changes.length < plan.count && h('p', { class: 'muted' }, `Only the first ${count(plan.changes.length, 'key')} are shown.`),
+    ],
+    label: `Revert ${count(plan.count, 'key')}`,
+    tone: 'danger',
+    async action() {
+      const done = /** @type {Reverted} */ (await call('POST', '/v1/revert', { json: { ...target, if_revision: plan.revision } }));
+      toast(`Reverted ${count(done.count, 'key')} as revision ${done.revision}.`);
+      if (shown) shown.name = '';
+      go('history', { ...subject, from: done.revision - 1, to: done.revision });
+    },
+  });
+}

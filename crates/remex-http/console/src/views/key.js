@@ -1,0 +1,91 @@
+// One key: its value and metadata, with the actions on it.
+
+import { call } from '../api.js';
+import { display, encode, toText } from '../bytes.js';
+import { fill, h } from '../dom.js';
+import { time } from '../format.js';
+import { ask } from '../forms.js';
+import { link } from '../route.js';
+import { may } from '../session.js';
+import { button, card, copy, empty, loading, notice, saveFile, toast } from '../ui.js';
+import { bytesOf, describe, showValue, valueOf } from '../value.js';
+import { announce, editor, hasDraft, isWritable, keyPath, readKey } from './editor.js';
+
+/** @import {Bytes} from '../bytes.js' */
+/** @import {Child} from '../dom.js' */
+/** @import {Item} from '../wire.js' */
+
+/**
+ * Returns a key or a prefix with a link for each of its folders.
+ * @param {Bytes} path
+ * @returns {HTMLElement}
+ */
+export function breadcrumbs(path) {
+  const parts = path.match(/[^/]*\/|[^/]+/g) ?? [];
+  const all = path ? h('a', { href: link('keys') }, 'All keys') : 'All keys';
+  return h('span', { class: 'breadcrumbs' }, all, path && h('span', { class: 'key' }, parts.map((part, index) =>
+    (index === parts.length - 1 ? display(part) : h('a', { href: link('keys', { prefix: parts.slice(0, index + 1).join('') }) }, display(part))))));
+}
+
+/**
+ * @param {Bytes} key
+ * @param {Item} item
+ * @returns {void}
+ */
+function askToDelete(key, item) {
+  ask('Delete this key?', {
+    body: [h('p', { class: 'key' }, display(key)), h('p', { class: 'muted' }, 'You can restore it from its history, as long as that is kept.')],
+    label: 'Delete',
+    tone: 'danger',
+    async action() {
+      await call('DELETE', keyPath(key), { headers: { 'If-Match': `"${item.revision}"` } });
+      announce(key, `Deleted ${display(key)}.`);
+    },
+  });
+}
+
+/**
+ * @param {Item} item
+ * @returns {HTMLElement}
+ */
+function showMetadata({ revision, create_revision: created, version, time: changed, lease }) {
+  /** @type {[string, Child][]} */
+  const facts = [['Changed', time(changed)], ['Revision', revision], ['Created at revision', created], ['Version', version]];
+  if (lease) facts.push(['Lease', h('a', { class: 'key', href: link('leases', { lease }) }, lease)]);
+  return h('dl', { class: 'facts' }, facts.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
+}
+
+/**
+ * @param {Bytes} key
+ * @param {boolean} isEditing
+ * @param {AbortSignal} signal
+ * @returns {HTMLElement}
+ */
+export function showKey(key, isEditing, signal) {
+  const actions = h('span', { class: 'actions' });
+  const mayWrite = may('write', { key }) && isWritable(key);
+  const editLink = (/** @type {string} */ label) => h('a', { class: 'button primary', href: link('keys', { key, edit: true }) }, label);
+  return card(breadcrumbs(key), loading(async () => {
+    const item = await readKey(key, signal);
+    const value = item && valueOf(item);
+    if (isEditing && mayWrite && value?.kind !== 'binary') return editor({ key, item, isNew: false });
+    const draft = hasDraft(key) && notice('warn', 'You have unsaved changes. ', h('a', { href: link('keys', { key, edit: true }) }, 'Continue editing'));
+    fill(actions, h('a', { class: 'button', href: link('history', { key }) }, 'History'));
+    if (!item || !value) return [draft, empty('This key does not exist', 'If it was deleted, its history can restore it.', mayWrite && editLink('Create it'))];
+
+    const fileName = (toText(key) ?? encode(key)).split('/').findLast(Boolean) ?? 'value';
+    actions.append(...[
+      value.kind !== 'binary' && button('Copy', () => copy(value.text).then(() => toast('Copied.'))),
+      button('Download', () => saveFile(new Blob([bytesOf(value)], { type: 'application/octet-stream' }), fileName)),
+      mayWrite && button('Delete', () => askToDelete(key, item)),
+      mayWrite && value.kind !== 'binary' && editLink('Edit'),
+    ].filter((it) => it !== false));
+    return [
+      draft,
+      h('div', { class: 'actions' }, describe(value)),
+      showValue(value),
+      showMetadata(item),
+      !isWritable(key) && h('p', { class: 'muted' }, 'The console cannot edit a key with this name. Use an etcd client, or revert it in its history.'),
+    ];
+  }), actions);
+}

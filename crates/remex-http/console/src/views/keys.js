@@ -1,0 +1,145 @@
+// The browser for keys: the tree on one side, and a folder, a search or a key on the other.
+
+import { get, getPage } from '../api.js';
+import { display, fromText, fromWire, toText } from '../bytes.js';
+import { append, fill, h } from '../dom.js';
+import { count, quote, time } from '../format.js';
+import { field, form, input } from '../forms.js';
+import { go, link, subjectOf } from '../route.js';
+import { may, readable } from '../session.js';
+import { card, command, empty, heading, loading, pager, row, table } from '../ui.js';
+import { preview } from '../value.js';
+import { editor } from './editor.js';
+import { breadcrumbs, showKey } from './key.js';
+import { nameOf, tree } from './tree.js';
+
+/** @import {Bytes} from '../bytes.js' */
+/** @import {Child} from '../dom.js' */
+/** @import {Params, View} from '../route.js' */
+/** @import {Subject} from '../session.js' */
+/** @import {Item, Listing} from '../wire.js' */
+
+const PAGE = 50;
+const COLUMNS = ['Key', 'Value', 'Changed'];
+
+/** @type {ReturnType<typeof createBrowser> | null} The parts that stay while the user moves between keys. */
+let browser = null;
+
+/** @returns {{element: HTMLElement, detail: HTMLElement, search: HTMLElement, keys: ReturnType<typeof tree>, end: () => void}} */
+function createBrowser() {
+  const life = new AbortController();
+  const [keys, detail, search] = [tree(life.signal), h('div', { class: 'detail' }), h('div')];
+  addEventListener('written', keys.reload, { signal: life.signal });
+  const element = h('div', { class: 'browser' }, h('div', { class: 'card stack' }, search, keys.element), detail);
+  return { element, detail, search, keys, end: () => life.abort() };
+}
+
+/** @type {View} */
+export function keys(main, params, signal) {
+  if (!browser?.element.isConnected) {
+    browser?.end();
+    browser = createBrowser();
+    fill(main, heading('Keys', 'Browse, search and edit the data'), browser.element);
+  }
+  const subject = subjectOf(params);
+  const prefix = params.get('prefix') ?? '';
+  browser.keys.select(subject);
+  browser.element.classList.toggle('has-detail', params.size > 0);
+  if (!browser.search.contains(document.activeElement)) fill(browser.search, searchForm(params));
+  fill(browser.detail,
+    params.has('new') ? card('New key', editor({ key: prefix, item: null, isNew: true }))
+      : params.get('q') ? showSearch(params, signal)
+        : subject && 'key' in subject ? showKey(subject.key, params.has('edit'), signal)
+          : showFolder(prefix, signal));
+}
+
+/**
+ * @param {Params} params
+ * @returns {HTMLElement}
+ */
+function searchForm(params) {
+  const text = input({ type: 'search', value: toText(params.get('q') ?? ''), placeholder: 'Search', 'aria-label': 'Search text' });
+  const values = input({ type: 'checkbox', checked: params.has('values') || !params.has('q') });
+  const prefix = params.get('prefix') || null;
+  return form({
+    body: [text],
+    label: 'Search',
+    tone: '',
+    isInline: true,
+    others: field('Also in values', values),
+    action: () => go('keys', text.value ? { prefix, q: fromText(text.value), values: values.checked } : { prefix }),
+  });
+}
+
+/**
+ * Returns the parts of a prefix that the user may read.
+ * @param {Bytes} prefix
+ * @returns {Subject[]}
+ */
+function readableIn(prefix) {
+  return may('read', { prefix }) ? [{ prefix }] : readable().filter((it) => nameOf(it).startsWith(prefix));
+}
+
+/**
+ * Lists the keys of several ranges, one range after the other.
+ * @param {Bytes} prefix
+ * @param {import('../bytes.js').Query} filter
+ * @param {AbortSignal} signal
+ * @returns {Promise<Child | null>} null if there are no keys
+ */
+async function listKeys(prefix, filter, signal) {
+  const [ranges, element] = [readableIn(prefix), table(COLUMNS)];
+  const showItem = (/** @type {Item} */ item) => {
+    const key = fromWire(item.key);
+    return row(COLUMNS, [
+      h('a', { class: 'key', href: link('keys', { key }) }, display(key.slice(prefix.length) || key)),
+      h('code', { class: 'preview' }, preview(item)),
+      time(item.time),
+    ]);
+  };
+  const more = await pager('Show more', async (cursor) => {
+    for (let subject; (subject = ranges[0]); cursor = null) {
+      const range = 'key' in subject ? { start: subject.key, end: `${subject.key}\0` } : subject;
+      const page = /** @type {Listing} */ (await getPage('/v1/kv', { ...range, ...filter, count: 'false', limit: PAGE, cursor: cursor || null }, signal));
+      append(element.tBodies[0] ?? element, page.items.map(showItem));
+      if (page.next) return page.next;
+      ranges.shift();
+    }
+    return null;
+  });
+  return element.rows.length > 1 ? [element, more] : null;
+}
+
+/**
+ * @param {Params} params
+ * @param {AbortSignal} signal
+ * @returns {HTMLElement}
+ */
+function showSearch(params, signal) {
+  const [prefix, q, values] = [params.get('prefix') ?? '', params.get('q') ?? '', params.has('values')];
+  return card(`“${display(q)}” in ${values ? 'keys and values' : 'keys'}${prefix && ` under ${display(prefix)}`}`,
+    loading(async () => await listKeys(prefix, { q, values }, signal) ?? empty('Nothing was found', 'The search ignores upper and lower case.')),
+    prefix && h('a', { class: 'button', href: link('keys', { q, values }) }, 'Search all keys'),
+    h('a', { class: 'button', href: link('keys', { prefix }) }, 'End the search'));
+}
+
+/**
+ * @param {Bytes} prefix
+ * @param {AbortSignal} signal
+ * @returns {HTMLElement}
+ */
+function showFolder(prefix, signal) {
+  const total = h('span', { class: 'muted' });
+  if (may('read', { prefix })) {
+    get('/v1/kv', { prefix, keys: true, limit: 1 }, signal).then((/** @type {Listing} */ page) =>
+      fill(total, page.count === null ? 'more than 10,000 keys' : count(page.count, 'key')), () => null);
+  }
+  const example = `curl -X PUT ${quote(new URL('../v1/kv/app/config', location.href).href)} -d '{"replicas": 3}'`;
+  const nothing = () => (prefix || !may('write', { prefix }) ? empty('No keys that you may read are here')
+    : empty('The store is empty', 'Create the first key here, or in a terminal:', command(example)));
+  return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),
+    total,
+    may('read', { prefix }) && h('a', { class: 'button', href: link('history', { prefix }) }, 'History'),
+    (may('write', { prefix }) || readableIn(prefix).some((it) => may('write', it)))
+      && h('a', { class: 'button primary', href: link('keys', { prefix, new: true }) }, 'New key'));
+}

@@ -1,0 +1,141 @@
+// The members, and the changes of the membership.
+
+import { call } from '../api.js';
+import { live, subscribe } from '../cluster.js';
+import { fill, h, refresh } from '../dom.js';
+import { count, quote, time } from '../format.js';
+import { ask, field, form, input } from '../forms.js';
+import { link } from '../route.js';
+import { isRoot, may } from '../session.js';
+import { badge, button, card, command, heading, notice, sentence, table, toast } from '../ui.js';
+import { STATE_TONES } from './picture.js';
+
+/** @import {Child} from '../dom.js' */
+/** @import {View} from '../route.js' */
+/** @import {Cluster, Member} from '../wire.js' */
+
+/** @type {View} */
+export function members(main, params, signal) {
+  const [subtitle, list, adding] = [h('span'), h('div', {}, h('p', { class: 'loading' }, 'Loading…')), h('div', { class: 'stack' })];
+  const isAdding = params.has('add') && isRoot();
+  fill(main,
+    heading('Members', subtitle, isRoot() && !isAdding && h('a', { class: 'button primary', href: link('members', { add: true }) }, 'Add a member')),
+    adding, card('All members', list));
+  subscribe(signal, () => {
+    if (!live.cluster) return;
+    refresh(subtitle, sentence(live.cluster.summary));
+    refresh(list, table(['Name', 'State', 'Clients', 'Peers', 'Version', ''], live.cluster.members.map((member) => [
+      [h('strong', {}, member.name), h('small', { class: 'muted key block' }, member.id)],
+      badge(member.state, STATE_TONES[member.state]),
+      h('code', {}, member.client_url || '–'),
+      h('code', {}, member.peer_address),
+      member.version ?? '–',
+      actions(member),
+    ])));
+    if (isAdding && !adding.hasChildNodes()) fill(adding, addMember(live.cluster));
+  });
+}
+
+/**
+ * @param {Member} member
+ * @returns {Child}
+ */
+function actions(member) {
+  const { id, name, role, state } = member;
+  const path = `/v1/cluster/members/${id}`;
+  /** @type {(label: string, title: string, body: () => Child[], request: () => Promise<unknown>, done: string) => HTMLElement} */
+  const action = (label, title, body, request, done) => button(label, () => ask(title, {
+    body: body(), label, tone: label === 'Remove' ? 'danger' : 'primary', action: () => request().then(() => toast(done)),
+  }), { class: 'small', 'aria-label': `${label}: ${name}` });
+  return [
+    state === 'follower' && may('admin', { prefix: '' }) && action('Make leader', `Make ${name} the leader?`,
+      () => [h('p', {}, 'Writes wait for a moment while the leadership moves. No data changes.')],
+      () => call('POST', '/v1/cluster/leader/transfer', { json: { to: id } }), `${name} is the leader.`),
+    role === 'learner' && isRoot() && action('Promote', `Make ${name} a voter?`, () => [consequence(member, 1)],
+      () => call('POST', `${path}/promote`), `${name} is a voter.`),
+    isRoot() && action('Remove', `Remove ${name} from the cluster?`, () => [
+      consequence(member, role === 'voter' ? -1 : 0),
+      h('p', {}, state === 'leader' && 'It is the leader, and hands the leadership over first. ',
+        `Its process exits, and its clients must use another member. To maintain the machine, stop ${name} instead.`),
+      name === live.cluster?.node && h('p', {}, 'This console runs on it, so continue on another member afterwards.'),
+    ], () => call('DELETE', path), `Removed ${name}.`),
+  ];
+}
+
+/**
+ * States how many failures the cluster tolerates once a member has gained or lost its vote.
+ * @param {Member} member
+ * @param {number} votes 1, -1, or 0 for a member without a vote
+ * @returns {HTMLElement}
+ */
+function consequence(member, votes) {
+  if (votes === 0 || !live.cluster) return notice('info', `${member.name} has no vote, so the quorum does not change.`);
+  const { quorum, problems = [] } = live.cluster;
+  const isWorking = member.state !== 'down' && !problems.some((it) => it.member === member.id);
+  const [voters, working] = [quorum.voters + votes, quorum.reachable + (isWorking ? votes : 0)];
+  if (voters === 0) return notice('bad', 'This is the only voter. The cluster will refuse to remove it.');
+  const margin = working - (Math.floor(voters / 2) + 1);
+  const facts = `Afterwards the cluster has ${count(voters, 'voter')}, and ${working} of them ${working === 1 ? 'works' : 'work'}. `;
+  if (margin < 0) return notice('bad', facts, h('strong', {}, 'That is no quorum, so the cluster will refuse the change.'));
+  if (margin === 0) return notice('warn', facts, h('strong', {}, 'If one more fails, the cluster stops.'));
+  return notice('good', facts, h('strong', {}, `It can lose ${margin} more.`));
+}
+
+/**
+ * Shows the command that starts a new member.
+ * @param {Cluster} cluster
+ * @returns {Child}
+ */
+function addMember({ members: known, certificate }) {
+  const names = new Set(known.map((it) => it.name));
+  const stem = known.at(-1)?.name.match(/^(.*?)\d+$/)?.[1] ?? 'n';
+  let number = known.length + 1;
+  while (names.has(stem + number)) number += 1;
+  // Members on loopback addresses can only reach another node on their own machine.
+  const isLocal = known.every((it) => /^(127\.|localhost:|\[::1\])/.test(it.peer_address));
+  const lastPort = Math.max(...known.map((it) => Number(it.peer_address.split(':').at(-1))));
+  const name = input({ value: stem + number, required: true });
+  const host = input({ value: isLocal && '127.0.0.1', placeholder: '10.0.0.4', required: true });
+  const port = input({ type: 'number', min: 1, max: 65_534, value: isLocal ? lastPort + 9 : 7480 });
+  const learner = input({ type: 'checkbox' });
+  const [output, tokenNote] = [h('div', { class: 'stack' }), h('div')];
+  let token = '';
+
+  const address = (/** @type {number} */ offset) => {
+    const text = host.value.trim() || 'HOST';
+    return `${text.includes(':') && !text.startsWith('[') ? `[${text}]` : text}:${Number(port.value) + offset}`;
+  };
+  const draw = () => {
+    const words = ['remex', 'serve', '--name', name.value, '--data-dir', `./remex-data-${name.value}`, '--listen', address(0), '--peer-listen', address(1),
+      '--join', known.filter((it) => it.state !== 'pending').map((it) => it.peer_address).join(',')];
+    if (learner.checked) words.splice(-2, 2, '--wait');
+    fill(output,
+      h('p', {}, `Run this on ${isLocal ? 'this machine, because the members listen on loopback addresses' : 'the new machine'}:`),
+      command((token && `REMEX_JOIN_TOKEN=${quote(token)} `) + words.map(quote).join(' ')),
+      learner.checked
+        ? form({ body: [h('p', {}, 'Once it waits, add it:')], label: 'Add the learner', action: addLearner })
+        : h('p', { class: 'muted' }, 'The node appears below, copies the data, and becomes a voter once it has caught up.',
+          !certificate && ' If the members use --peer-secret-file, add that option with a copy of the file.'));
+  };
+  const addLearner = async () => {
+    await call('POST', '/v1/cluster/members', { json: { peer_url: address(1), name: name.value, role: 'learner' } });
+    toast(`Added ${name.value}.`);
+  };
+  const createToken = async () => {
+    const created = /** @type {{token: string, expires: string}} */ (await call('POST', '/v1/cluster/join-tokens'));
+    token = created.token;
+    fill(tokenNote, notice('info', 'The command contains a secret token, which admits nodes until ', time(created.expires), '.'));
+    draw();
+  };
+  if (certificate) {
+    fill(tokenNote, notice('warn', h('p', {}, 'The cluster uses TLS, so the new node needs a join token to get its certificate.'),
+      button('Create a join token', createToken, { class: 'primary' })));
+  }
+  name.oninput = host.oninput = port.oninput = learner.oninput = draw;
+  draw();
+  return card('Add a member', h('div', { class: 'stack' },
+    h('div', { class: 'inline' }, field('Name', name), field('Address of the new machine', host), field('Port for clients', port)),
+    // A node gets its certificate only when it joins by itself.
+    !certificate && field('As a learner, which serves reads and has no vote', learner),
+    tokenNote, output), h('a', { class: 'button', href: link('members') }, 'Close'));
+}

@@ -1,0 +1,93 @@
+// The first page: is the cluster healthy, what does it do, and what must be fixed?
+
+import { display, fromWire } from '../bytes.js';
+import { health, live, subscribe } from '../cluster.js';
+import { fill, h, icon, refresh, set } from '../dom.js';
+import { count, duration, short, size, time } from '../format.js';
+import { link } from '../route.js';
+import { badge, card, command, heading, notice, sentence, table } from '../ui.js';
+import { chart } from './chart.js';
+import { picture, STATE_TONES } from './picture.js';
+
+/** @import {Child} from '../dom.js' */
+/** @import {View} from '../route.js' */
+/** @import {Cluster, Finding, Member} from '../wire.js' */
+
+/** @type {View} */
+export function overview(main, _params, signal) {
+  const [banner, findings] = [h('div', { role: 'status' }), h('div', { class: 'stack' })];
+  const [subtitle, nodes, prefixes, happenings] = [h('span'), h('div'), h('div'), h('div')];
+  const cluster = picture();
+  const charts = [
+    chart('Requests', '/s', [['writes', 'writes'], ['reads', 'reads'], ['errors', 'errors']]),
+    chart('Write latency', 'ms', [['write_p99_ms', 'p99'], ['write_p50_ms', 'median']]),
+    chart('Read latency', 'ms', [['read_p99_ms', 'p99'], ['read_p50_ms', 'median']]),
+    chart('Disk sync', 'ms', [['sync_p99_ms', 'p99']]),
+  ];
+  const page = h('div', { class: 'stack overview' },
+    banner, findings,
+    h('div', { class: 'columns cluster' }, card('Replication', cluster.element), card('Nodes', nodes)),
+    h('div', { class: 'charts' }, charts.map((it) => it.element)),
+    h('div', { class: 'columns' }, card('Busiest prefixes', prefixes), card('Since this page was opened', happenings)));
+  fill(main, heading('Overview', subtitle), page);
+
+  subscribe(signal, () => {
+    const { tone, text } = health();
+    const margin = live.isLost ? 'This is the last state that the node has reported.' : live.cluster && sentence(live.cluster.summary);
+    refresh(set(banner, { class: `banner ${tone}` }), icon(tone === 'good' ? 'check' : 'alert'), h('strong', {}, text), h('span', {}, margin));
+    page.classList.toggle('stale', live.isLost);
+    refresh(findings, live.findings?.map(showFinding));
+    charts.forEach((it) => it.draw(live.samples));
+    refresh(prefixes, busiestPrefixes());
+    refresh(happenings, live.happenings.length === 0 ? h('p', { class: 'muted' }, 'No election, and no member has failed.')
+      : h('ul', { class: 'happenings' }, live.happenings.map((it) => h('li', { class: it.tone }, time(it.time), it.text))));
+    if (!live.cluster) return;
+    refresh(subtitle, `${count(live.cluster.members.length, 'member')}, as ${live.cluster.node} sees them`);
+    cluster.draw(live.cluster, Boolean(live.samples.at(-1)?.writes));
+    refresh(nodes, showNodes(live.cluster));
+  });
+}
+
+/**
+ * @param {Finding} finding
+ * @returns {HTMLElement}
+ */
+function showFinding({ severity, title, detail, fix }) {
+  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, detail), command(fix));
+}
+
+/**
+ * @param {Member} member
+ * @returns {Child}
+ */
+function showDisk({ disk }) {
+  if (!disk) return '–';
+  return [size(disk.used_bytes), ' ', disk.full ? badge('full', 'bad') : h('small', { class: 'muted' }, `${size(disk.free_bytes)}\u00a0free`)];
+}
+
+/**
+ * @param {Cluster} cluster
+ * @returns {HTMLElement}
+ */
+function showNodes({ members }) {
+  return table(['Name', 'State', 'Revision', 'Lag', 'Disk', 'Uptime'], members.map((member) => [
+    h('strong', {}, member.name),
+    badge(member.state, STATE_TONES[member.state]),
+    member.revision ?? '–',
+    member.lag === null ? '–' : count(member.lag),
+    showDisk(member),
+    member.state === 'down' && member.last_contact_ms !== null ? `silent for ${duration(member.last_contact_ms)}`
+      : member.uptime_ms === null ? '–' : duration(member.uptime_ms),
+  ]));
+}
+
+/** @returns {HTMLElement} */
+function busiestPrefixes() {
+  const prefixes = live.samples.at(-1)?.prefixes?.slice(0, 6) ?? [];
+  if (prefixes.length === 0) return h('p', { class: 'muted' }, 'No requests at the moment.');
+  const max = Math.max(...prefixes.map((it) => it.reads + it.writes));
+  return h('ul', { class: 'bars' }, prefixes.map(({ prefix, reads, writes }) => h('li', {},
+    h('a', { class: 'key', href: link('live', { prefix: fromWire(prefix) }) }, display(fromWire(prefix)) || '(top level)'),
+    h('span', { class: 'muted' }, `${short(writes)} writes/s, ${short(reads)} reads/s`),
+    h('meter', { max, value: reads + writes, 'aria-hidden': 'true' }))));
+}

@@ -1,0 +1,229 @@
+// Users, roles and tokens. A user without the role root sees the own permissions and tokens.
+
+import { call, get, setToken } from '../api.js';
+import { fill, h } from '../dom.js';
+import { time } from '../format.js';
+import { ask, field, inform, input, select } from '../forms.js';
+import { redraw } from '../route.js';
+import { isRoot, session } from '../session.js';
+import { badge, button, card, command, empty, heading, loading, notice, pager, row, table, toast } from '../ui.js';
+
+/** @import {Child} from '../dom.js' */
+/** @import {View} from '../route.js' */
+/** @import {Permission, Role, Token, User} from '../wire.js' */
+
+const PAGE = 100;
+
+/** @type {(...segments: string[]) => string} */
+const path = (...segments) => `/v1/auth/${segments.map(encodeURIComponent).join('/')}`;
+
+/**
+ * A button that opens a dialog, sends its request, and reads the page again.
+ * @param {string} label
+ * @param {string} title
+ * @param {() => {body: Child[], send: () => Promise<unknown>}} create
+ * @returns {HTMLElement}
+ */
+function change(label, title, create) {
+  const isDestructive = /^(Remove|Revoke)/.test(label);
+  return button(label, () => {
+    const { body, send } = create();
+    ask(isDestructive ? `${title}?` : title, {
+      body,
+      label: isDestructive ? label : 'Save',
+      tone: isDestructive ? 'danger' : 'primary',
+      action: () => send().then(redraw),
+    });
+  }, { class: 'small', 'aria-label': title.startsWith(label) ? title : `${label}: ${title}` });
+}
+
+/**
+ * A table that draws its rows in pages.
+ * @template T
+ * @param {string[]} columns
+ * @param {T[]} items
+ * @param {(item: T) => Child[]} cells
+ * @returns {Promise<Child>}
+ */
+async function longTable(columns, items, cells) {
+  const element = table(columns);
+  const more = await pager('Show more', async (cursor) => {
+    const end = Number(cursor) + PAGE;
+    element.tBodies[0]?.append(...items.slice(end - PAGE, end).map((it) => row(columns, cells(it))));
+    return end < items.length ? String(end) : null;
+  });
+  return items.length > 0 ? [element, more] : empty('None yet');
+}
+
+/**
+ * @param {string} token
+ * @returns {HTMLDialogElement}
+ */
+function showSecret(token) {
+  return inform('The new token', notice('warn', 'Copy it now. The cluster stores only its hash, and cannot show it again.'), command(token));
+}
+
+/** @type {View} */
+export function users(main, _params, signal) {
+  fill(main, heading('Users and tokens', 'Roles grant access to keys, and tokens identify users'), loading(async () => {
+    const { tokens } = /** @type {{tokens: Token[]}} */ (await get(path('tokens'), {}, signal));
+    if (!isRoot()) return [ownAccess(), card('Your tokens', await tokenTable(tokens))];
+    const [{ users: all }, { roles }] = /** @type {[{users: User[]}, {roles: Role[]}]} */ (
+      await Promise.all([get(path('users'), {}, signal), get(path('roles'), {}, signal)]));
+    return [
+      !session.hasUsers && notice('info', h('p', {}, h('strong', {}, 'Users are not enabled,'), ' so the cluster allows every request.'), enableButton()),
+      card('Users', await longTable(['Name', 'Roles', 'Password', ''], all, (it) => userCells(it, roles)), addUser(roles)),
+      card('Roles', await longTable(['Name', 'Permissions', ''], roles, roleCells), addRole()),
+      card('Tokens', await tokenTable(tokens), all.length > 0 && createToken(all)),
+    ];
+  }));
+}
+
+/** @returns {HTMLElement} */
+function ownAccess() {
+  const { user = '', roles = [], permissions = [] } = session.identity ?? {};
+  return card(`Access of ${user}`, h('div', { class: 'stack' },
+    h('div', { class: 'actions' }, 'Roles:', roles.length > 0 ? roles.map((it) => badge(it)) : ' none'),
+    h('ul', {}, permissions.map((it) => h('li', {}, it.description)))),
+  change('Change password', 'Change password and log out', () => {
+    const [old, next] = ['current-password', 'new-password'].map((autocomplete) => input({ type: 'password', autocomplete, required: true }));
+    return {
+      body: [old && field('Current password', old), next && field('New password', next, 'At least 8 bytes. It ends all your logins.')],
+      send: () => call('PUT', path('users', user, 'password'), { json: { current_password: old?.value, password: next?.value } }),
+    };
+  }));
+}
+
+/** @returns {HTMLElement} */
+function enableButton() {
+  return button('Enable users', () => ask('Enable users?', {
+    body: [h('p', {}, 'From then on every request needs a token, so clients without one stop working. You get a token of the user root.')],
+    label: 'Enable',
+    tone: 'danger',
+    async action() {
+      const { token } = /** @type {{token?: string}} */ (await call('POST', path('enable')));
+      if (token) setToken(token);
+      dispatchEvent(new CustomEvent('identity', { detail: () => token && showSecret(token) }));
+    },
+  }));
+}
+
+/**
+ * @param {Role[]} roles
+ * @param {string[]} granted
+ * @returns {{element: HTMLElement, chosen: () => string[]}}
+ */
+function roleChoice(roles, granted) {
+  const boxes = roles.map(({ name }) => input({ type: 'checkbox', value: name, checked: granted.includes(name) }));
+  return {
+    element: h('fieldset', { class: 'scroll' }, h('legend', {}, 'Roles'), boxes.map((box) => field(box.value, box))),
+    chosen: () => boxes.filter((it) => it.checked).map((it) => it.value),
+  };
+}
+
+/**
+ * @param {Role[]} roles
+ * @returns {HTMLElement}
+ */
+function addUser(roles) {
+  return change('Add a user', 'Add a user', () => {
+    const [name, password, choice] = [input({ required: true }), input({ type: 'password', autocomplete: 'new-password' }), roleChoice(roles, [])];
+    return {
+      body: [field('Name', name), field('Password', password, 'At least 8 bytes. Leave it empty for a program, which uses a token.'), choice.element],
+      send: () => call('POST', path('users'), { json: { name: name.value.trim(), password: password.value || undefined, roles: choice.chosen() } }),
+    };
+  });
+}
+
+/**
+ * @param {User} user
+ * @param {Role[]} roles
+ * @returns {Child[]}
+ */
+function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
+  return [h('strong', {}, name), h('span', { class: 'actions' }, granted.map((it) => badge(it))), hasPassword ? 'yes' : 'no', [
+    change('Roles', `Roles of ${name}`, () => {
+      const choice = roleChoice(roles, granted);
+      const send = async () => {
+        for (const role of choice.chosen().filter((it) => !granted.includes(it))) await call('PUT', path('users', name, 'roles', role));
+        for (const role of granted.filter((it) => !choice.chosen().includes(it))) await call('DELETE', path('users', name, 'roles', role));
+      };
+      return { body: [choice.element], send };
+    }),
+    change('Password', `Password of ${name}`, () => {
+      const password = input({ type: 'password', autocomplete: 'new-password', required: true });
+      return {
+        body: [field('New password', password, 'At least 8 bytes. It ends all logins of this user.')],
+        send: () => call('PUT', path('users', name, 'password'), { json: { password: password.value } }).then(() => toast('Saved the password.')),
+      };
+    }),
+    change('Remove', `Remove the user ${name}`, () => ({
+      body: [h('p', {}, 'This revokes all tokens of the user, and ends its watches, sessions and locks. Its keys stay.')],
+      send: () => call('DELETE', path('users', name)),
+    })),
+  ]];
+}
+
+/** @returns {HTMLElement} */
+function addRole() {
+  return change('Add a role', 'Add a role', () => {
+    const name = input({ required: true });
+    return { body: [field('Name', name)], send: () => call('POST', path('roles'), { json: { name: name.value.trim() } }) };
+  });
+}
+
+/**
+ * @param {Role} role
+ * @returns {Child[]}
+ */
+function roleCells({ name, permissions }) {
+  if (name === 'root') return [h('strong', {}, name), 'everything', null];
+  const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, description,
+    change('Revoke', `Revoke ${description} from ${name}`, () => ({
+      body: [h('p', {}, 'Watches that need this permission end at once.')],
+      send: () => call('POST', path('roles', name, 'revoke'), { json }),
+    })));
+  return [h('strong', {}, name), permissions.length > 0 ? permissions.map(showPermission) : 'none', [
+    change('Grant', `Grant a permission to ${name}`, () => {
+      const [verb, kind, target] = [select(['read', 'read,write', 'write', 'admin']), select(['prefix', 'key']), input({ class: 'key' })];
+      return {
+        body: [h('div', { class: 'inline' }, field('Access', verb), field('On', kind)), field('Name', target, 'An empty prefix means all keys.')],
+        send: () => call('POST', path('roles', name, 'grant'), { json: { verb: verb.value, [kind.value]: target.value } }),
+      };
+    }),
+    change('Remove', `Remove the role ${name}`, () => ({
+      body: [h('p', {}, 'Its users lose these permissions at once.')],
+      send: () => call('DELETE', path('roles', name)),
+    })),
+  ]];
+}
+
+/**
+ * @param {User[]} all
+ * @returns {HTMLElement}
+ */
+function createToken(all) {
+  return change('Create a token', 'Create a token', () => {
+    const [user, ttl] = [select(all.map((it) => it.name)), input({ value: '90d', required: true })];
+    const send = async () => showSecret(/** @type {{token: string}} */ (await call('POST', path('tokens'), { json: { user: user.value, ttl: ttl.value } })).token);
+    return { body: [field('User', user), field('Valid for', ttl)], send };
+  });
+}
+
+/**
+ * @param {Token[]} tokens
+ * @returns {Promise<Child>}
+ */
+function tokenTable(tokens) {
+  const sorted = tokens.toSorted((a, b) => Date.parse(b.created) - Date.parse(a.created));
+  return longTable(['Id', 'User', 'Created', 'Expires', ''], sorted, ({ id, user, created, expires, login }) => {
+    const isOwn = id === session.identity?.token?.id;
+    return [
+      [h('code', {}, id), ' ', isOwn ? badge('this tab', 'accent') : login && badge('login')], user, time(created), time(expires),
+      change('Revoke', `Revoke the token ${id}`, () => ({
+        body: [h('p', {}, isOwn ? 'This logs you out.' : `The client of ${user} that uses this token stops working at once.`)],
+        send: () => call('DELETE', path('tokens', id)),
+      })),
+    ];
+  });
+}

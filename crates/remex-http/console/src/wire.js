@@ -1,0 +1,69 @@
+// The bodies of the HTTP API, as far as the console uses them. This file has only types, and is not served.
+
+/** @typedef {string | {base64: string}} WireKey */
+/** @typedef {{value?: unknown, json?: boolean, text?: string}} ValueFields */
+/** @typedef {ValueFields & {key: WireKey, revision: number, create_revision: number, version: number, time?: string, lease?: string}} Item */
+/** @typedef {{revision: number, items: Item[], prefixes?: WireKey[], count: number | null, next: string | null}} Listing */
+
+/**
+ * @typedef {object} Difference
+ * @property {WireKey} key
+ * @property {'added' | 'changed' | 'removed'} change
+ * @property {string} summary
+ * @property {boolean} truncated
+ * @property {'json' | 'text' | 'bytes'} kind
+ * @property {{path: string, old?: string, new?: string}[]} [paths]
+ * @property {{old_start: number, new_start: number, lines: string[]}[]} [hunks]
+ * @property {{bytes: number, sha256: string} | null} [old]
+ * @property {{bytes: number, sha256: string} | null} [new]
+ */
+/** @typedef {{from: number, to: number, items: Difference[], next: string | null}} Comparison */
+/** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
+/** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
+/** @typedef {{items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
+
+/**
+ * @typedef {object} Member
+ * @property {string} id
+ * @property {string} name
+ * @property {'voter' | 'learner'} role
+ * @property {'leader' | 'follower' | 'candidate' | 'learner' | 'repairing' | 'pending' | 'down'} state
+ * @property {string} client_url
+ * @property {string} peer_address
+ * @property {string | null} version
+ * @property {number | null} lag
+ * @property {number | null} revision
+ * @property {number | null} uptime_ms
+ * @property {number | null} last_contact_ms
+ * @property {{used_bytes: number, free_bytes: number, full: boolean} | null} disk
+ */
+/**
+ * @typedef {object} Cluster
+ * @property {string} node
+ * @property {string} summary
+ * @property {number} term
+ * @property {string | null} leader
+ * @property {{voters: number, reachable: number, needed: number, margin: number | null}} quorum
+ * @property {Member[]} members
+ * @property {{member: string | null, code: string}[]} [problems]
+ * @property {object} [certificate]
+ */
+/** @typedef {'reads' | 'writes' | 'errors' | 'read_p50_ms' | 'read_p99_ms' | 'write_p50_ms' | 'write_p99_ms' | 'sync_p99_ms'} Figure */
+/** @typedef {Record<Figure, number | null> & {time_ms: number, prefixes?: {prefix: WireKey, reads: number, writes: number}[]}} Sample */
+/** @typedef {{code: string, severity: 'critical' | 'warning', member: string | null, title: string, detail: string, fix: string}} Finding */
+
+/** @typedef {{verb: string, description: string, key?: string, prefix?: string, start?: string, end?: string | null}} Permission */
+/** @typedef {{id: string, user: string, created: string, expires: string, login: boolean}} Token */
+/** @typedef {{user: string, roles: string[], permissions: Permission[], token?: Token}} Identity */
+/** @typedef {{name: string, roles: string[], has_password: boolean}} User */
+/** @typedef {{name: string, permissions: Permission[]}} Role */
+
+/** @typedef {{id: string, ttl_ms: number, remaining_ms: number, keys?: WireKey[], next?: string | null}} Lease */
+/** @typedef {ValueFields & {key: WireKey, lease: string, revision: number}} LockEntry */
+/** @typedef {{name: string, holder: LockEntry | null, waiters: LockEntry[]}} Lock */
+/** @typedef {ValueFields & {sequence: number, time: string, action: string, user: string | null, credential: string, address: string | null, detail?: string, key?: WireKey}} AuditRecord */
+/** @typedef {{name: string, description: string, default: string | number | null, for_prefix: boolean}} SettingDefinition */
+/** @typedef {Record<string, string | number>} SettingValues */
+/** @typedef {{settings: SettingValues, prefixes: Record<string, SettingValues>, definitions: SettingDefinition[]}} Settings */
+
+export {};

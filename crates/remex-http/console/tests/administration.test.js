@@ -1,0 +1,75 @@
+import assert from 'node:assert/strict';
+import { execFileSync } from 'node:child_process';
+import { after, before, test } from 'node:test';
+
+import { assertAccessible, click, launch, NARROW, openFor, sees, visit, WIDE } from './browser.js';
+import { Cluster, PROGRAM } from './cluster.js';
+import { addNormal, addUsers, VIEWS } from './data.js';
+
+let [browser, cluster, deploy] = [];
+before(async () => {
+  [browser, cluster] = await Promise.all([launch(), Cluster.start(1)]);
+  deploy = await addUsers(cluster);
+  await addNormal(cluster, deploy);
+});
+after(() => Promise.all([browser.close(), cluster.stop()]));
+
+const openView = (t, view, options) => openFor(t, browser, cluster.url, { view, token: cluster.token, ...options });
+
+for (const [look, options] of Object.entries({ 'wide and light': WIDE, 'at 360 px and dark': { ...NARROW, colorScheme: 'dark' } })) {
+  test(`every view is accessible, ${look}`, async (t) => {
+    const { page } = await openView(t, '', options);
+    for (const view of VIEWS) {
+      await visit(page, view);
+      assert.deepEqual(await page.locator('main [role=alert]').allTextContents(), [], view);
+      await assertAccessible(page);
+    }
+  });
+}
+
+test('a lock shows its holder, and revoking its lease frees it', async (t) => {
+  const { lease } = await cluster.call('POST', '/v1/locks/shop/migrate', { ttl: '10m', value: 'host-7' }, deploy);
+  const { page } = await openView(t, 'leases');
+  await sees(page.getByRole('row', { name: /^shop\/migrate / }), 'deploy host-7');
+  await click(page, `Revoke the lease ${lease}`);
+  await click(page.getByRole('dialog'), 'Revoke');
+  await sees(page.locator('.toast'), 'Revoked');
+  assert.equal((await cluster.call('GET', '/v1/locks/shop/migrate')).holder, null);
+});
+
+test('a role, a user and a token from the console work, and appear in the audit log', async (t) => {
+  const { page } = await openView(t, 'users');
+  const dialog = page.getByRole('dialog');
+  const save = async (opener, fill) => {
+    await click(page, opener);
+    await fill();
+    await click(dialog, 'Save');
+  };
+  await save('Add a role', () => dialog.getByLabel('Name').fill('viewer'));
+  await page.getByRole('row', { name: /^viewer/ }).waitFor();
+  await save('Grant a permission to viewer', () => dialog.getByLabel('Name').fill('flags/'));
+  await sees(page.getByRole('row', { name: /^viewer/ }), 'flags/');
+  await save('Add a user', () => dialog.getByLabel('Name').fill('monitor').then(() => dialog.getByLabel('viewer').check()));
+  await page.getByRole('row', { name: /^monitor/ }).waitFor();
+  await save('Create a token', () => dialog.getByLabel('User').selectOption('monitor'));
+  const token = await dialog.locator('code').textContent();
+  assert.equal((await cluster.call('GET', '/v1/kv/flags/dark-checkout', undefined, token)).percent, 25);
+
+  await visit(page, 'audit?filter=monitor');
+  await sees(page.locator('tbody'), /token\.create.*user\.add/);
+});
+
+test('a setting changes, and the snapshot is complete', async (t) => {
+  const { page } = await openView(t, 'settings');
+  await click(page, 'Change history-age');
+  await page.getByLabel('Value').fill('soon');
+  await click(page, 'Save');
+  await sees(page.getByRole('dialog').getByRole('alert'), 'not a valid value');
+  await page.getByLabel('Value').fill('36h');
+  await click(page, 'Save');
+  await sees(page.getByRole('row', { name: /^history-age/ }), '36h');
+
+  await visit(page, 'snapshot');
+  const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download a snapshot')]);
+  execFileSync(PROGRAM, ['snapshot', 'verify', await download.path()], { stdio: 'pipe' });
+});

@@ -1,0 +1,169 @@
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { after, before, test } from 'node:test';
+
+import { assertAccessible, click, launch, openFor, sees, visit } from './browser.js';
+import { Cluster, until } from './cluster.js';
+import { addHuge, addNormal, POD } from './data.js';
+
+let [browser, cluster] = [];
+before(async () => {
+  [browser, cluster] = await Promise.all([launch(), Cluster.start(1)]);
+  await addNormal(cluster);
+});
+after(() => Promise.all([browser.close(), cluster.stop()]));
+
+const openView = (t, view) => openFor(t, browser, cluster.url, { view });
+
+test('the tree works by keyboard, and the back button returns to each view', async (t) => {
+  const { page } = await openView(t, 'keys');
+  const tree = page.getByRole('navigation', { name: 'Keys' });
+  await tree.getByRole('link', { name: 'shop/' }).focus();
+  await page.keyboard.press('ArrowRight');
+  await tree.getByRole('link', { name: 'config' }).waitFor();
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('Enter');
+  await sees(page.locator('.value'), '"replicas": 30');
+  await page.keyboard.press('ArrowDown');
+  await page.keyboard.press('Enter');
+  await sees(page.locator('.value'), 'worker_processes 8');
+  await click(page.locator('.detail'), 'History');
+  await sees(page.locator('ins'), 'worker_processes 8');
+  await page.goBack();
+  await page.goBack();
+  await sees(page.locator('.value'), '"replicas": 30');
+});
+
+test('a large folder reads one page, and search finds keys and values', async (t) => {
+  await addHuge(cluster, 11_000);
+  const { page, requests } = await openView(t, 'keys?prefix=events/');
+  await sees(page.locator('.detail'), 'more than 10,000 keys');
+  await sees(page.locator('.tree'), '0000099');
+  assert.ok(requests.filter((url) => url.includes('/v1/kv')).length <= 4, requests.join('\n'));
+  assert.ok(await page.locator('a').count() < 200);
+  await click(page.locator('.tree'), 'Show more');
+  await sees(page.locator('.tree'), '0000199');
+
+  await visit(page, 'keys');
+  await page.getByLabel('Search text').fill('KEEPALIVE');
+  await page.keyboard.press('Enter');
+  await sees(page.locator('.detail h2'), 'KEEPALIVE');
+  await sees(page.locator('.detail tbody'), /^shop\/nginx.conf/);
+  await page.getByLabel('Also in values').uncheck();
+  await click(page, 'Search');
+  await sees(page.locator('.detail'), 'Nothing was found');
+});
+
+test('editing validates JSON, and keeps digits, order, line ends and the lease', async (t) => {
+  const { lease } = await cluster.call('PUT', '/v1/kv/edit/exact?ttl=10m', '{"z":12345678901234567890123,"1":1.50,"a":"old"}');
+  const { page } = await openView(t, 'keys?key=edit/exact');
+  await sees(page.locator('.value'), '12345678901234567890123');
+  await click(page, 'Edit');
+  const [text, value] = [await page.getByLabel('Value', { exact: true }).inputValue(), page.getByLabel('Value', { exact: true })];
+  await value.fill(text.replace('"old"', 'new'));
+  await sees(page.locator('#validation'), 'Not valid JSON');
+  await click(page, 'Save');
+  await sees(page.locator('.form-error'), 'not valid JSON');
+  await value.fill(text.replace('old', 'new'));
+  await value.press('Control+Enter');
+  await sees(page.locator('.toast'), 'Saved');
+  assert.equal(await cluster.get('edit/exact'), '{"z":12345678901234567890123,"1":1.50,"a":"new"}');
+  assert.equal((await cluster.call('GET', '/v1/kv/edit/exact?meta')).lease, lease);
+
+  await cluster.put('edit/windows', 'a\r\nb\r\n');
+  await visit(page, 'keys?key=edit/windows&edit');
+  await value.fill('a\nc\n');
+  await click(page, 'Save');
+  await sees(page.locator('.toast'), 'Saved edit/windows');
+  assert.equal(await cluster.get('edit/windows'), 'a\r\nc\r\n');
+});
+
+test('a conflicting save shows both changes, and the text survives a reload', async (t) => {
+  await cluster.put('edit/shared', { mine: 1, theirs: 1 });
+  const { page } = await openView(t, 'keys?key=edit/shared&edit');
+  const value = page.getByLabel('Value', { exact: true });
+  await value.fill('{"mine": 222, "theirs": 1}');
+  await cluster.put('edit/shared', { mine: 1, theirs: 333 });
+  await page.reload();
+  await click(page, 'Save');
+  await sees(page.locator('.difference'), /\/theirs−1\+333\n\/mine−1\+222/);
+  assert.equal(await value.inputValue(), '{"mine": 222, "theirs": 1}');
+  assert.equal(await cluster.get('edit/shared'), '{"mine":1,"theirs":333}');
+  await assertAccessible(page);
+
+  await value.fill('{"mine": 222, "theirs": 333}');
+  await click(page, 'Replace their value with my text');
+  await sees(page.locator('.toast'), 'Saved');
+  assert.equal(await cluster.get('edit/shared'), '{"mine":222,"theirs":333}');
+});
+
+test('a key can be created and deleted', async (t) => {
+  const { page } = await openView(t, 'keys?prefix=new/&new');
+  await page.getByLabel('Key', { exact: true }).fill('new/../ü ?#%+');
+  await page.getByLabel('Value', { exact: true }).fill('[1]');
+  await click(page, 'Save');
+  await sees(page.locator('.tree'), 'ü ?#%+');
+  assert.equal(await cluster.get('new/../ü ?#%+'), '[1]');
+  await click(page, 'Delete');
+  await click(page.getByRole('dialog'), 'Delete');
+  await sees(page.locator('.detail'), 'This key does not exist');
+});
+
+test('a Kubernetes object shows its kind and size, and downloads exactly', async (t) => {
+  const { page } = await openView(t, 'keys?key=/registry/pods/default/web-0');
+  await sees(page.locator('.detail'), `Kubernetes: Pod v1Binary${POD.length}\u00a0B`);
+  const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download')]);
+  assert.deepEqual(readFileSync(await download.path()), POD);
+});
+
+test('history compares any two revisions, and a revert applies only what its preview showed', async (t) => {
+  const first = await cluster.put('undo/a', { n: 1 });
+  await cluster.put('undo/a', { n: 2 });
+  await cluster.put('undo/b', 'new');
+  const { page } = await openView(t, 'history?prefix=undo/');
+  await sees(page.locator('.timeline'), '/n: 1 → 2');
+  await page.getByLabel('From').fill(`${first}`);
+  await click(page, 'Compare');
+  await sees(page.locator('.difference'), /undo\/achanged\/n−1\+2\nundo\/badded/);
+
+  const dialog = page.getByRole('dialog');
+  await click(page, `Revert to ${first}`);
+  await sees(dialog, /undo\/achanged\/n−2\+1undo\/bremoved/);
+  await assertAccessible(page);
+  await cluster.put('undo/c', 'meanwhile');
+  await click(dialog, 'Revert 2 keys');
+  await dialog.getByRole('alert').waitFor();
+  assert.equal(await cluster.get('undo/a'), '{"n":2}');
+
+  await click(dialog, 'Cancel');
+  await click(page, `Revert to ${first}`);
+  await click(dialog, 'Revert 3 keys');
+  await sees(page.locator('.timeline li:first-child'), `Revision ${first + 4}`);
+  assert.deepEqual((await cluster.call('GET', '/v1/kv?prefix=undo/')).items.map((it) => [it.key, it.value]), [['undo/a', { n: 1 }]]);
+});
+
+test('the live list filters, pauses, and stays short under a flood of writes', async (t) => {
+  const { page } = await openView(t, 'live?prefix=flood/');
+  const rows = page.locator('.changes tbody tr');
+  await until('the watch', () => cluster.put('flood/first', '1').then(() => rows.count()));
+  await click(page, 'Pause');
+  const shown = await rows.allTextContents();
+  for (let batch = 0; batch < 20; batch += 1) {
+    await cluster.call('POST', '/v1/batch', Array.from({ length: 1000 }, (_, index) => ({ put: { key: `flood/${batch}/${index}`, value: 0 } })));
+  }
+  await sees(page.locator('.card-head'), /Paused, 20,0\d\d new/);
+  assert.deepEqual(await rows.allTextContents(), shown);
+  await click(page, 'Resume');
+  await sees(rows.first(), 'flood/19/999');
+  assert.equal(await rows.count(), 100);
+
+  await page.getByLabel('Filter').fill('Needle');
+  await click(page, 'Apply');
+  await sees(page.locator('.changes'), 'Waiting for changes');
+  await until('a match', async () => {
+    await cluster.put('flood/hay', 'hay');
+    await cluster.put('flood/match', { in: 'a needle' });
+    return rows.count();
+  });
+  assert.ok((await rows.allTextContents()).every((text) => text.includes('flood/match')));
+});

@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { readdirSync, readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { after, before, test } from 'node:test';
+import { gzipSync } from 'node:zlib';
+
+import { assertAccessible, click, launch, NARROW, openFor, sees, visit } from './browser.js';
+import { Cluster, until } from './cluster.js';
+import { addHostile, addNormal, addUsers, CONTROLS, HTML, PASSWORD } from './data.js';
+
+const OWN_NAMES = ['kettle', 'remex.default.svc', 'store.example'];
+
+let [browser, open, secured] = [];
+before(async () => {
+  const options = ['--allow-host', 'store.example'];
+  [browser, open, secured] = await Promise.all([launch([...OWN_NAMES, 'other.example']), Cluster.start(1, options), Cluster.start(1, options)]);
+  await addNormal(secured, await addUsers(secured));
+});
+after(() => Promise.all([browser.close(), open.stop(), secured.stop()]));
+
+async function logIn(page, password = PASSWORD) {
+  await page.getByLabel('User').fill('deploy');
+  await page.getByLabel('Password').fill(password);
+  await page.keyboard.press('Enter');
+}
+
+test('the program serves exactly the source, with a strict policy, in less than 200 kB', async () => {
+  const source = new URL('../src/', import.meta.url);
+  let bytes = 0;
+  for (const name of readdirSync(source, { recursive: true }).filter((it) => it.includes('.') && it !== 'wire.js')) {
+    const response = await fetch(`${secured.url}/console/${name}`);
+    const body = await response.text();
+    assert.equal(body, readFileSync(new URL(name, source), 'utf8'), name);
+    assert.match(response.headers.get('Content-Security-Policy'), /^default-src 'none'; script-src 'self'; .*frame-ancestors 'none'/);
+    bytes += gzipSync(body).length;
+  }
+  assert.ok(bytes < 200_000, `${bytes} bytes`);
+  assert.equal((await fetch(`${secured.url}/console`)).url, `${secured.url}/console/`);
+});
+
+test('a user logs in, and sees only what the permissions allow', async (t) => {
+  const { page } = await openFor(t, browser, secured.url, { view: 'keys' });
+  await logIn(page, 'a wrong password');
+  await sees(page.getByRole('alert'), /password/i);
+  await assertAccessible(page);
+  await logIn(page);
+  await sees(page.locator('.detail'), 'shop/config');
+  assert.deepEqual(await page.locator('.tree a').allTextContents(), ['flags/', 'shop/']);
+  assert.doesNotMatch(await page.locator('body').textContent(), /registry|services|Audit log|Snapshot/);
+
+  await visit(page, 'keys?key=flags/dark-checkout');
+  await sees(page.locator('.value'), 'percent');
+  assert.doesNotMatch(await page.locator('.detail').textContent(), /Edit|Delete/);
+  for (const view of ['keys?key=services/api/10.0.0.7', 'history?prefix=services/', 'leases?lock=jobs/reindex']) {
+    await visit(page, view);
+    await sees(page.locator('main [role=alert]'), /deploy/);
+    assert.doesNotMatch(await page.locator('main').textContent(), /8080|worker-2/);
+  }
+
+  const logins = async () => (await secured.call('GET', '/v1/auth/tokens')).tokens.filter((it) => it.login).length;
+  const before = await logins();
+  await click(page, 'Log out');
+  await page.getByRole('heading', { name: 'Log in' }).waitFor();
+  assert.equal(await logins(), before - 1);
+});
+
+test('an ended login keeps the edited text', async (t) => {
+  const { page } = await openFor(t, browser, secured.url, { view: 'keys?key=shop/regions/eu-west&edit' });
+  await logIn(page);
+  await page.getByLabel('Value', { exact: true }).fill('{"weight": 70}');
+  await secured.call('PUT', '/v1/auth/users/deploy/password', { password: PASSWORD });
+  await sees(page.locator('main'), 'Your login has ended');
+  await logIn(page);
+  await click(page, 'Save');
+  await sees(page.locator('.toast'), 'Saved');
+  assert.equal(await secured.get('shop/regions/eu-west'), '{"weight":70}');
+});
+
+test('HTML and control characters in keys, values and names stay text', async (t) => {
+  const views = await addHostile(open);
+  const { page } = await openFor(t, browser, open.url, NARROW);
+  const assertText = async () => {
+    await sees(page.locator('main'), '<img src=x onerror=alert(1)>');
+    assert.equal(await page.locator('main img, main script').count(), 0, page.url());
+    assert.doesNotMatch(await page.locator('body').textContent() + await page.title(), /[^\P{Cc}\n\t]|\u202e/u, page.url());
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), page.url());
+  };
+  for (const view of views) {
+    await visit(page, view);
+    await assertText();
+  }
+  await visit(page, 'live');
+  await until('the watch', () => open.putBytes(HTML + CONTROLS, CONTROLS).then(() => page.locator('tbody tr').count()));
+  await assertText();
+  await sees(page.locator('tbody'), '\\x1b[31m\\x07\\u202etxt.exe');
+});
+
+test('the console works on every host name of the node', async (t) => {
+  for (const name of ['localhost', ...OWN_NAMES]) {
+    const { page } = await openFor(t, browser, secured.url.replace('127.0.0.1', name), { view: 'keys?prefix=shop/&new' });
+    await logIn(page);
+    await page.getByLabel('Key', { exact: true }).fill(`shop/hosts/${name}`);
+    await page.getByLabel('Value', { exact: true }).fill('true');
+    await click(page, 'Save');
+    await sees(page.locator('.value'), 'true');
+    await page.locator('.health:not(.idle, .bad)').waitFor();
+  }
+});
+
+test('a name that another party could point at loopback gets no data, but the remedy', async (t) => {
+  const { page } = await openFor(t, browser, open.url.replace('127.0.0.1', 'other.example'));
+  await sees(page.getByRole('alert'), 'REMEX_ALLOW_HOST=other.example');
+});
+
+test('another site can link to the console, but can neither frame it nor write', async (t) => {
+  const site = createServer((_, response) => response.setHeader('Content-Type', 'text/html').end(`
+    <a href="${open.url}/console/#/keys">link</a><iframe src="${open.url}/console/"></iframe>`)).listen(0, '127.0.0.1');
+  await once(site, 'listening');
+  const page = await browser.newPage();
+  t.after(() => page.close().then(() => site.close().closeAllConnections()));
+  await page.goto(`http://other.example:${site.address().port}/`);
+  assert.equal(await page.frames()[1].locator('script[src="main.js"]').count(), 0);
+
+  for (const url of [open.url, open.url.replace('127.0.0.1', 'kettle')]) {
+    await page.evaluate((node) => Promise.allSettled([
+      fetch(`${node}/v1/batch`, { method: 'POST', mode: 'no-cors', body: '[{"put":{"key":"forged/simple","value":1}}]' }),
+      fetch(`${node}/v1/kv/forged/header`, { method: 'PUT', body: '1', headers: { 'Remex-Same-Origin': '1' } }),
+    ]), url);
+  }
+  assert.deepEqual((await open.call('GET', '/v1/kv?prefix=forged/')).items, []);
+  await click(page, 'link');
+  await page.getByRole('heading', { name: 'Keys', exact: true }).waitFor();
+});

@@ -106,6 +106,13 @@ impl Call {
         encoded
     }
 
+    /// Returns a query parameter with any bytes as its value.
+    pub(crate) fn parameter(name: &str, value: &[u8]) -> String {
+        let mut parameter = format!("{name}=");
+        encode(value, &mut parameter);
+        parameter
+    }
+
     /// Adds a query parameter. With an empty value, the query has only the name.
     pub fn query(mut self, name: &str, value: &str) -> Self {
         self.path.push(if self.path.contains('?') { '&' } else { '?' });

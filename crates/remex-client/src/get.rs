@@ -103,8 +103,12 @@ impl Client {
     /// # Errors
     /// See [`Client::send`].
     pub async fn get_with(&self, key: &str, get: &Get) -> Result<Option<Entry>, Error> {
-        let call = Get { meta: false, ..*get }.call(key)?;
-        match self.send(&call).await {
+        self.read_entry(&Get { meta: false, ..*get }.call(key)?).await
+    }
+
+    /// Sends the call of a [`Get`].
+    pub(crate) async fn read_entry(&self, call: &Call) -> Result<Option<Entry>, Error> {
+        match self.send(call).await {
             Ok(response) => Entry::from_response(&response).map(Some),
             Err(error) if error.is_not_found() => Ok(None),
             Err(error) => Err(error),

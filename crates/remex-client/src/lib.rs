@@ -59,10 +59,12 @@ mod call;
 mod client;
 mod delete;
 mod deprecated;
+mod diff;
 mod endpoint;
 mod error;
 mod exact;
 mod get;
+mod history;
 mod kept_lease;
 mod lease;
 mod list;
@@ -89,10 +91,14 @@ pub use client::{Client, Options};
 pub use delete::{Delete, DeletePrefix, Deleted};
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::{Answer, Check, Saved, Status, Version};
+pub use diff::{
+    ChangeType, Diff, DiffDetail, DiffPage, Digest, HistoryEnd, Hunk, KeyDifference, PathChange,
+};
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{Code, Error, HealthCheck, Outcome, Problem};
 pub use exact::{ExactItem, ExactPage, ExactValue};
 pub use get::{Consistency, Entry, Get};
+pub use history::{History, HistoryPage, PastChange};
 pub use http::Method;
 pub use kept_lease::KeptLease;
 pub use lease::{GrantLease, KeyLease, Lease, LeasePage};

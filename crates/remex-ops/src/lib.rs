@@ -6,6 +6,7 @@
 //! - [`auth`]: logins, tokens, and changes of users and roles.
 //! - [`json`]: JSON that keeps its text, with pointers and patches.
 //! - [`patch`]: applies patches and increments to a key.
+//! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
 //! - [`lock`]: locks and elections.
 //! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
@@ -20,8 +21,10 @@
 pub mod auth;
 mod call;
 mod deadline;
+pub mod diff;
 #[cfg(test)]
 mod fake;
+pub mod history;
 pub mod json;
 pub mod lease;
 pub mod lock;

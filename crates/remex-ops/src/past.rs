@@ -1,14 +1,24 @@
 //! The methods of [`Call`] for the history.
 
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use remex_model::{
     Consistency, Error, ErrorCode, HistoryPage, Key, KeyRange, Moment, ReadHistory, Revision,
 };
 
+use crate::deadline::now;
 use crate::{Call, within};
 
+/// Maximum time for a step that repeats reads to fill a page.
+const STEP_MAX: Duration = Duration::from_millis(500);
+
 impl Call {
+    /// Returns the time after which a step that fills a page begins no further read. Enough time remains for the later steps.
+    pub(crate) fn step_end(&self) -> Instant {
+        let now = now();
+        now + STEP_MAX.min(self.deadline().saturating_duration_since(now) / 4)
+    }
+
     /// Reads a page of the history.
     ///
     /// # Errors

@@ -83,9 +83,12 @@ pub use peers::protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;
 pub use remex_model::{
-    ClusterView, Effect, Error, ErrorCode, Field, Key, KeyRange, Lease, Limits, MemberRole,
-    MemberView, NodeId, NodeInfo, NodeRole, NodeStatus, Relation, Retry, Revision, Setting,
-    Settings, Value,
+    ClusterView, Effect, Error, ErrorCode, Field, HistoryEnd, Key, KeyRange, Lease, Limits,
+    MemberRole, MemberView, Moment, NodeId, NodeInfo, NodeRole, NodeStatus, PastChange, Relation,
+    Retry, Revision, Setting, Settings, Value,
+};
+pub use remex_ops::diff::{
+    ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,
 };
 pub use remex_replica::Fatal;
 /// Certificates, join tokens and the peer secret.
@@ -94,9 +97,9 @@ pub use requests::users::new_token;
 #[expect(deprecated, reason = "released names stay available")]
 pub use store::deprecated::{Changed, Changes};
 pub use store::{
-    Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Entry, KeptLease,
-    Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store, Transaction,
-    TransactionResult, json,
+    Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Differences, Entry,
+    History, KeptLease, Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store,
+    Transaction, TransactionResult, json,
 };
 
 /// Compiles the programs in the manual as documentation tests.

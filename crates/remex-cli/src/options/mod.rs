@@ -59,7 +59,7 @@ pub(crate) struct Globals {
     /// Print each request as a curl command
     #[arg(short, long, global = true, hide = true)]
     pub(crate) verbose: bool,
-    /// When to color standard error
+    /// When to use colors
     #[arg(long, global = true, hide = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: ColorChoice,
 }

@@ -48,7 +48,7 @@ Options of the data and cluster commands:
 Options of every command:
   -q, --quiet                Print fewer messages
   -v, --verbose              Print each request as a curl command on standard error
-      --color WHEN           Color messages: auto, always or never [default: auto; obeys NO_COLOR]
+      --color WHEN           Use colors: auto, always or never [default: auto; obeys NO_COLOR]
   -h, --help (-V, --version) Print the help of a command, which has examples (the version)
 Exit codes: 0 success, 2 wrong usage, 3 not found, 4 condition not met, 5 denied, 6 unavailable and
 nothing written, 7 write may have been applied, 8 check failed, 9 refused to protect data, 1 other.

@@ -1,6 +1,7 @@
 //! What a user or a script sees: output, messages, hints and exit codes. This module imports no other module of the
 //! program.
 
+pub(crate) mod diff;
 pub(crate) mod exit;
 pub(crate) mod front_page;
 mod hints;

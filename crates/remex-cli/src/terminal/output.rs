@@ -65,7 +65,11 @@ pub(crate) fn is_terminal() -> bool {
 /// Writes to standard output, and flushes. Only a file or a pipe gets control characters unescaped.
 pub(crate) fn write(bytes: &[u8]) -> Result<(), Failure> {
     let escaped = is_terminal().then(|| on_lines(&String::from_utf8_lossy(bytes)));
-    let bytes = escaped.as_ref().map_or(bytes, String::as_bytes);
+    write_escaped(escaped.as_ref().map_or(bytes, String::as_bytes))
+}
+
+/// Like [`write()`], for text that the caller has escaped and may have colored.
+pub(super) fn write_escaped(bytes: &[u8]) -> Result<(), Failure> {
     let mut out = io::stdout().lock();
     out.write_all(bytes).and_then(|()| out.flush()).map_err(|error| match error.kind() {
         // A closed pipe is not an error: in `remex ls | head`, the reader exits first.
@@ -140,13 +144,17 @@ fn write_error(line: &str) {
 
 /// Returns whether messages on standard error are colored.
 pub(crate) fn is_colored(choice: ColorChoice) -> bool {
+    allows_color(choice, io::stderr().is_terminal())
+}
+
+/// Returns whether an output is colored.
+pub(super) fn allows_color(choice: ColorChoice, is_terminal: bool) -> bool {
     match choice {
         ColorChoice::Always => true,
         ColorChoice::Never => false,
         // https://no-color.org: the variable disables colors if it is not empty.
         ColorChoice::Auto => {
-            std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
-                && io::stderr().is_terminal()
+            std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) && is_terminal
         }
     }
 }

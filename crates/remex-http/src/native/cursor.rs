@@ -32,17 +32,14 @@ pub(crate) struct Cursor {
 impl Cursor {
     /// Returns the cursor as text.
     pub(crate) fn to_text(&self) -> String {
-        let mut out = Vec::with_capacity(64);
-        let mut encoder = Encoder::new(&mut out);
-        encoder.u8(VERSION);
-        encoder.bool(self.order == Order::Descending);
-        encoder.u64(self.revision.get());
-        encoder.u64(self.count.unwrap_or(NOT_COUNTED));
-        self.range.encode(&mut encoder);
-        encoder.bytes(self.after.as_bytes());
-        let checksum = crc32c::crc32c(&out);
-        Encoder::new(&mut out).u32(checksum);
-        URL_SAFE_NO_PAD.encode(out)
+        seal(|encoder| {
+            encoder.u8(VERSION);
+            encoder.bool(self.order == Order::Descending);
+            encoder.u64(self.revision.get());
+            encoder.u64(self.count.unwrap_or(NOT_COUNTED));
+            self.range.encode(encoder);
+            encoder.bytes(self.after.as_bytes());
+        })
     }
 
     /// Parses a cursor.
@@ -50,31 +47,48 @@ impl Cursor {
     /// # Errors
     /// Returns an error if [`Cursor::to_text`] did not create the text.
     pub(crate) fn from_text(text: &str) -> Result<Self, Error> {
-        let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
-        let cursor = bytes.split_last_chunk().and_then(|(fields, checksum)| {
-            let is_intact = *checksum == crc32c::crc32c(fields).to_le_bytes();
-            Self::decode(Bytes::copy_from_slice(fields)).ok().filter(|_| is_intact)
-        });
-        let is_valid = |cursor: &Self| {
-            cursor.revision != Revision(0) && cursor.range.contains(cursor.after.as_bytes())
-        };
-        cursor.filter(is_valid).ok_or_else(|| {
-            Error::new(ErrorCode::BadRequest, "the parameter `cursor` is invalid")
-                .hint("send `next` of the last page unchanged, or omit the cursor parameter")
-        })
+        let cursor = unseal(text, Self::decode)?;
+        let is_valid =
+            cursor.revision != Revision(0) && cursor.range.contains(cursor.after.as_bytes());
+        if is_valid { Ok(cursor) } else { Err(invalid()) }
     }
 
-    fn decode(fields: Bytes) -> Result<Self, DecodeError> {
-        let mut decoder = Decoder::new(fields);
+    fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         decoder.version("cursor version", &[VERSION])?;
         let order = if decoder.bool("order")? { Order::Descending } else { Order::Ascending };
         let revision = Revision(decoder.u64("revision")?);
         let count = Some(decoder.u64("count")?).filter(|&count| count != NOT_COUNTED);
-        let range = KeyRange::decode(&mut decoder)?;
+        let range = KeyRange::decode(decoder)?;
         let after = Key::new(decoder.bytes("after")?);
-        decoder.finish()?;
         Ok(Self { revision, count, range, order, after })
     }
+}
+
+/// Returns the text of a cursor with the fields that `encode` writes.
+pub(crate) fn seal(encode: impl FnOnce(&mut Encoder<'_>)) -> String {
+    let mut out = Vec::with_capacity(64);
+    encode(&mut Encoder::new(&mut out));
+    let checksum = crc32c::crc32c(&out);
+    Encoder::new(&mut out).u32(checksum);
+    URL_SAFE_NO_PAD.encode(out)
+}
+
+/// Checks a text of [`seal`], and decodes all its fields.
+pub(crate) fn unseal<T>(
+    text: &str,
+    decode: impl FnOnce(&mut Decoder) -> Result<T, DecodeError>,
+) -> Result<T, Error> {
+    let bytes = URL_SAFE_NO_PAD.decode(text).unwrap_or_default();
+    let (fields, _) = (bytes.split_last_chunk::<4>())
+        .filter(|(fields, checksum)| **checksum == crc32c::crc32c(fields).to_le_bytes())
+        .ok_or_else(invalid)?;
+    let mut decoder = Decoder::new(Bytes::copy_from_slice(fields));
+    decode(&mut decoder).ok().filter(|_| decoder.finish().is_ok()).ok_or_else(invalid)
+}
+
+fn invalid() -> Error {
+    Error::new(ErrorCode::BadRequest, "the parameter `cursor` is invalid")
+        .hint("send `next` of the last page unchanged, or omit the cursor parameter")
 }
 
 #[cfg(test)]

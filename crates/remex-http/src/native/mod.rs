@@ -10,6 +10,7 @@
 //! - `value`: the fields of a value inside of JSON.
 //! - `membership`: members in requests. `exposition`: metrics as text. `snapshot`: the body of a snapshot.
 //! - `lease`: ids and times to live in requests. `lock`: locks and elections.
+//! - `history`: requests and responses about earlier changes.
 //! - `transaction`: request and response of a transaction.
 //! - `watch`: streams of events about changed keys.
 //! - `query`, `path`, `precondition`, `idempotency`, `media`, `cursor`: parts of a request.
@@ -20,6 +21,7 @@
 mod convert;
 mod cursor;
 mod exposition;
+mod history;
 mod idempotency;
 mod lease;
 mod lock;

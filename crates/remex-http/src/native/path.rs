@@ -45,6 +45,7 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
         "/v1/snapshot" => Route::Snapshot,
         "/v1/watch" => Route::Watch,
         "/v1/node" | "/v1/status" | "/v1/log-level" | "/metrics" | "/version" => Route::Node,
+        _ if path == "/v1/diff" || is_below("/v1/history") => Route::Keys,
         _ if path.starts_with("/v1/locks/") => Route::Lock,
         _ if is_below("/v1/cluster") || is_below("/v1/settings") => Route::Cluster,
         _ if is_below("/v1/audit") || is_below("/v1/quotas") => Route::Cluster,

@@ -25,6 +25,24 @@ impl<'a> Query<'a> {
         known: &[&'static str],
         repeatable: &[&str],
     ) -> Result<Self, Error> {
+        Self::parse_with(query, known, repeatable, &[])
+    }
+
+    /// Parses a query. The parameters `binary` may have any bytes, and only [`Query::bytes`] decodes them.
+    pub(crate) fn parse_binary(
+        query: Option<&'a str>,
+        known: &[&'static str],
+        binary: &[&str],
+    ) -> Result<Self, Error> {
+        Self::parse_with(query, known, &[], binary)
+    }
+
+    fn parse_with(
+        query: Option<&'a str>,
+        known: &[&'static str],
+        repeatable: &[&str],
+        binary: &[&str],
+    ) -> Result<Self, Error> {
         let mut pairs: Vec<(&'static str, Cow<'a, str>)> = Vec::new();
         for pair in query.unwrap_or_default().split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
@@ -38,7 +56,7 @@ impl<'a> Query<'a> {
                     Error::new(ErrorCode::BadRequest, detail).hint("send each parameter only once")
                 );
             }
-            pairs.push((name, text(value)?));
+            pairs.push((name, if binary.contains(&name) { value.into() } else { text(value)? }));
         }
         Ok(Self { pairs })
     }
@@ -46,6 +64,11 @@ impl<'a> Query<'a> {
     /// Returns the text of a parameter.
     pub(crate) fn text(&self, name: &'static str) -> Option<&str> {
         self.pairs.iter().find(|&&(other, _)| other == name).map(|(_, value)| value.as_ref())
+    }
+
+    /// Returns a binary parameter of [`Query::parse_binary`].
+    pub(crate) fn bytes(&self, name: &'static str) -> Result<Option<Vec<u8>>, Error> {
+        self.text(name).map(|text| Ok(decode(text, PlusSign::Space)?.into_owned())).transpose()
     }
 
     /// Returns all values of a repeatable parameter.

@@ -47,8 +47,6 @@ impl<'a> RecordBody<'a> {
     }
 
     pub(crate) fn without_value(key: &'a Key, record: &'a Record) -> Self {
-        let time_ms = i64::try_from(record.time_ms).ok();
-        let time = time_ms.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
         Self {
             key: KeyBody(key),
             value: None,
@@ -56,10 +54,15 @@ impl<'a> RecordBody<'a> {
             create_revision: record.create_revision.get(),
             version: record.version,
             lease: (record.lease != 0).then(|| lease::text(record.lease)),
-            // Timestamps have a fixed number of digits, so that they are sorted correctly as text.
-            time: time.map(|time| format!("{time:.3}")),
+            time: time_text(record.time_ms),
         }
     }
+}
+
+/// Formats milliseconds since 1970 with a fixed number of digits, so that times are sorted correctly as text.
+pub(crate) fn time_text(time_ms: u64) -> Option<String> {
+    let time = jiff::Timestamp::from_millisecond(i64::try_from(time_ms).ok()?).ok()?;
+    Some(format!("{time:.3}"))
 }
 
 /// Response to a put.

@@ -1,6 +1,7 @@
 //! Reads of single keys and of all keys with a prefix.
 
-use remex_model::{Error, Get, Key, KeyRange, List, ReadOptions, Revision, Service};
+use remex_model::{Error, Get, Key, KeyRange, List, Moment, ReadOptions, Revision, Service};
+use remex_ops::history;
 use serde::de::DeserializeOwned;
 
 use super::{Entry, Store};
@@ -53,6 +54,21 @@ impl Store {
         self.read(key.into(), Some(revision)).await
     }
 
+    /// Returns a key as it was at a time, or a while ago: `store.get_as_of("k", Moment::Ago(ten_minutes))`.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Store::get_at`].
+    pub async fn get_as_of(
+        &self,
+        key: impl Into<Key>,
+        moment: Moment,
+    ) -> Result<Option<Entry>, Error> {
+        let key = key.into();
+        let range = KeyRange::single(&key);
+        let revision = history::resolve(&self.call(), &range, moment, self.consistency).await?;
+        self.read(key, Some(revision)).await
+    }
+
     /// Reads a key and parses its value as JSON.
     ///
     /// # Errors
@@ -70,14 +86,36 @@ impl Store {
     /// # Errors
     /// Returns the same errors as [`Pages::next`].
     pub async fn list(&self, prefix: impl Into<Key>) -> Result<Listing, Error> {
+        self.pages(prefix).join().await
+    }
+
+    /// Returns all keys that had a prefix at a moment.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Store::get_at`].
+    pub async fn list_as_of(
+        &self,
+        prefix: impl Into<Key>,
+        moment: Moment,
+    ) -> Result<Listing, Error> {
+        self.pages_as_of(prefix, moment).await?.join().await
+    }
+
+    /// Returns all keys that had a prefix at a moment, in pages.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`Store::get_at`].
+    pub async fn pages_as_of(
+        &self,
+        prefix: impl Into<Key>,
+        moment: Moment,
+    ) -> Result<Pages, Error> {
         let mut pages = self.pages(prefix);
-        let mut listing = Listing { revision: Revision(0), entries: Vec::new() };
-        while let Some(page) = pages.next().await {
-            let page = page?;
-            listing.revision = page.revision;
-            listing.entries.extend(page.entries);
+        if let Some(List { range, options, .. }) = &mut pages.next {
+            options.at =
+                Some(history::resolve(&self.call(), range, moment, self.consistency).await?);
         }
-        Ok(listing)
+        Ok(pages)
     }
 
     /// Returns all keys with a prefix in pages, at one revision.
@@ -102,6 +140,16 @@ impl Store {
 }
 
 impl Pages {
+    async fn join(mut self) -> Result<Listing, Error> {
+        let mut listing = Listing { revision: Revision(0), entries: Vec::new() };
+        while let Some(page) = self.next().await {
+            let page = page?;
+            listing.revision = page.revision;
+            listing.entries.extend(page.entries);
+        }
+        Ok(listing)
+    }
+
     /// Returns the next page, with up to 1000 keys or about 4 MiB. The first page has the revision even if
     /// it has no keys. Returns `None` after the last page. After an error, the next call reads the same page
     /// again.

@@ -1,7 +1,7 @@
 //! `remex get`: reads a key.
 
 use clap::Args;
-use remex_client::{Get as GetOptions, Response};
+use remex_client::{Get as GetOptions, Moment, Response};
 
 use super::ls::{Lines, Listing};
 use crate::commands::selection::{self, Selection};
@@ -27,6 +27,7 @@ Examples:
   remex get app/config
   remex get app/config --meta
   remex get app/config --rev 41
+  remex get app/config --at 10m
   remex get app/config -o json | jq .value
   remex get app/logo > logo.png
   remex get app/ --prefix")]
@@ -37,6 +38,9 @@ pub(crate) struct Get {
     /// Read the value that the key had at this revision
     #[arg(long, value_name = "R", value_parser = crate::options::revision)]
     rev: Option<u64>,
+    /// Read the value at this time, such as 14:05 or 2026-12-24T18:00, or this long ago, such as 10m
+    #[arg(long, value_name = "TIME", conflicts_with = "rev", value_parser = crate::options::moment)]
+    at: Option<Moment>,
     /// Also print revision, version, type and size
     #[arg(long, conflicts_with = "prefix")]
     meta: bool,
@@ -66,8 +70,8 @@ impl Get {
         let offered = [Format::Value, Format::Json, Format::Ndjson, Format::Table];
         let format = output::choose(globals.output, &offered)?;
         let lines = if self.print_value_only { Lines::Values } else { Lines::KeysAndValues };
-        let Self { keys_only, limit, rev: revision, .. } = self;
-        Listing { prefix, keys_only, limit, revision, lines }.print(format, globals).await
+        let Self { keys_only, limit, rev: revision, at, .. } = self;
+        Listing { prefix, keys_only, limit, revision, at, lines }.print(format, globals).await
     }
 
     async fn print_key(self, key: &str, globals: &Globals) -> Result<(), Failure> {
@@ -80,7 +84,7 @@ impl Get {
             revision: self.rev,
             meta: format == Format::Json,
         };
-        let response = session.send(&get.call(key)?).await.map_err(|error| {
+        let response = session.send(&get.call(key)?.as_of(self.at)).await.map_err(|error| {
             let command = selection::command_for_prefix(key, "ls", globals);
             match command.filter(|_| error.code == "key_not_found") {
                 Some(command) => {

@@ -1,7 +1,7 @@
 //! `remex ls`: lists keys.
 
 use clap::Args;
-use remex_client::{ExactItem, ExactPage, List};
+use remex_client::{ExactItem, ExactPage, List, Moment};
 use serde_json::json;
 
 use crate::commands::selection::{self, Selection};
@@ -27,6 +27,7 @@ Examples:
   remex ls
   remex ls app/ --limit 20
   remex ls --prefix app/
+  remex ls app/ --at 10m
   remex ls app/ --keys | wc -l
   remex ls app/ -o ndjson | jq -r .key")]
 pub(crate) struct Ls {
@@ -41,6 +42,12 @@ pub(crate) struct Ls {
     /// Stop after N keys
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     limit: Option<u64>,
+    /// List the keys that existed at this revision
+    #[arg(long, value_name = "R", value_parser = crate::options::revision)]
+    rev: Option<u64>,
+    /// List the keys at this time, such as 14:05 or 2026-12-24T18:00, or this long ago, such as 10m
+    #[arg(long, value_name = "TIME", conflicts_with = "rev", value_parser = crate::options::moment)]
+    at: Option<Moment>,
 }
 
 impl Ls {
@@ -54,7 +61,8 @@ impl Ls {
         let (Selection::Key(prefix) | Selection::Prefix(prefix)) =
             Selection::new(self.prefix, self.prefix_option)?;
         let (keys_only, limit, lines) = (self.keys, self.limit, Lines::Keys);
-        Listing { prefix, keys_only, limit, revision: None, lines }.print(format, globals).await
+        let (revision, at) = (self.rev, self.at);
+        Listing { prefix, keys_only, limit, revision, at, lines }.print(format, globals).await
     }
 }
 
@@ -73,6 +81,7 @@ pub(super) struct Listing {
     pub(super) keys_only: bool,
     pub(super) limit: Option<u64>,
     pub(super) revision: Option<u64>,
+    pub(super) at: Option<Moment>,
     pub(super) lines: Lines,
 }
 
@@ -92,7 +101,7 @@ impl Listing {
                 revision: self.revision,
                 consistency: globals.consistency,
             };
-            let response = session.send(&list.call(&self.prefix)).await?;
+            let response = session.send(&list.call(&self.prefix).as_of(self.at)).await?;
             let page: ExactPage = response.json()?;
             match format {
                 Format::Json => output::document(&response.body)?,

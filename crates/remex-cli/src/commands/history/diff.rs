@@ -1,17 +1,141 @@
-//! `remex diff`.
+//! `remex diff`: compares a key or a prefix at two moments.
+
+use std::ffi::OsString;
 
 use clap::Args;
+use remex_client::{DiffPage, HistoryPage, Moment};
 
-use crate::options::Globals;
+use super::report::{self, JsonPages};
+use super::subject::Subject;
+use crate::commands::selection;
+use crate::options::{self, Globals};
+use crate::session::Session;
+use crate::terminal::diff::Printer;
 use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
 
-/// Not available yet
+/// Maximum number of keys in one request.
+const PAGE_KEYS: usize = 1000;
+
+/// Show how a key has changed
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  remex diff")]
-pub(crate) struct Diff {}
+#[command(
+    override_usage = "remex diff [OPTIONS] <KEY | --prefix P> [FROM [TO]]",
+    after_help = "\
+Without FROM, shows the last change. Without TO, compares FROM with the current state. Each is a
+revision such as 41, an age such as 10m, or a time such as 14:05 or 2026-12-24T18:00.
+
+JSON is compared by path, text by line, and other bytes by size and SHA-256.
+
+Exit code 3 if the key does not exist and has no history, or if FROM or TO is not in the history.
+Output formats: value (default, text), ndjson (one key per line), json.
+
+Examples:
+  remex diff app/config
+  remex diff app/config 41 57
+  remex diff --prefix app/ 10m
+  remex diff app/config --to 57"
+)]
+pub(crate) struct Diff {
+    /// The key, and then FROM and TO
+    #[arg(value_name = "KEY", required_unless_present = "prefix")]
+    arguments: Vec<OsString>,
+    /// Compare all keys that start with P
+    #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
+    prefix: Option<OsString>,
+    /// The same as FROM
+    #[arg(long, value_name = "WHEN", value_parser = options::moment)]
+    from: Option<Moment>,
+    /// The same as TO; alone, it shows the last change up to this revision or time
+    #[arg(long, value_name = "WHEN", value_parser = options::moment)]
+    to: Option<Moment>,
+}
 
 impl Diff {
-    pub(crate) async fn run(self, _: &Globals) -> Result<(), Failure> {
-        Err(Failure::usage("this command is not available yet"))
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json];
+        let mut json = JsonPages::new(output::choose(globals.output, &offered)?);
+        let (subject, [from, to]) = self.parse()?;
+        let mut diff = subject.diff(globals);
+        (diff.from, diff.to, diff.limit) = (from, to, Some(PAGE_KEYS));
+        let (session, mut printer) = (Session::open(globals)?, Printer::new(globals.color));
+        let mut is_empty = true;
+        loop {
+            let response = session.send(&diff.call()).await?;
+            let page: DiffPage = response.json()?;
+            let is_last = page.next.is_none();
+            is_empty &= page.items.is_empty();
+            if is_empty && is_last {
+                explain_empty(&session, &subject, &page, from.is_none()).await?;
+            }
+            match &mut json {
+                Some(json) => {
+                    let head = format!("\"from\":{},\"to\":{}", page.from, newer_side(&page));
+                    json.print(&head, &response, is_last)?;
+                }
+                None => page.items.iter().try_for_each(|item| printer.print(item))?,
+            }
+            if is_last {
+                return Ok(());
+            }
+            diff.cursor = page.next;
+        }
     }
+
+    fn parse(self) -> Result<(Subject, [Option<Moment>; 2]), Failure> {
+        let usage = |message: String| {
+            Failure::usage(message)
+                .hint("write: remex diff KEY FROM TO, or remex diff --prefix P FROM TO")
+        };
+        let mut arguments = self.arguments.into_iter();
+        let has_key = self.prefix.as_ref().is_none_or(|prefix| prefix == selection::NO_VALUE);
+        let subject = Subject::new(if has_key { arguments.next() } else { None }, self.prefix)?;
+        let mut moments = [self.from, self.to];
+        for (position, argument) in arguments.enumerate() {
+            let text = argument.to_string_lossy();
+            match moments.get_mut(position) {
+                Some(moment @ None) => *moment = Some(options::moment(&text).map_err(usage)?),
+                _ => return Err(usage(format!("'{text}' is one revision or time too many"))),
+            }
+        }
+        Ok((subject, moments))
+    }
+}
+
+fn newer_side(page: &DiffPage) -> u64 {
+    page.to.unwrap_or(page.from)
+}
+
+/// Prints why nothing differs. Fails if the key is unknown, because it is probably misspelled.
+async fn explain_empty(
+    session: &Session<'_>,
+    subject: &Subject,
+    page: &DiffPage,
+    is_last_change: bool,
+) -> Result<(), Failure> {
+    let (globals, from, to) = (session.globals, page.from, newer_side(page));
+    let mut history = subject.history(globals);
+    (history.limit, history.keys_only) = (Some(1), true);
+    let mut is_known = subject.is_prefix;
+    while !is_known {
+        let changes: HistoryPage = session.send(&history.call()).await?.json()?;
+        is_known = !changes.items.is_empty();
+        if !is_known && changes.next.is_none() {
+            return Err(subject.unknown("diff", changes.end.as_ref(), globals));
+        }
+        history.cursor = changes.next;
+    }
+    let command = subject.command("history", globals);
+    globals.note(&match (is_last_change, from == to) {
+        (true, true) => "no stored change".to_owned(),
+        (true, false) => {
+            format!("the last change, revision {to}, kept the value; all changes: {command}")
+        }
+        (false, _) => format!("no differences between the revisions {from} and {to}"),
+    });
+    if subject.is_prefix {
+        selection::note_wildcard(&subject.text, "diff --prefix", globals);
+    }
+    page.end.iter().for_each(|end| report::note_end(end, globals));
+    Ok(())
 }

@@ -59,6 +59,8 @@ fn address<'a>(parts: &'a Parts, own_url: &'a str) -> &'a str {
 const PATHS: &str = "
 GET PUT DELETE  /v1/kv/{key}        one key, which may have slashes; PATCH sets its lease
 GET DELETE      /v1/kv?prefix=      all keys with a prefix
+GET             /v1/history/{key}   earlier changes of a key, or with ?prefix= of many
+GET POST        /v1/diff?key=       how a key or a prefix differs between from= and to=
 POST            /v1/batch           atomic batch of puts and deletes
 GET             /v1/watch?prefix=   stream of changes, for curl -N
 POST            /v1/txn             transaction with conditions

@@ -13,13 +13,14 @@ use remex_ops::Call;
 
 use crate::native::convert::{self, Listing};
 use crate::native::cursor::Cursor;
+use crate::native::history::request::list_as_of;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
 use crate::native::wire::{DeleteBody, PageBody, RecordBody};
 use crate::native::{idempotency, precondition};
 
-const LIST_PARAMETERS: [&str; 12] = [
+const LIST_PARAMETERS: [&str; 13] = [
     "prefix",
     "start",
     "end",
@@ -29,6 +30,7 @@ const LIST_PARAMETERS: [&str; 12] = [
     "keys",
     "order",
     "rev",
+    "at",
     "consistency",
     "min_revision",
     "pretty",
@@ -37,8 +39,9 @@ const LIST_PARAMETERS: [&str; 12] = [
 pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &LIST_PARAMETERS)?;
     let is_pretty = query.flag("pretty")?;
-    let Listing { list, consistency, counted } =
-        convert::listing(&query, &call.service().limits())?;
+    let listing = convert::listing(&query, &call.service().limits())?;
+    let listing = list_as_of(&call, &query, listing).await?;
+    let Listing { list, consistency, counted } = listing;
     let page = call.list(list.clone(), consistency).await?;
     let count = page.count.or(counted);
     let next = next(&list, &page, count);

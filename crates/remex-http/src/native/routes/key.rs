@@ -29,8 +29,8 @@ use crate::native::state::NativeState;
 use crate::native::wire::{DeleteBody, KeyBody, PutBody, RecordBody};
 use crate::native::{convert, idempotency, lease, media, path, precondition};
 
-const GET_PARAMETERS: [&str; 7] =
-    ["rev", "consistency", "min_revision", "meta", "pretty", "wait", "after"];
+const GET_PARAMETERS: [&str; 8] =
+    ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after"];
 const PUT_PARAMETERS: [&str; 4] = ["prev", "ttl", "lease", "pretty"];
 
 /// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.

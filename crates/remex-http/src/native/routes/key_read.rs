@@ -3,10 +3,11 @@
 use http::header::IF_NONE_MATCH;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
-use remex_model::{Consistency, Error, ErrorCode, Get, Key, Revision};
+use remex_model::{Consistency, Error, ErrorCode, Get, Key, Moment, Revision};
 use remex_ops::Call;
 
 use crate::conventions::Problem;
+use crate::native::history::request;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::RecordBody;
@@ -15,6 +16,7 @@ use crate::native::{convert, path, precondition};
 /// A request for the value of a key.
 pub(super) struct KeyRead {
     get: Get,
+    at: Option<Moment>,
     consistency: Consistency,
     if_none_match: Vec<HeaderValue>,
     is_meta: bool,
@@ -27,12 +29,13 @@ impl KeyRead {
         let (options, consistency) = (convert::read_options(query)?, convert::consistency(query)?);
         let get = Get { key: path::key(parts.uri.path())?, options };
         let if_none_match = parts.headers.get_all(IF_NONE_MATCH).iter().cloned().collect();
-        Ok(Self { get, consistency, if_none_match, is_meta, is_pretty })
+        Ok(Self { get, at: request::at(query)?, consistency, if_none_match, is_meta, is_pretty })
     }
 
     pub(super) async fn respond(&self, call: &Call) -> HandlerResult {
-        let found = call.get(self.get.clone(), self.consistency).await?;
-        let Get { key, options } = &self.get;
+        let get = request::get_as_of(call, self.get.clone(), self.at, self.consistency).await?;
+        let (key, options) = (&self.get.key, get.options);
+        let found = call.get(get, self.consistency).await?;
         let Some(record) = found.record else {
             return Err(missing(key, options.at).store_revision(found.revision));
         };

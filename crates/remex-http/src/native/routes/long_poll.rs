@@ -28,8 +28,9 @@ pub(super) async fn get(
         let after = query.text("after").unwrap_or_default();
         return Err(invalid("after", after, "it also needs `wait`, such as `wait=30s`").into());
     };
-    if let Some(at) = query.text("rev") {
-        return Err(invalid("rev", at, "an earlier value never changes, so omit `wait`").into());
+    if let Some((name, at)) = ["rev", "at"].iter().find_map(|name| Some((name, query.text(name)?)))
+    {
+        return Err(invalid(name, at, "an earlier value never changes, so omit `wait`").into());
     }
     let key = path::key(parts.uri.path())?;
     // Waiting requests do not count for the limit of connections, so that other clients can connect.

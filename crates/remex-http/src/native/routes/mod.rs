@@ -13,6 +13,7 @@ mod collection;
 mod console;
 mod errors;
 mod health;
+mod history;
 mod key;
 mod key_read;
 mod leases;
@@ -43,6 +44,7 @@ pub(crate) use key::handle as handle_key;
 use crate::native::response::{POST, READ, other_method, unknown_path};
 use crate::native::state::{NativeState, Shared};
 
+const READ_POST: &str = "GET, HEAD, POST, OPTIONS";
 const LOCK: &str = "GET, HEAD, POST, DELETE, OPTIONS";
 
 /// Returns the routes of the native API, and the response to unknown paths.
@@ -55,6 +57,10 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         )
         .route("/v1/kv/", any(one_key))
         .route("/v1/kv/{*key}", any(one_key))
+        .route("/v1/history", only(READ, get(history::changes)))
+        .route("/v1/history/", only(READ, get(history::changes)))
+        .route("/v1/history/{*key}", only(READ, get(history::changes)))
+        .route("/v1/diff", only(READ_POST, get(history::differences).post(history::compare)))
         .route("/v1/batch", only(POST, post(batch::write)))
         .route("/v1/txn", only(POST, post(transaction::execute)))
         .route(

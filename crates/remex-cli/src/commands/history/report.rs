@@ -1,0 +1,92 @@
+//! Output that `remex history` and `remex diff` share: times, the end of the history, and JSON from several pages.
+
+use jiff::Timestamp;
+use jiff::tz::TimeZone;
+use remex_client::{HistoryEnd, Response};
+use serde::Deserialize;
+use serde_json::value::RawValue;
+
+use crate::options::Globals;
+use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
+
+/// Converts a time of the API to local time.
+pub(super) fn local_time(time: &str) -> String {
+    match time.parse::<Timestamp>() {
+        Ok(time) => time.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
+        Err(_) => time.to_owned(),
+    }
+}
+
+pub(super) fn describe_end(end: &HistoryEnd) -> String {
+    let Some(time) = &end.time else { return end.detail.clone() };
+    let revision = format!("revision {}", end.oldest_revision);
+    end.detail.replacen(&revision, &format!("{revision} ({})", local_time(time)), 1)
+}
+
+/// Prints where the history ends, and the command that extends it.
+pub(super) fn note_end(end: &HistoryEnd, globals: &Globals) {
+    globals.note(&describe_end(end));
+    let Some(hint) = &end.hint else { return };
+    match hint.split_once("remex ") {
+        Some((purpose, command)) => globals.note(&format!("{purpose}{}", globals.suggest(command))),
+        None => globals.note(hint),
+    }
+}
+
+/// Prints the items of all pages as one JSON object of the API, or one item per line. It copies the items, so that
+/// numbers keep their digits.
+#[derive(Debug)]
+pub(super) struct JsonPages {
+    is_one_object: bool,
+    has_begun: bool,
+    has_items: bool,
+}
+
+#[derive(Deserialize)]
+struct Page {
+    items: Vec<Box<RawValue>>,
+    next: Option<Box<RawValue>>,
+    end: Option<Box<RawValue>>,
+}
+
+impl JsonPages {
+    /// Returns `None` if the format is not JSON.
+    pub(super) fn new(format: Format) -> Option<Self> {
+        let is_one_object = format == Format::Json;
+        (is_one_object || format == Format::Ndjson).then_some(Self {
+            is_one_object,
+            has_begun: false,
+            has_items: false,
+        })
+    }
+
+    /// `head` has the fields before the items, as JSON.
+    pub(super) fn print(
+        &mut self,
+        head: &str,
+        response: &Response,
+        is_last: bool,
+    ) -> Result<(), Failure> {
+        let page: Page = response.json()?;
+        let mut text = String::new();
+        if self.is_one_object && !std::mem::replace(&mut self.has_begun, true) {
+            text = format!("{{{head},\"items\":[");
+        }
+        for item in page.items {
+            // Valid JSON has line breaks only between tokens, never inside a string.
+            let item = item.get().replace(['\n', '\r'], " ");
+            match (self.is_one_object, std::mem::replace(&mut self.has_items, true)) {
+                (true, true) => text.extend([",", &item]),
+                (true, false) => text.push_str(&item),
+                (false, _) => text.extend([&item, "\n"]),
+            }
+        }
+        if self.is_one_object && is_last {
+            let [next, end] =
+                [&page.next, &page.end].map(|it| it.as_deref().map_or("null", RawValue::get));
+            text.push_str(&format!("],\"next\":{next},\"end\":{end}}}\n"));
+        }
+        output::write(text.as_bytes())
+    }
+}

@@ -1,0 +1,75 @@
+//! [`Subject`]: the key or the prefix whose past a command shows.
+
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+
+use remex_client::{Diff, History, HistoryEnd};
+
+use super::report;
+use crate::commands::selection::{self, Selection};
+use crate::options::Globals;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::shell;
+
+/// One key or a prefix. It may have any bytes, like the keys of etcd clients.
+#[derive(Debug)]
+pub(super) struct Subject {
+    bytes: Vec<u8>,
+    /// The bytes for messages.
+    pub(super) text: String,
+    pub(super) is_prefix: bool,
+}
+
+impl Subject {
+    pub(super) fn new(key: Option<OsString>, prefix: Option<OsString>) -> Result<Self, Failure> {
+        let text = |it: &Option<OsString>| it.as_ref().map(|it| it.to_string_lossy().into_owned());
+        let (text, is_prefix) = match Selection::new(text(&key), text(&prefix))? {
+            Selection::Key(key) if key.is_empty() => {
+                return Err(Failure::usage("the key is empty")
+                    .hint("name a key, or write --prefix '' for all keys"));
+            }
+            Selection::Key(key) => (key, false),
+            Selection::Prefix(prefix) => (prefix, true),
+        };
+        Ok(Self { bytes: key.or(prefix).unwrap_or_default().into_vec(), text, is_prefix })
+    }
+
+    pub(super) fn history(&self, globals: &Globals) -> History {
+        let mut history =
+            if self.is_prefix { History::prefix(&self.bytes) } else { History::key(&self.bytes) };
+        history.consistency = globals.consistency;
+        history
+    }
+
+    pub(super) fn diff(&self, globals: &Globals) -> Diff {
+        let mut diff =
+            if self.is_prefix { Diff::prefix(&self.bytes) } else { Diff::key(&self.bytes) };
+        diff.consistency = globals.consistency;
+        diff
+    }
+
+    /// Returns a `remex` command for the same keys.
+    pub(super) fn command(&self, name: &str, globals: &Globals) -> String {
+        let option = if self.is_prefix { " --prefix" } else { "" };
+        globals.suggest(&format!("{name}{option} {}", shell::quoted(&self.text)))
+    }
+
+    /// Returns the failure of the command `name` for a key that does not exist and has no stored change.
+    pub(super) fn unknown(
+        &self,
+        name: &str,
+        end: Option<&HistoryEnd>,
+        globals: &Globals,
+    ) -> Failure {
+        let past = end.map_or("and has no history".to_owned(), |end| {
+            format!("and has no stored change; {}", report::describe_end(end))
+        });
+        let message = format!("the key `{}` does not exist, {past}", self.text);
+        let for_prefix = format!("{name} --prefix");
+        let hint = match selection::command_for_prefix(&self.text, &for_prefix, globals) {
+            Some(command) => format!("for the keys under it: {command}"),
+            None => format!("list the keys: {}", globals.suggest("ls")),
+        };
+        Failure::new(Exit::NotFound, message).hint(hint)
+    }
+}

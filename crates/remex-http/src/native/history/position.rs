@@ -1,0 +1,80 @@
+//! The cursors of the history and of a comparison. Like the cursor of a listing, each is enough for the next request.
+
+use remex_model::{
+    DecodeError, Decoder, Encoder, Error, ErrorCode, HistoryPosition, Key, KeyRange, ReadHistory,
+    Revision,
+};
+use remex_ops::diff::Comparison;
+
+use crate::native::cursor::{seal, unseal};
+
+/// The first byte of a cursor, which distinguishes it from the cursors of other paths.
+const HISTORY: u8 = b'h';
+const COMPARISON: u8 = b'c';
+
+/// Returns the cursor that continues a read at a position.
+pub(crate) fn of_history(read: &ReadHistory, next: &HistoryPosition) -> String {
+    seal(|encoder| {
+        encoder.u8(HISTORY);
+        read.range.encode(encoder);
+        encoder.option(read.from, |encoder, from| encoder.u64(from.get()));
+        encoder.u64(next.revision.get());
+        encode_key(encoder, next.after.as_ref());
+    })
+}
+
+/// Parses a cursor of [`of_history`]. `range` is the range of the request, if it names one.
+pub(crate) fn to_history(text: &str, range: Option<&KeyRange>) -> Result<ReadHistory, Error> {
+    let read = unseal(text, |decoder| {
+        decoder.version("cursor", &[HISTORY])?;
+        let mut read = ReadHistory::default();
+        read.range = KeyRange::decode(decoder)?;
+        read.from = decoder.option("from", Decoder::u64)?.map(Revision);
+        let revision = Revision(decoder.u64("revision")?);
+        read.start = Some(HistoryPosition { revision, after: decode_key(decoder)? });
+        Ok(read)
+    })?;
+    check_range(&read.range, range).map(|()| read)
+}
+
+/// Returns the cursor that continues a comparison.
+pub(crate) fn of_comparison(rest: &Comparison) -> String {
+    seal(|encoder| {
+        encoder.u8(COMPARISON);
+        rest.range.encode(encoder);
+        encoder.u64(rest.from.get());
+        encoder.u64(rest.to.get());
+        encoder.bool(rest.skips_history);
+        encode_key(encoder, rest.after.as_ref());
+    })
+}
+
+/// Parses a cursor of [`of_comparison`]. `range` is the range of the request, if it names one.
+pub(crate) fn to_comparison(text: &str, range: Option<&KeyRange>) -> Result<Comparison, Error> {
+    let rest = unseal(text, |decoder| {
+        decoder.version("cursor", &[COMPARISON])?;
+        let range = KeyRange::decode(decoder)?;
+        let (from, to) = (decoder.u64("from")?, decoder.u64("to")?);
+        let mut rest = Comparison::new(range, Revision(from), Revision(to));
+        rest.skips_history = decoder.bool("skips history")?;
+        rest.after = decode_key(decoder)?;
+        Ok(rest)
+    })?;
+    check_range(&rest.range, range).map(|()| rest)
+}
+
+fn encode_key(encoder: &mut Encoder<'_>, key: Option<&Key>) {
+    encoder.option(key, |encoder, key| encoder.bytes(key.as_bytes()));
+}
+
+fn decode_key(decoder: &mut Decoder) -> Result<Option<Key>, DecodeError> {
+    Ok(decoder.option("after", Decoder::bytes)?.map(Key::new))
+}
+
+fn check_range(of_cursor: &KeyRange, of_request: Option<&KeyRange>) -> Result<(), Error> {
+    if of_request.is_none_or(|range| range == of_cursor) {
+        return Ok(());
+    }
+    Err(Error::new(ErrorCode::BadRequest, "the cursor belongs to another key or prefix")
+        .hint("send the cursor alone, or with the parameters of the first page"))
+}

@@ -1,0 +1,156 @@
+//! `/v1/history` and `/v1/diff`: the changes of keys, and how two revisions differ.
+
+use axum::Extension;
+use axum::extract::Request;
+use axum::response::Response;
+use http::header::LINK;
+use http::request::Parts;
+use http::{HeaderValue, StatusCode};
+use remex_model::{
+    Consistency, Error, ErrorCode, Get, HistoryEnd, KeyRange, Limits, Moment, ReadOptions,
+};
+use remex_ops::diff::{self, Comparison};
+use remex_ops::{Call, history};
+
+use super::body;
+use crate::native::history::wire::{
+    ChangeBody, CompareBody, DiffBody, DifferenceBody, EndBody, HistoryBody,
+};
+use crate::native::history::{position, request};
+use crate::native::query::Query;
+use crate::native::response::{self, HandlerResult};
+use crate::native::{convert, value};
+
+const HISTORY_PARAMETERS: [&str; 10] =
+    ["key", "prefix", "from", "to", "limit", "cursor", "keys", "diff", "consistency", "pretty"];
+const DIFF_PARAMETERS: [&str; 8] =
+    ["key", "prefix", "from", "to", "limit", "cursor", "consistency", "pretty"];
+const COMPARE_HINT: &str = r#"the body is {"key":"app/config","from":41,"text":"the new value"}"#;
+
+/// The parameters that both paths have.
+struct Paged<'a> {
+    query: Query<'a>,
+    range: Option<KeyRange>,
+    moments: (Option<Moment>, Option<Moment>),
+    limit: usize,
+    consistency: Consistency,
+    is_pretty: bool,
+}
+
+impl<'a> Paged<'a> {
+    fn parse(call: &Call, parts: &'a Parts, known: &[&'static str]) -> Result<Self, Error> {
+        let query = Query::parse_binary(parts.uri.query(), known, &["key", "prefix"])?;
+        Ok(Self {
+            range: request::range(&query, parts.uri.path().strip_prefix("/v1/history/"))?,
+            moments: (request::moment(&query, "from")?, request::moment(&query, "to")?),
+            limit: convert::page_limit(&query, &call.service().limits())?,
+            consistency: convert::consistency(&query)?,
+            is_pretty: query.flag("pretty")?,
+            query,
+        })
+    }
+
+    fn range_or_all(&self) -> KeyRange {
+        self.range.clone().unwrap_or_else(KeyRange::all)
+    }
+
+    /// Adds the link to the next page.
+    fn link(&self, response: &mut Response, path: &str, next: Option<&str>) {
+        let Some(next) = next else { return };
+        let mut link = format!("<{path}?cursor={next}&limit={}", self.limit);
+        for flag in ["keys", "diff", "pretty"] {
+            if self.query.flag(flag) == Ok(true) {
+                link.extend(["&", flag]);
+            }
+        }
+        if self.consistency == Consistency::Stale {
+            link.push_str("&consistency=stale");
+        }
+        let link = HeaderValue::try_from(link + ">; rel=\"next\"");
+        response.headers_mut().insert(LINK, link.expect("a cursor is base64url, so visible ASCII"));
+    }
+}
+
+pub(crate) async fn changes(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
+    let paged = Paged::parse(&call, &parts, &HISTORY_PARAMETERS)?;
+    let (keys_only, has_diff) = (paged.query.flag("keys")?, paged.query.flag("diff")?);
+    let mut read = match paged.query.text("cursor") {
+        Some(cursor) => position::to_history(cursor, paged.range.as_ref())?,
+        None => {
+            history::begin(&call, paged.range_or_all(), paged.moments, paged.consistency).await?
+        }
+    };
+    read.limit = paged.limit;
+    let mut page = history::read(&call, read.clone(), paged.consistency).await?;
+    let differences = if has_diff { diff::describe_history(&mut page).await? } else { Vec::new() };
+    let end = end_body(&call, page.end.as_ref()).await;
+    let next = page.next.as_ref().map(|next| position::of_history(&read, next));
+    let items = (page.changes.iter().enumerate())
+        .map(|(index, change)| ChangeBody::new(change, differences.get(index), keys_only))
+        .collect();
+    let body = HistoryBody { revision: page.revision.get(), items, next: next.as_deref(), end };
+    let mut response = response::json(StatusCode::OK, &body, paged.is_pretty);
+    response::add_revision(&mut response, page.revision);
+    paged.link(&mut response, "/v1/history", next.as_deref());
+    Ok(response)
+}
+
+async fn end_body<'a>(call: &Call, end: Option<&'a HistoryEnd>) -> Option<EndBody<'a>> {
+    let end = end?;
+    Some(EndBody::new(end, history::advise(call, end).await))
+}
+
+pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
+    let paged = Paged::parse(&call, &parts, &DIFF_PARAMETERS)?;
+    let (comparison, end, call, consistency) = match paged.query.text("cursor") {
+        Some(cursor) => {
+            (position::to_comparison(cursor, paged.range.as_ref())?, None, call, paged.consistency)
+        }
+        None => {
+            let range = paged.range_or_all();
+            let (comparison, end) =
+                Comparison::of_moments(&call, range, paged.moments, paged.consistency).await?;
+            (comparison, end, call.with_follow_up(true), Consistency::Stale)
+        }
+    };
+    let page = diff::page(&call, &comparison, paged.limit, consistency).await?;
+    let (end, next) = (end_body(&call, end.as_ref()).await, page.next);
+    let next = next.as_ref().map(position::of_comparison);
+    let (from, to) = (comparison.from.get(), Some(comparison.to.get()));
+    let items = page.items.iter().map(DifferenceBody::from).collect();
+    let body = DiffBody { from, to, items, next: next.as_deref(), end };
+    let mut response = response::json(StatusCode::OK, &body, paged.is_pretty);
+    paged.link(&mut response, "/v1/diff", next.as_deref());
+    Ok(response)
+}
+
+/// Compares a stored value with the value of the request.
+pub(crate) async fn compare(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
+    let (parts, body) = request.into_parts();
+    let query = Query::parse(parts.uri.query(), &["consistency", "pretty"])?;
+    let (consistency, is_pretty) = (convert::consistency(&query)?, query.flag("pretty")?);
+    let body: CompareBody =
+        body::parse(&body::writes(&call, &parts, body, "value").await?, COMPARE_HINT)?;
+    if body.text.is_some() == body.base64.is_some() {
+        let detail = "the body must have exactly one of `text` and `base64`";
+        return Err(Error::new(ErrorCode::BadRequest, detail).hint(COMPARE_HINT).into());
+    }
+    let mut value = value::of_put(None, body.text.as_deref(), body.base64.as_deref(), None)?;
+    if value.bytes.len() > Limits::VALUE_BYTES_CEILING {
+        return Err(Limits::value_too_large(value.bytes.len(), Limits::VALUE_BYTES_CEILING).into());
+    }
+    let key = body.key.into_key()?;
+    let from = body.from.map(|from| from.into_moment("from")).transpose()?;
+    let get = Get { key: key.clone(), options: ReadOptions::default() };
+    let get = request::get_as_of(&call, get, from, consistency).await?;
+    let (at, found) = (get.options.at, call.get(get, consistency).await?);
+    // The request does not say how its value would be stored.
+    value.json = found.record.as_ref().is_some_and(|record| record.value.json);
+    let is_equal = found.record.as_ref().is_some_and(|record| record.value == value);
+    let keys = Vec::from_iter((!is_equal).then_some((key, found.record, value)));
+    let differences = diff::describe(keys).await?;
+    let items = differences.iter().map(DifferenceBody::from).collect();
+    let from = at.unwrap_or(found.revision).get();
+    let body = DiffBody { from, to: None, items, next: None, end: None };
+    Ok(response::json(StatusCode::OK, &body, is_pretty))
+}

@@ -1,0 +1,169 @@
+//! The differences of keys.
+
+use std::time::{Duration, Instant};
+
+use remex_model::{
+    Error, ErrorCode, HistoryPage, HistoryPosition, Key, PastChange, Record, Revision, Value,
+};
+
+use super::{Detail, Difference, between};
+
+/// [`describe`] begins no further key after this time, or after this size of its result.
+const DESCRIBE_MAX: Duration = Duration::from_secs(1);
+const DESCRIBE_BYTES_MAX: usize = 1024 * 1024;
+
+/// What has happened to a key.
+// Exhaustive: a key exists on the new side, on both sides, or on the old side.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChangeType {
+    /// The key exists only on the new side.
+    Added,
+    /// The key exists on both sides.
+    Changed,
+    /// The key exists only on the old side.
+    Removed,
+}
+
+impl ChangeType {
+    /// Returns the name in the API.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Added => "added",
+            Self::Changed => "changed",
+            Self::Removed => "removed",
+        }
+    }
+}
+
+/// A key on two sides, such as two revisions.
+// Exhaustive: a comparison has two sides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChangedKey {
+    /// The key.
+    pub key: Key,
+    /// The old record. `None` if the key does not exist on this side.
+    pub old: Option<Record>,
+    /// The new record. `None` if the key does not exist on this side.
+    pub new: Option<Record>,
+}
+
+/// How a key differs between two sides.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeyDifference {
+    /// The key.
+    pub key: Key,
+    /// Whether the key is added, changed or removed.
+    pub change: ChangeType,
+    /// The last write of the key on the old side. `None` if this side has no stored value.
+    pub from_revision: Option<Revision>,
+    /// The last write of the key on the new side. `None` if this side has no stored value.
+    pub to_revision: Option<Revision>,
+    /// How the values differ.
+    pub difference: Difference,
+}
+
+impl KeyDifference {
+    /// Compares a record with a value that is not stored. This takes as long as [`between`].
+    pub fn with_value(key: Key, old: Option<&Record>, new: Option<&Value>) -> Self {
+        let change = match (old, new) {
+            (_, None) => ChangeType::Removed,
+            (None, Some(_)) => ChangeType::Added,
+            (Some(_), Some(_)) => ChangeType::Changed,
+        };
+        let difference = between(old.map(|record| &record.value), new);
+        let from_revision = old.map(|record| record.mod_revision);
+        Self { key, change, from_revision, to_revision: None, difference }
+    }
+
+    fn memory_bytes(&self) -> usize {
+        let text = |text: &String| size_of::<String>() + text.len();
+        let detail = match &self.difference.detail {
+            Detail::Json(changes) => {
+                let parts =
+                    changes.iter().flat_map(|it| it.old.iter().chain(&it.new).chain([&it.path]));
+                parts.map(text).sum()
+            }
+            Detail::Text(hunks) => hunks.iter().flat_map(|hunk| &hunk.lines).map(text).sum(),
+            Detail::Bytes { .. } => 0,
+        };
+        size_of::<Self>() + self.key.bytes().len() + self.difference.summary.len() + detail
+    }
+}
+
+impl From<ChangedKey> for KeyDifference {
+    fn from(ChangedKey { key, old, new }: ChangedKey) -> Self {
+        let to_revision = new.as_ref().map(|record| record.mod_revision);
+        let new = new.map(|record| record.value);
+        Self { to_revision, ..Self::with_value(key, old.as_ref(), new.as_ref()) }
+    }
+}
+
+/// A stored key, and a value to compare it with.
+impl From<(Key, Option<Record>, Value)> for KeyDifference {
+    fn from((key, old, new): (Key, Option<Record>, Value)) -> Self {
+        Self::with_value(key, old.as_ref(), Some(&new))
+    }
+}
+
+impl From<PastChange> for KeyDifference {
+    /// If the replaced value is no longer stored, the detail has the whole new value.
+    fn from(PastChange { key, record, previous, .. }: PastChange) -> Self {
+        let is_lost = previous.is_none() && record.as_ref().is_none_or(|it| it.version > 1);
+        let mut result = Self::from(ChangedKey { key, old: previous, new: record });
+        if is_lost {
+            let summary = &mut result.difference.summary;
+            *summary = match summary.strip_prefix("added: ") {
+                Some(value) => format!("set: {value} (the previous value is no longer stored)"),
+                None => "removed (the value is no longer stored)".to_owned(),
+            };
+            if result.change == ChangeType::Added {
+                result.change = ChangeType::Changed;
+            }
+        }
+        result
+    }
+}
+
+/// Compares the values of keys, such as [`ChangedKey`]s, on a thread that may block. After a second or a megabyte, it
+/// omits the remaining keys. It never omits the first key.
+///
+/// # Errors
+/// [`ErrorCode::Draining`] if the runtime is shutting down.
+pub async fn describe<T>(keys: Vec<T>) -> Result<Vec<KeyDifference>, Error>
+where
+    T: Into<KeyDifference> + Send + 'static,
+{
+    let work = tokio::task::spawn_blocking(move || {
+        let (end, mut differences, mut bytes) = (Instant::now() + DESCRIBE_MAX, Vec::new(), 0);
+        for key in keys {
+            let difference: KeyDifference = key.into();
+            bytes += difference.memory_bytes();
+            differences.push(difference);
+            if bytes >= DESCRIBE_BYTES_MAX || Instant::now() >= end {
+                break;
+            }
+        }
+        differences
+    });
+    work.await.map_err(|error| {
+        Error::new(ErrorCode::Draining, format!("the comparison was stopped: {error}"))
+    })
+}
+
+/// Returns the difference for each change of a page. Shortens the page if the differences are large.
+///
+/// # Errors
+/// See [`describe`].
+pub async fn describe_history(page: &mut HistoryPage) -> Result<Vec<KeyDifference>, Error> {
+    let differences = describe(page.changes.clone()).await?;
+    if differences.len() < page.changes.len() {
+        page.changes.truncate(differences.len());
+        let position = |last: &PastChange| HistoryPosition {
+            revision: last.revision,
+            after: Some(last.key.clone()),
+        };
+        (page.next, page.end) = (page.changes.last().map(position), None);
+    }
+    Ok(differences)
+}

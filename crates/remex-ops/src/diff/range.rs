@@ -1,0 +1,275 @@
+//! The comparison of a range of keys at two revisions, in pages.
+//!
+//! Two methods find the keys that may differ. Listing both revisions is cheap for a small range, or if most keys have
+//! changed. Reading the history between them is cheap if few keys have changed. A page begins with one step of the first
+//! method, then tries the second, and returns to the first if the history is too long.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use remex_model::{
+    Consistency, Error, ErrorCode, Get, HistoryEnd, HistoryPosition, Key, KeyRange, List, Moment,
+    ReadHistory, ReadOptions, Record, Revision,
+};
+
+use super::keys::{ChangedKey, KeyDifference, describe};
+use crate::Call;
+use crate::deadline::now;
+use crate::history;
+
+/// Number of keys or changes in one read.
+const STEP_ITEMS: usize = 1000;
+/// With more changes between the revisions, the comparison lists the range.
+const CHANGES_MAX: usize = 20_000;
+/// A page ends after this size of its keys and values.
+const PAGE_BYTES_MAX: usize = 2 * 1024 * 1024;
+
+/// A comparison of a range at two revisions, and how far it has come.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Comparison {
+    /// One key, or a range of keys.
+    pub range: KeyRange,
+    /// The old side. It may be later than the new side.
+    pub from: Revision,
+    /// The new side.
+    pub to: Revision,
+    /// The earlier pages have covered the range up to this key.
+    pub after: Option<Key>,
+    /// Whether an earlier page has found that the history between the revisions is too long to help.
+    pub skips_history: bool,
+}
+
+/// Keys whose values differ, in order. The work for a page is bounded, so it can be short or empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ComparisonPage {
+    /// The keys. A key that was only written again with the same value is not among them.
+    pub keys: Vec<ChangedKey>,
+    /// The rest of the comparison. `None` on the last page.
+    pub next: Option<Comparison>,
+}
+
+/// A [`ComparisonPage`] with the differences of the values.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct DifferencePage {
+    /// The differences, in the order of their keys.
+    pub items: Vec<KeyDifference>,
+    /// The rest of the comparison. `None` on the last page.
+    pub next: Option<Comparison>,
+}
+
+impl Comparison {
+    /// Returns the start of a comparison.
+    pub fn new(range: KeyRange, from: Revision, to: Revision) -> Self {
+        Self { range, from, to, after: None, skips_history: false }
+    }
+
+    /// Returns the start of a comparison of two moments. Without `to`, the new side is the newest revision. Without
+    /// `from`, the sides are those of the last change up to `to`. If no such change is stored, both sides are equal, and the
+    /// result also has the end of the history.
+    ///
+    /// # Errors
+    /// See [`history::resolve`] and [`history::read`].
+    pub async fn of_moments(
+        call: &Call,
+        range: KeyRange,
+        (from, to): (Option<Moment>, Option<Moment>),
+        consistency: Consistency,
+    ) -> Result<(Self, Option<HistoryEnd>), Error> {
+        let follow_up = call.clone().with_follow_up(true);
+        let newest = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
+        let mut last = call.list(newest, consistency).await?.revision;
+        if let Some(to) = to {
+            last = history::resolve(&follow_up, &range, to, Consistency::Stale).await?;
+        }
+        if let Some(from) = from {
+            let from = history::resolve(&follow_up, &range, from, Consistency::Stale).await?;
+            return Ok((Self::new(range, from, last), None));
+        }
+        let mut read = changes_up_to(&range, last);
+        read.limit = 1;
+        loop {
+            let page = follow_up.history(read.clone(), Consistency::Stale).await?;
+            if let Some(change) = page.changes.first() {
+                let before = Revision(change.revision.get().saturating_sub(1));
+                return Ok((Self::new(range, before, change.revision), None));
+            }
+            if page.next.is_none() {
+                return Ok((Self::new(range, last, last), page.end));
+            }
+            read.start = page.next;
+        }
+    }
+
+    fn continued(&self, after: Option<Key>) -> Option<Self> {
+        after.map(|after| Self { after: Some(after), ..self.clone() })
+    }
+}
+
+fn changes_up_to(range: &KeyRange, revision: Revision) -> ReadHistory {
+    let mut read = ReadHistory::default();
+    (read.range, read.limit) = (range.clone(), STEP_ITEMS);
+    read.start = Some(HistoryPosition { revision, after: None });
+    read
+}
+
+/// Reads a page of at most `limit` keys, and compares their values.
+///
+/// # Errors
+/// See [`compare`].
+pub async fn page(
+    call: &Call,
+    comparison: &Comparison,
+    limit: usize,
+    consistency: Consistency,
+) -> Result<DifferencePage, Error> {
+    let ComparisonPage { keys, mut next } = compare(call, comparison, limit, consistency).await?;
+    let count = keys.len();
+    let items = describe(keys).await?;
+    if items.len() < count {
+        let last = items.last().map(|item| item.key.clone());
+        next = next.as_ref().unwrap_or(comparison).continued(last);
+    }
+    Ok(DifferencePage { items, next })
+}
+
+/// Reads a page of at most `limit` keys whose values differ. The caller needs the permission to read the whole range.
+///
+/// # Errors
+/// See [`Service::list`](remex_model::Service::list). If a revision is no longer stored, the error names the setting
+/// that extends the history.
+pub async fn compare(
+    call: &Call,
+    comparison: &Comparison,
+    limit: usize,
+    consistency: Consistency,
+) -> Result<ComparisonPage, Error> {
+    let (limit, keys) = (limit.max(1), BTreeSet::new());
+    let (call, rest) = (call.clone(), comparison.clone());
+    let mut search = Search { call, consistency, rest, limit, keys, is_complete: false };
+    let result = match search.find_keys().await {
+        Ok(()) => search.read_values().await,
+        Err(error) => Err(error),
+    };
+    history::explained(&search.call, &comparison.range, result).await
+}
+
+/// The work for one page.
+struct Search {
+    call: Call,
+    consistency: Consistency,
+    /// The part of the range that is not searched yet, unless the search is complete.
+    rest: Comparison,
+    is_complete: bool,
+    limit: usize,
+    /// The keys that may differ.
+    keys: BTreeSet<Key>,
+}
+
+impl Search {
+    fn needs_keys(&self) -> bool {
+        !self.is_complete && self.keys.len() < self.limit
+    }
+
+    async fn find_keys(&mut self) -> Result<(), Error> {
+        self.list_step().await?;
+        if self.needs_keys() && !self.rest.skips_history {
+            self.rest.skips_history = !self.read_history().await?;
+        }
+        let end = self.call.step_end();
+        while self.needs_keys() && now() < end {
+            self.list_step().await?;
+        }
+        Ok(())
+    }
+
+    /// Lists the next keys at both revisions, and keeps those that were written in between.
+    async fn list_step(&mut self) -> Result<(), Error> {
+        let (mut sides, mut ends) = (BTreeMap::<Key, [Option<Revision>; 2]>::new(), Vec::new());
+        for (side, revision) in [self.rest.from, self.rest.to].into_iter().enumerate() {
+            let (range, after) = (self.rest.range.clone(), self.rest.after.clone());
+            let (limit, options) = (STEP_ITEMS, at(revision));
+            let list = List { range, after, limit, keys_only: true, options, ..List::default() };
+            let page = self.call.list(list, self.consistency).await?;
+            // This node now has all earlier writes, and the state at a revision never changes.
+            self.consistency = Consistency::Stale;
+            self.call = self.call.clone().with_follow_up(true);
+            ends.extend(page.items.last().filter(|_| page.more).map(|item| item.key.clone()));
+            for item in page.items {
+                sides.entry(item.key).or_default()[side] = Some(item.record.mod_revision);
+            }
+        }
+        let end = ends.into_iter().min();
+        sides.retain(|key, [old, new]| old != new && end.as_ref().is_none_or(|end| key <= end));
+        self.keys.extend(sides.into_keys());
+        (self.is_complete, self.rest.after) = (end.is_none(), end);
+        Ok(())
+    }
+
+    /// Adds the keys that the history has for the rest of the range. Returns false if the history is too long.
+    async fn read_history(&mut self) -> Result<bool, Error> {
+        let Comparison { range, from, to, after, .. } = &self.rest;
+        let (oldest, newest) = (*from.min(to), *from.max(to));
+        let mut read = changes_up_to(range, newest);
+        read.from = Some(oldest.next());
+        let (end, mut keys, mut count) = (self.call.step_end(), BTreeSet::new(), 0);
+        while oldest < newest && read.start.is_some() {
+            if count > CHANGES_MAX || now() >= end {
+                return Ok(false);
+            }
+            let page = self.call.history(read.clone(), self.consistency).await?;
+            if page.end.is_some_and(|end| end.revision > oldest) {
+                return Ok(false);
+            }
+            count += page.changes.len();
+            let changed = page.changes.iter().filter(|change| Some(&change.key) > after.as_ref());
+            // A copy does not keep the buffer of the value alive.
+            keys.extend(changed.map(|change| Key::new(change.key.as_bytes().to_vec())));
+            while keys.len() > self.limit {
+                keys.pop_last();
+            }
+            read.start = page.next;
+        }
+        (self.is_complete, self.rest.after) = (keys.len() < self.limit, keys.last().cloned());
+        self.keys.append(&mut keys);
+        Ok(true)
+    }
+
+    async fn read_values(&mut self) -> Result<ComparisonPage, Error> {
+        let (end, mut keys, mut bytes) = (self.call.step_end(), Vec::new(), 0);
+        while let Some(key) = self.keys.pop_first() {
+            let old = self.record(&key, self.rest.from).await?;
+            let new = self.record(&key, self.rest.to).await?;
+            if old.as_ref().map(|it| &it.value) != new.as_ref().map(|it| &it.value) {
+                let values = old.iter().chain(&new).map(|record| record.value.bytes.len());
+                bytes += key.bytes().len() + values.sum::<usize>();
+                keys.push(ChangedKey { key: key.clone(), old, new });
+            }
+            let is_full = keys.len() >= self.limit || bytes >= PAGE_BYTES_MAX || now() >= end;
+            if is_full && !self.keys.is_empty() {
+                return Ok(ComparisonPage { keys, next: self.rest.continued(Some(key)) });
+            }
+            // A read from memory never waits, so other requests need this chance to run.
+            tokio::task::coop::consume_budget().await;
+        }
+        Ok(ComparisonPage { keys, next: (!self.is_complete).then(|| self.rest.clone()) })
+    }
+
+    async fn record(&self, key: &Key, revision: Revision) -> Result<Option<Record>, Error> {
+        let options = at(revision);
+        match self.call.get(Get { key: key.clone(), options }, self.consistency).await {
+            // The key was written before the limit was lowered. The bounds of a range have no limit.
+            Err(error) if error.code == ErrorCode::KeyTooLong => {
+                let list = List { range: KeyRange::single(key), options, ..List::default() };
+                let mut page = self.call.list(list, self.consistency).await?;
+                Ok(page.items.pop().map(|item| item.record))
+            }
+            found => Ok(found?.record),
+        }
+    }
+}
+
+fn at(revision: Revision) -> ReadOptions {
+    ReadOptions { min_revision: None, at: Some(revision) }
+}

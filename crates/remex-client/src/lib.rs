@@ -54,6 +54,7 @@
 mod access;
 mod attempt;
 mod batch;
+mod browse;
 mod cache;
 mod call;
 mod client;
@@ -85,6 +86,7 @@ mod typed;
 mod watch;
 
 pub use batch::{Batch, BatchResult};
+pub use browse::{Browse, BrowsePage, Excerpt};
 pub use cache::{Cache, CachedValues};
 pub use call::{Call, shell_quoted};
 pub use client::{Client, Options};

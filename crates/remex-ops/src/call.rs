@@ -6,10 +6,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use remex_model::auth::Verb;
 use remex_model::{
     Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
-    GetResponse, LeasePage, List, ListResponse, MaintenanceWrite, Outcome, ReadLeases, Revision,
-    SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Transaction, Watch, Watcher, Write, Written,
+    GetResponse, KeyRange, LeasePage, List, ListResponse, MaintenanceWrite, Outcome, ReadLeases,
+    Revision, SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Transaction, Watch, Watcher, Write,
+    Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -157,6 +159,18 @@ impl Call {
     pub async fn list(&self, list: List, consistency: Consistency) -> Result<ListResponse, Error> {
         let context = self.context().with(consistency);
         within(context.deadline, self.service.list(&context, list), || self.late_read()).await
+    }
+
+    /// Returns the parts of a range to which the caller has access.
+    pub(crate) async fn permitted(
+        &self,
+        verb: Verb,
+        range: KeyRange,
+        consistency: Consistency,
+    ) -> Result<Vec<KeyRange>, Error> {
+        let context = self.context().with(consistency);
+        let parts = self.service.permitted(&context, verb, range);
+        within(context.deadline, parts, || self.late_read()).await
     }
 
     /// Opens a scan.

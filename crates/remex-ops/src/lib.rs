@@ -7,6 +7,7 @@
 //! - [`json`]: JSON that keeps its text, with pointers and patches.
 //! - [`patch`]: applies patches and increments to a key.
 //! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
+//! - [`browse`]: lists keys as folders, and searches keys and values.
 //! - [`lock`]: locks and elections.
 //! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
@@ -19,6 +20,7 @@
 //! - Only the service knows whether a failed write was applied. If it does not respond, the effect is unknown.
 
 pub mod auth;
+pub mod browse;
 mod call;
 mod deadline;
 pub mod diff;

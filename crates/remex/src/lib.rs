@@ -87,6 +87,7 @@ pub use remex_model::{
     MemberRole, MemberView, Moment, NodeId, NodeInfo, NodeRole, NodeStatus, PastChange, Relation,
     Retry, Revision, Setting, Settings, Value,
 };
+pub use remex_ops::browse::{Browse, Excerpt};
 pub use remex_ops::diff::{
     ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,
 };
@@ -97,9 +98,9 @@ pub use requests::users::new_token;
 #[expect(deprecated, reason = "released names stay available")]
 pub use store::deprecated::{Changed, Changes};
 pub use store::{
-    Applied, Batch, BatchReceipt, Builder, Change, ChangeSet, ChangeStream, Differences, Entry,
-    History, KeptLease, Listing, Lock, LockGuard, Operations, Pages, Receipt, Status, Store,
-    Transaction, TransactionResult, json,
+    Applied, Batch, BatchReceipt, BrowsePage, BrowsePages, Builder, Change, ChangeSet,
+    ChangeStream, Differences, Entry, History, KeptLease, Listing, Lock, LockGuard, Operations,
+    Pages, Receipt, Status, Store, Transaction, TransactionResult, json,
 };
 
 /// Compiles the programs in the manual as documentation tests.

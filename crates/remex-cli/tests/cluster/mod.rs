@@ -4,6 +4,7 @@
 
 mod audit_and_quotas;
 mod bench;
+mod browsing;
 mod client;
 mod cluster_creation;
 mod configuration;

@@ -120,7 +120,8 @@ pub(crate) fn listing(query: &Query<'_>, limits: &Limits) -> Result<Listing, Err
         };
         return Ok(Listing { list, consistency, counted: None });
     };
-    let cursor = Cursor::from_text(cursor)?;
+    // The text after a dot belongs to folders and searches.
+    let cursor = Cursor::from_text(cursor.split_once('.').map_or(cursor, |(cursor, _)| cursor))?;
     let is_same_listing = range.is_none_or(|range| range == cursor.range)
         && order.is_none_or(|order| order == cursor.order)
         && options.at.is_none_or(|at| at == cursor.revision);
@@ -141,8 +142,8 @@ pub(crate) fn listing(query: &Query<'_>, limits: &Limits) -> Result<Listing, Err
 
 /// Returns the range of a listing: the parameters `prefix`, or `start` and `end`.
 fn range(query: &Query<'_>) -> Result<Option<KeyRange>, Error> {
-    let bytes = |name| query.text(name).map(|text| Bytes::copy_from_slice(text.as_bytes()));
-    match (bytes("prefix"), bytes("start"), bytes("end")) {
+    let bytes = |name| query.bytes(name).map(|bytes| bytes.map(Bytes::from));
+    match (bytes("prefix")?, bytes("start")?, bytes("end")?) {
         (None, None, None) => Ok(None),
         (Some(prefix), None, None) => Ok(Some(KeyRange::prefix(prefix))),
         (None, start, end) => Ok(Some(KeyRange { start: start.unwrap_or_default(), end })),

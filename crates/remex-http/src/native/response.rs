@@ -3,9 +3,9 @@
 use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
-use http::header::{ALLOW, CONTENT_TYPE, ETAG};
+use http::header::{ALLOW, CONTENT_TYPE, ETAG, LINK};
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Uri};
-use remex_model::{Error, ErrorCode, Record, Revision, Value, Written};
+use remex_model::{Error, ErrorCode, List, Record, Revision, Value, Written};
 use serde::Serialize;
 
 use super::lease;
@@ -97,6 +97,21 @@ fn number(number: u64) -> HeaderValue {
 /// Adds a header with the revision of the store.
 pub(crate) fn add_revision(response: &mut Response, revision: Revision) {
     response.headers_mut().insert(REVISION, number(revision.get()));
+}
+
+/// Adds the header `Link` with the URL of the next page of a listing, if it has a cursor.
+pub(crate) fn add_next_link(
+    response: &mut Response,
+    next: Option<&str>,
+    list: &List,
+    is_pretty: bool,
+) {
+    let Some(next) = next else { return };
+    let (limit, keys) = (list.limit, if list.keys_only { "&keys" } else { "" });
+    let pretty = if is_pretty { "&pretty" } else { "" };
+    let link = format!("</v1/kv?cursor={next}&limit={limit}{keys}{pretty}>; rel=\"next\"");
+    let link = HeaderValue::try_from(link).expect("a cursor is base64url, so visible ASCII");
+    response.headers_mut().insert(LINK, link);
 }
 
 /// Adds headers with the metadata of a key.

@@ -11,6 +11,7 @@ mod change;
 mod credentials;
 mod encoding;
 mod gate;
+mod parts;
 mod permission;
 mod rules;
 

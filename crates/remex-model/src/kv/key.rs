@@ -105,6 +105,13 @@ impl KeyRange {
         self.end.as_ref().is_some_and(|end| end <= &self.start)
     }
 
+    /// Returns the keys that are in both ranges.
+    #[must_use]
+    pub fn intersection(&self, other: &Self) -> Self {
+        let end = self.end.iter().chain(&other.end).min().cloned();
+        Self { start: self.start.clone().max(other.start.clone()), end }
+    }
+
     /// Encodes the range as `bytes start, u8 has end, [bytes end]`.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.bytes(&self.start);

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
+use crate::auth::Verb;
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
     HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, ReadHistory,
@@ -27,6 +28,20 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// See [`ErrorCode`].
     fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse>;
+
+    /// Returns the parts of a range to which the caller has access, in ascending order. It grants nothing: each later call is
+    /// still checked. The default returns the whole range.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Denied`] if the caller has access to no part.
+    fn permitted<'a>(
+        &'a self,
+        _: &'a Context<'a>,
+        _: Verb,
+        range: KeyRange,
+    ) -> ResultFuture<'a, Vec<KeyRange>> {
+        Box::pin(async { Ok(vec![range]) })
+    }
 
     /// Opens a scan. The deadline applies only until the scan is open.
     ///

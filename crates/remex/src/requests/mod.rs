@@ -16,6 +16,7 @@ mod leases;
 mod metrics;
 mod pacer;
 mod passwords;
+mod permitted;
 mod queue;
 mod range_delete;
 mod readiness;

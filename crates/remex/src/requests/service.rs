@@ -99,6 +99,15 @@ impl Service for NodeContext {
         })
     }
 
+    fn permitted<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        verb: Verb,
+        range: remex_model::KeyRange,
+    ) -> ResultFuture<'a, Vec<remex_model::KeyRange>> {
+        Box::pin(self.requests.permitted(context, verb, range))
+    }
+
     fn scan<'a>(
         &'a self,
         context: &'a Context<'a>,

@@ -5,6 +5,7 @@
 //! [`remex_model::Admin`], like a request to the server.
 
 mod batch;
+mod browse;
 mod builder;
 mod changes;
 pub(crate) mod deprecated;
@@ -20,6 +21,7 @@ mod transaction;
 mod write;
 
 pub use batch::{Batch, BatchReceipt};
+pub use browse::{BrowsePage, BrowsePages};
 pub use builder::Builder;
 pub use changes::{Change, ChangeSet, ChangeStream};
 pub use entry::{Entry, Receipt, json};

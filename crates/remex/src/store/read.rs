@@ -7,7 +7,7 @@ use serde::de::DeserializeOwned;
 use super::{Entry, Store};
 
 /// Maximum number of keys in one page.
-const PAGE_KEYS: usize = 1000;
+pub(super) const PAGE_KEYS: usize = 1000;
 
 /// Keys with their values, all at the same revision.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,6 +1,7 @@
 //! Tests of the embedding API. A prefix of a test name, such as `h7_` or `t16_`, names a row in
 //! `docs/reference/dialects`. These lists describe the behavior of other stores that Remex imitates.
 
+mod browse;
 mod cluster;
 mod data;
 mod events;

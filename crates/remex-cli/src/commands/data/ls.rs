@@ -13,7 +13,7 @@ use crate::terminal::output::{self, Format};
 /// Maximum number of keys that `remex ls` reads with one request.
 const PAGE_KEYS_MAX: usize = 1000;
 /// Maximum number of characters that a table shows of a value.
-const VALUE_CHARS_MAX: usize = 60;
+pub(super) const VALUE_CHARS_MAX: usize = 60;
 
 /// List keys
 #[derive(Debug, Args)]

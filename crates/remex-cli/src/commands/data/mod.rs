@@ -1,5 +1,6 @@
 //! Commands for keys, leases and locks.
 
+mod browsing;
 pub(super) mod del;
 pub(super) mod edit;
 pub(super) mod elect;

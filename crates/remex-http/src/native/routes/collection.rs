@@ -2,15 +2,15 @@
 
 use axum::Extension;
 use axum::extract::State;
-use http::header::LINK;
+use http::StatusCode;
 use http::request::Parts;
-use http::{HeaderValue, StatusCode};
 use remex_model::auth::{Need, Verb};
 use remex_model::{
     Command, Consistency, Error, ErrorCode, KeyRange, List, ListResponse, Write, WriteResult,
 };
 use remex_ops::Call;
 
+use super::browse;
 use crate::native::convert::{self, Listing};
 use crate::native::cursor::Cursor;
 use crate::native::history::request::list_as_of;
@@ -20,10 +20,14 @@ use crate::native::state::Shared;
 use crate::native::wire::{DeleteBody, PageBody, RecordBody};
 use crate::native::{idempotency, precondition};
 
-const LIST_PARAMETERS: [&str; 13] = [
+const LIST_PARAMETERS: [&str; 17] = [
     "prefix",
     "start",
     "end",
+    "delimiter",
+    "depth",
+    "q",
+    "values",
     "limit",
     "cursor",
     "count",
@@ -36,11 +40,17 @@ const LIST_PARAMETERS: [&str; 13] = [
     "pretty",
 ];
 
+/// The parameters that can have any bytes, like the keys of etcd clients.
+const BINARY_PARAMETERS: [&str; 4] = ["prefix", "start", "end", "delimiter"];
+
 pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &LIST_PARAMETERS)?;
+    let query = Query::parse_binary(parts.uri.query(), &LIST_PARAMETERS, &BINARY_PARAMETERS)?;
     let is_pretty = query.flag("pretty")?;
     let listing = convert::listing(&query, &call.service().limits())?;
     let listing = list_as_of(&call, &query, listing).await?;
+    if let Some(browse) = browse::parse(&query)? {
+        return browse::respond(&call, listing, &browse, is_pretty).await;
+    }
     let Listing { list, consistency, counted } = listing;
     let page = call.list(list.clone(), consistency).await?;
     let count = page.count.or(counted);
@@ -56,13 +66,7 @@ pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> Hand
     let body = PageBody { revision, items: items.collect(), count, next: next.as_deref() };
     let mut response = response::json(StatusCode::OK, &body, is_pretty);
     response::add_revision(&mut response, page.revision);
-    if let Some(next) = &next {
-        let (limit, keys) = (list.limit, if list.keys_only { "&keys" } else { "" });
-        let pretty = if is_pretty { "&pretty" } else { "" };
-        let link = format!("</v1/kv?cursor={next}&limit={limit}{keys}{pretty}>; rel=\"next\"");
-        let link = HeaderValue::try_from(link).expect("a cursor is base64url, so visible ASCII");
-        response.headers_mut().insert(LINK, link);
-    }
+    response::add_next_link(&mut response, next.as_deref(), &list, is_pretty);
     Ok(response)
 }
 

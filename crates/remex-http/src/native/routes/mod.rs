@@ -7,6 +7,7 @@ mod audit;
 mod auth;
 mod batch;
 mod body;
+mod browse;
 mod certificates;
 mod cluster;
 mod collection;

@@ -1,0 +1,153 @@
+//! Lists keys as folders, and searches keys and values.
+//!
+//! - The cost of a page does not depend on the size of a folder, because the walk continues after the end of each folder.
+//! - A page ends after a bounded amount of work, so it can be short or empty although more pages follow.
+//! - A caller sees the parts of the range that it may read. The service checks each read, like that of any listing.
+
+mod text;
+mod walk;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use remex_model::auth::Verb;
+use remex_model::{
+    Consistency, Error, ErrorCode, Item, Key, KeyRange, List, Order, ReadOptions, Revision,
+};
+
+pub use text::Excerpt;
+use walk::Walk;
+
+use crate::Call;
+use crate::deadline::now;
+
+/// Maximum length of a delimiter and of the text of a search, in bytes.
+pub const TEXT_BYTES_MAX: usize = 1024;
+
+/// A page starts no further read after this time, or after half of the time until its deadline.
+const PAGE_TIME_MAX: Duration = Duration::from_secs(2);
+
+/// What a page shows of its range. The default shows all keys that the caller may read.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Browse {
+    /// A key that has this text after the prefix belongs to a folder, whose name ends with the delimiter. Empty for no folders.
+    pub delimiter: Bytes,
+    /// The name of a folder ends with this occurrence of the delimiter after the prefix. 0 has the same effect as 1.
+    pub depth: usize,
+    /// Only keys and folders whose names contain this text are shown, regardless of case.
+    pub text: String,
+    /// Whether a key is also shown if its value contains the text.
+    pub in_values: bool,
+}
+
+impl Browse {
+    /// Shows the keys and folders directly below the prefix.
+    pub fn folders(delimiter: impl Into<Bytes>) -> Self {
+        Self { delimiter: delimiter.into(), ..Self::default() }
+    }
+
+    /// Shows the keys whose names contain a text.
+    pub fn search(text: impl Into<String>) -> Self {
+        Self { text: text.into(), ..Self::default() }
+    }
+
+    /// Searches the values too.
+    #[must_use]
+    pub fn with_values(self) -> Self {
+        Self { in_values: true, ..self }
+    }
+
+    fn check(&self, range: &KeyRange) -> Result<(), Error> {
+        for (name, bytes) in [("delimiter", self.delimiter.len()), ("search text", self.text.len())]
+        {
+            if bytes > TEXT_BYTES_MAX {
+                let detail = format!("the {name} has {bytes} bytes, the limit is {TEXT_BYTES_MAX}");
+                let hint = format!("use a shorter {name}");
+                return Err(Error::new(ErrorCode::BadRequest, detail).hint(hint));
+            }
+        }
+        if !self.delimiter.is_empty() && *range != KeyRange::prefix(range.start.clone()) {
+            let detail = "a listing with a delimiter needs a prefix, not a start and an end";
+            return Err(Error::new(ErrorCode::BadRequest, detail)
+                .hint("select the keys with the parameter `prefix`"));
+        }
+        Ok(())
+    }
+}
+
+/// One page of keys and folders, each in the order of the listing.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Page {
+    /// The revision that was read.
+    pub revision: Revision,
+    /// The keys outside of the folders, each with the place of the text if its value was searched and contains it.
+    pub items: Vec<(Item, Option<Excerpt>)>,
+    /// The full names of the folders.
+    pub folders: Vec<Key>,
+    /// The [`List::after`] of the next page, which must be read at [`Page::revision`]. `None` on the last page.
+    pub after: Option<Key>,
+}
+
+/// Reads one page. [`List::limit`] counts keys and folders, and [`List::count_max`] has no effect.
+///
+/// # Errors
+/// See [`Call::list`]. The request is denied only if the caller may read no part of the range.
+pub async fn page(
+    call: &Call,
+    list: &List,
+    browse: &Browse,
+    mut consistency: Consistency,
+) -> Result<Page, Error> {
+    browse.check(&list.range)?;
+    if list.range.is_empty() {
+        let revision = call.list(list.clone(), consistency).await?.revision;
+        return Ok(Page { revision, ..Page::default() });
+    }
+    let end = now() + PAGE_TIME_MAX.min(call.deadline().saturating_duration_since(now()) / 2);
+    let mut parts = call.permitted(Verb::Read, list.range.clone(), consistency).await?;
+    if list.order == Order::Descending {
+        parts.reverse();
+    }
+    let (mut call, mut options, mut walk) = (call.clone(), list.options, Walk::new(list, browse));
+    let mut is_complete = true;
+    'parts: for part in parts {
+        while let Some(read) = walk.next_read(&part) {
+            if walk.has_moved() && (walk.has_done_enough() || now() > end) {
+                is_complete = false;
+                break 'parts;
+            }
+            let found = call.list(List { options, ..read }, consistency).await?;
+            // This node has the revision now, so the further reads need no quorum.
+            options = ReadOptions { min_revision: None, at: Some(found.revision) };
+            (call, consistency) = (call.with_follow_up(true), Consistency::Stale);
+            walk = visit(walk, found.items).await?;
+            if walk.has_overflowed() {
+                is_complete = false;
+                break 'parts;
+            }
+            if !found.more {
+                break;
+            }
+        }
+    }
+    Ok(walk.finish(options.at.unwrap_or_default(), is_complete))
+}
+
+/// Searching a few megabytes takes too long for an async thread.
+async fn visit(mut walk: Walk, items: Vec<Item>) -> Result<Walk, Error> {
+    let is_search = walk.is_search();
+    let visit = move || {
+        walk.visit(items);
+        walk
+    };
+    if !is_search {
+        return Ok(visit());
+    }
+    let stopped = |error| Error::new(ErrorCode::Internal, format!("the search failed: {error}"));
+    tokio::task::spawn_blocking(visit).await.map_err(stopped)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,154 @@
+//! [`Walk`]: decides which keys a page reads next, and which of them it shows.
+
+use bytes::Bytes;
+use remex_model::{Item, Key, KeyRange, List, Order, Revision};
+
+use super::text::Pattern;
+use super::{Browse, Page};
+use crate::range::memory_bytes;
+
+/// Limits for the number of keys in one read. Reads grow while their keys are useful, and shrink in large folders.
+const READ_KEYS: (usize, usize) = (16, 1024);
+/// A page ends after it has read keys and values of this size, in bytes.
+const READ_BYTES_MAX: usize = 64 << 20;
+/// A page ends after it has searched or listed this number of keys and folders.
+pub(super) const VISITS_MAX: usize = 20_000;
+/// A page ends after it has collected keys and values of this size, in bytes.
+const PAGE_BYTES_MAX: usize = 4 << 20;
+
+/// The state of one page.
+#[derive(Debug)]
+pub(super) struct Walk {
+    list: List,
+    browse: Browse,
+    pattern: Pattern,
+    /// The keys that the walk has not passed yet.
+    rest: KeyRange,
+    page: Page,
+    read_keys: usize,
+    visits: usize,
+    read_bytes: usize,
+    page_bytes: usize,
+    has_overflowed: bool,
+}
+
+impl Walk {
+    pub(super) fn new(list: &List, browse: &Browse) -> Self {
+        let mut walk = Self {
+            list: list.clone(),
+            browse: browse.clone(),
+            pattern: Pattern::new(&browse.text),
+            rest: list.range.clone(),
+            page: Page::default(),
+            read_keys: READ_KEYS.0,
+            visits: 0,
+            read_bytes: 0,
+            page_bytes: 0,
+            has_overflowed: false,
+        };
+        if let Some(after) = &list.after {
+            walk.pass(after, walk.folder_of(after).as_ref());
+        }
+        walk
+    }
+
+    pub(super) fn is_search(&self) -> bool {
+        !self.pattern.is_empty()
+    }
+
+    fn searches_values(&self) -> bool {
+        self.is_search() && self.browse.in_values
+    }
+
+    /// Returns whether a next page would begin at a later key than this one.
+    pub(super) fn has_moved(&self) -> bool {
+        self.visits > 0
+    }
+
+    pub(super) fn has_done_enough(&self) -> bool {
+        self.visits >= VISITS_MAX || self.read_bytes >= READ_BYTES_MAX
+    }
+
+    /// Returns whether the walk has found a key or a folder that does not fit into the page.
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.has_overflowed
+    }
+
+    /// Returns the next read in a part of the range, or `None` if the walk has passed that part.
+    pub(super) fn next_read(&self, part: &KeyRange) -> Option<List> {
+        let range = Some(self.rest.intersection(part)).filter(|range| !range.is_empty())?;
+        let keys_only = self.list.keys_only && !self.searches_values();
+        let (limit, order) = (self.read_keys, self.list.order);
+        Some(List { range, limit, order, keys_only, ..List::default() })
+    }
+
+    /// Adds the keys of a read to the page, until it overflows.
+    pub(super) fn visit(&mut self, items: Vec<Item>) {
+        self.read_bytes += memory_bytes(&items);
+        let (count, mut useful) = (items.len(), 0);
+        for (position, item) in items.into_iter().enumerate() {
+            if !self.has_overflowed && self.rest.contains(item.key.as_bytes()) {
+                useful = position + 1;
+                self.add(item);
+            }
+        }
+        let keys = if 2 * useful > count { 2 * count } else { useful };
+        self.read_keys = keys.clamp(READ_KEYS.0, READ_KEYS.1);
+    }
+
+    fn add(&mut self, mut item: Item) {
+        let (key, folder) = (item.key.clone(), self.folder_of(&item.key));
+        let is_searched = folder.is_none() && self.searches_values();
+        let excerpt = is_searched.then(|| self.pattern.locate(&item.record.value.bytes)).flatten();
+        let name = folder.as_ref().unwrap_or(&key).as_bytes();
+        if excerpt.is_some() || self.pattern.is_in(name) {
+            let count = self.page.items.len() + self.page.folders.len();
+            if count >= self.list.limit.max(1) || self.page_bytes > PAGE_BYTES_MAX {
+                self.has_overflowed = true;
+                return;
+            }
+            if self.list.keys_only || folder.is_some() {
+                item.record.value.bytes = Bytes::new();
+            }
+            self.page_bytes += name.len() + item.record.value.bytes.len();
+            self.page_bytes += excerpt.as_ref().map_or(0, |excerpt| excerpt.text.len());
+            match &folder {
+                Some(folder) => self.page.folders.push(folder.clone()),
+                None => self.page.items.push((item, excerpt)),
+            }
+        }
+        self.visits += 1;
+        self.pass(&key, folder.as_ref());
+        self.page.after = Some(key);
+    }
+
+    /// Returns the folder that stands for a key.
+    fn folder_of(&self, key: &Key) -> Option<Key> {
+        let delimiter = Some(&self.browse.delimiter[..]).filter(|it| !it.is_empty())?;
+        let mut end = self.list.range.start.len();
+        for _ in 0..self.browse.depth.max(1) {
+            let mut windows = key.as_bytes().get(end..)?.windows(delimiter.len());
+            end += windows.position(|window| window == delimiter)? + delimiter.len();
+        }
+        // A slice would keep the whole block of the storage engine in memory.
+        Some(Key::new(key.as_bytes()[..end].to_vec()))
+    }
+
+    /// Continues after a key, or after all keys of its folder.
+    fn pass(&mut self, key: &Key, folder: Option<&Key>) {
+        let passed = match folder {
+            Some(folder) => KeyRange::prefix(folder.bytes().clone()),
+            None => KeyRange::single(key),
+        };
+        match (self.list.order, passed.end) {
+            (Order::Ascending, Some(end)) => self.rest.start = end,
+            (Order::Ascending, None) => self.rest.end = Some(Bytes::new()),
+            (Order::Descending, _) => self.rest.end = Some(passed.start),
+        }
+    }
+
+    pub(super) fn finish(self, revision: Revision, is_complete: bool) -> Page {
+        let after = self.page.after.filter(|_| !is_complete);
+        Page { revision, after, ..self.page }
+    }
+}

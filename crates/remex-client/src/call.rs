@@ -244,11 +244,7 @@ fn encode(bytes: &[u8], out: &mut String) {
 
 /// Quotes a text as one word for a POSIX shell, if necessary.
 pub fn shell_quoted(text: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:,=@%+".contains(c);
-    if !text.is_empty() && text.chars().all(is_plain) {
-        return text.to_owned();
-    }
-    format!("'{}'", text.replace('\'', r"'\''"))
+    remex_input::shell::quoted(text)
 }
 
 #[cfg(test)]

@@ -71,6 +71,7 @@ mod lease;
 mod list;
 mod lock;
 mod members;
+mod monitor;
 mod nodes;
 mod pool;
 mod put;
@@ -107,6 +108,10 @@ pub use lease::{GrantLease, KeyLease, Lease, LeasePage};
 pub use list::{Item, Key, List, Page, Pages};
 pub use lock::{Lock, LockGuard, LockKey, LockState, Loss};
 pub use members::{AddMember, ChangeMember, Leader, Members, Transfer};
+pub use monitor::{
+    CheckResult, ClusterEvent, ClusterEvents, Diagnosis, Finding, LiveCluster, LiveMember, Load,
+    MemberLoad, PrefixLoad, Sample,
+};
 pub use nodes::{CertificateExpiry, Cluster, Disk, Member, Node, Quorum};
 pub use put::{Condition, Put, PutResult};
 pub use remex_input::moment::Moment;

@@ -410,7 +410,7 @@ fn change(
     Ok(Change { kind, key, value, revision, version, previous, json })
 }
 
-fn invalid(endpoint: &str, reason: &str) -> Error {
+pub(crate) fn invalid(endpoint: &str, reason: &str) -> Error {
     let detail = format!("{endpoint} sent an invalid event: {reason}");
     let mut error = Error::new(Code::BAD_RESPONSE, Outcome::NotApplied, detail)
         .hint("check that the endpoint is a Remex node, and that nothing changes its responses");

@@ -12,6 +12,7 @@ pub mod address;
 pub mod moment;
 mod number;
 pub mod path;
+pub mod shell;
 pub mod size;
 pub mod text;
 pub mod time;

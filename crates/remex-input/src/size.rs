@@ -1,8 +1,25 @@
-//! The parser of all sizes, such as `16384`, `16k` or `1.5 MiB`.
+//! Parses and formats sizes, such as `16384`, `16k` or `1.5 MiB`.
 
 use crate::number::Quantity;
 
 const EXPECTED: &str = "a size looks like 16384, 16KiB or 1MiB";
+
+/// Formats a number of bytes for people.
+#[must_use]
+pub fn format(bytes: u64) -> String {
+    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
+    if bytes < 1024 {
+        return format!("{bytes} B");
+    }
+    #[expect(clippy::cast_precision_loss, reason = "one decimal place is shown")]
+    let mut size = bytes as f64 / 1024.0;
+    let mut unit = 0;
+    while size >= 1023.95 && unit + 1 < UNITS.len() {
+        size /= 1024.0;
+        unit += 1;
+    }
+    format!("{size:.1} {}", UNITS[unit])
+}
 
 /// Parses a size. Units with an `i` are powers of 1024, and the others are powers of 1000, as in Kubernetes. Letter
 /// case does not matter, and a part of a byte is dropped.

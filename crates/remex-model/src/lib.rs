@@ -64,9 +64,9 @@ pub use ports::admin::{
 };
 pub use ports::context::{Caller, Consistency, Context};
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
-pub use ports::padding;
 pub use ports::problem::ClusterProblem;
 pub use ports::service::{ResultFuture, Service};
+pub use ports::{monitor, padding};
 pub use reason::{ExtendedError, Reason};
 pub use remex_input::moment::Moment;
 pub use settings::cluster::{Setting, Settings};

@@ -18,6 +18,9 @@ const RESERVE_PART: u64 = 4;
 /// the node would alternate between refusing and accepting writes.
 const HYSTERESIS_PART: u64 = 4;
 
+/// A disk with this much free space is never nearly full.
+const AMPLE_BYTES: u64 = 5 << 30;
+
 /// History takes at most this fraction of the disk (1/8).
 const HISTORY_PART: u64 = 8;
 
@@ -57,6 +60,12 @@ impl Capacity {
     /// Returns the size of the engine's tables and of a write buffer, in bytes.
     pub fn table(self, wanted: u64) -> u64 {
         wanted.min((self.total_bytes / TABLE_PART).max(TABLE_BYTES_MIN))
+    }
+
+    /// Returns whether an operator should free space: less than one and a half reserves are free, or less than a tenth of the disk.
+    pub fn is_nearly_full(self) -> bool {
+        let reserve = self.reserve(RESERVE_BYTES);
+        self.free_bytes < (reserve + reserve / 2).max(AMPLE_BYTES.min(self.total_bytes / 10))
     }
 
     /// Returns the size of the largest new file after which the disk is not full.

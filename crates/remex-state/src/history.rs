@@ -125,6 +125,16 @@ impl History {
         self.gaps.push((last, next));
     }
 
+    /// Returns how far the history reaches back.
+    pub(crate) fn age_ms(&self, now_ms: u64) -> u64 {
+        now_ms.saturating_sub(self.oldest.time_ms)
+    }
+
+    /// Returns the size of the readable history, and that of all history since the creation of the store.
+    pub(crate) fn sizes(&self) -> (u64, u64) {
+        (self.bytes - self.oldest.bytes, self.bytes)
+    }
+
     pub(crate) fn has_gaps(&self) -> bool {
         !self.gaps.is_empty()
     }

@@ -165,6 +165,11 @@ impl StoredSettings {
         self.prefixes = prefixes;
     }
 
+    /// Returns the prefixes that have their own history.
+    pub(crate) fn histories(&self) -> impl Iterator<Item = (&Bytes, &History)> {
+        self.prefixes.iter()
+    }
+
     /// Returns the oldest readable revision of each prefix.
     pub(crate) fn limits(&self) -> PrefixLimits {
         let oldest = |(prefix, history): (&Bytes, &History)| (prefix.clone(), history.oldest());

@@ -116,18 +116,12 @@ impl EtcdSettings {
         Some(ServerTls { certificates: Arc::clone(security.client_port.tls()?), clients })
     }
 
-    /// Warns once if other machines can reach a port for clients or nodes without TLS. `listen` is the first address for clients.
-    pub(super) fn warn_if_open(&self, listen: SocketAddr, config: &Config) {
+    /// Lists the addresses of the URLs in the options of the node.
+    pub(super) fn list_addresses(&self, config: &Config, security: &mut SecurityOptions) {
         let peers = self.peers.iter().filter(|_| config.security.peer_secret.is_none());
-        let first = self.clients.first().map(|url| ListenUrl { address: listen, ..*url });
-        let mut urls = first.iter().chain(&self.clients).chain(peers);
-        if let Some(url) = urls.find(|url| url.is_plain && !url.address.ip().is_loopback()) {
-            tracing::warn!(
-                address = %url.address,
-                "other machines can reach this node without TLS, so they may read and change its \
-                 data; use https:// URLs with certificates"
-            );
-        }
+        let plain = self.clients.iter().chain(peers).filter(|url| url.is_plain);
+        security.plain_addresses = plain.map(|url| url.address).collect();
+        security.client_addresses = self.clients.iter().map(|url| url.address).collect();
     }
 }
 

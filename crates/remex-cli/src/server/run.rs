@@ -221,10 +221,11 @@ async fn open(
     if config.single_port {
         config.peer_listen = client;
     }
+    secure::list_addresses(server, &config, &mut security);
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
     let mut node = Node::open_with(resolved, &security).await.map_err(not_opened)?;
-    secure::warn_if_open(server, &config);
+    secure::warn_if_open(server, &config, &security);
     join::resolve_later(&mut node, &server.join_urls, tls.as_ref());
     Ok((node, config, security))
 }

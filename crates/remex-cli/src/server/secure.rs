@@ -1,10 +1,9 @@
 //! Gives a starting node its certificates and its peer secret, and warns if the node has neither.
 
-use std::net::SocketAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use remex::{Config, ErrorCode, Security, offline};
+use remex::{Config, ErrorCode, Security, SecurityOptions, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
 use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, Subject, VALIDITY};
@@ -200,9 +199,21 @@ fn new_token_remedy(source: &TokenSource, name: &str) -> String {
     )
 }
 
+/// Lists the addresses of the open ports in the options of the node.
+pub(super) fn list_addresses(server: &Server, config: &Config, security: &mut SecurityOptions) {
+    if let Some(etcd) = &server.etcd {
+        return etcd.list_addresses(config, security);
+    }
+    let dialects = server.dialects.iter().map(|(_, address)| *address);
+    security.client_addresses = [server.listen].into_iter().chain(dialects).collect();
+    if config.security.tls.is_none() || config.security.transition {
+        security.plain_addresses.clone_from(&security.client_addresses);
+    }
+}
+
 /// Warns once if other machines can reach a port of this node without TLS.
-pub(super) fn warn_if_open(server: &Server, config: &Config) {
-    let Security { tls, peer_secret, transition } = &config.security;
+pub(super) fn warn_if_open(server: &Server, config: &Config, security: &SecurityOptions) {
+    let Security { tls, transition, .. } = &config.security;
     if *transition {
         tracing::warn!(
             target: LOG_TARGET,
@@ -210,22 +221,16 @@ pub(super) fn warn_if_open(server: &Server, config: &Config) {
              restart it without --security-transition"
         );
     }
-    if let Some(etcd) = &server.etcd {
-        return etcd.warn_if_open(server.listen, config);
-    }
-    let dialects = server.dialects.iter().map(|(_, address)| *address);
-    let mut addresses = [server.listen]
-        .into_iter()
-        .chain(dialects)
-        .chain(peer_secret.is_none().then_some(config.peer_listen));
-    let is_open =
-        |address: &SocketAddr| tls.is_none() && !address.ip().to_canonical().is_loopback();
-    if let Some(address) = addresses.find(is_open) {
+    let remedy = match server.etcd {
+        Some(_) => "use https:// URLs with certificates",
+        None if tls.is_some() => return,
+        None => "run `remex cert init`, and start the node with --tls remex-tls",
+    };
+    if let Some(address) = security.open_without_tls(config) {
         tracing::warn!(
             target: LOG_TARGET,
             %address,
-            "other machines can reach this node without TLS, so they may read and change its data; run \
-             `remex cert init`, and start the node with --tls remex-tls"
+            "other machines can reach this node without TLS, so they may read and change its data; {remedy}"
         );
     }
 }

@@ -7,6 +7,7 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::LazyLock;
 
 use clap::{ColorChoice, ValueEnum};
+pub(crate) use remex_input::size::format as size;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
@@ -184,22 +185,6 @@ pub(crate) async fn confirm(
     }
     Err(Failure::new(Exit::Protected, format!("not confirmed; {consequence}"))
         .hint("add --yes to continue without a confirmation"))
-}
-
-/// Formats a number of bytes for people.
-pub(crate) fn size(bytes: u64) -> String {
-    const UNITS: [&str; 5] = ["KiB", "MiB", "GiB", "TiB", "PiB"];
-    if bytes < 1024 {
-        return format!("{bytes} B");
-    }
-    #[expect(clippy::cast_precision_loss, reason = "one decimal place is shown")]
-    let mut size = bytes as f64 / 1024.0;
-    let mut unit = 0;
-    while size >= 1023.95 && unit + 1 < UNITS.len() {
-        size /= 1024.0;
-        unit += 1;
-    }
-    format!("{size:.1} {}", UNITS[unit])
 }
 
 /// Maximum width of a column. A longer cell extends beyond its column.

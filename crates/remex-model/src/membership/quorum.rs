@@ -29,6 +29,23 @@ impl QuorumView {
     pub fn is_lost(&self) -> bool {
         self.reachable < self.needed
     }
+
+    /// Describes how many voters work. `has_stuck_voter` tells whether a voter runs, but takes no log entries.
+    pub fn describe_voters(&self, has_stuck_voter: bool) -> String {
+        let state = if has_stuck_voter { "can take writes" } else { "reachable" };
+        format!("{} of {} voters {state}", self.reachable, self.voters)
+    }
+
+    /// Like [`QuorumView::describe_voters`], and adds how many more voters may fail.
+    pub fn describe_margin(&self, has_stuck_voter: bool) -> String {
+        let state = self.describe_voters(has_stuck_voter);
+        match self.margin() {
+            None => format!("LOST: {state}, {} needed", self.needed),
+            Some(0) if self.voters == 1 => format!("{state}; a single node: can lose none"),
+            Some(0) => format!("{state}; can lose none"),
+            Some(margin) => format!("{state}; can lose {margin} more"),
+        }
+    }
 }
 
 impl Membership {

@@ -4,6 +4,7 @@ use std::{fmt, io};
 
 use crate::audit::AuditPage;
 use crate::auth::Users;
+use crate::monitor::{Diagnosis, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
     ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Maintenance, Metric,
@@ -65,6 +66,23 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn problems(&self) -> Vec<ClusterProblem> {
         Vec::new()
     }
+    /// Opens a stream of the state and the load of all members. It needs no quorum, and outlasts the deadline.
+    ///
+    /// # Errors
+    /// [`crate::ErrorCode::Unauthenticated`]. By default, [`crate::ErrorCode::NotFound`].
+    fn observe(&self, _context: &Context<'_>) -> Result<Box<dyn Observer>, crate::Error> {
+        Err(crate::Error::new(crate::ErrorCode::NotFound, "this node does not observe its cluster"))
+    }
+
+    /// Checks all members for problems. It needs no quorum, and takes up to 6 seconds. Some checks need the role root.
+    ///
+    /// # Errors
+    /// Like [`Admin::observe`].
+    fn diagnose<'a>(&'a self, _context: &'a Context<'a>) -> ResultFuture<'a, Diagnosis> {
+        let error = crate::Error::new(crate::ErrorCode::NotFound, "this node makes no checks");
+        Box::pin(std::future::ready(Err(error)))
+    }
+
     /// Returns the checks behind `/readyz`. The node accepts requests if all of them pass.
     fn readiness(&self) -> Vec<HealthCheck>;
     /// Returns the checks behind `/livez`. A supervisor should restart the process if one of them fails.

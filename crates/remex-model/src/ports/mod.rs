@@ -3,6 +3,7 @@
 pub(crate) mod admin;
 pub(crate) mod context;
 pub(crate) mod metric;
+pub mod monitor;
 pub mod padding;
 pub(crate) mod problem;
 pub(crate) mod service;

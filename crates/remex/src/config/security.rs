@@ -1,11 +1,14 @@
 //! How a node authenticates other nodes, and the task that keeps its certificates current.
 
 use std::fmt;
+use std::net::SocketAddr;
 use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use remex_tls::{EXPIRY_WARNING_DAYS, NodeTls, PeerSecret, days_until};
+
+use crate::Config;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::security";
@@ -100,6 +103,29 @@ pub struct SecurityOptions {
     pub dropped: Vec<Protection>,
     /// How the server of the caller uses TLS.
     pub client_port: ClientPort,
+    /// The addresses at which the server of the caller accepts clients. Only checks and warnings use them.
+    pub client_addresses: Vec<SocketAddr>,
+    /// The addresses at which it accepts clients without TLS, or other nodes without TLS and without a peer secret.
+    pub plain_addresses: Vec<SocketAddr>,
+}
+
+impl SecurityOptions {
+    /// Returns an address at which other machines can connect to a node with these settings without TLS.
+    pub fn open_without_tls(&self, config: &Config) -> Option<SocketAddr> {
+        let Security { tls, peer_secret, .. } = &config.security;
+        let peers = (tls.is_none() && peer_secret.is_none()).then_some(config.peer_listen);
+        self.plain_addresses.iter().copied().chain(peers).find(is_beyond_loopback)
+    }
+
+    /// Returns an address at which clients on other machines can connect without a certificate.
+    pub(crate) fn open_without_client_cert(&self) -> Option<SocketAddr> {
+        let open = self.client_addresses.iter().copied().find(is_beyond_loopback);
+        open.filter(|_| self.requires_client_cert != Some(true))
+    }
+}
+
+fn is_beyond_loopback(address: &SocketAddr) -> bool {
+    !address.ip().to_canonical().is_loopback()
 }
 
 /// How the ports for clients use TLS. The node reloads their certificates when the files change.

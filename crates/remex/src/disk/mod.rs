@@ -11,6 +11,7 @@ mod folder_lock;
 pub(crate) mod identity;
 pub(crate) mod peer_marks;
 pub(crate) mod placement;
+pub(crate) mod probe;
 pub(crate) mod protections;
 pub(crate) mod random;
 pub(crate) mod replica_storage;

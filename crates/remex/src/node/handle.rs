@@ -26,6 +26,7 @@ use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::requests::lease_cleanup::clean_up_leases;
+use crate::requests::monitor;
 use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
@@ -109,6 +110,10 @@ impl Node {
             measurements,
             search_list: Arc::new(config.join.clone().into()),
             started: Instant::now(),
+            security_options: options.clone(),
+            observations: Default::default(),
+            disk_probe: Default::default(),
+            short_histories: Default::default(),
             config,
         });
         let slot = Arc::new(GenerationSlot::default());
@@ -126,12 +131,7 @@ impl Node {
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
-        tasks.spawn(Arc::clone(&node_context.membership_service).maintain());
-        tasks.spawn(send_own_requests(Arc::clone(&node_context)));
-        tasks.spawn(run_hub(Arc::clone(&node_context.hub)));
-        for tls in node_context.config.security.tls.iter().chain(options.client_port.tls()) {
-            tasks.spawn(watch_certificates(Arc::clone(tls)));
-        }
+        spawn_services(&node_context, &mut tasks);
         let (peer_port, transferred) = PeerPort::new();
         tasks.spawn(listener::run(
             socket,
@@ -265,6 +265,20 @@ impl Drop for Node {
     }
 }
 
+/// Starts the tasks that work with every generation of the replica.
+fn spawn_services(node_context: &Arc<NodeContext>, tasks: &mut JoinSet<()>) {
+    let NodeContext { membership_service, config, security_options, hub, .. } = &**node_context;
+    tasks.spawn(Arc::clone(membership_service).maintain());
+    tasks.spawn(send_own_requests(Arc::clone(node_context)));
+    tasks.spawn(run_hub(Arc::clone(hub)));
+    for tls in config.security.tls.iter().chain(security_options.client_port.tls()) {
+        tasks.spawn(watch_certificates(Arc::clone(tls)));
+    }
+    let report_source = Arc::downgrade(node_context);
+    membership_service.report_source.get_or_init(|| report_source);
+    tasks.spawn(monitor::collector::run(Arc::clone(node_context)));
+}
+
 /// Maximum number of connections on the peer port that the node has not accepted yet. The default is only 128.
 const BACKLOG: i32 = 4096;
 
@@ -299,8 +313,9 @@ async fn send_own_requests(node_context: Arc<NodeContext>) {
     let settings = store_first_values(Arc::clone(&node_context));
     let audit = record_in_background(Arc::clone(&node_context));
     let leases = clean_up_leases(&node_context);
+    let users = monitor::security::warn_without_users(Arc::clone(&node_context));
     tokio::select! {
-        ((), (), ()) = async { tokio::join!(settings, audit, leases) } => {}
+        ((), (), (), ()) = async { tokio::join!(settings, audit, leases, users) } => {}
         () = node_context.requests.drained() => {}
     }
 }

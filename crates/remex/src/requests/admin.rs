@@ -8,6 +8,7 @@ use remex_consensus::Role;
 use remex_engine::Engine;
 use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
+use remex_model::monitor::{Diagnosis, Observer};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, EngineUsage, Error,
@@ -29,6 +30,7 @@ use crate::replica::snapshots::SnapshotUnavailable;
 use crate::requests::audit::describe_request;
 use crate::requests::context::NodeContext;
 use crate::requests::metrics;
+use crate::requests::monitor::observer;
 use crate::requests::readiness::failure_check;
 use crate::shared::status::{Stage, StatusValues};
 use crate::unpoisoned::read;
@@ -242,6 +244,14 @@ impl Admin for NodeContext {
             ClusterProblem::new(None, "not_ready", error.detail, error.hint.unwrap_or_default())
         });
         lost_quorum(cluster).or(restored).into_iter().chain(members).collect()
+    }
+
+    fn observe(&self, context: &Context<'_>) -> Result<Box<dyn Observer>, Error> {
+        observer::observe(self, context.caller)
+    }
+
+    fn diagnose<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, Diagnosis> {
+        Box::pin(observer::diagnose(self, context))
     }
 
     fn readiness(&self) -> Vec<HealthCheck> {

@@ -1,20 +1,23 @@
 //! The shared state of a node. It exists as long as the node, even while the replica restarts.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use remex_model::{KeyRange, Revision};
+use remex_state::ShortHistory;
 
-use crate::Config;
 use crate::disk::data_directory::Directory;
+use crate::disk::probe::DiskProbe;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::service::MembershipService;
 use crate::peers::connections::SearchList;
 use crate::requests::handler::RequestHandler;
 use crate::requests::watcher::{Sources, Watcher};
 use crate::shared::measurements::Measurements;
+use crate::shared::observation::Observations;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::Hub;
+use crate::{Config, SecurityOptions};
 
 #[derive(Debug)]
 pub(crate) struct NodeContext {
@@ -28,6 +31,11 @@ pub(crate) struct NodeContext {
     pub(crate) measurements: Arc<Measurements>,
     pub(crate) search_list: Arc<SearchList>,
     pub(crate) started: Instant,
+    pub(crate) security_options: SecurityOptions,
+    pub(crate) observations: Observations,
+    pub(crate) disk_probe: DiskProbe,
+    /// The last result of [`remex_state::State::short_histories`].
+    pub(crate) short_histories: Mutex<Vec<ShortHistory>>,
 }
 
 impl NodeContext {

@@ -3,17 +3,20 @@
 //! The [`context`] of a node implements these traits in [`service`], [`admin`] and [`users`]. Reads and writes
 //! go through the [`handler`], which checks limits and waits in the [`queue`] while the replica is busy. Each
 //! open watch is a [`watcher`]. Writes that replace much data follow the limits in [`bulk`].
+//! [`monitor`] observes the whole cluster for clients.
 
 mod admin;
 pub(crate) mod audit;
 mod bulk;
 pub(crate) mod cluster_settings;
 pub(crate) mod context;
+mod counted;
 mod defragment;
 pub(crate) mod handler;
 pub(crate) mod lease_cleanup;
 mod leases;
 mod metrics;
+pub(crate) mod monitor;
 mod pacer;
 mod passwords;
 mod permitted;

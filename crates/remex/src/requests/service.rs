@@ -72,7 +72,7 @@ impl NodeContext {
 impl Service for NodeContext {
     fn get<'a>(&'a self, context: &'a Context<'a>, get: Get) -> ResultFuture<'a, GetResponse> {
         let requests = &self.requests;
-        Box::pin(async move {
+        self.count_read(context, get.key.as_bytes()).run(async move {
             requests.check_open()?;
             let need = Need::Key(Verb::Read, get.key.as_bytes());
             requests.admit(context, need).await?;
@@ -89,7 +89,7 @@ impl Service for NodeContext {
 
     fn list<'a>(&'a self, context: &'a Context<'a>, list: List) -> ResultFuture<'a, ListResponse> {
         let requests = &self.requests;
-        Box::pin(async move {
+        self.count_read(context, &list.range.start).run(async move {
             requests.check_open()?;
             let need = Need::Range(Verb::Read, &list.range);
             requests.admit(context, need).await?;
@@ -113,11 +113,11 @@ impl Service for NodeContext {
         context: &'a Context<'a>,
         scan: Scan,
     ) -> ResultFuture<'a, Box<dyn Scanner>> {
-        Box::pin(self.requests.open_scan(context, scan))
+        self.count_read(context, &scan.range.start).run(self.requests.open_scan(context, scan))
     }
 
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
-        Box::pin(async move {
+        self.measurements.traffic.follow_up().run(async move {
             self.requests.check_open()?;
             self.requests.wait_for_capacity(context).await
         })
@@ -142,7 +142,7 @@ impl Service for NodeContext {
         mut command: Command,
     ) -> ResultFuture<'a, Outcome> {
         let requests = &self.requests;
-        Box::pin(async move {
+        self.count_command(context, &command).run(async move {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
             let wants_previous = context.wants_previous;
@@ -200,7 +200,7 @@ impl Service for NodeContext {
             return self.write(context, command);
         }
         let requests = &self.requests;
-        Box::pin(async move {
+        self.count_command(context, command.command()).run(async move {
             requests.check_open()?;
             // This check keeps forbidden commands out of the log. The check at apply time decides.
             if command.is_privileged() {

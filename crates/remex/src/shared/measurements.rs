@@ -6,6 +6,8 @@ use std::time::Duration;
 use remex_model::MetricValue;
 use remex_replica::{Damage, Damaged};
 
+use crate::shared::traffic::Traffic;
+
 /// Upper bounds of the histogram buckets, in microseconds.
 const BOUNDS_US: [u64; 18] = [
     25, 50, 100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000,
@@ -64,6 +66,7 @@ pub(crate) struct Measurements {
     pub(crate) log_sync: Durations,
     /// Time from accepting a write to its result, on the node that received it.
     pub(crate) commit: Durations,
+    pub(crate) traffic: Traffic,
     pub(crate) leader_changes: Count,
     /// Writes that failed or whose result is unknown.
     pub(crate) proposals_failed: Count,

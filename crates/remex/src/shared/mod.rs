@@ -8,9 +8,12 @@ pub(crate) mod driver_inbox;
 pub(crate) mod large_values;
 pub(crate) mod limits;
 pub(crate) mod measurements;
+pub(crate) mod observation;
+pub(crate) mod prefixes;
 pub(crate) mod quotas;
 pub(crate) mod rules;
 #[cfg(test)]
 pub(crate) mod samples;
 pub(crate) mod status;
+pub(crate) mod traffic;
 pub(crate) mod watch_hub;

@@ -32,6 +32,14 @@ impl Store {
         self.change(&context, MemberAction::Promote(added.id.to_string())).await
     }
 
+    /// Checks all members for problems, like `remex doctor`. It needs no quorum, and takes up to 6 seconds.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Draining`] if the store is closed.
+    pub async fn doctor(&self) -> Result<remex_model::monitor::Diagnosis, Error> {
+        self.shared.node_context.diagnose(&self.members_context()).await
+    }
+
     /// Removes this node permanently from its cluster and closes the store, for all clones of the handle. A
     /// leader transfers leadership first. The node can only join a cluster again with an empty directory.
     ///

@@ -1,17 +1,182 @@
-//! `remex doctor`.
+//! `remex doctor`: prints the problems that a node finds in its cluster, and their fixes.
+
+use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
+use remex_client::{Call, CheckResult, Client, Code, Diagnosis, Endpoint, Error, Finding};
 
 use crate::options::Globals;
-use crate::terminal::exit::Failure;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
 
-/// Not available yet
+/// Time in which an endpoint must show that it runs.
+const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time limit of the diagnosis, if `--timeout` is not given. A node responds within 6 seconds.
+const TIMEOUT: Duration = Duration::from_secs(15);
+/// Width of the descriptions.
+const LINE_CHARS: usize = 78;
+/// Maximum length of a text of a node.
+const TEXT_MAX: usize = 4000;
+
+/// Find problems, and print the commands that fix them
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  remex doctor")]
+#[command(after_help = "\
+Checks the quorum, the speed and the space of the disks, the clocks, the certificates, the versions,
+the history, and ports without TLS or users, on all members. One node must respond, but the cluster
+needs no quorum. The command changes nothing, and takes up to 6 seconds. With users, the checks of
+disk space, certificates and ports need the role root.
+
+Exit code 8 if there is a finding, also if no endpoint responds.
+Output formats: table (default on a terminal), json (default otherwise).
+
+Examples:
+  remex doctor
+  remex doctor -e http://10.0.0.1:7480,http://10.0.0.2:7480
+  remex doctor -o json | jq -r '.findings[].fix'")]
 pub(crate) struct Doctor {}
 
 impl Doctor {
-    pub(crate) async fn run(self, _: &Globals) -> Result<(), Failure> {
-        Err(Failure::usage("this command is not available yet"))
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
+        let mut diagnosis = diagnose(globals).await?;
+        for finding in &mut diagnosis.findings {
+            finding.fix = for_this_cluster(&finding.fix, globals);
+        }
+        match format {
+            Format::Json => output::json(&diagnosis)?,
+            _ => output::write(shell::runnable(&describe(&diagnosis)).as_bytes())?,
+        }
+        if diagnosis.findings.is_empty() { Ok(()) } else { Err(Failure::silent(Exit::CheckFailed)) }
     }
+}
+
+/// Asks the first endpoint that runs, belongs to a cluster, and can make a diagnosis.
+async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
+    let (session, endpoints) = (Session::open(globals)?, globals.endpoints()?);
+    let timeout = session.time_left(CONTACT_TIMEOUT).min(CONTACT_TIMEOUT);
+    let contact = async |it: &Endpoint| Client::for_node(it.clone(), timeout).node().await;
+    let nodes = join_all(endpoints.iter().map(contact)).await;
+    let mut nodes: Vec<_> = endpoints.into_iter().zip(nodes).collect();
+    nodes.sort_by_key(|(_, node)| node.as_ref().map_or(2, |it| u8::from(it.cluster_id.is_none())));
+    let (mut silent, mut refusal) = (Vec::new(), None);
+    for (endpoint, node) in nodes {
+        let response = match node {
+            Ok(_) => {
+                let call = Call::read("/v1/doctor");
+                session.elsewhere(endpoint.clone())?.send_within(&call, TIMEOUT).await
+            }
+            Err(error) => Err(error),
+        };
+        match response {
+            Ok(response) => return Ok(response.json()?),
+            Err(error) if is_silence(&error) => silent.push(no_response(&endpoint, &error)),
+            Err(error) => refusal = refusal.or(Some(refused(&endpoint, error, globals))),
+        }
+    }
+    let (mut diagnosis, mut check) = (Diagnosis::default(), CheckResult::default());
+    (check.name, check.ok) = ("connection".to_owned(), Some(false));
+    "a node responds".clone_into(&mut check.expects);
+    check.skipped.push("all other checks need a node".to_owned());
+    (diagnosis.findings, diagnosis.checks) = (silent, vec![check]);
+    refusal.map_or(Ok(diagnosis), Err)
+}
+
+fn is_silence(error: &Error) -> bool {
+    let codes = [Code::UNREACHABLE, Code::CONNECTION_LOST, Code::TIMEOUT];
+    error.status.is_none() && codes.contains(&error.code)
+}
+
+fn refused(endpoint: &Endpoint, error: Error, globals: &Globals) -> Failure {
+    if error.code != "not_found" {
+        return error.into();
+    }
+    Failure::new(Exit::Failure, format!("{endpoint} runs an earlier release, which has no checks"))
+        .hint(format!("use -e with an upgraded node, or run: {}", globals.suggest("status")))
+}
+
+fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
+    let step = match error.code == Code::UNREACHABLE {
+        true => "Check the address, and start the node with its usual command.",
+        false => {
+            "The node may hang, or a firewall may drop the packets. Check its machine and log."
+        }
+    };
+    let mut finding = Finding::default();
+    (finding.code, finding.check) = ("no_response".to_owned(), "connection".to_owned());
+    "critical".clone_into(&mut finding.severity);
+    finding.title = format!("No node responds at {endpoint}");
+    finding.detail = format!(
+        "The request has failed: {}. {step} Another member can also make the checks: add its URL \
+         to -e. To wait until the node is ready:",
+        error.problem.detail
+    );
+    finding.fix = format!("remex health --wait -e {}", shell::quoted(&endpoint.to_string()));
+    finding
+}
+
+/// Adds the endpoints and the TLS files of this command line to a command that contacts the cluster.
+fn for_this_cluster(fix: &str, globals: &Globals) -> String {
+    let contacts_cluster = |command: &&str| {
+        let name = command.split(' ').next().unwrap_or_default();
+        ["auth", "cluster", "health", "settings"].contains(&name) && !command.ends_with("--help")
+    };
+    match fix.strip_prefix("remex ").filter(contacts_cluster) {
+        Some(command) if command.starts_with("health --wait -e ") => {
+            format!("{fix}{}", globals.tls.as_arguments())
+        }
+        Some(command) => globals.suggest(command),
+        None => fix.to_owned(),
+    }
+}
+
+fn describe(Diagnosis { findings, checks, .. }: &Diagnosis) -> String {
+    let row = |check: &CheckResult| {
+        let result = match check.ok {
+            Some(false) => "PROBLEM",
+            Some(true) if check.skipped.is_empty() => "ok",
+            Some(true) => "partly ok",
+            None => "not checked",
+        };
+        vec![check.name.clone(), result.to_owned(), check.expects.clone()]
+    };
+    let line = |text: &str| output::on_a_line(text, TEXT_MAX);
+    let mut text =
+        output::table(&["CHECK", "RESULT", "EXPECTED"], checks.iter().map(row).collect());
+    let mut reasons: Vec<&String> = checks.iter().flat_map(|check| &check.skipped).collect();
+    reasons.sort();
+    reasons.dedup();
+    text.push_str(if reasons.is_empty() { "" } else { "\nNot checked:\n" });
+    for reason in &reasons {
+        let names = checks.iter().filter(|it| it.skipped.contains(reason)).map(|it| &*it.name);
+        text.push_str(&wrap(&line(&format!(
+            "{reason} ({})",
+            names.collect::<Vec<_>>().join(", ")
+        ))));
+    }
+    for Finding { severity, title, detail, fix, .. } in findings {
+        let (head, fix) = (line(&format!("{severity}: {title}")), line(fix));
+        text.push_str(&format!("\n{head}\n{}    {fix}\n", wrap(&line(detail))));
+    }
+    text + &match findings.len() {
+        0 => "\nNo problem found.\n".to_owned(),
+        1 => "\n1 problem found.\n".to_owned(),
+        count => format!("\n{count} problems found.\n"),
+    }
+}
+
+/// Breaks a text into indented lines.
+fn wrap(text: &str) -> String {
+    let mut lines: Vec<String> = Vec::new();
+    for word in text.split(' ') {
+        match lines.last_mut() {
+            Some(last) if last.chars().count() + word.chars().count() < LINE_CHARS => {
+                last.extend([" ", word]);
+            }
+            _ => lines.push(format!("  {word}")),
+        }
+    }
+    lines.join("\n") + "\n"
 }

@@ -73,6 +73,8 @@ DELETE          /v1/sessions/{id}   close a session
 GET             /v1/node            identity and addresses of this node
 GET             /v1/status          state of this node
 GET             /v1/cluster         leader, quorum and members
+GET             /v1/cluster/events  stream of members, load and findings
+GET             /v1/doctor          problems, and the commands that fix them
 GET POST        /v1/cluster/members           list the members, add one
 GET DELETE      /v1/cluster/members/{name}    show or remove a member
 POST            /v1/cluster/members/{name}/promote   also /demote

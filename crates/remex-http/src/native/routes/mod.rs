@@ -21,6 +21,7 @@ mod leases;
 mod locks;
 mod long_poll;
 mod members;
+mod monitor;
 mod node;
 mod quotas;
 mod sessions;
@@ -83,6 +84,8 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/v1/node", only(READ, get(cluster::node)))
         .route("/v1/status", only(READ, get(cluster::status)))
         .route("/v1/cluster", only(READ, get(cluster::cluster)))
+        .route("/v1/cluster/events", only(READ, get(monitor::events)))
+        .route("/v1/doctor", only(READ, get(monitor::doctor)))
         .route(
             "/v1/cluster/members",
             only("GET, HEAD, POST, OPTIONS", get(members::list).post(members::add)),

@@ -97,7 +97,7 @@ struct StreamBody<'a> {
 
 impl Format {
     /// Returns the format that the header `Accept` names.
-    pub(super) fn accepted(headers: &HeaderMap) -> Option<Self> {
+    pub(crate) fn accepted(headers: &HeaderMap) -> Option<Self> {
         [Self::Ndjson, Self::ServerSentEvents].into_iter().find(|format| {
             let values = headers.get_all(ACCEPT).into_iter();
             values
@@ -181,7 +181,13 @@ impl Format {
         out
     }
 
-    fn event(self, out: &mut Vec<u8>, name: &str, id: Option<Revision>, body: &impl Serialize) {
+    pub(crate) fn event(
+        self,
+        out: &mut Vec<u8>,
+        name: &str,
+        id: Option<Revision>,
+        body: &impl Serialize,
+    ) {
         if self == Self::ServerSentEvents {
             if let Some(id) = id {
                 out.extend_from_slice(format!("id: {id}\n").as_bytes());

@@ -13,7 +13,7 @@ use super::events::Format;
 use super::request::last_event_id;
 use crate::conventions::retry_pause_ms;
 
-/// A request for a watch that explicitly accepts server-sent events.
+/// A request for a stream that explicitly accepts server-sent events.
 #[derive(Debug)]
 pub(crate) struct Reconnect {
     /// The revision up to which the client has all changes.
@@ -22,7 +22,7 @@ pub(crate) struct Reconnect {
 
 impl Reconnect {
     pub(crate) fn of(head: &Parts) -> Option<Self> {
-        let is_event_source = head.uri.path() == "/v1/watch"
+        let is_event_source = matches!(head.uri.path(), "/v1/watch" | "/v1/cluster/events")
             && head.method == Method::GET
             && Format::accepted(&head.headers) == Some(Format::ServerSentEvents);
         is_event_source.then(|| Self { position: last_event_id(&head.headers).ok().flatten() })

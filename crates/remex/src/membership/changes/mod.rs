@@ -269,6 +269,12 @@ impl MembershipService {
                 self.handle_leader_request(from, request, ttl_ms).await?
             }
             PeerRequest::Ca(request) => self.handle_ca_request(from, request)?,
+            PeerRequest::Report { since } => {
+                let source = self.report_source.get().and_then(std::sync::Weak::upgrade);
+                let report = source.and_then(|source| source.report_for(from, since));
+                let refusal = || Error::new(ErrorCode::Conflict, format!("{from} is not a member"));
+                PeerResponse::Report(report.ok_or_else(refusal)?)
+            }
             PeerRequest::LeaveForRepair => self.handle_leave_for_repair(from)?,
             PeerRequest::Claim { cluster, id } => self.handle_claim(from, cluster, id).await?,
             PeerRequest::CompareJoinLists { cluster } => {

@@ -377,25 +377,36 @@ async fn refuse<T>(stream: &mut Stream, format: Format, refusal: Refusal) -> io:
     Err(io::Error::other(reason))
 }
 
-/// Handles a request and sends the response.
+/// Handles a request and sends the response. After a report, the member can request the next one.
 async fn send_response(
     mut stream: Stream,
     context: &ListenerContext,
     from: &Handshake,
-    request: PeerRequest,
+    mut request: PeerRequest,
 ) -> io::Result<()> {
-    let reply = match context.request_slots.try_acquire() {
-        Ok(_permit) => context.membership_service.handle_request(from, request).await,
-        Err(_) => {
-            let error = Error::new(
-                ErrorCode::NotReady,
-                "this node already handles too many requests of other nodes",
-            );
-            PeerResponse::Error(error.retry_after(1000))
+    let (timeouts, mut buffer) = (context.membership_service.timeouts, BytesMut::new());
+    loop {
+        let reply = match context.request_slots.try_acquire() {
+            Ok(_permit) => context.membership_service.handle_request(from, request).await,
+            Err(_) => {
+                let error = Error::new(
+                    ErrorCode::NotReady,
+                    "this node already handles too many requests of other nodes",
+                );
+                PeerResponse::Error(error.retry_after(1000))
+            }
+        };
+        let taking = frame::write(&mut stream, |out| reply.encode(out));
+        frame::within(timeouts.handshake, taking).await?;
+        if !matches!(reply, PeerResponse::Report(_)) {
+            return Ok(());
         }
-    };
-    let taking = frame::write(&mut stream, |out| reply.encode(out));
-    frame::within(context.membership_service.timeouts.handshake, taking).await
+        let next = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX);
+        request = match frame::within(timeouts.silence, next).await.map(PeerRequest::decode) {
+            Ok(Ok(request @ PeerRequest::Report { .. })) => request,
+            _ => return Ok(()),
+        };
+    }
 }
 
 #[cfg(test)]

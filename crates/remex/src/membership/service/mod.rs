@@ -18,7 +18,7 @@ mod restored;
 
 use std::io;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use arc_swap::ArcSwapOption;
 use remex_model::{ClusterId, Error, ErrorCode, Incarnation, Member, NodeId};
@@ -73,6 +73,12 @@ pub(crate) struct RunningReplica {
     pub(crate) snapshot_server: Option<Arc<SnapshotServer>>,
 }
 
+/// Creates the reports that other members request.
+pub(crate) trait ReportSource: Send + Sync {
+    /// Returns the encoded report with the load from the second `since` on, or `None` if `from` is no member.
+    fn report_for(&self, from: &Handshake, since: u64) -> Option<bytes::Bytes>;
+}
+
 /// Description of a node that responded at an address.
 #[derive(Debug)]
 pub(crate) struct NodeDescription {
@@ -110,6 +116,7 @@ pub(crate) struct MembershipService {
     pub(crate) security: Security,
     pub(crate) rules: Arc<NodeRules>,
     pub(crate) measurements: Arc<Measurements>,
+    pub(crate) report_source: OnceLock<Weak<dyn ReportSource>>,
     /// The id under which this node has reported that it replaces a member. See [`replacement`].
     reported_replacement: Mutex<Option<NodeId>>,
     /// Whether this process has run without interruption since the cluster was created. Then it knows every
@@ -159,6 +166,7 @@ impl MembershipService {
             security: config.security.clone(),
             rules: Arc::default(),
             measurements: Arc::default(),
+            report_source: OnceLock::new(),
             reported_replacement: Mutex::new(None),
             ran_since_creation: AtomicBool::new(false),
             phase_changes: watch::Sender::new(0),

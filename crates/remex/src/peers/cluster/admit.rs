@@ -186,6 +186,7 @@ mod tests {
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
             reads_reports: true,
+            is_observable: true,
         }
     }
 

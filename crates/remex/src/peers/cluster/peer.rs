@@ -45,6 +45,7 @@ pub(crate) struct PeerInfo {
     pub(crate) version: Option<String>,
     pub(crate) supports: Option<SupportedVersions>,
     pub(crate) reads_reports: bool,
+    pub(crate) is_observable: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -77,6 +78,7 @@ impl Peer {
                 version: None,
                 supports: None,
                 reads_reports: false,
+                is_observable: false,
             }),
             provisional: AtomicBool::new(provisional),
             is_retired: AtomicBool::new(false),
@@ -195,6 +197,7 @@ impl Peer {
         info.version = Some(handshake.version.clone());
         info.supports = Some(handshake.supports);
         info.reads_reports = handshake.reads_reports;
+        info.is_observable = handshake.is_observable;
     }
 
     pub(crate) fn received_vitals(&self) -> Option<ReceivedVitals> {

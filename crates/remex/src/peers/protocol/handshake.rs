@@ -35,6 +35,9 @@ pub(crate) const MAGIC: u32 = u32::from_le_bytes(*b"RMXP");
 /// The extension without data by which a node announces that it reads [`crate::peers::cluster::Report`]s.
 const READS_REPORTS: u32 = 1;
 
+/// The extension without data by which a node announces that it responds to [`super::request::PeerRequest::Report`].
+const IS_OBSERVABLE: u32 = 2;
+
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Format {
@@ -81,6 +84,8 @@ pub(crate) struct Handshake {
     pub(crate) supports: SupportedVersions,
     /// Whether the node reads [`crate::peers::cluster::Report`]s. Other nodes would close the connection.
     pub(crate) reads_reports: bool,
+    /// Whether the node responds to [`super::request::PeerRequest::Report`]. Other nodes would log the request as an error.
+    pub(crate) is_observable: bool,
 }
 
 impl fmt::Display for Handshake {
@@ -105,6 +110,7 @@ impl Handshake {
             version: VERSION.to_owned(),
             supports: SupportedVersions::OWN,
             reads_reports: true,
+            is_observable: true,
         }
     }
 
@@ -146,9 +152,11 @@ impl Handshake {
         encoder.bytes(self.version.as_bytes());
         if format == Format::Extensible {
             self.supports.encode(&mut encoder);
-            encoder.count(self.reads_reports.into());
-            if self.reads_reports {
-                encoder.u32(READS_REPORTS);
+            let all = [(READS_REPORTS, self.reads_reports), (IS_OBSERVABLE, self.is_observable)];
+            let extensions = all.iter().filter(|(_, is_present)| *is_present);
+            encoder.count(extensions.clone().count());
+            for (kind, _) in extensions {
+                encoder.u32(*kind);
                 encoder.bytes(&[]);
             }
         }
@@ -182,11 +190,14 @@ impl Handshake {
             version: decoder.text("version")?,
             supports: SupportedVersions::FIRST,
             reads_reports: false,
+            is_observable: false,
         };
         if format == Format::Extensible {
             handshake.supports = SupportedVersions::decode(&mut decoder)?;
             for _ in 0..decoder.count(8, "number of extensions")? {
-                handshake.reads_reports |= decoder.u32("kind of extension")? == READS_REPORTS;
+                let kind = decoder.u32("kind of extension")?;
+                handshake.reads_reports |= kind == READS_REPORTS;
+                handshake.is_observable |= kind == IS_OBSERVABLE;
                 decoder.bytes("extension")?;
             }
         }
@@ -344,6 +355,7 @@ mod tests {
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
             reads_reports: false,
+            is_observable: false,
         }
     }
 

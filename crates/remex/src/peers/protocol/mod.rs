@@ -7,7 +7,7 @@
 //! - A short connection carries one [`request`] and its response ([`client`]). Nodes use requests to create
 //!   and join clusters ([`crate::membership::service`]), to find members with new addresses, and to forward
 //!   changes of the membership to the leader.
-//! - Snapshots use separate connections.
+//! - Snapshots use separate connections, and so do the reports for [`crate::requests::monitor`].
 //! - If peers and clients share a port, another listener passes the peer connections to the node ([`port`]).
 //!
 //! Each node opens a connection to every other member and sends its messages there

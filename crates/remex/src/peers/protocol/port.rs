@@ -85,6 +85,7 @@ mod tests {
             version: "0.1.0".to_owned(),
             supports: SupportedVersions::OWN,
             reads_reports: true,
+            is_observable: true,
         };
         let mut out = Vec::new();
         frame::append(&mut out, |out| handshake.encode(Format::Extensible, out));

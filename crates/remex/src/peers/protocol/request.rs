@@ -11,6 +11,7 @@
 //!           | 12 raise version, u64 ms left, u32 cluster version
 //!           | 13 replaces, u64 cluster, u64 node
 //!           | 14 take id, u64 cluster, u64 node | 15 move, u64 ms left, u64 node, bytes address
+//!           | 16 report, u64 first second
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
@@ -21,6 +22,7 @@
 //!           | 5 address, bytes address
 //!           | 6 error, u8 code, bytes detail, u8 has a hint, bytes hint, u8 unknown effect,
 //!             u8 retry, u64 pause ms
+//!           | 7 report, bytes
 //!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
@@ -68,6 +70,8 @@ pub(crate) enum PeerRequest {
     Replaces { cluster: ClusterId, old: NodeId },
     /// Tells a node without data the id that the cluster has reserved for it.
     TakeId { cluster: ClusterId, id: NodeId },
+    /// Asks a member for its report, with its load from the second `since` on. The connection stays open for the next one.
+    Report { since: u64 },
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
 }
@@ -101,6 +105,8 @@ pub(crate) enum PeerResponse {
     LeadershipTransferred { leader: NodeId, term: Term },
     /// The address of the leader, or of the member in [`PeerRequest::Locate`].
     Address { address: String },
+    /// The encoded report of a member.
+    Report(Bytes),
     /// A new join token.
     JoinToken(JoinToken),
     /// The certificate of a new node, in the format DER.
@@ -201,6 +207,7 @@ impl PeerRequest {
                 request.encode(&mut encoder);
             }
             Self::LeaveForRepair => encoder.u8(8),
+            Self::Report { since } => begin(16, *since),
             Self::Claim { cluster, id } => {
                 begin(9, cluster.get());
                 encoder.u64(id.get());
@@ -278,6 +285,7 @@ impl PeerRequest {
                 cluster: cluster(&mut decoder)?,
                 id: NodeId(decoder.u64("reserved id")?),
             },
+            16 => Self::Report { since: decoder.u64("first second")? },
             20 => Self::Ca(CaRequest::decode(&mut decoder)?),
             other => return Err(DecodeError::unknown("question", other)),
         };
@@ -315,6 +323,10 @@ impl PeerResponse {
                 encoder.u8(5);
                 encoder.bytes(address.as_bytes());
             }
+            Self::Report(report) => {
+                encoder.u8(7);
+                encoder.bytes(report);
+            }
             Self::JoinToken(token) => {
                 encoder.u8(20);
                 encoder.bytes(token.reveal().as_bytes());
@@ -350,6 +362,7 @@ impl PeerResponse {
             }
             5 => Self::Address { address: decoder.text("address")? },
             6 => Self::Error(decode_error(&mut decoder)?),
+            7 => Self::Report(decoder.bytes("report")?),
             20 => Self::JoinToken(decode_token(&mut decoder)?),
             21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
             other => return Err(DecodeError::unknown("reply", other)),
@@ -405,6 +418,7 @@ mod tests {
             PeerRequest::Join { member: member(), cluster: None },
             PeerRequest::Invite { cluster },
             PeerRequest::LeaveForRepair,
+            PeerRequest::Report { since: 4 },
             PeerRequest::Claim { cluster, id: NodeId(3) },
             PeerRequest::CompareJoinLists { cluster },
             PeerRequest::Locate { cluster, id: NodeId(3) },
@@ -434,6 +448,7 @@ mod tests {
         let mut replies = vec![
             PeerResponse::Description { member: member(), phase: Phase::Fresh, pristine: true },
             PeerResponse::Accepted,
+            PeerResponse::Report("report".into()),
             PeerResponse::Joined { cluster: ClusterId(7) },
             PeerResponse::MembershipChanged { member: member(), role: MemberRole::Learner },
             PeerResponse::LeadershipTransferred { leader: NodeId(4), term: Term(5) },

@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
-use remex_client::{Call, Cluster, Endpoint, Error, Member, Response};
+use remex_client::{Call, Cluster, Endpoint, Error, Member, Quorum, Response};
+use remex_model::QuorumView;
 
 pub(crate) use self::cause::Cause;
 use super::membership::{ago, table};
@@ -123,8 +124,8 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
     if let Some((detail, hint)) = cause.not_ready() {
         return Err(failed(detail).hint(hint));
     }
-    let quorum = cluster.quorum;
-    let state = count_voters(cluster, cause);
+    let (quorum, has_stuck_voter) = quorum(cluster, cause);
+    let state = quorum.describe_voters(has_stuck_voter);
     if quorum.reachable < quorum.needed {
         let running = cause.problems.iter().filter(|problem| problem.is_of_running_member());
         let causes = running.map(|it| format!("; {}", output::on_a_line(&it.detail, TEXT_MAX)));
@@ -259,14 +260,14 @@ fn silence(member: &Member) -> Option<String> {
     }
 }
 
-/// Describes how many voters can take writes.
-fn count_voters(cluster: &Cluster, cause: &Cause) -> String {
+/// Returns the quorum, and whether a voter runs but takes no log entries.
+fn quorum(cluster: &Cluster, cause: &Cause) -> (QuorumView, bool) {
     let mut voters = cluster.members.iter().filter(|member| member.role == "voter");
-    let has_problem = |member: &Member| {
+    let has_stuck_voter = voters.any(|member| {
         cause.problem(Some(&member.id)).is_some_and(cause::Problem::is_of_running_member)
-    };
-    let state = if voters.any(has_problem) { "can take writes" } else { "reachable" };
-    format!("{} of {} voters {state}", cluster.quorum.reachable, cluster.quorum.voters)
+    });
+    let Quorum { voters, reachable, needed } = cluster.quorum;
+    (QuorumView { voters, reachable, needed }, has_stuck_voter)
 }
 
 /// Describes how many more voters may fail.
@@ -277,14 +278,8 @@ fn margin(cluster: &Cluster, cause: &Cause) -> String {
     if cause.not_ready().is_some() {
         return "unknown".to_owned();
     }
-    let quorum = cluster.quorum;
-    let state = count_voters(cluster, cause);
-    match quorum.reachable.checked_sub(quorum.needed) {
-        None => format!("LOST: {state}, {} needed", quorum.needed),
-        Some(0) if quorum.voters == 1 => format!("{state}; a single node: can lose none"),
-        Some(0) => format!("{state}; can lose none"),
-        Some(margin) => format!("{state}; can lose {margin} more"),
-    }
+    let (quorum, has_stuck_voter) = quorum(cluster, cause);
+    quorum.describe_margin(has_stuck_voter)
 }
 
 #[cfg(test)]

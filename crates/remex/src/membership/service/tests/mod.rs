@@ -47,6 +47,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         version: "0.1.0".to_owned(),
         supports: remex_model::SupportedVersions::OWN,
         reads_reports: true,
+        is_observable: true,
     }
 }
 

@@ -1,0 +1,72 @@
+//! Finds histories that end before the age in the setting `history-age`.
+
+use bytes::Bytes;
+use remex_engine::Engine;
+
+use crate::history::{History, Retention};
+use crate::state::State;
+
+/// The history loses whole changes, so it can be smaller than its limit by the size of a large value.
+const CHANGE_BYTES_MAX: u64 = 2 << 20;
+
+/// A history that another limit ends before its age limit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ShortHistory {
+    /// The prefix with its own limits, or empty for the whole store.
+    pub prefix: Bytes,
+    /// The limit that ends the history.
+    pub limit: HistoryLimit,
+    /// Age of the oldest readable revision.
+    pub kept_ms: u64,
+    /// The configured age.
+    pub age_ms: u64,
+}
+
+/// A limit of the history, with its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum HistoryLimit {
+    /// The setting `history-bytes`.
+    Bytes(u64),
+    /// The setting `history-revisions`.
+    Revisions(u64),
+    /// The part of this node's disk that history may take, in bytes.
+    Disk(u64),
+}
+
+impl<E: Engine> State<E> {
+    /// Returns the short histories of the store, and of the prefixes that have their own age limit.
+    pub fn short_histories(&self, now_ms: u64) -> Vec<ShortHistory> {
+        let store = Bytes::new();
+        let histories = [(&store, &self.meta.history)].into_iter().chain(self.settings.histories());
+        let check = |(prefix, history): (&Bytes, &History)| {
+            let (own, disk_bytes) = match prefix.is_empty() {
+                true => (self.options.retention, self.options.history_disk_bytes),
+                false => (Retention::UNLIMITED, u64::MAX),
+            };
+            let retention = self.settings.retention(prefix, own);
+            let (kept_ms, age_ms) = (history.age_ms(now_ms), retention.history_age_ms);
+            let has_age_limit = prefix.is_empty() || age_ms < u64::MAX;
+            if !has_age_limit || history.oldest().get() <= 1 || kept_ms >= age_ms {
+                return None;
+            }
+            let (bytes, revisions) = (retention.history_bytes_max, retention.revisions_max);
+            let first = history.before(self.meta.revision, revisions.saturating_sub(1));
+            let limit = if first >= history.oldest() {
+                HistoryLimit::Revisions(revisions)
+            } else if !has_reached(history, bytes.min(disk_bytes)) {
+                return None;
+            } else if disk_bytes <= bytes {
+                HistoryLimit::Disk(disk_bytes)
+            } else {
+                HistoryLimit::Bytes(bytes)
+            };
+            Some(ShortHistory { prefix: prefix.clone(), limit, kept_ms, age_ms })
+        };
+        histories.filter_map(check).collect()
+    }
+}
+
+fn has_reached(history: &History, bytes_max: u64) -> bool {
+    let (kept, total) = history.sizes();
+    total > bytes_max && kept.saturating_add(bytes_max / 16 + CHANGE_BYTES_MAX) > bytes_max
+}

@@ -1,0 +1,52 @@
+//! Counts the requests of all APIs for the [`Traffic`](crate::shared::traffic::Traffic) of the node.
+
+use futures_util::FutureExt;
+use remex_model::{Command, Context, Error, Operation, ResultFuture, Write};
+
+use crate::requests::context::NodeContext;
+use crate::shared::traffic::{Access, Request};
+
+impl NodeContext {
+    /// Counts a read of a key, or of a range that begins there.
+    pub(super) fn count_read(&self, context: &Context<'_>, key: &[u8]) -> Request<'_> {
+        match context.is_follow_up {
+            true => self.measurements.traffic.follow_up(),
+            false => self.measurements.traffic.begin(Access::Read, Some(key)),
+        }
+    }
+
+    pub(super) fn count_command(&self, context: &Context<'_>, command: &Command) -> Request<'_> {
+        let key = command.writes.iter().find_map(first_key);
+        match &command.writes[..] {
+            [Write::Transaction(transaction)] if transaction.is_read_only() => {
+                self.count_read(context, key.unwrap_or_default())
+            }
+            _ => self.measurements.traffic.begin(Access::Write, key),
+        }
+    }
+}
+
+impl<'a> Request<'a> {
+    /// Returns the work of the request, which also records its result.
+    pub(super) fn run<T>(
+        self,
+        work: impl Future<Output = Result<T, Error>> + Send + 'a,
+    ) -> ResultFuture<'a, T> {
+        // An async block would store the future twice.
+        Box::pin(work.inspect(move |result| self.end(result.is_err())))
+    }
+}
+
+fn first_key(write: &Write) -> Option<&[u8]> {
+    match write {
+        Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
+            Some(key.as_bytes())
+        }
+        Write::DeleteRange { range } => Some(&range.start),
+        Write::Transaction(transaction) => transaction.operations().find_map(|it| match it {
+            Operation::Write(write) => first_key(write),
+            Operation::Read(list) => Some(&list.range.start[..]),
+        }),
+        _ => None,
+    }
+}

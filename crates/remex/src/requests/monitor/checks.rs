@@ -1,0 +1,120 @@
+//! The checks of `remex doctor`, and the commands that several findings share.
+
+use remex_input::shell::quoted;
+use remex_model::monitor::Finding;
+use remex_model::{ClusterView, MemberView};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Check {
+    Quorum,
+    DiskSpeed,
+    DiskSpace,
+    Clocks,
+    Certificates,
+    Versions,
+    History,
+    Exposure,
+}
+
+impl Check {
+    pub(super) const ALL: [Self; 8] = [
+        Self::Quorum,
+        Self::DiskSpeed,
+        Self::DiskSpace,
+        Self::Clocks,
+        Self::Certificates,
+        Self::Versions,
+        Self::History,
+        Self::Exposure,
+    ];
+
+    /// Returns the name in the API, and what the check expects.
+    pub(super) fn describe(self) -> (&'static str, &'static str) {
+        match self {
+            Self::Quorum => ("quorum", "all members work, and a cluster can lose a voter"),
+            Self::DiskSpeed => ("disk_speed", "each disk syncs within 20 ms"),
+            Self::DiskSpace => ("disk_space", "no disk is nearly full"),
+            Self::Clocks => ("clocks", "the clocks differ by less than 500 ms"),
+            Self::Certificates => ("certificates", "no certificate expires within 30 days"),
+            Self::Versions => ("versions", "all members run the same release"),
+            Self::History => ("history", "no other limit ends the history before history-age"),
+            Self::Exposure => ("exposure", "ports beyond loopback need TLS and credentials"),
+        }
+    }
+
+    pub(super) fn name(self) -> &'static str {
+        self.describe().0
+    }
+
+    /// Returns whether every user may see what members report for a check. The other checks show paths on the machines, or
+    /// weak points.
+    pub(super) fn is_public(name: &str) -> bool {
+        let public = [Self::Quorum, Self::DiskSpeed, Self::Clocks, Self::Versions, Self::History];
+        public.iter().any(|check| check.name() == name)
+    }
+
+    /// Returns a warning of this check.
+    pub(super) fn finding(
+        self,
+        code: &str,
+        member: Option<&str>,
+        title: impl Into<String>,
+        detail: impl Into<String>,
+        fix: impl Into<String>,
+    ) -> Finding {
+        let mut finding = Finding::default();
+        (finding.code, finding.check) = (code.to_owned(), self.name().to_owned());
+        finding.member = member.map(str::to_owned);
+        (finding.title, finding.detail, finding.fix) = (title.into(), detail.into(), fix.into());
+        finding
+    }
+}
+
+pub(super) fn critical_if(is_critical: bool, mut finding: Finding) -> Finding {
+    finding.is_critical = is_critical;
+    finding
+}
+
+/// Returns the command `remex cluster VERB` for a member.
+pub(super) fn member_command(verb: &str, member: &MemberView, view: &ClusterView) -> String {
+    let is_unique = view.members.iter().filter(|other| other.name == member.name).count() == 1;
+    match is_unique && !member.name.starts_with('-') {
+        true => format!("remex cluster {verb} {}", quoted(&member.name)),
+        false => format!("remex cluster {verb} {}", member.id),
+    }
+}
+
+/// Returns the command that waits until a member is ready.
+pub(super) fn wait_command(member: &MemberView) -> String {
+    match member.client_url.as_str() {
+        "" => "remex health --wait".to_owned(),
+        url => format!("remex health --wait -e {}", quoted(url)),
+    }
+}
+
+/// Returns the finding for a disk that does not respond. `cause` is a sentence.
+pub(super) fn disk_hangs(member: &MemberView, cause: &str, view: &ClusterView) -> Finding {
+    let name = &member.name;
+    let (step, fix) = match view.members.len() > 1 && !view.quorum.is_lost() {
+        true => (
+            "Check the disk. If it does not recover, remove the member:".to_owned(),
+            member_command("remove", member, view),
+        ),
+        false => (
+            format!("Look for errors of the disk on the machine of {name}:"),
+            "sudo dmesg | tail -n 30".to_owned(),
+        ),
+    };
+    let (title, detail) = (format!("The disk of {name} hangs"), format!("{cause} {step}"));
+    critical_if(true, Check::DiskSpeed.finding("disk_hangs", Some(name), title, detail, fix))
+}
+
+/// Returns a time in its largest unit, rounded down, as options accept it.
+pub(super) fn rough_time(ms: u64) -> String {
+    match ms {
+        0..2_000 => format!("{ms}ms"),
+        2_000..120_000 => format!("{}s", ms / 1000),
+        120_000..7_200_000 => format!("{}m", ms / 60_000),
+        _ => format!("{}h", ms / 3_600_000),
+    }
+}

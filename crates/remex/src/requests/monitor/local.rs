@@ -1,0 +1,191 @@
+//! The report of this node, with the findings about its disks and its history.
+
+use std::path::Path;
+use std::time::Duration;
+
+use bytes::Bytes;
+use remex_consensus::Role;
+use remex_input::shell::quoted;
+use remex_input::size;
+use remex_model::monitor::{Finding, MemberState};
+use remex_model::{Admin, ClusterView, MemberRole, MemberView, Unit};
+use remex_state::{HistoryLimit, ShortHistory};
+
+use super::checks::{Check, critical_if, disk_hangs, member_command, rough_time};
+use super::report::NodeReport;
+use super::security;
+use crate::config::timeouts::{STUCK, millis};
+use crate::disk::probe::{ProbeState, SLOW_SYNC, TestedDisk};
+use crate::membership::service::ReportSource;
+use crate::peers::protocol::handshake::Handshake;
+use crate::requests::context::NodeContext;
+use crate::shared::rules::wall_ms;
+use crate::shared::status::Stage;
+use crate::unpoisoned::lock;
+
+/// Maximum number of findings about the history.
+const SHORT_HISTORIES_MAX: usize = 8;
+
+/// A disk test that waits longer than this may have another result than the last one.
+const TEST_USUAL: Duration = Duration::from_millis(100);
+
+impl ReportSource for NodeContext {
+    fn report_for(&self, from: &Handshake, since: u64) -> Option<Bytes> {
+        // A node that repairs its data may not know the members.
+        let members = self.status.membership();
+        let is_member = members.is_empty() || members.get(from.node.id).is_some();
+        let view = self.cluster();
+        (is_member && from.cluster.is_some() && from.cluster == view.id)
+            .then(|| report(self, &view, since).encode())
+    }
+}
+
+/// Returns the report of this node, with its load from the second `since` on.
+pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> NodeReport {
+    let leadership = node.status.read(|values| values.leadership);
+    let mut report = NodeReport {
+        wall_ms: wall_ms(),
+        uptime_ms: millis(node.started.elapsed()),
+        state: match (node.status.stage(), leadership.role) {
+            (Stage::Repairing, _) => MemberState::Repairing,
+            (_, Role::Leader) => MemberState::Leader,
+            (_, Role::Candidate) => MemberState::Candidate,
+            (_, Role::Follower) => MemberState::Follower,
+        },
+        term: leadership.term,
+        revision: node.status.revision(),
+        lags: view.members.iter().filter_map(|member| Some((member.id, member.lag?))).collect(),
+        traffic: node.measurements.traffic.report(since),
+        ..NodeReport::default()
+    };
+    let id = node.id();
+    if let Some(own) = view.members.iter().find(|member| member.id == id) {
+        check_disks(&node.disk_probe.poll(&node.directory), own, view, &mut report);
+        let histories = short_histories(node);
+        let histories = histories.iter().take(SHORT_HISTORIES_MAX);
+        report.findings.extend(histories.map(|short| short_history(short, own)));
+        report.findings.extend(security::findings(node, own, view));
+    }
+    report
+}
+
+/// Returns the short histories, or the last known ones while the driver changes the state.
+fn short_histories(node: &NodeContext) -> Vec<ShortHistory> {
+    let mut known = lock(&node.short_histories);
+    if let Some(replica) = node.requests.ready_replica()
+        && let Ok(state) = replica.state.try_read()
+    {
+        *known = state.short_histories(wall_ms());
+    }
+    known.clone()
+}
+
+fn check_disks(probe: &ProbeState, own: &MemberView, view: &ClusterView, report: &mut NodeReport) {
+    let waited = probe.waiting_since.map(|since| since.elapsed()).unwrap_or_default();
+    let disks = probe.last.as_ref().map_or(&[][..], |(_, disks)| disks);
+    let slow = disks.iter().find_map(|disk| slow_disk(disk, own, view));
+    if waited >= STUCK {
+        let cause = format!("A test write has waited {} s.", waited.as_secs());
+        report.findings.push(disk_hangs(own, &cause, view));
+    } else {
+        report.is_testing = disks.is_empty() || (waited > TEST_USUAL && slow.is_none());
+        if report.is_testing || disks.iter().any(|disk| disk.fastest_sync.is_none()) {
+            report.skipped.push(Check::DiskSpeed.name().to_owned());
+        }
+        report.findings.extend(slow);
+    }
+    if disks.is_empty() || disks.iter().any(|disk| disk.capacity.is_none()) {
+        report.skipped.push(Check::DiskSpace.name().to_owned());
+    }
+    report.findings.extend(disks.iter().find_map(|disk| little_space(disk, own)));
+}
+
+fn slow_disk(disk: &TestedDisk, own: &MemberView, view: &ClusterView) -> Option<Finding> {
+    let sync = disk.fastest_sync.filter(|sync| *sync >= SLOW_SYNC)?;
+    let name = &own.name;
+    let has_successor = view.members.iter().any(|it| !it.leader && it.role == MemberRole::Voter);
+    let (step, fix) = match own.leader && has_successor {
+        true => ("Meanwhile, let another voter lead:", "remex cluster transfer".to_owned()),
+        false => (
+            "Or add a node with a faster disk, and then remove this one:",
+            member_command("remove", own, view),
+        ),
+    };
+    // The time is rounded, so that the finding does not change each second.
+    let (part, ms) = (disk.part, millis(sync) / 10 * 10);
+    let detail = format!(
+        "A sync on the disk of its {part} takes {ms} ms or more, and writes wait for syncs. Stop \
+         other programs that use this disk, or move the {part} with --{part}-dir. {step}"
+    );
+    let title = format!("The disk of {name} is slow");
+    Some(Check::DiskSpeed.finding("disk_slow", Some(name), title, detail, fix))
+}
+
+fn little_space(disk: &TestedDisk, own: &MemberView) -> Option<Finding> {
+    let capacity = disk.capacity.filter(|capacity| capacity.is_nearly_full())?;
+    let (name, path) = (&own.name, |path: &Path| quoted(&path.to_string_lossy()));
+    let is_full = own.disk.is_some_and(|disk| disk.full);
+    let (code, state, effect) = match is_full {
+        true => ("disk_full", "full", "The node keeps no history, and may refuse puts."),
+        false => ("disk_nearly_full", "nearly full", "On a full disk, the node refuses puts."),
+    };
+    let (step, fix) = match &disk.quarantine {
+        Some(folder) => ("delete the data from before a repair", format!("rm -r {}", path(folder))),
+        None => (
+            "find the largest folders",
+            format!("du -xh -d 2 {} | sort -h | tail", path(&disk.mount_point)),
+        ),
+    };
+    let detail = format!(
+        "{} of {} are free on the disk of its {}. {effect} Delete keys or other files, or enlarge \
+         the disk. On the machine of {name}, {step}:",
+        size::format(capacity.free_bytes),
+        size::format(capacity.total_bytes),
+        disk.part,
+    );
+    let title = format!("The disk of {name} is {state}");
+    Some(critical_if(is_full, Check::DiskSpace.finding(code, Some(name), title, detail, fix)))
+}
+
+fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
+    const SUGGESTED_BYTES_MIN: u64 = 1 << 30;
+    let prefix = String::from_utf8_lossy(&short.prefix);
+    let (subject, option) = match prefix.is_empty() {
+        true => ("The history".to_owned(), String::new()),
+        false => (format!("The history of {prefix}"), format!(" --prefix={}", quoted(&prefix))),
+    };
+    let (kept, age) = (rough_time(short.kept_ms), Unit::Milliseconds.format(short.age_ms));
+    let (member, cause, change) = match short.limit {
+        HistoryLimit::Bytes(bytes) => {
+            let larger = Unit::Bytes.format(bytes.saturating_mul(4).max(SUGGESTED_BYTES_MIN));
+            let cause = format!(
+                "it has reached the {} of history-bytes. Lower history-age, or allow more:",
+                size::format(bytes)
+            );
+            (None, cause, format!("history-bytes {larger}"))
+        }
+        HistoryLimit::Revisions(count) => {
+            let cause = format!(
+                "history-revisions allows only {count} revisions. Lower history-age, or remove \
+                 that limit:"
+            );
+            (None, cause, "history-revisions --unset".to_owned())
+        }
+        HistoryLimit::Disk(bytes) => {
+            let cause = format!(
+                "history may take only {} of the disk of {}. Use a larger disk, or accept the \
+                 shorter time:",
+                size::format(bytes),
+                own.name
+            );
+            (Some(own.name.as_str()), cause, format!("history-age {kept}"))
+        }
+    };
+    Check::History.finding(
+        "history_short",
+        member,
+        format!("{subject} ends earlier than configured"),
+        format!("It reaches back {kept} instead of {age}, because {cause}"),
+        format!("remex settings {change}{option}"),
+    )
+}

@@ -168,7 +168,7 @@ impl<S: Storage, R> Replica<S, R> {
             return false;
         }
         flush_is_wanted
-            || state.has_unflushed_rules()
+            || state.has_urgent_changes()
             || (state.should_flush() && self.may_flush(state.buffer_bytes()))
             || (age >= FLUSH_AGE && state.buffer_bytes() >= FLUSH_BYTES_MIN)
             || (age >= FLUSH_AGE && state.has_many_unflushed_deletes())

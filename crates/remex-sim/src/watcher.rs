@@ -194,7 +194,7 @@ impl Watcher {
         let Some(running) = nodes[*node].running() else { return Ok(Some(RETRY_US)) };
         match cursor.read(&running.state()) {
             Ok(read) => *page = Some(read),
-            Err(ReadError::Compacted { oldest }) => {
+            Err(ReadError::Compacted { oldest, .. }) => {
                 env.coverage.watches_compacted += 1;
                 self.expected.check_compacted(oldest, &env.checks)?;
                 (self.received, self.expected.through, self.connection) = (oldest, oldest, None);

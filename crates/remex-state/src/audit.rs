@@ -7,11 +7,12 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine, EngineError, RowSink};
-use remex_model::SettingId;
 use remex_model::audit::{AuditPage, AuditRecord};
+use remex_model::{SettingId, Value};
 
 use crate::buffer::Buffer;
 use crate::error::Fatal;
+use crate::forgotten::Forgotten;
 use crate::rows;
 use crate::state::State;
 
@@ -65,6 +66,30 @@ fn decode_record(row: Bytes) -> Result<AuditRecord, Fatal> {
     rows::decode_value("audit", row, AuditRecord::decode)
 }
 
+/// Removes the value from a record if it is erased, and returns this value.
+fn take_erased(record: &mut AuditRecord, forgotten: &Forgotten) -> Option<Value> {
+    let is_erased = forgotten.hides(record.key.as_ref()?, record.revision);
+    record.value.take_if(|_| is_erased)
+}
+
+/// Returns a row of the table for a snapshot. Zeros replace an erased value, because retention counts the size of the row.
+pub(crate) fn without_erased(
+    key: &[u8],
+    row: Bytes,
+    forgotten: &Forgotten,
+) -> Result<Bytes, Fatal> {
+    if forgotten.is_empty() || parse_key(key).is_none() {
+        return Ok(row);
+    }
+    let Some(value) = take_erased(&mut decode_record(row.clone())?, forgotten) else {
+        return Ok(row);
+    };
+    // The value is the last field.
+    let mut cleared = row[..row.len() - value.bytes.len()].to_vec();
+    cleared.resize(row.len(), 0);
+    Ok(cleared.into())
+}
+
 /// Checks a row of a snapshot.
 pub(crate) fn check_row(key: &[u8], row: Bytes) -> Result<(), Fatal> {
     match parse_key(key) {
@@ -96,6 +121,17 @@ impl AuditIndex {
     /// Makes the numbers of new records greater than `number`.
     pub(crate) fn skip_to(&mut self, number: u64) {
         self.newest = self.newest.max(number);
+    }
+
+    /// Returns the number of the newest record, or 0 if no kept record is about the change of a key.
+    pub(crate) fn newest_with_keys(&self) -> u64 {
+        if self.classes[Class::Key as usize].bytes > 0 { self.newest } else { 0 }
+    }
+
+    /// Returns whether a record about the change of a key may be kept with this or a lower number.
+    pub(crate) fn has_keys_through(&self, number: u64) -> bool {
+        let kept = self.classes[Class::Key as usize];
+        kept.bytes > 0 && kept.first.max(1) <= number
     }
 
     /// Returns whether a row is a record that retention has removed.
@@ -149,7 +185,9 @@ impl<E: Engine> State<E> {
             };
             let (number, row) = row?;
             bytes += row.len();
-            page.records.push((number, decode_record(row)?));
+            let mut record = decode_record(row)?;
+            take_erased(&mut record, &self.forgotten.current);
+            page.records.push((number, record));
         }
         Ok(page)
     }

@@ -19,6 +19,7 @@ use remex_model::{Record, Revision};
 
 use crate::audit::CLASSES;
 use crate::error::Fatal;
+use crate::stamps::Stamp;
 
 /// Memory that each key in the write buffer needs in addition to its data, in bytes. Includes its
 /// share of half-full tree nodes.
@@ -118,6 +119,14 @@ impl Chain {
         let records = [self.base.as_ref()].into_iter().chain(versions().map(Version::record));
         let successors = versions().map(Version::revision);
         records.zip(successors).filter_map(|(record, by)| Some((record?, by)))
+    }
+
+    /// Returns the revisions of all versions and of the base up to a revision, from the newest to the oldest.
+    pub(crate) fn revisions_through(&self, last: Revision) -> impl Iterator<Item = Revision> {
+        let earlier = &self.earlier[..self.earlier.partition_point(|it| it.revision() <= last)];
+        let versions = [&self.latest].into_iter().chain(earlier.iter().rev());
+        let base = self.base.as_ref().map(|base| base.mod_revision);
+        versions.map(Version::revision).chain(base).filter(move |revision| *revision <= last)
     }
 
     /// Adds a new version of the key. Returns whether the same command has written the key before.
@@ -236,6 +245,8 @@ pub(crate) struct Buffer {
     pub(crate) deletes_before: usize,
     /// The keys that each revision has changed, in the order of their first writes.
     pub(crate) log: Vec<ChangeLine>,
+    /// The times and users of the revisions, in order.
+    pub(crate) stamps: Vec<Stamp>,
     /// For each lease and key: whether the key was attached to the lease or detached from it.
     pub(crate) leased: BTreeMap<(u64, Bytes), bool>,
     /// The encoded audit records of each class, with their sequence numbers.

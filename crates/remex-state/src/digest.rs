@@ -86,6 +86,12 @@ impl Digest {
         self.bytes(row);
     }
 
+    /// Adds a key whose earlier values were erased.
+    pub(crate) fn forget(&mut self, key: &[u8]) {
+        self.numbers([14, key.len() as u64, 0, 0, 0, 0, 0, 0]);
+        self.bytes(key);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

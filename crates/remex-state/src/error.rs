@@ -1,7 +1,7 @@
 //! Errors of the state machine.
 
 use remex_engine::EngineError;
-use remex_model::{DecodeError, Index, Revision};
+use remex_model::{DecodeError, HistoryEnd, Index, Key, Revision};
 use thiserror::Error;
 
 use crate::rows;
@@ -81,6 +81,19 @@ pub enum ReadError {
     #[error("the requested revision is no longer stored; the oldest stored revision is {oldest}")]
     Compacted {
         /// The oldest available revision.
+        oldest: Revision,
+        /// Why the history ends there.
+        end: Box<HistoryEnd>,
+    },
+    /// The read needs a value that an admin has erased.
+    #[error(
+        "an admin has erased the earlier values of the key `{}`",
+        String::from_utf8_lossy(key.as_bytes())
+    )]
+    Forgotten {
+        /// The key.
+        key: Key,
+        /// The revision from which on the read needs no erased value.
         oldest: Revision,
     },
     /// The requested revision belongs to a former cluster.

@@ -19,6 +19,7 @@ use remex_model::{Index, Record};
 use crate::audit::AuditIndex;
 use crate::buffer::{Buffer, Chain, Version};
 use crate::error::Fatal;
+use crate::forgotten::Forgotten;
 use crate::leases::{Clock, Lease};
 use crate::meta::Meta;
 use crate::prefetch::prefetch;
@@ -55,6 +56,8 @@ struct SmallTables {
     audit: AuditIndex,
     maintenance: Option<Vec<u8>>,
     prefix_limits: PrefixLimits,
+    forgotten: Arc<Forgotten>,
+    has_erasure: bool,
 }
 
 /// The memory of a buffer that the engine contains now. Freeing some hundred thousand changes takes
@@ -91,9 +94,9 @@ impl<E: Engine> State<E> {
         self.buffer_bytes() >= self.options.buffer_bytes_max.saturating_mul(3) / 2
     }
 
-    /// Returns whether a change of the rules should be flushed at once, because it may withdraw access.
-    pub fn has_unflushed_rules(&self) -> bool {
-        self.rules.needs_flush
+    /// Returns whether a change should be flushed at once, because it may withdraw access or erases values.
+    pub fn has_urgent_changes(&self) -> bool {
+        self.rules.needs_flush || self.forgotten.is_unwritten
     }
 
     /// Returns whether a frozen buffer is not in the engine yet.
@@ -151,6 +154,8 @@ impl<E: Engine> State<E> {
             audit: self.audit,
             maintenance: self.maintenance.unwritten.take(),
             prefix_limits: self.settings.limits(),
+            forgotten: Arc::clone(&self.forgotten.current),
+            has_erasure: std::mem::take(&mut self.forgotten.is_unwritten),
         });
         let mut meta = self.meta.clone();
         meta.requests = (self.requests.first, self.requests.next());
@@ -198,7 +203,8 @@ impl<E: Engine> FrozenBuffer<E> {
     /// stop, because the contents of the disk are unknown.
     pub fn write(&self) -> Result<(), Fatal> {
         self.engine.ingest(&mut |sink| self.fill(sink))?;
-        self.droppable.raise(&self.meta, self.tables.prefix_limits.clone(), self.tables.audit);
+        let SmallTables { prefix_limits, audit, forgotten, .. } = &*self.tables;
+        self.droppable.raise(&self.meta, prefix_limits.clone(), *audit, forgotten);
         if self.drops_history {
             // The store has dropped its history to free disk space, so the engine can remove all
             // history rows.
@@ -215,6 +221,10 @@ impl<E: Engine> FrozenBuffer<E> {
         let oldest = self.meta.history.oldest();
         self.meta.encode(&mut value);
         sink.put(&[rows::META], &value)?;
+        if self.tables.has_erasure {
+            self.tables.forgotten.encode(&mut value);
+            sink.put(&rows::FORGOTTEN, &value)?;
+        }
         let chains: Vec<_> = self.buffer.chains(..).collect();
         for (name, chain) in prefetched(&chains, |chain| chain.latest.record()) {
             rows::current_key(name, &mut key);
@@ -229,9 +239,12 @@ impl<E: Engine> FrozenBuffer<E> {
                 Version::Deleted(_) => {}
             }
         }
+        for stamp in self.buffer.stamps.iter().filter(|stamp| stamp.last >= oldest) {
+            stamp.fill(&mut value, sink)?;
+        }
         for (name, chain) in prefetched(&chains, |chain| chain.base.as_ref()) {
-            let oldest =
-                oldest_of_key(&self.tables.prefix_limits, name).unwrap_or_default().max(oldest);
+            let limited = oldest_of_key(&self.tables.prefix_limits, name).unwrap_or_default();
+            let oldest = oldest.max(limited).max(self.tables.forgotten.until(name));
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {
                 rows::history_key(name, superseded, &mut key);
                 rows::encode_record(record, &mut value);

@@ -18,7 +18,7 @@
 
 use std::collections::VecDeque;
 
-use remex_model::{DecodeError, Decoder, Encoder, Revision};
+use remex_model::{DecodeError, Decoder, Encoder, Revision, SettingId};
 
 /// The limits of the history, which keeps old revisions readable. The first limit that is reached
 /// applies. With 0, only the current revision is readable.
@@ -82,6 +82,22 @@ impl Mark {
     }
 }
 
+/// What has last raised the oldest readable revision. It is not stored, so it does not count for equality.
+#[derive(Clone, Copy, Debug, Default, Eq)]
+enum Cause {
+    #[default]
+    Unknown,
+    Limit(SettingId),
+    /// For example a full disk, or an import.
+    Other,
+}
+
+impl PartialEq for Cause {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
 /// The size of the history, and the oldest readable revision.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct History {
@@ -91,6 +107,7 @@ pub(crate) struct History {
     marks: VecDeque<Mark>,
     /// The revisions before and after each gap, oldest first. They follow from the marks.
     gaps: Vec<(Revision, Revision)>,
+    cause: Cause,
 }
 
 impl History {
@@ -107,12 +124,43 @@ impl History {
             oldest: empty(&self.oldest),
             marks: self.marks.iter().map(empty).collect(),
             gaps: self.gaps.clone(),
+            cause: self.cause,
         }
     }
 
     /// Returns the oldest readable revision.
     pub(crate) fn oldest(&self) -> Revision {
         self.oldest.revision
+    }
+
+    /// Returns the setting that has removed the history before the oldest readable revision.
+    pub(crate) fn limiting_setting(
+        &self,
+        revision: Revision,
+        now_ms: u64,
+        retention: &Retention,
+    ) -> Option<SettingId> {
+        match self.cause {
+            Cause::Limit(setting) => return Some(setting),
+            Cause::Other => return None,
+            Cause::Unknown => {}
+        }
+        // After a restart, the cause is probably a limit that the history has reached.
+        let first = self.before(revision, retention.revisions_max.saturating_sub(1));
+        let age_ms = self.marked_time(self.oldest()).map_or(0, |it| now_ms.saturating_sub(it));
+        let limits = [
+            (SettingId::HISTORY_REVISIONS, first >= self.oldest()),
+            (SettingId::HISTORY_AGE, age_ms >= retention.history_age_ms),
+            (SettingId::HISTORY_BYTES, self.bytes > retention.history_bytes_max),
+        ];
+        limits.into_iter().find(|(_, is_reached)| *is_reached).map(|(setting, _)| setting)
+    }
+
+    /// Returns the time of the oldest mark if it has this revision. The revision may have been written earlier.
+    pub(crate) fn marked_time(&self, revision: Revision) -> Option<u64> {
+        // The limit of revisions moves the oldest revision without a mark.
+        let is_moved = matches!(self.cause, Cause::Limit(it) if it == SettingId::HISTORY_REVISIONS);
+        (revision == self.oldest() && !is_moved).then_some(self.oldest.time_ms).filter(|it| *it > 0)
     }
 
     /// Adds a gap between the newest revision `last` and the revision `next`.
@@ -196,19 +244,27 @@ impl History {
         }
         let first = self.before(revision, retention.revisions_max.saturating_sub(1));
         // Marks from before a change of the limit can be far apart, so this limit must not depend on them.
-        self.drop_before(first);
+        self.drop_for(Cause::Limit(SettingId::HISTORY_REVISIONS), first);
         while let Some(&mark) = self.marks.front() {
             let large = self.bytes - self.oldest.bytes > retention.history_bytes_max;
             let old = now_ms.saturating_sub(mark.time_ms) >= retention.history_age_ms;
             if !large && !old {
                 break;
             }
-            self.drop_before(mark.revision);
+            let setting = if large { SettingId::HISTORY_BYTES } else { SettingId::HISTORY_AGE };
+            self.drop_for(Cause::Limit(setting), mark.revision);
         }
     }
 
     /// Makes a revision the oldest readable one, unless it is dropped already.
     pub(crate) fn drop_before(&mut self, revision: Revision) {
+        self.drop_for(Cause::Other, revision);
+    }
+
+    fn drop_for(&mut self, cause: Cause, revision: Revision) {
+        if revision > self.oldest.revision {
+            self.cause = cause;
+        }
         while let Some(mark) = self.marks.pop_front_if(|mark| mark.revision <= revision) {
             self.oldest = mark;
         }
@@ -221,6 +277,7 @@ impl History {
         self.oldest = Mark { revision, time_ms: now_ms, bytes: self.bytes };
         self.marks.clear();
         self.gaps.clear();
+        self.cause = Cause::Other;
     }
 
     /// Encodes the history as `u64 total size, oldest mark, u32 number of marks, marks`. A mark
@@ -242,7 +299,7 @@ impl History {
         let revisions: Vec<_> = [&oldest].into_iter().chain(&marks).map(|it| it.revision).collect();
         let gaps =
             revisions.windows(3).filter(|it| it[1] == it[2]).map(|it| (it[0], it[1])).collect();
-        Ok(Self { bytes, oldest, marks, gaps })
+        Ok(Self { bytes, oldest, marks, gaps, cause: Cause::Unknown })
     }
 }
 

@@ -27,11 +27,10 @@ impl<E: Engine> State<E> {
             (Bound::Unbounded, None) => Bound::Excluded(Bytes::new()),
             (start, _) => start.cloned(),
         };
-        let buffers = || [Some(&self.active), self.lower.frozen.as_deref()].into_iter().flatten();
         // The newest layer that knows the key decides.
         let is_attached = |key: &Bytes| {
             let known = |buffer: &Buffer| buffer.leased.get(&(lease, key.clone())).copied();
-            buffers().find_map(known).unwrap_or(true)
+            self.buffers().find_map(known).unwrap_or(true)
         };
         let mut keys = BTreeSet::new();
         let first_row = start.as_ref().map(|key| rows::leased_key(lease, key));
@@ -42,7 +41,7 @@ impl<E: Engine> State<E> {
             }
             keys.extend(Some(row?.0.slice(rows::LEASED_PREFIX..)).filter(is_attached));
         }
-        for buffer in buffers() {
+        for buffer in self.buffers() {
             let later =
                 buffer.leased.range((start.clone().map(|key| (lease, key)), Bound::Unbounded));
             let own = later.take_while(|((other, _), _)| *other == lease);

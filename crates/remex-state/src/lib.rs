@@ -23,7 +23,8 @@
 //! The rules are those of etcd. Each command that changes a key creates a revision. A key has a
 //! create revision, a mod revision and a version. Old revisions stay readable until retention
 //! removes them. A store that was restored from a snapshot has a gap in its revisions
-//! ([`State::skip_revisions`]).
+//! ([`State::skip_revisions`]). [`history()`] lists the changes of a range with their times and users, and an admin can
+//! erase the earlier values of a key.
 //!
 //! # Invariants
 //!
@@ -44,6 +45,7 @@ mod deleted_keys;
 mod digest;
 mod error;
 mod flush;
+mod forgotten;
 mod gaps;
 mod history;
 mod layers;
@@ -61,6 +63,7 @@ mod sessions;
 mod settings;
 mod short_history;
 pub mod snapshot;
+mod stamps;
 mod state;
 mod usage;
 pub mod work;
@@ -68,9 +71,10 @@ pub mod work;
 pub use apply::{Applied, AppliedMembership, Change};
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
+pub use forgotten::ForgottenView;
 pub use history::Retention;
 pub use leases::LeaseTime;
 pub use maintenance::MaintenanceView;
-pub use read::{ChangePage, ChangedKeys, RangeScan, list};
+pub use read::{ChangePage, ChangedKeys, RangeScan, history, list, revision_at};
 pub use short_history::{HistoryLimit, ShortHistory};
 pub use state::{Options, State};

@@ -4,8 +4,10 @@
 //!
 //! ```text
 //! 00                                   meta: one row, see `meta`
+//! 00 00                                forgotten: the keys with erased values, see `forgotten`
 //! 01 key                               current: the key's record
 //! 02 escaped key, 00 00, u64 revision  history: the record that this revision superseded
+//! 02 00 00 u64 revision                history: the time and the user of revisions, see `stamps`
 //! 03 u64 revision                      changes: the keys that this revision changed
 //! 04 u64 sequence                      requests: a stored idempotency key, see `requests`
 //! 05                                   the lease clock, see `leases`
@@ -53,6 +55,12 @@ pub(crate) const RULES: u8 = 10;
 pub(crate) const QUOTAS: u8 = 11;
 pub(crate) const AUDIT: u8 = 12;
 pub(crate) const MAINTENANCE: u8 = 13;
+
+/// The key of the row `forgotten`.
+pub(crate) const FORGOTTEN: [u8; 2] = [META, 0];
+
+/// The start of the row keys of stamps, which are the `history` of the empty key.
+pub(crate) const STAMPS: [u8; 3] = [HISTORY, 0, 0];
 
 /// Flags of a record.
 const IS_JSON: u8 = 1;
@@ -256,6 +264,8 @@ pub(crate) fn is_expired(
     prefixes: &PrefixLimits,
 ) -> bool {
     match row.first() {
+        // The oldest readable revision needs its time.
+        Some(_) if row.starts_with(&STAMPS) => superseded(row).is_some_and(|last| last < oldest),
         Some(&HISTORY) => superseded(row).is_some_and(|by| {
             by <= oldest
                 || !prefixes.is_empty()

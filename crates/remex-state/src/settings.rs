@@ -178,6 +178,11 @@ impl StoredSettings {
 
     /// Returns the oldest revision at which all keys of a range are readable, if a prefix limits it.
     pub(crate) fn oldest_in(&self, range: &KeyRange) -> Option<Revision> {
+        self.shortest_history_in(range).map(|(_, history)| history.oldest())
+    }
+
+    /// Returns the prefix that limits the history of a range most.
+    pub(crate) fn shortest_history_in(&self, range: &KeyRange) -> Option<(&Bytes, &History)> {
         let overlaps = |prefix: &Bytes| {
             let other = KeyRange::prefix(prefix.clone());
             let is_before =
@@ -195,7 +200,7 @@ impl StoredSettings {
             .prefixes
             .iter()
             .filter(|(prefix, _)| prefix.len() >= length_min && overlaps(prefix));
-        prefixes.map(|(_, history)| history.oldest()).max()
+        prefixes.max_by_key(|(_, history)| history.oldest())
     }
 
     /// Returns the rows that the next flush must write.

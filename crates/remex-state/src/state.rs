@@ -12,6 +12,7 @@ use crate::audit::AuditIndex;
 use crate::buffer::Buffer;
 use crate::error::Fatal;
 use crate::flush::SpareBuffer;
+use crate::forgotten::{Forgotten, StoredForgotten};
 use crate::history::Retention;
 use crate::layers::LowerLayers;
 use crate::leases::Leases;
@@ -24,6 +25,7 @@ use crate::rows;
 use crate::rules::StoredRules;
 use crate::sessions::Sessions;
 use crate::settings::{PrefixLimits, StoredSettings};
+use crate::stamps::Stamp;
 use crate::usage::Usage;
 
 /// Options for memory use and retention.
@@ -72,14 +74,23 @@ pub(crate) struct Droppable {
     first_request: AtomicU64,
     prefixes: RwLock<PrefixLimits>,
     audit: RwLock<AuditIndex>,
+    forgotten: RwLock<Arc<Forgotten>>,
 }
 
 impl Droppable {
-    pub(crate) fn raise(&self, meta: &Meta, prefixes: PrefixLimits, audit: AuditIndex) {
+    pub(crate) fn raise(
+        &self,
+        meta: &Meta,
+        prefixes: PrefixLimits,
+        audit: AuditIndex,
+        forgotten: &Arc<Forgotten>,
+    ) {
         *self.audit.write().unwrap_or_else(PoisonError::into_inner) = audit;
         *self.prefixes.write().unwrap_or_else(PoisonError::into_inner) = prefixes;
         let oldest = self.oldest.swap(meta.history.oldest().get(), Ordering::Release);
         let first_request = self.first_request.swap(meta.requests.0, Ordering::Release);
+        // The table loses a key only after the oldest revision has passed its values.
+        *self.forgotten.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(forgotten);
         debug_assert!(oldest <= meta.history.oldest().get(), "removed history never returns");
         assert!(first_request <= meta.requests.0, "a removed idempotency key never returns");
     }
@@ -91,6 +102,9 @@ impl Droppable {
     fn drops(&self, row: &[u8]) -> bool {
         if row.first() == Some(&rows::AUDIT) {
             return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
+        }
+        if self.forgotten.read().unwrap_or_else(PoisonError::into_inner).drops(row) {
+            return true;
         }
         let oldest = self.oldest();
         let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
@@ -117,6 +131,10 @@ pub struct State<E> {
     pub(crate) usage: Usage,
     pub(crate) audit: AuditIndex,
     pub(crate) maintenance: StoredMaintenance,
+    pub(crate) forgotten: StoredForgotten,
+    pub(crate) last_stamp: Option<Stamp>,
+    /// The last entry that has created a revision since the state was opened, or 0.
+    pub(crate) stamped_entry: Index,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
@@ -156,7 +174,9 @@ impl<E: Engine> State<E> {
         let mut settings = StoredSettings::read(&*engine)?;
         let ((quotas, usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
         Arc::make_mut(&mut settings.settings).set_quotas(Arc::new(quotas));
-        droppable.raise(&meta, settings.limits(), audit);
+        let (forgotten, last_stamp) =
+            (StoredForgotten::read(&*engine)?, Stamp::read_last(&*engine)?);
+        droppable.raise(&meta, settings.limits(), audit, &forgotten.current);
         let filter = Arc::clone(&droppable);
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
         let durable = meta.applied;
@@ -184,6 +204,9 @@ impl<E: Engine> State<E> {
             usage,
             audit,
             maintenance,
+            forgotten,
+            last_stamp,
+            stamped_entry: Index(0),
             durable,
             drops_history: false,
             droppable,
@@ -263,6 +286,11 @@ impl<E: Engine> State<E> {
     /// Returns the state hash, which is equal on all nodes after the same entry.
     pub fn hash(&self) -> u64 {
         self.meta.digest.0
+    }
+
+    /// Returns the write buffers, from the newest to the oldest.
+    pub(crate) fn buffers(&self) -> impl Iterator<Item = &Buffer> {
+        [Some(&self.active), self.lower.frozen.as_deref()].into_iter().flatten()
     }
 
     /// Returns the memory use of changes that are not in the engine yet, in bytes.

@@ -1,7 +1,8 @@
 //! The successor of [`Command`], which can also change every setting, the compaction mark and the alarms.
 //!
 //! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`] or an [`Update`] is
-//! encoded as the only write of a command.
+//! encoded as the only write of a command. The command that forgets a key has `u8 3, bytes key` instead of a
+//! [`MaintenanceWrite`].
 
 use bytes::Bytes;
 
@@ -15,6 +16,8 @@ use crate::{
 const VERSION: u8 = 3;
 /// The version of the encoding of a [`MaintenanceWrite`].
 const MAINTENANCE_VERSION: u8 = 4;
+/// The kind of the command that forgets a key. It follows the kinds of [`MaintenanceWrite`].
+const FORGET_KIND: u8 = 3;
 
 /// Everything that a proposal can contain: a [`Command`], a [`MaintenanceWrite`], or changes of settings, also of those
 /// that [`Write::Set`] cannot name. Changes of settings have the encoding of a command.
@@ -29,18 +32,35 @@ pub struct ExtendedCommand {
     import: Option<Box<Import>>,
     /// If this is set, `command` has no conditions, and at most one put.
     update: Option<Box<Update>>,
+    /// If this is set, the other fields have only an origin. The box keeps other commands small.
+    forget: Option<Box<Key>>,
 }
 
 impl ExtendedCommand {
     /// Creates a command that makes all of these changes or none.
     pub fn change_settings(settings: Vec<SettingChange>, request_key: Option<RequestKey>) -> Self {
+        Self { settings, ..Self::plain(Command { request_key, ..Command::default() }) }
+    }
+
+    fn plain(command: Command) -> Self {
         Self {
-            command: Command { request_key, ..Command::default() },
-            settings,
+            command,
+            settings: Vec::new(),
             maintenance: None,
             import: None,
             update: None,
+            forget: None,
         }
+    }
+
+    /// Creates a command that erases the earlier values of a key. Send it with [`Service::forget`](crate::Service::forget).
+    pub fn forget(key: Key) -> Self {
+        Self { forget: Some(Box::new(key)), ..Self::plain(Command::default()) }
+    }
+
+    /// Returns the key whose earlier values the command erases. Such a command has no other writes.
+    pub fn as_forget(&self) -> Option<&Key> {
+        self.forget.as_deref()
     }
 
     /// Creates a command that applies one step of an import.
@@ -76,9 +96,10 @@ impl ExtendedCommand {
         self.import.as_deref()
     }
 
-    /// Returns whether the command needs the role root and [`ClusterVersion::MAINTENANCE`].
+    /// Returns whether the command needs [`ClusterVersion::MAINTENANCE`], and the role root in
+    /// [`Service::write_extended`](crate::Service::write_extended).
     pub fn is_privileged(&self) -> bool {
-        self.maintenance.is_some() || self.import.is_some()
+        self.maintenance.is_some() || self.import.is_some() || self.forget.is_some()
     }
 
     /// Returns the command without its changes of settings.
@@ -139,6 +160,10 @@ impl ExtendedCommand {
             self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
             encoder.u8(MAINTENANCE_VERSION);
             write.encode(&mut encoder);
+        } else if let Some(key) = &self.forget {
+            self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
+            encoder.raw(&[MAINTENANCE_VERSION, FORGET_KIND]);
+            encoder.bytes(key.as_bytes());
         } else if let Some(import) = &self.import {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(1);
@@ -192,7 +217,7 @@ impl ExtendedCommand {
         };
         let settings = decoder.list(3, "number of writes", change)?;
         decoder.finish()?;
-        Ok(Self { command, settings, maintenance: None, import: None, update: None })
+        Ok(Self { settings, ..Self::plain(command) })
     }
 
     #[cold]
@@ -208,9 +233,15 @@ impl ExtendedCommand {
     #[cold]
     fn decode_maintenance(input: Bytes) -> Result<Self, DecodeError> {
         let (origin, input) = Origin::split(input)?;
+        let is_forget = input.get(1) == Some(&FORGET_KIND);
         let mut decoder = Decoder::new(input);
         decoder.version("command version", &[MAINTENANCE_VERSION])?;
-        let mut command = Self::from(MaintenanceWrite::decode(&mut decoder)?);
+        let mut command = if is_forget {
+            decoder.u8("kind of maintenance")?;
+            Self::forget(Key::new(decoder.bytes("key")?))
+        } else {
+            Self::from(MaintenanceWrite::decode(&mut decoder)?)
+        };
         command.set_origin(origin);
         decoder.finish().map(|()| command)
     }
@@ -218,13 +249,7 @@ impl ExtendedCommand {
 
 impl From<MaintenanceWrite> for ExtendedCommand {
     fn from(write: MaintenanceWrite) -> Self {
-        Self {
-            command: Command::default(),
-            settings: Vec::new(),
-            maintenance: Some(write),
-            import: None,
-            update: None,
-        }
+        Self { maintenance: Some(write), ..Self::plain(Command::default()) }
     }
 }
 
@@ -240,16 +265,10 @@ impl From<Command> for ExtendedCommand {
         let settings: Option<Vec<_>> = command.writes.iter().map(change).collect();
         // The step of a range delete has its own outcome, whatever its writes are.
         let Some(settings) = settings.filter(|_| command.delete_step.is_none()) else {
-            return Self {
-                command,
-                settings: Vec::new(),
-                maintenance: None,
-                import: None,
-                update: None,
-            };
+            return Self::plain(command);
         };
         command.writes.clear();
-        Self { command, settings, maintenance: None, import: None, update: None }
+        Self { settings, ..Self::plain(command) }
     }
 }
 

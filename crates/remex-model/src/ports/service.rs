@@ -77,7 +77,7 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// which the key is still readable.
     ///
     /// # Errors
-    /// See [`Service::write`]. Only admins may call it. The default refuses every key.
+    /// See [`Service::write`]. The caller needs the permission `admin` for the key. The default refuses every key.
     fn forget<'a>(&'a self, _: &'a Context<'a>, _: Key) -> ResultFuture<'a, Revision> {
         Box::pin(async { Err(no_history()) })
     }

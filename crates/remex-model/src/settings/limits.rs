@@ -160,6 +160,9 @@ impl Limits {
         if let Some(import) = command.as_import() {
             return self.admit_request_key(command.command()).and_then(|()| import.check(self));
         }
+        if let Some(key) = command.as_forget() {
+            return self.admit_key(key);
+        }
         let has_failed = command.as_update().is_some_and(|update| update.base.is_none());
         if command.settings().is_empty() && !command.is_privileged() && !has_failed {
             return self.admit_command(command.command());

@@ -66,7 +66,7 @@ impl<S: Signal> HistoryReader<S> {
             after = after.max(access.oldest_revision());
         }
         if options.has_bug(Bug::CompactionInvented) && after < newest {
-            return Err(ReadError::Compacted { oldest: newest });
+            return Err(ReadError::Compacted { oldest: newest, end: Box::default() });
         }
         let (ranges, has_previous) = (&self.subscription.ranges, self.subscription.has_previous());
         access.check_changes_in(ranges, after)?;

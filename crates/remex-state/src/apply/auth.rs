@@ -98,6 +98,9 @@ impl<E: Engine> State<E> {
         self.meta.digest.rules(rules.revision, &change.to_bytes());
         self.rules.needs_flush |=
             rules.is_enabled && !matches!(change, RuleChange::AddToken { .. });
+        if let RuleChange::RemoveUser(name) = change {
+            self.keep_user_name(name);
+        }
         self.usage.forget_removed_users(&rules);
         self.rules.current = Arc::new(rules);
         let (revision, results) = (self.meta.revision, vec![WriteResult::Set]);

@@ -11,6 +11,7 @@
 mod audit;
 mod auth;
 mod condition;
+mod forget;
 mod import;
 mod lease;
 mod maintenance;
@@ -176,7 +177,7 @@ impl<E: Engine> State<E> {
         });
     }
 
-    fn retention(&self) -> Retention {
+    pub(crate) fn retention(&self) -> Retention {
         let retention = self.settings.retention(&Bytes::new(), self.options.retention);
         let history_bytes_max = retention.history_bytes_max.min(self.options.history_disk_bytes);
         Retention { history_bytes_max, ..retention }
@@ -203,6 +204,9 @@ impl<E: Engine> State<E> {
     ) -> Result<Outcome, Fatal> {
         if let Some(write) = command.maintenance() {
             return Ok(self.apply_maintenance(write, command.command().origin.as_deref()));
+        }
+        if let Some(key) = command.as_forget() {
+            return self.apply_forget(key, command.command().origin.as_deref());
         }
         if let Some(import) = command.as_import() {
             return self.apply_import(command.command(), import, bytes, changes);

@@ -176,7 +176,7 @@ impl<E: Engine> RevisionWriter<'_, E> {
         }
     }
 
-    /// Corrects the recorded changes of keys that were written more than once, or that have expired.
+    /// Stamps the revision, and corrects the recorded changes of keys that were written more than once, or that have expired.
     pub(super) fn finish(self) {
         let Self { state, revision, changes, first_change, first_line, .. } = self;
         if self.has_repeated_key {
@@ -212,6 +212,9 @@ impl<E: Engine> RevisionWriter<'_, E> {
             state.active.log[first_line..]
                 .iter_mut()
                 .for_each(|line| line.kind = ChangeKind::Expired);
+        }
+        if lines > 0 {
+            state.stamp(if self.is_expiry { 0 } else { self.user_id });
         }
     }
 

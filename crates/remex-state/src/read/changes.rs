@@ -126,9 +126,8 @@ impl<E: Engine> State<E> {
     /// # Errors
     /// Returns why they are not available.
     pub fn check_changes_in(&self, ranges: &[KeyRange], after: Revision) -> Result<(), ReadError> {
-        let oldest = ranges.iter().map(|range| self.oldest_in(range)).max().unwrap_or_default();
-        if after < oldest {
-            return Err(ReadError::Compacted { oldest });
+        if let Some(shortest) = ranges.iter().max_by_key(|range| self.oldest_in(range)) {
+            self.check_retained(shortest, after)?;
         }
         self.check_changes_after(after)
     }

@@ -76,7 +76,7 @@ impl Cursor {
 
     /// Starts the next part after the key `last`, at the same revision.
     fn next_part<E: Engine>(&mut self, state: &State<E>, last: Key) -> Result<(), ReadError> {
-        let (_, at) = state.readable(Some(self.revision), || state.oldest_in(&self.range))?;
+        let (_, at) = state.readable(Some(self.revision), &self.range)?;
         if self.buffered_max < BUFFERED_KEYS_MAX {
             self.buffered_max = BUFFERED_KEYS_MAX.min(self.buffered_max * BUFFERED_GROWTH);
         }
@@ -105,7 +105,6 @@ impl Cursor {
         &self,
         state: &impl Fn() -> S,
     ) -> Result<(), ReadError> {
-        let oldest = if self.is_past { state().oldest_in(&self.range) } else { self.revision };
-        if self.revision < oldest { Err(ReadError::Compacted { oldest }) } else { Ok(()) }
+        if self.is_past { state().check_stored(&self.range, self.revision) } else { Ok(()) }
     }
 }

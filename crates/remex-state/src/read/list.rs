@@ -39,13 +39,12 @@ impl<E: Engine> State<E> {
 
     /// Returns the revision that a listing uses, like [`State::readable`], but prefers [`State::written_revision`].
     fn listed_revision(&self, request: &List) -> Result<(Revision, Option<Revision>), ReadError> {
-        let oldest = || self.oldest_in(&request.range);
         let written = self.written_revision();
         let is_exact = request.options.at.is_some() || request.options.min_revision > Some(written);
-        if written < self.revision() && !is_exact && written >= oldest() {
+        if written < self.revision() && !is_exact && written >= self.oldest_in(&request.range) {
             return Ok((written, None));
         }
-        self.readable(request.options.at, oldest)
+        self.readable(request.options.at, &request.range)
     }
 }
 
@@ -70,7 +69,9 @@ pub fn list<E: Engine, S: Deref<Target = State<E>>>(
             // Retention has removed the revision while the page was read. The caller requested no
             // specific revision, so read the page again at a newer one. Copy more keys at a time, so
             // that this attempt is faster.
-            Err(ReadError::Compacted { .. }) if request.options.at.is_none() => {
+            Err(ReadError::Compacted { .. } | ReadError::Forgotten { .. })
+                if request.options.at.is_none() =>
+            {
                 buffered_max = buffered_max.saturating_mul(BUFFERED_GROWTH);
             }
             result => return result,

@@ -85,7 +85,7 @@ impl<E: Engine> State<E> {
         let mut layers: Vec<Layer> = Vec::with_capacity(4);
         let mut add = |layer: Box<dyn Iterator<Item = Found> + Send>| layers.push(layer.peekable());
         let mut parts = vec![bounds.clone()];
-        for buffer in [Some(&self.active), self.lower.frozen.as_deref()].into_iter().flatten() {
+        for buffer in self.buffers() {
             let Copied { found, below, last } = copy(buffer, parts, order, at, buffered_max);
             parts = below;
             if let Some(last) = last {

@@ -64,7 +64,9 @@ impl RangeScan {
                 None => self.begin(&state())?,
             };
             match attempt.step(&self.request, &state, &should_continue) {
-                Err(ReadError::Compacted { .. }) if self.request.at.is_none() => {
+                Err(ReadError::Compacted { .. } | ReadError::Forgotten { .. })
+                    if self.request.at.is_none() =>
+                {
                     self.copies_all = true;
                 }
                 result => {
@@ -77,13 +79,13 @@ impl RangeScan {
 
     fn begin<E: Engine>(&self, state: &State<E>) -> Result<Attempt, ReadError> {
         let Scan { range, order, limit, at, .. } = &self.request;
-        let revisions = state.readable(*at, || state.oldest_in(range))?;
+        let revisions = state.readable(*at, range)?;
         let cursor = |range: &KeyRange, buffered_max| {
             Cursor::new(state, (range, None), *order, revisions, buffered_max)
         };
         let larger = at.and_then(|at| {
             let counted = state.counts.find(range, at)?;
-            let is_readable = state.oldest_in(&counted.range) <= at;
+            let is_readable = state.check_stored(&counted.range, at).is_ok();
             let difference = counted.without(range).filter(|_| is_readable)?;
             Some((counted.count, cursor(&difference, BUFFERED_KEYS)))
         });

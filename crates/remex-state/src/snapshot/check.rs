@@ -6,6 +6,7 @@ use remex_model::auth::Rules;
 
 use super::{Damage, Header};
 use crate::error::Fatal;
+use crate::forgotten::Forgotten;
 use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
@@ -42,7 +43,7 @@ impl RowCheck {
             None => self.requests = Some(meta(header, key, value)?),
             Some(_) if *key <= self.last => return Err(Damage::Order),
             Some((due, next)) => {
-                if let Some(number) = content(header.revision, key, value)? {
+                if let Some(number) = content(header, key, value)? {
                     if number != *due || number == *next {
                         return Err(Damage::Request { expected: *due });
                     }
@@ -93,12 +94,18 @@ fn meta(header: &Header, key: &Bytes, value: &Bytes) -> Result<(u64, u64), Damag
 
 /// Checks a row of the snapshot, except the first one. Returns the number of the idempotency key if
 /// the row contains one.
-fn content(current: Revision, key: &Bytes, value: &Bytes) -> Result<Option<u64>, Damage> {
+fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, Damage> {
+    let current = header.revision;
     let known = |table, revision| {
         if revision <= current { Ok(()) } else { Err(Damage::Future(table)) }
     };
     let number = |table| rows::number(key).ok_or_else(|| undecodable(rows::bad_key(table)));
     match key.first() {
+        Some(_) if key[..] == rows::FORGOTTEN => {
+            if !Forgotten::decode(value.clone()).map_err(undecodable)?.fits(header.index, current) {
+                return Err(Damage::Future("forgotten"));
+            }
+        }
         Some(&rows::CURRENT) => {
             let record = rows::decode_record("current", value.clone()).map_err(undecodable)?;
             known("current", record.mod_revision)?;

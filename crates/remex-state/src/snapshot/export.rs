@@ -8,7 +8,8 @@ use remex_model::ClusterId;
 
 use super::writer::Writer;
 use super::{Header, SnapshotError, Summary, format};
-use crate::audit::AuditIndex;
+use crate::audit::{AuditIndex, without_erased};
+use crate::forgotten::Forgotten;
 use crate::meta::Meta;
 use crate::rows;
 use crate::settings::StoredSettings;
@@ -43,16 +44,18 @@ pub fn export<E: Engine>(
     };
     let mut writer = Writer::new(out, header, format::salt(cluster, &row))?;
     writer.put(&key, &row)?;
-    let mut audit = AuditIndex::default();
+    let (mut audit, mut forgotten) = (AuditIndex::default(), Forgotten::default());
     for row in scan {
         let (key, value) = row?;
         if key[..] == [rows::AUDIT] {
             audit = AuditIndex::decode(value.clone())?;
+        } else if key[..] == rows::FORGOTTEN {
+            forgotten = Forgotten::decode(value.clone())?;
         }
         // Rows are selected by the retention limits in the row `meta`, not by the current limits.
         // So equal states have equal snapshots.
-        if !meta.drops(&key, &prefixes) && !audit.drops(&key) {
-            writer.put(&key, &value)?;
+        if !meta.drops(&key, &prefixes) && !audit.drops(&key) && !forgotten.drops(&key) {
+            writer.put(&key, &without_erased(&key, value, &forgotten)?)?;
         }
     }
     writer.finish()

@@ -1,7 +1,7 @@
 //! Snapshots: the complete state in one file, for lagging followers and for backups.
 //!
 //! A snapshot contains the rows of the engine at the index of its first row, `meta`. Rows that
-//! retention has removed are left out. Two engines with the same state create identical files,
+//! retention has removed, and erased values, are left out. Two engines with the same state create identical files,
 //! independent of compaction. So an interrupted transfer can continue with a newly written file.
 //!
 //! The file consists of a header, chunks of at most 1 MiB, and an end part with totals. The module

@@ -22,9 +22,9 @@ const ROWS_MAX: usize = 1000;
 
 /// An engine that counts the rows of its scans.
 #[derive(Debug, Default)]
-struct Counting {
+pub(crate) struct Counting {
     engine: MemoryEngine,
-    rows: Arc<AtomicUsize>,
+    pub(crate) rows: Arc<AtomicUsize>,
 }
 
 impl Engine for Counting {

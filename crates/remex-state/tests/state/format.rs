@@ -46,6 +46,19 @@ pub(crate) fn entries() -> Vec<bytes::Bytes> {
     vec![batch(1_700_000_000_000, &[first]), batch(1_700_000_000_500, &[second, refused])]
 }
 
+/// Returns whether a row has the time and the user of revisions. The fixtures are older than these rows.
+pub(crate) fn is_stamp(row: &[u8]) -> bool {
+    row.starts_with(&[2, 0, 0])
+}
+
+/// Leaves the rows that a release without stamps would have written. Returns the removed rows.
+pub(crate) fn remove_stamps(engine: &MemoryEngine) -> Vec<(bytes::Bytes, bytes::Bytes)> {
+    let rows = engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward);
+    let stamps: Vec<_> = rows.map(Result::unwrap).filter(|(key, _)| is_stamp(key)).collect();
+    engine.ingest(&mut |sink| stamps.iter().try_for_each(|(key, _)| sink.delete(key))).unwrap();
+    stamps
+}
+
 #[test]
 #[expect(clippy::disallowed_methods, reason = "the fixture is a file")]
 fn rows_of_version_1_are_unchanged() {
@@ -59,6 +72,10 @@ fn rows_of_version_1_are_unchanged() {
     let frozen = state.freeze().unwrap();
     frozen.write().unwrap();
     drop(state.finish_flush(frozen));
+    let (key, value) = remove_stamps(&engine).remove(1);
+    assert_eq!(format!("{key:x}"), "0200000000000000000003");
+    let numbers = [3, 3, 0, 0, 1_700_000_000_500].map(u64::to_le_bytes);
+    assert_eq!(value, [&[1, 0], numbers.as_flattened()].concat());
     let mut actual = String::new();
     for row in engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward) {
         let (key, value) = row.unwrap();

@@ -35,7 +35,7 @@ fn limit_of_a_prefix_counts_no_skipped_revisions_after_a_restart() {
     apply(&mut state, Command::put(key.clone(), Value::raw("1001")));
     assert_eq!(state.list(&List::default()).unwrap().revision, Revision(1001));
     let read = |at| state.get(&key, Some(Revision(at))).map(|found| found.record.unwrap().value);
-    assert!(matches!(read(2), Err(ReadError::Compacted { oldest: Revision(3) })));
+    assert!(matches!(read(2), Err(ReadError::Compacted { oldest: Revision(3), .. })));
     assert_eq!(read(3).unwrap(), Value::raw("3"));
     assert!(matches!(read(5), Err(ReadError::RolledBack { next: Revision(1000), .. })));
     assert_eq!(read(1000).unwrap(), Value::raw("4"));

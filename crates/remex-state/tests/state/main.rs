@@ -6,14 +6,17 @@
 mod auth;
 mod deleted_keys;
 mod faults;
+mod forget;
 mod format;
 mod gaps;
 mod generate;
+mod history;
 mod large_leases;
 mod listing;
 mod maintenance;
 mod membership;
 mod model;
+mod past;
 mod random;
 mod retries;
 mod scripts;

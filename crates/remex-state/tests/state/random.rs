@@ -9,14 +9,16 @@ use bytes::Bytes;
 use fastrand::Rng;
 use remex_engine::{Engine, LsmEngine, LsmOptions, MemoryEngine};
 use remex_model::{
-    BatchTime, ClusterId, ClusterVersion, Command, Index, Key, KeyRange, List, MemberChange,
-    Membership, MembershipChange, NodeId, Order, Outcome, ProposalId, ReadOptions, Revision, Term,
+    BatchTime, ClusterId, ClusterVersion, Command, ExtendedCommand, Index, Key, KeyRange, List,
+    MemberChange, Membership, MembershipChange, NodeId, Order, Outcome, ProposalId, ReadOptions,
+    Revision, Term,
 };
 use remex_state::snapshot::{self, Reader};
 use remex_state::{Change, FrozenBuffer, LeaseTime, Options, ReadError, Retention, State};
 
 use crate::generate::{KEYS, command, range};
 use crate::model::Model;
+use crate::past::Past;
 use crate::{batch_at, member};
 
 fn options(rng: &mut Rng) -> Options {
@@ -52,6 +54,7 @@ struct Run<'a, E> {
     rng: Rng,
     options: Options,
     model: Model,
+    past: Past,
     membership: Membership,
     /// The term and the monotonic clock of the current leader.
     leader: (Term, u64),
@@ -81,7 +84,7 @@ impl<E: Engine> Run<'_, E> {
     }
 
     fn step(&mut self) {
-        match self.rng.u8(..20) {
+        match self.rng.u8(..22) {
             0..=8 => self.append(),
             9 => {
                 let frozen = self.state().freeze();
@@ -109,6 +112,8 @@ impl<E: Engine> Run<'_, E> {
             17 => self.check_list(),
             18 => self.change_members(),
             19 if self.rng.u8(..4) == 0 => self.copy_with_snapshot(),
+            20 => self.past.check(&mut self.rng, self.state.as_ref().unwrap(), &self.model),
+            21 if self.rng.u8(..4) == 0 => self.forget(),
             _ => {
                 self.check_gets();
                 self.check_leases();
@@ -156,6 +161,21 @@ impl<E: Engine> Run<'_, E> {
         assert_eq!(outcomes, expected, "outcomes of {commands:?}");
         assert_eq!(applied.changes, self.model.changes(before));
         assert_eq!(applied.revision, self.model.revision);
+        self.past.note_times(before, &self.twin);
+        self.check_equal();
+    }
+
+    fn forget(&mut self) {
+        let key = Key::new(KEYS[self.rng.usize(..KEYS.len())]);
+        let ((term, steady_ms), before) = (self.leader, self.model.revision);
+        let time = BatchTime { wall_ms: self.twin.time_ms(), steady_ms };
+        self.model.begin(term, time);
+        self.past.forget(&key, &self.model);
+        let entry = Entry::Batch(term, crate::forget::batch(time, &ExtendedCommand::forget(key)));
+        apply(self.state(), &entry);
+        apply(&mut self.twin, &entry);
+        self.log.push(entry);
+        self.past.note_times(before, &self.twin);
         self.check_equal();
     }
 
@@ -265,7 +285,7 @@ impl<E: Engine> Run<'_, E> {
 
     /// Returns a readable revision, or `None` for the newest one.
     fn at(&mut self) -> Option<Revision> {
-        let (oldest, newest) = (self.state().oldest_revision(), self.state().revision());
+        let (oldest, newest) = (self.past.oldest(&self.twin), self.twin.revision());
         (self.rng.u8(..4) > 0).then(|| Revision(self.rng.u64(oldest.get()..=newest.get())))
     }
 
@@ -280,7 +300,7 @@ impl<E: Engine> Run<'_, E> {
         }
         let oldest = self.state().oldest_revision();
         let too_old = self.state().get(&Key::from("a"), Some(Revision(oldest.get() - 1)));
-        assert!(matches!(too_old, Err(ReadError::Compacted { oldest: it }) if it == oldest));
+        assert!(matches!(too_old, Err(ReadError::Compacted { oldest: it, .. }) if it == oldest));
         let future = Some(self.model.revision.next());
         assert!(matches!(self.state().get(&"a".into(), future), Err(ReadError::Future { .. })));
     }
@@ -330,7 +350,7 @@ impl<E: Engine> Run<'_, E> {
     }
 
     fn check_changes(&mut self) {
-        let (oldest, newest) = (self.state().oldest_revision(), self.state().revision());
+        let (oldest, newest) = (self.past.oldest(&self.twin), self.twin.revision());
         let after = Revision(self.rng.u64(oldest.get()..=newest.get()));
         let expected = self.model.changes(after);
         let max = 1 + self.rng.usize(..30);
@@ -383,6 +403,7 @@ fn run<E: Engine>(seed: u64, steps: usize, disk: &mut dyn Disk<E>) -> Revision {
         rng,
         options,
         model,
+        past: Past::default(),
         membership: initial_members(),
         leader: (Term(1), 1),
         last_request: None,

@@ -316,7 +316,8 @@ impl Runner {
         ];
         let mut counts = [0; 10];
         for row in self.engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward) {
-            counts[usize::from(row.unwrap().0[0])] += 1;
+            let (key, _) = row.unwrap();
+            counts[usize::from(key[0])] += usize::from(!crate::format::is_stamp(&key));
         }
         let counts: Vec<String> = (0..)
             .zip(names.iter().zip(counts))

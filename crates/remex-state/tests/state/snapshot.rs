@@ -55,6 +55,7 @@ fn small() -> (Vec<u8>, Summary) {
         state.apply(state.applied().next(), Term(3), payload).unwrap();
     }
     flush(&mut state);
+    format::remove_stamps(&engine);
     export(&*engine)
 }
 

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use remex_engine::LsmEngine;
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Context, Effect, Error, ErrorCode, LeasePage, List, ListResponse, Outcome, ReadLeases,
-    Revision, Transaction,
+    Context, Effect, Error, ErrorCode, HistoryEnd, Key, LeasePage, List, ListResponse, Outcome,
+    ReadLeases, Revision, Transaction,
 };
 use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
@@ -57,8 +57,10 @@ pub(crate) struct ReplicaHandle {
 /// Why no changes could be read.
 #[derive(Debug)]
 pub(crate) enum ChangesError {
-    /// The changes are no longer stored. The stored history starts after this revision.
-    Compacted { oldest: Revision },
+    /// The changes are no longer stored.
+    Compacted(Box<HistoryEnd>),
+    /// The changes contain an erased value. The watch can continue after `oldest`.
+    Forgotten { key: Key, oldest: Revision },
     /// The position of the watch belongs to a former cluster.
     RolledBack(Error),
     /// The replica has stopped or is stopping.
@@ -128,7 +130,8 @@ impl ReplicaHandle {
             return Err(ChangesError::GenerationEnded);
         }
         read.map_err(|error| match error {
-            ReadError::Compacted { oldest } => ChangesError::Compacted { oldest },
+            ReadError::Compacted { end, .. } => ChangesError::Compacted(end),
+            ReadError::Forgotten { key, oldest } => ChangesError::Forgotten { key, oldest },
             ReadError::RolledBack { .. } => ChangesError::RolledBack(self.cannot_read(&error)),
             error @ (ReadError::Future { .. } | ReadError::Stopped | ReadError::Fatal(_)) => {
                 drop(self.cannot_read(&error));
@@ -262,10 +265,14 @@ impl ReplicaHandle {
     /// Returns the error for a failed read. If the state is damaged, also stops the replica, so that the node
     /// repairs its data.
     fn cannot_read(&self, error: &ReadError) -> Error {
+        let too_old = |oldest: Revision, advice: &str| {
+            Error::new(ErrorCode::Compacted, error.to_string())
+                .hint(format!("read at revision {oldest} or later, or without a revision{advice}"))
+                .at_revision(oldest)
+        };
         match error {
-            ReadError::Compacted { oldest } => Error::new(ErrorCode::Compacted, error.to_string())
-                .hint(format!("read at revision {oldest} or later, or without a revision"))
-                .at_revision(*oldest),
+            ReadError::Compacted { oldest, end } => too_old(*oldest, &retention_hint(end)),
+            ReadError::Forgotten { oldest, .. } => too_old(*oldest, ""),
             ReadError::RolledBack { next, .. } => {
                 Error::new(ErrorCode::Compacted, error.to_string())
                     .hint("read the keys again without a revision, and continue from that read")
@@ -291,6 +298,15 @@ impl ReplicaHandle {
             }
         }
     }
+}
+
+/// Returns the end of a hint, with the setting that keeps more history. It is empty if no setting has ended the history.
+pub(crate) fn retention_hint(end: &HistoryEnd) -> String {
+    let Some(setting) = end.setting else { return String::new() };
+    let keys = end.prefix.as_ref().map_or_else(String::new, |prefix| {
+        format!(" for the prefix `{}`", String::from_utf8_lossy(prefix.as_bytes()))
+    });
+    format!("; to keep more history from now on, raise the setting {setting}{keys}")
 }
 
 /// Returns the time until the deadline of a request.

@@ -11,7 +11,7 @@ use remex_model::{
     Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
     ExtendedCommand, Failure, Origin, Outcome, Revision, Write,
 };
-use remex_state::{MaintenanceView, State};
+use remex_state::{ForgottenView, MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
 use crate::Config;
@@ -72,6 +72,7 @@ pub(crate) struct RequestHandler {
     pub(crate) rules: Arc<NodeRules>,
     /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
     pub(crate) maintenance: ArcSwap<MaintenanceView>,
+    pub(crate) forgotten: ArcSwap<ForgottenView>,
     pub(crate) passwords: Arc<Passwords>,
     /// The recovery of root does not wait for password checks, which strangers can request.
     pub(crate) recovery_thread: Arc<Semaphore>,
@@ -100,6 +101,7 @@ impl RequestHandler {
             scans: Arc::new(Semaphore::new(SCANS_MAX)),
             pacer: Pacer::default(),
             maintenance: ArcSwap::default(),
+            forgotten: ArcSwap::default(),
             passwords: Arc::new(Passwords::new()),
             recovery_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
@@ -115,6 +117,7 @@ impl RequestHandler {
         if !state.membership().is_empty() {
             self.rules.replace(state.rules());
             self.maintenance.store(Arc::new(state.maintenance().clone()));
+            self.forgotten.store(Arc::new(state.forgotten().clone()));
         }
     }
 
@@ -281,6 +284,7 @@ impl RequestHandler {
         command.command().writes.iter().any(Write::is_administrative)
             || !command.settings().is_empty()
             || command.maintenance().is_some()
+            || command.as_forget().is_some()
             || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }

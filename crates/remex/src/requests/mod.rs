@@ -13,6 +13,7 @@ pub(crate) mod context;
 mod counted;
 mod defragment;
 pub(crate) mod handler;
+mod history;
 pub(crate) mod lease_cleanup;
 mod leases;
 mod metrics;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use bytes::Bytes;
 use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
-    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse, Key,
-    LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, ResultFuture, Revision,
-    SESSION_ID_MIN, Scan, Scanner, Service, SettingChange, SettingId, Settings, Watch,
-    Watcher as WatcherPort, Write,
+    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
+    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, ReadHistory,
+    ReadLeases, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner, Service, SettingChange,
+    SettingId, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
 use crate::requests::bulk::may_be_bulk;
@@ -54,15 +54,15 @@ impl NodeContext {
         let need = Need::Ranges(Verb::Read, &watch.ranges);
         let identity = requests.admit(context, need).await?;
         let permit = requests.limits.quotas.open_watch(&identity, need)?;
-        let (newest, oldest) = {
+        let (newest, end) = {
             let state = read(&replica.state);
-            let oldest = watch.ranges.iter().map(|range| state.oldest_in(range)).max();
-            (state.revision(), oldest.unwrap_or_default())
+            let ends = watch.ranges.iter().map(|range| state.history_end(range));
+            (state.revision(), ends.max_by_key(|end| end.revision).unwrap_or_default())
         };
         let from = watch.from.unwrap_or(newest.next());
         let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
-        if watcher.position() < oldest {
-            return Err(compacted(watcher.position(), oldest));
+        if watcher.position() < end.revision {
+            return Err(compacted(watcher.position(), &end));
         }
         self.check_position(watcher.position())?;
         Ok(watcher)
@@ -103,8 +103,8 @@ impl Service for NodeContext {
         &'a self,
         context: &'a Context<'a>,
         verb: Verb,
-        range: remex_model::KeyRange,
-    ) -> ResultFuture<'a, Vec<remex_model::KeyRange>> {
+        range: KeyRange,
+    ) -> ResultFuture<'a, Vec<KeyRange>> {
         Box::pin(self.requests.permitted(context, verb, range))
     }
 
@@ -114,6 +114,27 @@ impl Service for NodeContext {
         scan: Scan,
     ) -> ResultFuture<'a, Box<dyn Scanner>> {
         self.count_read(context, &scan.range.start).run(self.requests.open_scan(context, scan))
+    }
+
+    fn history<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        read: ReadHistory,
+    ) -> ResultFuture<'a, HistoryPage> {
+        Box::pin(self.requests.history(context, read))
+    }
+
+    fn revision_at<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        range: KeyRange,
+        time_ms: u64,
+    ) -> ResultFuture<'a, Revision> {
+        Box::pin(self.requests.revision_at(context, range, time_ms))
+    }
+
+    fn forget<'a>(&'a self, context: &'a Context<'a>, key: Key) -> ResultFuture<'a, Revision> {
+        Box::pin(self.requests.forget(context, key))
     }
 
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {

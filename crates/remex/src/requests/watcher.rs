@@ -6,13 +6,14 @@ use std::time::Duration;
 
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Caller, Effect, Error, ErrorCode, ExtendedChanges, KeyRange, ResultFuture, Revision,
-    RevisionChanges, Watcher as Port,
+    Caller, Effect, Error, ErrorCode, ExtendedChanges, HistoryEnd, Key, KeyRange, ResultFuture,
+    Revision, RevisionChanges, Watcher as Port,
 };
 use remex_replica::watch::{Accepted, HistoryPage, Next};
+use remex_state::ReadError;
 use tokio::task::JoinSet;
 
-use crate::replica::handle::{ChangesError, ReplicaHandle, stopped};
+use crate::replica::handle::{ChangesError, ReplicaHandle, retention_hint, stopped};
 use crate::requests::handler::RequestHandler;
 use crate::shared::quotas::WatchPermit;
 use crate::shared::rules::{NodeRules, authorize_now, wall_ms};
@@ -22,6 +23,8 @@ use crate::unpoisoned::read;
 
 /// Pause before the next read while the node replaces its state.
 const PAUSE: Duration = Duration::from_millis(20);
+
+const LIST_AGAIN: &str = "list the keys again, and watch from the revision after that of the list";
 
 /// The parts of the node that a watch needs.
 #[derive(Clone, Debug)]
@@ -77,6 +80,12 @@ impl Watcher {
         Ok(())
     }
 
+    /// Checks changes that may have waited in memory while an admin erased one of their values.
+    fn check_not_erased(&self, changes: Option<&ExtendedChanges>) -> Result<(), Error> {
+        let erased = changes.and_then(|it| self.sources.requests.forgotten.load().find(it));
+        erased.map_or(Ok(()), |(key, oldest)| Err(forgotten(&key, oldest)))
+    }
+
     /// See [`Port::next`].
     pub(crate) async fn next(&mut self) -> Result<Arc<RevisionChanges>, Error> {
         let changes = self.next_extended(None).await?;
@@ -93,7 +102,8 @@ impl Watcher {
         }
         let changes = self.next_unchecked(through).await?;
         // The check follows the read, so the rules are at least as new as the changes.
-        if let Err(error) = self.authorize() {
+        if let Err(error) = self.authorize().and_then(|()| self.check_not_erased(changes.as_ref()))
+        {
             let before =
                 |changes: ExtendedChanges| Revision(changes.revision().get().saturating_sub(1));
             self.denied_at = Some(changes.map_or_else(|| self.cursor.position(), before));
@@ -182,7 +192,8 @@ impl Watcher {
                 let hint = "continue on another node after the last revision";
                 return Err(Error::new(ErrorCode::Overloaded, detail).hint(hint).retry_after(1000));
             }
-            Err(ChangesError::Compacted { oldest }) => return Err(compacted(after, oldest)),
+            Err(ChangesError::Compacted(end)) => return Err(compacted(after, &end)),
+            Err(ChangesError::Forgotten { key, oldest }) => return Err(forgotten(&key, oldest)),
             Err(ChangesError::RolledBack(error)) => return Err(error),
             Ok(Accepted::NoProgress) | Err(ChangesError::GenerationEnded) => {}
         }
@@ -257,13 +268,19 @@ async fn ended(sources: &Sources) -> Error {
 }
 
 /// Returns the error for a watch whose next changes are no longer stored.
-pub(crate) fn compacted(after: Revision, oldest: Revision) -> Error {
-    let (wanted, first) = (after.next(), oldest.next());
+pub(crate) fn compacted(after: Revision, end: &HistoryEnd) -> Error {
+    let (wanted, first) = (after.next(), end.revision.next());
     let detail = format!(
         "the changes of revision {wanted} are no longer stored; the oldest stored changes are \
          those of revision {first}"
     );
     Error::new(ErrorCode::Compacted, detail)
-        .hint("list the keys again, and watch from the revision after that of the list")
+        .hint(format!("{LIST_AGAIN}{}", retention_hint(end)))
         .at_revision(first)
+}
+
+/// Returns the error for a watch whose next changes contain an erased value. It can continue after `oldest`.
+fn forgotten(key: &Key, oldest: Revision) -> Error {
+    let detail = ReadError::Forgotten { key: key.clone(), oldest }.to_string();
+    Error::new(ErrorCode::Compacted, detail).hint(LIST_AGAIN).at_revision(oldest.next())
 }

@@ -1,5 +1,6 @@
 //! Tests of users and permissions when commands are applied.
 
+mod history;
 mod holes;
 mod matrix;
 mod quotas;
@@ -159,11 +160,11 @@ fn rules_and_lease_owners_survive_flush_and_snapshot() {
         RuleChange::RemoveRole(name("ada")),
     ] {
         store.change("root", change).unwrap();
-        assert!(store.state.has_unflushed_rules());
+        assert!(store.state.has_urgent_changes());
         let frozen = store.state.freeze().unwrap();
         frozen.write().unwrap();
         drop(store.state.finish_flush(frozen));
-        assert!(!store.state.has_unflushed_rules());
+        assert!(!store.state.has_urgent_changes());
         let (mut file, engine) = (Vec::new(), MemoryEngine::new());
         snapshot::export(&*store.engine, ClusterId(1), &mut file).unwrap();
         snapshot::import(&engine, snapshot::Reader::new(&file[..]).unwrap(), None).unwrap();

@@ -227,6 +227,7 @@ impl SnapshotServer {
         fits: impl Fn(&SnapshotFile) -> bool,
     ) -> Result<Arc<SnapshotFile>, SnapshotUnavailable> {
         let mut newest = self.newest.lock().await;
+        let at_least = at_least.max(read(&self.state).last_erasure());
         if let Some((built, used)) = newest.as_mut()
             && built.index() >= at_least
             && fits(built)

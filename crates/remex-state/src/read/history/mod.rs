@@ -1,0 +1,204 @@
+//! Reads the changes of a range, newest first.
+//!
+//! The store has two indexes, and each is slow for some ranges. The change log is ordered by revision, which suits a range
+//! with many changes (`by_revision`). The records are ordered by key, which suits a range with few keys (`by_key`). So
+//! both searches take turns until one of them has found the page, which costs at most twice as much as the better one.
+//! If both are slow, the page ends early.
+//!
+//! The history of a key begins with the write that is valid at its oldest readable revision. Only the search by key finds
+//! writes before the oldest revision of the store, so large ranges leave them out.
+
+mod by_key;
+mod by_revision;
+mod selection;
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::ops::Deref;
+
+use remex_engine::Engine;
+use remex_model::{
+    HistoryEnd, HistoryPage, HistoryPosition, Key, KeyRange, PastChange, ReadHistory, Revision,
+};
+
+use self::by_key::KeySearch;
+use self::by_revision::RevisionSearch;
+use self::selection::Selection;
+use super::list::PAGE_BYTES_MAX;
+use crate::buffer::ChangeKind;
+use crate::error::{Fatal, ReadError};
+use crate::rows;
+use crate::state::State;
+
+/// The [`row_cost`](remex_engine::row_cost) of one turn of a search. Writes wait for at most one turn.
+const STEP_COST: u64 = 256;
+
+/// A page ends after this cost of both searches together.
+const PAGE_COST_MAX: u64 = 4 << 20;
+
+/// A range with more keys leaves out the writes before the oldest revision of the store.
+const OLD_KEYS_MAX: usize = 10_000;
+
+/// Reads a page of the history.
+///
+/// `state` gives access to the state for short times, for example by locking it. Once `may_search` returns `false`, the
+/// page ends with the changes that were found so far.
+///
+/// # Errors
+/// Returns an error if the page would begin within a future revision, or if the engine fails.
+pub fn history<E: Engine, S: Deref<Target = State<E>>>(
+    state: impl Fn() -> S,
+    request: &ReadHistory,
+    may_search: impl Fn() -> bool,
+) -> Result<HistoryPage, ReadError> {
+    let mut page = HistoryPage::default();
+    let (mut selection, mut by_key) = {
+        let state = state();
+        page.revision = state.revision();
+        (Selection::new(&state, request)?, KeySearch::new(&state, &request.range))
+    };
+    if request.range.is_empty() {
+        return Ok(page);
+    }
+    let mut unread = None;
+    if request.range.as_key().is_some() {
+        while !by_key.is_done() {
+            by_key.step(&state, &mut selection)?;
+        }
+    } else {
+        unread = search_range(&state, by_key, &mut selection, may_search)?;
+    }
+    page.next =
+        selection.next().or(unread.map(|revision| HistoryPosition { revision, after: None }));
+    read_changes(&state, &selection, &mut page)?;
+    if page.next.is_none() {
+        page.end = state().end_of_changes(request)?;
+    }
+    Ok(page)
+}
+
+/// Runs both searches. Returns the newest revision that was not searched, if they have stopped early.
+fn search_range<E: Engine, S: Deref<Target = State<E>>>(
+    state: &impl Fn() -> S,
+    mut by_key: KeySearch<E>,
+    selection: &mut Selection,
+    may_search: impl Fn() -> bool,
+) -> Result<Option<Revision>, Fatal> {
+    let mut by_revision = RevisionSearch::new(selection);
+    let oldest = selection.oldest;
+    let wants_old = oldest > Revision(1) && selection.from <= oldest;
+    let (mut key_cost, mut revision_cost) = (0, 0);
+    loop {
+        if by_revision.is_done() || key_cost <= revision_cost {
+            key_cost += by_key.step(state, selection)?;
+        } else {
+            revision_cost += by_revision.step(state, selection)?;
+        }
+        let is_costly = key_cost + revision_cost > PAGE_COST_MAX;
+        let has_old = wants_old && by_key.keys() <= OLD_KEYS_MAX;
+        if by_key.is_done() && has_old || selection.is_full_after(by_revision.unread) {
+            return Ok(None);
+        }
+        if by_key.is_done() || by_revision.is_done() && (!has_old || is_costly) {
+            selection.keep_after(oldest);
+            return Ok(None);
+        }
+        if revision_cost > 0 && !by_revision.is_done() && (is_costly || !may_search()) {
+            selection.keep_after(by_revision.unread);
+            return Ok(Some(by_revision.unread));
+        }
+    }
+}
+
+/// What several changes of a page have in common.
+#[derive(Default)]
+struct Known {
+    users: BTreeMap<u64, Option<String>>,
+    expiries: BTreeMap<Revision, bool>,
+}
+
+/// Adds the selected changes to the page, until their values are too large.
+fn read_changes<E: Engine, S: Deref<Target = State<E>>>(
+    state: &impl Fn() -> S,
+    selection: &Selection,
+    page: &mut HistoryPage,
+) -> Result<(), Fatal> {
+    let (mut known, mut bytes) = (Known::default(), 0);
+    for (revision, key) in selection.changes() {
+        if let Some(last) = page.changes.last().filter(|_| bytes > PAGE_BYTES_MAX) {
+            let after = Some(last.key.clone());
+            page.next = Some(HistoryPosition { revision: last.revision, after });
+            break;
+        }
+        let Some(change) = state().past_change(revision, key, &mut known)? else { continue };
+        let records = change.record.iter().chain(&change.previous);
+        bytes += change.key.as_bytes().len();
+        bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
+        page.changes.push(change);
+    }
+    Ok(())
+}
+
+impl<E: Engine> State<E> {
+    /// Reads the change of a key at a revision. Returns `None` if it is no longer stored, or had no effect.
+    fn past_change(
+        &self,
+        revision: Revision,
+        key: Key,
+        known: &mut Known,
+    ) -> Result<Option<PastChange>, Fatal> {
+        let oldest = self.oldest_of(&key);
+        let record = self.record_at(key.bytes(), Some(revision.max(oldest)))?;
+        let mut change = PastChange::new(revision, key, record);
+        if revision > oldest {
+            let before = Revision(revision.get() - 1);
+            change.previous = self.record_at(change.key.bytes(), Some(before))?;
+        }
+        let ends_erased_value =
+            || revision == oldest && oldest > self.oldest_in(&KeyRange::single(&change.key));
+        let written = match &change.record {
+            Some(it) if it.mod_revision == revision => Some((it.time_ms, it.owner)),
+            None if change.previous.is_some() || ends_erased_value() => {
+                if change.previous.as_ref().is_none_or(|previous| previous.lease != 0) {
+                    change.is_expired = match known.expiries.entry(revision) {
+                        Entry::Occupied(entry) => *entry.get(),
+                        Entry::Vacant(entry) => *entry.insert(self.is_expiry(revision)?),
+                    };
+                }
+                self.stamp_of(revision)?.map(|stamp| (stamp.time_ms, stamp.user_id))
+            }
+            Some(_) | None => return Ok(None),
+        };
+        if let Some((time_ms, user_id)) = written {
+            change.time_ms = Some(time_ms);
+            change.user = match known.users.entry(user_id) {
+                Entry::Occupied(entry) => entry.get().clone(),
+                Entry::Vacant(entry) => entry.insert(self.user_name(user_id)?).clone(),
+            };
+        }
+        Ok(Some(change))
+    }
+
+    /// Returns whether a revision has deleted the keys of an expired lease.
+    fn is_expiry(&self, revision: Revision) -> Result<bool, Fatal> {
+        for buffer in self.buffers() {
+            if let Ok(line) = buffer.log.binary_search_by_key(&revision, |line| line.revision) {
+                return Ok(buffer.log[line].kind == ChangeKind::Expired);
+            }
+        }
+        let row = self.lower.engine.get(&rows::numbered_key(rows::CHANGES, revision.get()))?;
+        let keys = row.map(rows::decode_changes).transpose()?.unwrap_or_default();
+        Ok(keys.first().is_some_and(|(_, kind)| *kind == ChangeKind::Expired))
+    }
+
+    /// Returns where the history ends, if requested changes may be missing.
+    fn end_of_changes(&self, request: &ReadHistory) -> Result<Option<HistoryEnd>, Fatal> {
+        let mut end = self.history_end(&request.range);
+        let erased = self.forgotten.current.within(&request.range).map(|(_, until)| until).max();
+        if let Some(until) = erased.filter(|until| *until > end.revision) {
+            (end.revision, end.setting, end.prefix, end.is_forgotten) = (until, None, None, true);
+        }
+        let is_reached = end.revision > Revision(1) && request.from <= Some(end.revision);
+        is_reached.then(|| self.with_time(end)).transpose()
+    }
+}

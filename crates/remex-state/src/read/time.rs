@@ -1,0 +1,132 @@
+//! Finds the revision at a time, and the end of the history.
+
+use std::ops::Deref;
+
+use bytes::Bytes;
+use remex_engine::Engine;
+use remex_model::{HistoryEnd, Key, KeyRange, Revision, SettingId};
+
+use crate::error::{Fatal, ReadError};
+use crate::history::Retention;
+use crate::state::State;
+
+/// The search tries this number of revisions without a time one by one, and then doubles its steps.
+const UNTIMED_MAX: u64 = 64;
+
+/// Returns the newest revision that was written at or before a time, or the end of the history of the range if that is
+/// later. A revision without a known time counts as written together with the next one.
+///
+/// `state` gives access to the state for short times, for example by locking it.
+///
+/// # Errors
+/// Returns an error if the engine fails.
+pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
+    state: impl Fn() -> S,
+    range: &KeyRange,
+    time_ms: u64,
+) -> Result<Result<Revision, HistoryEnd>, Fatal> {
+    let (mut high, mut stamp, oldest) = {
+        let state = state();
+        if time_ms >= state.time_ms() {
+            return Ok(Ok(state.revision()));
+        }
+        (state.revision(), state.last_stamp, state.oldest_in(range))
+    };
+    // Each round searches the revisions between two corrections of the clock.
+    while high > oldest {
+        let first = stamp.map_or(Revision(0), |stamp| stamp.rises_since.min(high));
+        let low = Revision(first.get().saturating_sub(1)).max(oldest);
+        if let Some(found) = search(&state, low, high, time_ms)? {
+            return Ok(Ok(found));
+        }
+        (high, stamp) = (low, state().stamp_of(low)?);
+    }
+    // Revision 1 is the empty store.
+    if oldest == Revision(1) {
+        return Ok(Ok(oldest));
+    }
+    let state = state();
+    let end = state.with_time(state.history_end(range))?;
+    let is_reached = end.revision == oldest && end.time_ms.is_some_and(|it| it <= time_ms);
+    Ok(if is_reached { Ok(oldest) } else { Err(end) })
+}
+
+/// Searches the revisions after `low` up to `high`, whose times do not fall.
+fn search<E: Engine, S: Deref<Target = State<E>>>(
+    state: &impl Fn() -> S,
+    mut low: Revision,
+    mut high: Revision,
+    time_ms: u64,
+) -> Result<Option<Revision>, Fatal> {
+    let mut found = None;
+    while low < high {
+        let middle = Revision(low.get() + (high.get() - low.get()).div_ceil(2));
+        match next_timed(state, middle, high)? {
+            Some((revision, written_ms)) if written_ms <= time_ms => {
+                (low, found) = (revision, Some(revision));
+            }
+            Some(_) | None => high = Revision(middle.get() - 1),
+        }
+    }
+    Ok(found)
+}
+
+/// Returns an early revision from `first` to `last` whose time is known, with this time.
+fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
+    state: &impl Fn() -> S,
+    first: Revision,
+    last: Revision,
+) -> Result<Option<(Revision, u64)>, Fatal> {
+    let first = state().meta.history.end_of_gap(first).unwrap_or(first);
+    let mut offset = 0;
+    while first.get() + offset <= last.get() {
+        let revision = Revision(first.get() + offset);
+        if let Some(time_ms) = state().time_of(revision)? {
+            return Ok(Some((revision, time_ms)));
+        }
+        offset += if offset < UNTIMED_MAX { 1 } else { offset };
+    }
+    Ok(None)
+}
+
+impl<E: Engine> State<E> {
+    /// Returns [`State::oldest_in`] with the setting that has removed the earlier revisions. The result has no time.
+    pub fn history_end(&self, range: &KeyRange) -> HistoryEnd {
+        let (revision, now_ms) = (self.revision(), self.time_ms());
+        let mut end = HistoryEnd::default();
+        let limited = self.settings.shortest_history_in(range);
+        let setting = match limited.filter(|(_, it)| it.oldest() > self.oldest_revision()) {
+            Some((prefix, history)) => {
+                (end.revision, end.prefix) = (history.oldest(), Some(Key::new(prefix.clone())));
+                let retention = self.settings.retention(prefix, Retention::UNLIMITED);
+                history.limiting_setting(revision, now_ms, &retention)
+            }
+            None => {
+                end.revision = self.oldest_revision();
+                let configured = self.settings.retention(&Bytes::new(), self.options.retention);
+                let is_disk_small = self.options.history_disk_bytes < configured.history_bytes_max;
+                let setting =
+                    self.meta.history.limiting_setting(revision, now_ms, &self.retention());
+                setting.filter(|it| !(is_disk_small && *it == SettingId::HISTORY_BYTES))
+            }
+        };
+        end.setting = setting.map(SettingId::name);
+        end
+    }
+
+    /// Adds the time to the end of a history.
+    pub(super) fn with_time(&self, mut end: HistoryEnd) -> Result<HistoryEnd, Fatal> {
+        let marked = || self.meta.history.marked_time(end.revision);
+        end.time_ms = self.time_of(end.revision)?.or_else(marked);
+        Ok(end)
+    }
+
+    /// Checks that the history of a range still has a revision.
+    pub(super) fn check_retained(&self, range: &KeyRange, at: Revision) -> Result<(), ReadError> {
+        let oldest = self.oldest_in(range);
+        if at < oldest {
+            return Err(ReadError::Compacted { oldest, end: Box::new(self.history_end(range)) });
+        }
+        Ok(())
+    }
+}

@@ -1,11 +1,11 @@
 //! The history of a key or a range, and reads of the past.
 //!
 //! The service bounds the work for a page, so its pages can be short or empty. [`read`] joins them for as long as a request
-//! may take. Where the history has ended, [`advise`] and [`explain`] name the command that keeps more of it.
+//! may take. Where the history has ended, [`advise`] names the command that keeps more of it.
 
 use remex_model::{
-    Consistency, Error, ErrorCode, HistoryEnd, HistoryPage, HistoryPosition, KeyRange, List,
-    Moment, PastChange, ReadHistory, ReadOptions, Revision, SettingId,
+    Consistency, Error, ErrorCode, HistoryEnd, HistoryPage, HistoryPosition, KeyRange, Moment,
+    PastChange, ReadHistory, Revision, SettingId,
 };
 
 use crate::Call;
@@ -25,20 +25,20 @@ pub async fn begin(
     (from, to): (Option<Moment>, Option<Moment>),
     consistency: Consistency,
 ) -> Result<ReadHistory, Error> {
-    // The read of the page counts for the quota.
-    let call = call.clone().with_follow_up(true);
-    let mut read = ReadHistory::default();
-    let mut first = None;
+    let (mut read, mut first) = (ReadHistory::default(), None);
     if let Some(from) = from {
-        first = match call.resolve(&range, from, consistency).await {
-            Err(error) if error.code == ErrorCode::Compacted => None,
-            revision => Some(revision?),
-        };
-        let is_included = matches!(from, Moment::Revision(_));
-        read.from = first.map(|revision| if is_included { revision } else { revision.next() });
+        match resolve(call, &range, from, consistency).await {
+            Ok(revision) => {
+                let is_included = matches!(from, Moment::Revision(_));
+                read.from = Some(if is_included { revision } else { revision.next() });
+                first = Some(revision);
+            }
+            Err(error) if error.code == ErrorCode::Compacted => read.from = error.revision,
+            Err(error) => return Err(error),
+        }
     }
     if let Some(to) = to {
-        let revision = resolve(&call, &range, to, consistency).await?;
+        let revision = resolve(call, &range, to, consistency).await?;
         if let Some(first) = first.filter(|first| *first > revision) {
             let detail = format!("from (revision {first}) is later than to (revision {revision})");
             return Err(Error::new(ErrorCode::BadRequest, detail).hint("swap from and to"));
@@ -80,59 +80,17 @@ fn memory_bytes(changes: &[PastChange]) -> usize {
     changes.iter().map(bytes).sum()
 }
 
-/// Returns the revision at which a range has its state of a moment, and checks that this state is readable. It does not
-/// count for a quota, because a read follows.
+/// Like [`Call::resolve`], but does not count for a quota, because a read follows.
 ///
 /// # Errors
-/// See [`Call::resolve`] and [`Call::list`]. If the state is no longer stored, the error names the setting that extends
-/// the history.
+/// See [`Call::resolve`].
 pub async fn resolve(
     call: &Call,
     range: &KeyRange,
     moment: Moment,
     consistency: Consistency,
 ) -> Result<Revision, Error> {
-    let call = call.clone().with_follow_up(true);
-    let revision = match moment {
-        Moment::Revision(revision) => {
-            let options = ReadOptions { min_revision: None, at: Some(Revision(revision)) };
-            let list = List { range: range.clone(), keys_only: true, options, ..List::default() };
-            call.list(list, consistency).await.map(|_| Revision(revision))
-        }
-        _ => call.resolve(range, moment, consistency).await,
-    };
-    explained(&call, range, revision).await
-}
-
-pub(crate) async fn explained<T>(
-    call: &Call,
-    range: &KeyRange,
-    result: Result<T, Error>,
-) -> Result<T, Error> {
-    match result {
-        Ok(value) => Ok(value),
-        Err(error) => Err(explain(call, range, error).await),
-    }
-}
-
-/// Adds the advice of [`advise`] to the error of a read before the stored history. Other errors stay as they are.
-pub async fn explain(call: &Call, range: &KeyRange, mut error: Error) -> Error {
-    if error.code != ErrorCode::Compacted {
-        return error;
-    }
-    let call = call.clone().with_follow_up(true);
-    let mut read = ReadHistory::default();
-    read.range = range.clone();
-    read.start = Some(HistoryPosition { revision: Revision(1), after: None });
-    let end = call.history(read, Consistency::Stale).await.ok().and_then(|page| page.end);
-    // The error for a revision that a restore has rolled back names a later revision.
-    if let Some(end) = end.filter(|end| error.revision <= Some(end.revision)) {
-        let advice = advise(&call, &end).await;
-        error.detail = format!("the requested state is no longer stored: {}", advice.detail);
-        let read = format!("use revision {} or later", end.revision);
-        error.hint = Some(advice.hint.map_or(read.clone(), |hint| format!("{read}; {hint}")));
-    }
-    error
+    call.clone().with_follow_up(true).resolve(range, moment, consistency).await
 }
 
 /// The end of a history in words.
@@ -150,9 +108,8 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
     let start = format!("the history goes back to revision {}", end.revision);
     let setting = end.setting.and_then(|name| SettingId::from_name(name).ok());
     let Some(setting) = setting.filter(|_| !end.is_forgotten) else {
-        let reason =
-            if end.is_forgotten { ", because an admin has erased the earlier values" } else { "" };
-        return Advice { detail: format!("{start}{reason}"), hint: None };
+        let erased = format!("an admin has erased values from before revision {}", end.revision);
+        return Advice { detail: if end.is_forgotten { erased } else { start }, hint: None };
     };
     let prefix = end.prefix.as_ref().map(|prefix| prefix.bytes().clone()).unwrap_or_default();
     let context = call.context().with(Consistency::Stale);

@@ -45,7 +45,7 @@ pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
             run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")
         }
         "key_not_found" => run("list the keys", "ls"),
-        "compacted" | "future_revision" => run("list the stored revisions", "history --prefix ''"),
+        "compacted" | "future_revision" => "read the current value: omit --rev".to_owned(),
         "invalid_key" => "use only printable characters in the key".to_owned(),
         "member_not_found" | "member_exists" | "change_in_progress" => {
             run("list the members", "cluster members")

@@ -14,6 +14,7 @@ mod disk_damage;
 mod documents;
 mod exact_values;
 mod first_start;
+mod history;
 mod http;
 mod import;
 mod joining;

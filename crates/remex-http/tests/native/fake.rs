@@ -6,18 +6,18 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use remex_http::ServerConfig;
 use remex_model::{
     Change, Command, Condition, Context, Error, ErrorCode, Failure, Get, GetResponse, HealthCheck,
-    Item, Key, KeyRange, Lease, LeasePage, Limits, List, ListResponse, NodeId, Order, Outcome,
-    Predicate, ReadLeases, ReadOptions, Record, Refusal, ResultFuture, Revision, RevisionChanges,
-    Service, Settings, Watch, Watcher, Write, WriteResult, Written,
+    HistoryPage, Item, Key, KeyRange, Lease, LeasePage, Limits, List, ListResponse, NodeId, Order,
+    Outcome, Predicate, ReadHistory, ReadLeases, ReadOptions, Record, Refusal, ResultFuture,
+    Revision, RevisionChanges, Service, Settings, Watch, Watcher, Write, WriteResult, Written,
 };
 use tokio::sync::watch;
 
 use crate::cluster::Cluster;
 
 /// Time of revision 0. Each revision is one second later than the one before.
-const TIME_MS: u64 = 1_800_000_000_000;
+pub(crate) const TIME_MS: u64 = 1_800_000_000_000;
 
-type Keys = BTreeMap<Key, Record>;
+pub(crate) type Keys = BTreeMap<Key, Record>;
 
 #[derive(Debug)]
 pub(crate) struct Fake {
@@ -161,6 +161,24 @@ impl Service for Fake {
         self.response(context, Ok(()), move |state| state.list(&list))
     }
 
+    fn history<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        read: ReadHistory,
+    ) -> ResultFuture<'a, HistoryPage> {
+        self.response(context, Ok(()), move |state| Ok(state.read_history(&read)))
+    }
+
+    fn revision_at<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        _: KeyRange,
+        time_ms: u64,
+    ) -> ResultFuture<'a, Revision> {
+        let revision = Revision((time_ms.saturating_sub(TIME_MS) / 1000).max(1));
+        self.response(context, Ok(()), move |state| Ok(revision.min(state.revision)))
+    }
+
     fn wait_for_capacity<'a>(&'a self, _context: &'a Context<'a>) -> ResultFuture<'a, ()> {
         let is_full = self.state().is_full;
         let error =
@@ -227,7 +245,7 @@ impl State {
     }
 
     /// Returns the changes of one revision. Deleted keys that begin with `lease/` count as expired.
-    fn changes(&self, revision: Revision, ranges: &[KeyRange]) -> Vec<Change> {
+    pub(crate) fn changes(&self, revision: Revision, ranges: &[KeyRange]) -> Vec<Change> {
         let position = usize::try_from(revision.get() - 1).expect("tests write few revisions");
         let (before, after) = (&self.history[position - 1], &self.history[position]);
         let is_watched = |key: &&Key| ranges.iter().any(|range| range.contains(key.as_bytes()));
@@ -241,7 +259,7 @@ impl State {
         changed.map(change).collect()
     }
 
-    fn at(&self, options: &ReadOptions) -> Result<(Revision, &Keys), Error> {
+    pub(crate) fn at(&self, options: &ReadOptions) -> Result<(Revision, &Keys), Error> {
         let revision = options.at.unwrap_or(self.revision);
         if revision > self.revision || options.min_revision > Some(self.revision) {
             let detail = format!("the store is at revision {}", self.revision);

@@ -7,6 +7,7 @@ mod connections;
 mod event_source;
 mod exact;
 mod fake;
+mod history;
 mod limits;
 mod mounted;
 mod operation;

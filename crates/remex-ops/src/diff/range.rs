@@ -66,7 +66,7 @@ impl Comparison {
     }
 
     /// Returns the start of a comparison of two moments. Without `to`, the new side is the newest revision. Without
-    /// `from`, the sides are those of the last change up to `to`. If no such change is stored, both sides are equal, and the
+    /// `from`, the sides are those of the last change up to `to`. If these are not stored, both sides are equal, and the
     /// result also has the end of the history.
     ///
     /// # Errors
@@ -78,25 +78,39 @@ impl Comparison {
         consistency: Consistency,
     ) -> Result<(Self, Option<HistoryEnd>), Error> {
         let follow_up = call.clone().with_follow_up(true);
-        let newest = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
-        let mut last = call.list(newest, consistency).await?.revision;
+        let probe = |at| {
+            let options = ReadOptions { min_revision: None, at };
+            List { range: range.clone(), limit: 1, keys_only: true, options, ..List::default() }
+        };
+        let newest = call.list(probe(None), consistency).await?.revision;
+        let resolve = |moment| resolve_up_to(newest, call, &range, moment);
+        let mut last = newest;
         if let Some(to) = to {
-            last = history::resolve(&follow_up, &range, to, Consistency::Stale).await?;
+            last = resolve(to).await?;
         }
         if let Some(from) = from {
-            let from = history::resolve(&follow_up, &range, from, Consistency::Stale).await?;
-            return Ok((Self::new(range, from, last), None));
+            return Ok((Self::new(range.clone(), resolve(from).await?, last), None));
         }
         let mut read = changes_up_to(&range, last);
         read.limit = 1;
         loop {
-            let page = follow_up.history(read.clone(), Consistency::Stale).await?;
+            let mut page = follow_up.history(read.clone(), Consistency::Stale).await?;
             if let Some(change) = page.changes.first() {
                 let before = Revision(change.revision.get().saturating_sub(1));
-                return Ok((Self::new(range, before, change.revision), None));
+                match follow_up.list(probe(Some(before)), Consistency::Stale).await {
+                    Err(error) if error.code == ErrorCode::Compacted => {}
+                    result => {
+                        let comparison = Self::new(range.clone(), before, change.revision);
+                        return result.map(|_| (comparison, None));
+                    }
+                }
+                // The first revision has no changes, so its page has only the end of the history.
+                let first = changes_up_to(&range, Revision(1));
+                page = follow_up.history(first, Consistency::Stale).await?;
+                page.next = None;
             }
             if page.next.is_none() {
-                return Ok((Self::new(range, last, last), page.end));
+                return Ok((Self::new(range.clone(), last, last), page.end));
             }
             read.start = page.next;
         }
@@ -105,6 +119,22 @@ impl Comparison {
     fn continued(&self, after: Option<Key>) -> Option<Self> {
         after.map(|after| Self { after: Some(after), ..self.clone() })
     }
+}
+
+async fn resolve_up_to(
+    newest: Revision,
+    call: &Call,
+    range: &KeyRange,
+    moment: Moment,
+) -> Result<Revision, Error> {
+    if matches!(moment, Moment::Revision(revision) if revision > newest.get()) {
+        let detail =
+            format!("revision {moment} does not exist yet; the newest revision is {newest}");
+        return Err(Error::new(ErrorCode::FutureRevision, detail)
+            .hint(format!("use revision {newest} or an earlier one"))
+            .at_revision(newest));
+    }
+    history::resolve(call, range, moment, Consistency::Stale).await
 }
 
 fn changes_up_to(range: &KeyRange, revision: Revision) -> ReadHistory {
@@ -137,8 +167,7 @@ pub async fn page(
 /// Reads a page of at most `limit` keys whose values differ. The caller needs the permission to read the whole range.
 ///
 /// # Errors
-/// See [`Service::list`](remex_model::Service::list). If a revision is no longer stored, the error names the setting
-/// that extends the history.
+/// See [`Service::list`](remex_model::Service::list).
 pub async fn compare(
     call: &Call,
     comparison: &Comparison,
@@ -148,11 +177,8 @@ pub async fn compare(
     let (limit, keys) = (limit.max(1), BTreeSet::new());
     let (call, rest) = (call.clone(), comparison.clone());
     let mut search = Search { call, consistency, rest, limit, keys, is_complete: false };
-    let result = match search.find_keys().await {
-        Ok(()) => search.read_values().await,
-        Err(error) => Err(error),
-    };
-    history::explained(&search.call, &comparison.range, result).await
+    search.find_keys().await?;
+    search.read_values().await
 }
 
 /// The work for one page.

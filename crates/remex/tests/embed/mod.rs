@@ -5,6 +5,7 @@ mod browse;
 mod cluster;
 mod data;
 mod events;
+mod history;
 mod leases;
 mod life;
 mod locks;

@@ -127,7 +127,8 @@ async fn explain_empty(
     }
     let command = subject.command("history", globals);
     globals.note(&match (is_last_change, from == to) {
-        (true, true) => "no stored change".to_owned(),
+        (true, true) if page.end.is_some() => "the history has no change to compare".to_owned(),
+        (true, true) => "no changes".to_owned(),
         (true, false) => {
             format!("the last change, revision {to}, kept the value; all changes: {command}")
         }

@@ -1,0 +1,95 @@
+//! The history of the fake store, and the cost and the pages of comparisons.
+
+use remex_model::{
+    Command, HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory, ReadOptions,
+    Revision, Value, Write,
+};
+use serde_json::Value as Json;
+
+use crate::fake::{State, TIME_MS};
+use crate::server::Server;
+
+impl State {
+    /// A page has at most one revision, so that the pages of the fake store are short or empty.
+    pub(crate) fn read_history(&self, read: &ReadHistory) -> HistoryPage {
+        let newest = HistoryPosition { revision: self.revision, after: None };
+        let HistoryPosition { revision, after } = read.start.clone().unwrap_or(newest);
+        let (revision, mut page) = (revision.min(self.revision), HistoryPage::default());
+        page.revision = self.revision;
+        if Some(revision) < read.from {
+            return page;
+        }
+        if revision <= self.oldest {
+            let mut end = HistoryEnd::default();
+            (end.revision, end.setting) = (self.oldest, Some("history-age"));
+            page.end = (self.oldest > Revision(1)).then_some(end);
+            return page;
+        }
+        let before = Revision(revision.get() - 1);
+        let (_, previous) = self.at(&ReadOptions { min_revision: None, at: Some(before) }).unwrap();
+        page.next = (Some(before) >= read.from)
+            .then_some(HistoryPosition { revision: before, after: None });
+        for change in self.changes(revision, std::slice::from_ref(&read.range)) {
+            if Some(&change.key) <= after.as_ref() {
+                continue;
+            }
+            if let Some(last) = page.changes.last().filter(|_| page.changes.len() >= read.limit) {
+                page.next = Some(HistoryPosition { revision, after: Some(last.key.clone()) });
+                break;
+            }
+            let mut past = PastChange::new(revision, change.key, change.record);
+            past.previous = previous.get(&past.key).cloned();
+            past.is_expired = change.is_expired;
+            past.time_ms = Some(TIME_MS + 1000 * revision.get());
+            page.changes.push(past);
+        }
+        page
+    }
+}
+
+fn put_all(server: &Server, numbers: impl Iterator<Item = usize>, value: &str) {
+    let value = Value::from(value);
+    let put = |number| Write::Put {
+        key: format!("k/{number:05}").into(),
+        value: value.clone(),
+        lease: 0,
+    };
+    server.fake.write(Command { writes: numbers.map(put).collect(), ..Command::default() });
+}
+
+/// Follows the links to the next pages. Returns the keys of all items, and the number of pages.
+async fn read_all(server: &Server, target: &str) -> (Vec<String>, usize) {
+    let (mut client, mut next) = (server.connect().await, Some(target.to_owned()));
+    let (mut keys, mut pages) = (Vec::new(), 0);
+    while let Some(target) = next {
+        let response = client.request(&format!("GET {target} HTTP/1.1"), b"").await;
+        let page: Json = serde_json::from_slice(&response.body).unwrap();
+        let items = page["items"].as_array().unwrap_or_else(|| panic!("{page}"));
+        keys.extend(items.iter().map(|item| item["key"].as_str().unwrap().to_owned()));
+        next = response.header("link").map(|link| link[1..link.find('>').unwrap()].to_owned());
+        pages += 1;
+    }
+    (keys, pages)
+}
+
+#[tokio::test]
+async fn few_changes_in_a_large_prefix_need_few_reads() {
+    let server = Server::start().await;
+    put_all(&server, 0..12_000, "old");
+    put_all(&server, [5, 7_000, 11_999].into_iter(), "new");
+    let (keys, _) = read_all(&server, "/v1/diff?prefix=k/&from=2").await;
+    assert_eq!(keys, ["k/00005", "k/07000", "k/11999"]);
+    // Listing both revisions would take 24 reads.
+    assert!(server.fake.calls() < 20, "{}", server.fake.calls());
+}
+
+#[tokio::test]
+async fn large_differences_end_a_page_without_losing_a_key() {
+    let server = Server::start().await;
+    put_all(&server, 0..60, &"line\n".repeat(1000));
+    let expected: Vec<_> = (0..60).map(|number| format!("k/{number:05}")).collect();
+    for target in ["/v1/diff?prefix=k/&from=1", "/v1/history?prefix=k/&diff"] {
+        let (keys, pages) = read_all(&server, target).await;
+        assert!(keys == expected && pages > 1, "{target}: {pages} pages with {keys:?}");
+    }
+}

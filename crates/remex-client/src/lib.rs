@@ -64,6 +64,7 @@ mod diff;
 mod endpoint;
 mod error;
 mod exact;
+mod export;
 mod get;
 mod history;
 mod kept_lease;
@@ -100,6 +101,7 @@ pub use diff::{
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{Code, Error, HealthCheck, Outcome, Problem};
 pub use exact::{ExactItem, ExactPage, ExactValue};
+pub use export::{Export, ExportStream, Import, Imported};
 pub use get::{Consistency, Entry, Get};
 pub use history::{History, HistoryPage, PastChange};
 pub use http::Method;

@@ -8,6 +8,7 @@
 //! - [`patch`]: applies patches and increments to a key.
 //! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
 //! - [`browse`]: lists keys as folders, and searches keys and values.
+//! - [`export`] and [`import`]: keys as lines of JSON or as files.
 //! - [`lock`]: locks and elections.
 //! - [`transaction`]: transactions whose reads can do all that a range can.
 //! - [`lease`]: renews a lease in the background.
@@ -24,9 +25,11 @@ pub mod browse;
 mod call;
 mod deadline;
 pub mod diff;
+pub mod export;
 #[cfg(test)]
 mod fake;
 pub mod history;
+pub mod import;
 pub mod json;
 pub mod lease;
 pub mod lock;

@@ -91,6 +91,8 @@ pub use remex_ops::browse::{Browse, Excerpt};
 pub use remex_ops::diff::{
     ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,
 };
+pub use remex_ops::export::Export;
+pub use remex_ops::import::{ImportCounts, ImportFormat, ImportOptions, ImportSummary};
 pub use remex_replica::Fatal;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;

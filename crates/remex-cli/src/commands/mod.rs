@@ -10,6 +10,7 @@ mod run;
 mod security;
 mod selection;
 mod tool;
+mod transfer;
 mod version;
 
 use clap::{Parser, Subcommand};

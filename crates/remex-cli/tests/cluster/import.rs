@@ -203,3 +203,24 @@ fn etcdctl_saves_and_mirrors_remex() {
     etcdctl(remex, "put /b 2");
     wait_until("the changes", || etcdctl(etcd.address, "get / --prefix") == "/b\n2\n");
 }
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn import_reads_the_json_of_etcdctl() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    etcdctl(etcd.address, "put /a {\"a\":1}");
+    etcdctl(etcd.address, "put /empty ");
+    let lease = put_leased(etcd.address, "/leased");
+    let url = format!("http://{}", etcd.address);
+    let preview = run_on(node, &["import", "--from", "etcd", &url, "--dry-run"]);
+    assert_eq!(preview.stdout, "would delete 0 keys and copy 3\n", "{preview:?}");
+
+    let file = cluster.directory().join("keys");
+    fs::write(&file, etcdctl(etcd.address, "get / --prefix -w json")).unwrap();
+    let imported = run_on(node, &["import", "--from", "etcd", file.to_str().unwrap()]);
+    assert!(imported.stdout.contains("3 added"), "{imported:?}");
+    assert_eq!(etcdctl(node.address(), "get / --prefix"), etcdctl(etcd.address, "get / --prefix"));
+    let shown = etcdctl(node.address(), &format!("lease timetolive {lease} --keys"));
+    assert!(shown.contains("TTL(3600s)") && shown.contains("[/leased]"), "{shown}");
+}

@@ -13,6 +13,7 @@ mod disk_copies;
 mod disk_damage;
 mod documents;
 mod exact_values;
+mod export;
 mod first_start;
 mod history;
 mod http;

@@ -141,7 +141,7 @@ pub(crate) fn listing(query: &Query<'_>, limits: &Limits) -> Result<Listing, Err
 }
 
 /// Returns the range of a listing: the parameters `prefix`, or `start` and `end`.
-fn range(query: &Query<'_>) -> Result<Option<KeyRange>, Error> {
+pub(crate) fn range(query: &Query<'_>) -> Result<Option<KeyRange>, Error> {
     let bytes = |name| query.bytes(name).map(|bytes| bytes.map(Bytes::from));
     match (bytes("prefix")?, bytes("start")?, bytes("end")?) {
         (None, None, None) => Ok(None),

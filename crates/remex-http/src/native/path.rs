@@ -40,6 +40,8 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
     };
     Some(match path {
         "/v1/kv" => Route::Keys,
+        // An import reserves the memory of a listing, which its longest body needs.
+        "/v1/import" => Route::Keys,
         "/v1/batch" => Route::Batch,
         "/v1/txn" => Route::Transaction,
         "/v1/snapshot" => Route::Snapshot,

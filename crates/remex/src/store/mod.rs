@@ -10,6 +10,7 @@ mod builder;
 mod changes;
 pub(crate) mod deprecated;
 mod entry;
+mod export;
 mod handle;
 mod history;
 mod lease;

@@ -62,6 +62,7 @@ GET DELETE      /v1/kv?prefix=      all keys with a prefix; GET with delimiter=/
 GET             /v1/history/{key}   earlier changes of a key, or with ?prefix= of many
 GET POST        /v1/diff?key=       how a key or a prefix differs between from= and to=
 POST            /v1/batch           atomic batch of puts and deletes
+POST            /v1/import          write the lines of an export, which is a listing as NDJSON
 GET             /v1/watch?prefix=   stream of changes, for curl -N
 POST            /v1/txn             transaction with conditions
 GET POST        /v1/leases          leases: list, grant

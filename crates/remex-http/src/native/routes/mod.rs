@@ -13,6 +13,7 @@ mod cluster;
 mod collection;
 mod console;
 mod errors;
+mod export;
 mod health;
 mod history;
 mod key;
@@ -55,7 +56,10 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/", only(READ, get(cluster::front)))
         .route(
             "/v1/kv",
-            only("GET, HEAD, DELETE, OPTIONS", get(collection::list).delete(collection::delete)),
+            only(
+                "GET, HEAD, DELETE, OPTIONS",
+                get(export::export_or_list).delete(collection::delete),
+            ),
         )
         .route("/v1/kv/", any(one_key))
         .route("/v1/kv/{*key}", any(one_key))
@@ -64,6 +68,7 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/v1/history/{*key}", only(READ, get(history::changes)))
         .route("/v1/diff", only(READ_POST, get(history::differences).post(history::compare)))
         .route("/v1/batch", only(POST, post(batch::write)))
+        .route("/v1/import", only(POST, post(export::import)))
         .route("/v1/txn", only(POST, post(transaction::execute)))
         .route(
             "/v1/leases",

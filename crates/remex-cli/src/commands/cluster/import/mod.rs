@@ -1,50 +1,73 @@
-//! `remex import`: copies the data of another store.
+//! `remex import`: copies keys from a file or a directory, or all data of etcd.
+//!
+//! `keys` writes keys like any client. The other modules move a whole etcd, with its revisions and users.
 
 mod directory;
+mod keys;
+mod remote;
 mod report;
 mod source;
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use remex_etcd::import::{self, Credentials, Importer, Link, Summary};
+use remex_client::{DeletePrefix, Deleted};
+use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, Link, Summary};
+use remex_model::Key;
+use remex_ops::import::{ImportFormat, ImportOptions};
 
 use self::report::Reporter;
 use self::source::SourceOptions;
 use super::snapshot::restore::check_name;
+use super::snapshot::verify::read_start;
+use crate::commands::transfer::counted;
 use crate::options::Globals;
+use crate::session::Session;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
-/// Copy the data of etcd, from a snapshot or while etcd runs
+/// Copy keys from a file or a directory, or all data of etcd
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Copies keys, leases, users and roles into the running cluster at --endpoint, or with --data-dir into
-a new data directory. Keys keep their revisions and versions. Later revisions are above those of
-etcd. The history is not copied.
+A file is the output of remex export, consul kv export, or etcdctl get -w json. In a directory, each
+file is a key, except for names that begin with a dot. The command checks everything before it
+writes, and skips equal keys, so you can repeat it after an interruption. Changes that fit into one
+batch are one revision, which remex revert undoes.
 
-With --follow, the command then repeats every change of etcd. To switch, stop the clients of etcd,
-press Ctrl-C or send SIGTERM, wait for the summary, and start the clients with the URLs of Remex.
+From a snapshot of etcd or a running etcd, the command copies keys with their revisions, leases,
+users and roles into the empty cluster at --endpoint, or with --data-dir into a new data directory.
+To repeat such an import, add --replace. With --follow, it then repeats every change of etcd. To
+switch, stop the clients of etcd, press Ctrl-C, wait for the summary, and start the clients with
+the URLs of Remex.
 
-To repeat an interrupted import, add --replace.
-
-Exit code 8 if the snapshot is damaged, 9 if the cluster has keys or the directory is not empty.
+Exit code 2 if the input is invalid, 8 if a snapshot is damaged, 9 if data would be lost.
 Output formats: table (default), json.
 
 Examples:
-  remex import --from etcd-snapshot backup.db
+  remex import conf/ --prefix app/ --prune --dry-run
+  remex import app.ndjson
+  consul kv export | remex import -
   remex import --from etcd-snapshot /var/lib/etcd/member/snap/db --data-dir /var/lib/remex
   remex import --from etcd http://10.0.0.1:2379,http://10.0.0.2:2379 --follow")]
 pub(crate) struct Import {
-    /// The kind of source
+    /// The kind of source [default: detect it]
     #[arg(long, value_name = "KIND")]
-    from: Kind,
-    /// The file, or the client URLs of etcd
+    from: Option<Kind>,
+    /// A file, a directory, - for standard input, or the client URLs of etcd
     #[arg(value_name = "SOURCE", required = true)]
     source: Vec<String>,
+    /// Put P before the names of files, and before other keys unless they all begin with P
+    #[arg(long, value_name = "P")]
+    prefix: Option<String>,
+    /// Delete the keys under --prefix that the source does not have; needs a confirmation or --yes
+    #[arg(long)]
+    prune: bool,
+    /// Show the changes, and write nothing
+    #[arg(long)]
+    dry_run: bool,
     /// Repeat the changes of etcd until Ctrl-C or SIGTERM
     #[arg(long, conflicts_with = "data_dir")]
     follow: bool,
@@ -63,31 +86,107 @@ pub(crate) struct Import {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Kind {
-    /// A running etcd
+    /// The output of `remex export`
+    Ndjson,
+    /// The output of `consul kv export`
+    Consul,
+    /// A running etcd, or the output of `etcdctl get -w json`
     Etcd,
     /// A file of `etcdctl snapshot save`, or the file member/snap/db of a stopped etcd
     EtcdSnapshot,
+}
+
+/// What the arguments name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SourceKind {
+    /// A file or a directory with keys. `None` detects the format.
+    Keys(Option<ImportFormat>),
+    Snapshot,
+    Etcd,
 }
 
 impl Import {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let option = globals.output.or(Some(Format::Table));
         let format = output::choose(option, &[Format::Table, Format::Json])?;
-        if self.follow && self.from != Kind::Etcd {
+        let source = self.source_kind()?;
+        if self.follow && source != SourceKind::Etcd {
             return Err(Failure::usage("--follow needs a running etcd")
                 .hint("use: remex import --from etcd URL --follow"));
         }
+        let SourceKind::Keys(key_format) = source else {
+            return self.move_etcd(source, format, globals).await;
+        };
+        if self.replace || self.data_dir.is_some() {
+            return Err(Failure::usage(
+                "--replace and --data-dir need a snapshot of etcd or a running etcd",
+            )
+            .hint("to delete the keys that the source does not have, use --prefix P --prune"));
+        }
+        let [name] = &self.source[..] else {
+            return Err(Failure::usage("the command takes one file or directory").hint(
+                "name the directory instead of its files, or run one command for each file",
+            ));
+        };
+        let mut options = ImportOptions::default();
+        (options.prefix, options.format) = (self.prefix.map(Key::from), key_format);
+        (options.prune, options.dry_run) = (self.prune, self.dry_run);
+        keys::import(name, options, format, globals).await
+    }
+
+    /// Looks into regular files only, because a pipe can be read only once.
+    fn source_kind(&self) -> Result<SourceKind, Failure> {
+        let name = self.source.first().map_or("", String::as_str);
+        let path = Path::new(name);
+        let is_local = name == "-" || path.exists();
+        let is_snapshot = || {
+            let file = if path.is_dir() { &path.join("member/snap/db") } else { path };
+            let start = read_start(file, "").unwrap_or_default();
+            EtcdSnapshot::is_start(&start) || remex::offline::is_snapshot(&start)
+        };
+        Ok(match self.from {
+            Some(Kind::EtcdSnapshot) => SourceKind::Snapshot,
+            None | Some(Kind::Etcd) if is_snapshot() => SourceKind::Snapshot,
+            None if !is_local && name.contains("://") => {
+                return Err(Failure::usage("a URL needs --from etcd")
+                    .hint("for Consul, run: consul kv export | remex import -"));
+            }
+            None => SourceKind::Keys(None),
+            // A directory can have the name of a host.
+            Some(Kind::Etcd) if (is_local && !path.is_dir()) || name.ends_with(".json") => {
+                SourceKind::Keys(Some(ImportFormat::Etcd))
+            }
+            Some(Kind::Etcd) => SourceKind::Etcd,
+            Some(Kind::Consul) => SourceKind::Keys(Some(ImportFormat::Consul)),
+            Some(Kind::Ndjson) => SourceKind::Keys(Some(ImportFormat::Ndjson)),
+        })
+    }
+
+    async fn move_etcd(
+        self,
+        source: SourceKind,
+        format: Format,
+        globals: &Globals,
+    ) -> Result<(), Failure> {
+        if self.prefix.is_some() || self.prune {
+            return Err(Failure::usage("--prefix and --prune do not apply to a whole etcd").hint(
+                "to copy some keys: etcdctl get --prefix P -w json | remex import - --prefix P",
+            ));
+        }
         check_name(self.name.as_deref())?;
         self.data_dir.as_deref().map_or(Ok(()), directory::check_empty)?;
-        if self.replace && !globals.yes && io::stdin().is_terminal() {
+        if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {
             let question = "Delete all keys of the cluster before the import? [y/N] ";
             output::confirm(question, &["y", "yes"], "nothing was changed").await?;
         }
         // Ctrl-C at a prompt must end the program, so the handlers come later.
-        let etcd = match self.from {
-            Kind::Etcd => Some(self.access.connect(&self.source).await?),
-            Kind::EtcdSnapshot => None,
+        let etcd = match source {
+            SourceKind::Etcd => Some(self.access.connect(&self.source).await?),
+            SourceKind::Snapshot | SourceKind::Keys(_) => None,
         };
+        if self.dry_run {
+            return Box::pin(self.preview(etcd, format, globals)).await;
+        }
         let mut stop = Stop::listen(Input::Ignored)?;
         let (reporter, should_stop) = (Reporter::new(globals), Cell::new(!self.follow));
         let interrupted = async {
@@ -112,6 +211,44 @@ impl Import {
         };
         drop(reporter);
         report::print(&summary, self.data_dir.as_deref(), format, globals)
+    }
+
+    /// Reads all data of etcd, and prints how many keys the import would copy and delete.
+    async fn preview(
+        &self,
+        etcd: Option<Link>,
+        format: Format,
+        globals: &Globals,
+    ) -> Result<(), Failure> {
+        let snapshot = match etcd {
+            None => source::read_file(&self.source).await?,
+            Some(mut etcd) => {
+                let reporter = Reporter::new(globals);
+                let downloaded =
+                    import::download(&mut etcd, &|progress| reporter.show(progress)).await;
+                downloaded.map_err(|error| report::failure(error, globals))?
+            }
+        };
+        let mut removed = 0;
+        if self.data_dir.is_none() {
+            let count = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
+            removed =
+                Session::open(globals)?.send(&count.call("")).await?.json::<Deleted>()?.deleted;
+        }
+        if removed > 0 && !self.replace {
+            return Err(Failure::new(
+                Exit::Protected,
+                format!("the cluster has {}", counted(removed, "key")),
+            )
+            .hint("to delete all of its keys first, add --replace"));
+        }
+        let keys = snapshot.keys();
+        match format {
+            Format::Json => output::json(
+                &serde_json::json!({"dry_run": true, "keys": keys, "removed": removed}),
+            ),
+            _ => output::line(&format!("would delete {} and copy {keys}", counted(removed, "key"))),
+        }
     }
 
     async fn import(

@@ -38,8 +38,7 @@ impl SourceOptions {
     pub(super) async fn connect(&self, urls: &[String]) -> Result<Link, Failure> {
         let endpoints = Endpoint::parse_list(&urls.join(",")).map_err(|error| {
             Failure::usage(error).hint(
-                "name a client URL of etcd, such as http://127.0.0.1:2379; for a file, use \
-                 --from etcd-snapshot",
+                "name a client URL of etcd, such as http://127.0.0.1:2379, or an existing file",
             )
         })?;
         let identity = self.source_cert.as_deref().zip(self.source_key.as_deref());

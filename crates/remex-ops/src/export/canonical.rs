@@ -4,7 +4,7 @@
 const DIGITS_MAX: usize = 15;
 
 /// Returns whether jq, Python and JavaScript return the same text if they parse valid JSON and write it compactly.
-pub(super) fn is_canonical(json: &str) -> bool {
+pub fn is_canonical(json: &str) -> bool {
     // The names of the members of all open objects, and where those of each object begin.
     let (mut names, mut starts) = (Vec::new(), Vec::new());
     let mut rest = json.as_bytes();

@@ -1,0 +1,134 @@
+//! `GET /v1/kv` as NDJSON, and `/v1/import`: keys as exact lines of JSON.
+
+use axum::Extension;
+use axum::extract::{Request, State};
+use axum::response::Response;
+use http::header::VARY;
+use http::request::Parts;
+use http::{HeaderValue, StatusCode};
+use remex_model::auth::Need;
+use remex_model::{Error, ErrorCode, Key, KeyRange};
+use remex_ops::export::Export;
+use remex_ops::import::{self, BODY_BYTES_MAX, Batch, ImportOptions};
+use remex_ops::{Call, history};
+use serde::Serialize;
+
+use super::collection;
+use crate::native::history::request;
+use crate::native::history::wire::DifferenceBody;
+use crate::native::query::Query;
+use crate::native::response::{self, HandlerResult};
+use crate::native::state::Shared;
+use crate::native::watch::{Format, written_body};
+use crate::native::{convert, idempotency, media, precondition};
+
+const EXPORT_PARAMETERS: [&str; 8] =
+    ["prefix", "start", "end", "keys", "rev", "at", "consistency", "min_revision"];
+const IMPORT_PARAMETERS: [&str; 5] = ["prefix", "prune", "dry_run", "diff", "pretty"];
+
+/// Response to an import.
+#[derive(Debug, Serialize)]
+pub(super) struct ImportBody<'a> {
+    /// The revision of the write, or else of the comparison.
+    revision: u64,
+    /// Whether the import has written anything.
+    applied: bool,
+    added: u64,
+    changed: u64,
+    removed: u64,
+    unchanged: u64,
+    /// The lines that differ from the store, counted from 1, in the order of their keys.
+    lines: Vec<u64>,
+    /// With `diff`, the differences in the order of their keys. They end after about 1 MiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    changes: Option<Vec<DifferenceBody<'a>>>,
+    warnings: Vec<String>,
+    /// Maximum number of keys in one import.
+    max_keys: usize,
+    /// Maximum size of the written keys and values in one import.
+    max_bytes: usize,
+}
+
+/// Responds with an export if the request accepts NDJSON, and otherwise with a page.
+pub(crate) async fn export_or_list(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+) -> HandlerResult {
+    if !matches!(Format::accepted(&parts.headers), Some(Format::Ndjson)) {
+        return collection::list(Extension(call), parts).await;
+    }
+    let query =
+        Query::parse_binary(parts.uri.query(), &EXPORT_PARAMETERS, &["prefix", "start", "end"])?;
+    let range = convert::range(&query)?.unwrap_or_else(KeyRange::all);
+    let (mut options, consistency) =
+        (convert::read_options(&query)?, convert::consistency(&query)?);
+    if let Some(moment) = request::at(&query)? {
+        options.at = Some(history::resolve(&call, &range, moment, consistency).await?);
+    }
+    let stream = shared.server.open_stream(&parts.extensions)?;
+    let mut export = Export::open(&call, range, options, query.flag("keys")?, consistency).await?;
+    let revision = export.revision();
+    let mut response = Response::new(stream.body(written_body(|out| async move {
+        while let Some(part) = export.next().await.transpose() {
+            match part {
+                Ok(lines) => out.write(lines).await,
+                Err(Error { code, detail, hint, .. }) => {
+                    let error =
+                        serde_json::json!({"code": code.as_str(), "detail": detail, "hint": hint});
+                    return out.write(format!("{{\"error\":{error}}}\n")).await;
+                }
+            }
+        }
+    })));
+    Format::Ndjson.add_headers(response.headers_mut());
+    response.headers_mut().append(VARY, HeaderValue::from_static("accept"));
+    response::add_revision(&mut response, revision);
+    Ok(response)
+}
+
+pub(crate) async fn import(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    request: Request,
+) -> HandlerResult {
+    let (parts, body) = request.into_parts();
+    precondition::none(&parts.headers)?;
+    media::of(&parts.headers)?;
+    let query = Query::parse_binary(parts.uri.query(), &IMPORT_PARAMETERS, &["prefix"])?;
+    let (dry_run, has_diff) = (query.flag("dry_run")?, query.flag("diff")?);
+    let (is_pretty, request_key) =
+        (query.flag("pretty")?, idempotency::request_key(&parts.headers)?);
+    let mut options = ImportOptions::default();
+    (options.prefix, options.prune) = (query.bytes("prefix")?.map(Key::new), query.flag("prune")?);
+    let too_large = |length| {
+        let detail = format!("the request body has {length} bytes, the limit is {BODY_BYTES_MAX}");
+        Error::new(ErrorCode::RequestTooLarge, detail)
+            .hint("use `remex import`, which splits the input into several writes")
+    };
+    let lines = remex_server::read(body, BODY_BYTES_MAX, call.deadline(), too_large).await?;
+    let (entries, warnings) = import::read_batch(&call, lines, options).await?;
+    let batch = Batch::compare(&call, &entries).await?;
+    // A dry run reports a missing permission too.
+    let need = Need::Command { command: &batch.command, wants_previous: false };
+    shared.server.authorize(&call, need).await?;
+    let changes = if has_diff { Some(batch.describe().await?) } else { None };
+    let lines = batch.lines.iter().copied().filter(|line| *line > 0).collect();
+    let report = if dry_run { batch.report } else { batch.write(&call, request_key).await? };
+    let body = ImportBody {
+        revision: report.revision.get(),
+        applied: report.is_applied,
+        added: report.counts.added,
+        changed: report.counts.changed,
+        removed: report.counts.removed,
+        unchanged: report.counts.unchanged,
+        lines,
+        changes: changes.as_ref().map(|changes| changes.iter().map(Into::into).collect()),
+        warnings,
+        max_keys: report.limits.keys,
+        max_bytes: report.limits.bytes,
+    };
+    let mut response = response::json(StatusCode::OK, &body, is_pretty);
+    response::add_revision(&mut response, report.revision);
+    Ok(response)
+}

@@ -1,0 +1,269 @@
+//! [`Batch`]: the part of an import that is one atomic write.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+use remex_model::{
+    Command, Consistency, Error, ErrorCode, Failure, Get, Key, Limits, Outcome, ReadLeases,
+    ReadOptions, Record, RequestKey, Revision, Value, Write,
+};
+
+use super::entry::{Content, Entry, located, quoted};
+use super::files::{is_saved_form, value_of_file};
+use crate::Call;
+use crate::diff::{self, KeyDifference};
+
+/// Maximum size of the lines of a batch. The line for the largest value fits.
+pub const BODY_BYTES_MAX: usize = Limits::REQUEST_BYTES_CEILING;
+
+/// A comparison stops after this many bytes of values that the batch replaces, which is more than a write accepts.
+const REPLACED_BYTES_MAX: usize = 24 << 20;
+
+/// The time to live of a lease if the source does not have it.
+const DEFAULT_TTL: Duration = Duration::from_secs(3600);
+
+/// Number of leases that are granted at the same time.
+const GRANTS_MAX: usize = 64;
+
+/// Numbers of keys.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ImportCounts {
+    /// Keys that did not exist.
+    pub added: u64,
+    /// Keys with another value or lease.
+    pub changed: u64,
+    /// Deleted keys.
+    pub removed: u64,
+    /// Keys that needed no write.
+    pub unchanged: u64,
+}
+
+/// The size of the largest batch.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct BatchLimits {
+    /// Maximum number of entries.
+    pub keys: usize,
+    /// Maximum size of all keys and values.
+    pub bytes: usize,
+}
+
+/// The result of a batch.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct BatchReport {
+    /// The revision of the write, or else of the comparison.
+    pub revision: Revision,
+    /// Whether the batch was written.
+    pub is_applied: bool,
+    /// What the batch changes.
+    pub counts: ImportCounts,
+    /// The positions of the entries that differ from the store, in ascending order.
+    pub differing: Vec<usize>,
+    /// The limits of the cluster.
+    pub limits: BatchLimits,
+}
+
+/// Entries that were compared with the store.
+#[derive(Debug)]
+pub struct Batch {
+    /// The writes for the entries that differ.
+    pub command: Command,
+    /// The stored record for each write.
+    replaced: Vec<Option<Record>>,
+    /// The result without a write.
+    pub report: BatchReport,
+    /// The line of each write, or 0 for a pruned key.
+    pub lines: Vec<u64>,
+    /// The time to live of each lease that the writes need.
+    leases: BTreeMap<u64, Duration>,
+}
+
+struct Change {
+    key: Key,
+    old: Option<Record>,
+    new: Option<Value>,
+}
+
+impl From<Change> for KeyDifference {
+    fn from(Change { key, old, new }: Change) -> Self {
+        Self::with_value(key, old.as_ref(), new.as_ref())
+    }
+}
+
+impl ImportCounts {
+    pub(super) fn add(&mut self, other: Self) {
+        self.added += other.added;
+        self.changed += other.changed;
+        self.removed += other.removed;
+        self.unchanged += other.unchanged;
+    }
+}
+
+impl Batch {
+    /// Reads the keys of the entries, and checks the entries that differ against the limits.
+    ///
+    /// # Errors
+    /// [`ErrorCode::RequestTooLarge`] if the entries do not fit into one write. If one of several entries is refused, the
+    /// message names it.
+    pub async fn compare(call: &Call, entries: &[Entry]) -> Result<Self, Error> {
+        let limits = call.service().limits();
+        let (keys, bytes) = (limits.batch_writes_max, limits.request_bytes_max);
+        let report = BatchReport { limits: BatchLimits { keys, bytes }, ..BatchReport::default() };
+        let (replaced, lines, leases) = (Vec::new(), Vec::new(), BTreeMap::new());
+        let mut batch = Self { command: Command::default(), replaced, report, lines, leases };
+        let (follow_up, mut replaced_bytes) = (call.clone().with_follow_up(true), 0);
+        for (position, entry) in entries.iter().enumerate() {
+            let locate = |error| match (entries.len(), entry.number) {
+                (1, _) => error,
+                (_, 0) => located(error, format_args!("key {}", quoted(&entry.key))),
+                (_, line) => located(error, format_args!("line {line}")),
+            };
+            let get = Get { key: entry.key.clone(), options: ReadOptions::default() };
+            // After one linearizable read, this node has all writes that preceded the request.
+            let found = match position {
+                0 => call.get(get, Consistency::Linearizable).await,
+                _ => follow_up.get(get, Consistency::Stale).await,
+            };
+            let found = found.map_err(locate)?;
+            batch.report.revision = found.revision;
+            tokio::task::coop::consume_budget().await;
+            let Some(write) = write_for(entry, found.record.as_ref(), &limits).map_err(locate)?
+            else {
+                batch.report.counts.unchanged += 1;
+                continue;
+            };
+            replaced_bytes += found.record.as_ref().map_or(0, |record| record.value.bytes.len());
+            if replaced_bytes > REPLACED_BYTES_MAX {
+                return Err(too_large("the import replaces more data than one write can"));
+            }
+            batch.push(position, entry, write, found.record);
+        }
+        let data_bytes = batch.data_bytes();
+        if data_bytes > bytes {
+            return Err(too_large(&format!(
+                "the import writes {data_bytes} bytes, but the cluster setting max-request-bytes is {bytes}"
+            )));
+        }
+        Ok(batch)
+    }
+
+    fn data_bytes(&self) -> usize {
+        let bytes = |write: &Write| match write {
+            Write::Put { key, value, .. } => key.as_bytes().len() + value.bytes.len(),
+            Write::Delete { key } => key.as_bytes().len(),
+            _ => 0,
+        };
+        self.command.writes.iter().map(bytes).sum()
+    }
+
+    fn push(&mut self, position: usize, entry: &Entry, write: Write, stored: Option<Record>) {
+        let counts = &mut self.report.counts;
+        match (&entry.content, &stored) {
+            (Content::Delete, _) => counts.removed += 1,
+            (_, Some(_)) => counts.changed += 1,
+            (_, None) => counts.added += 1,
+        }
+        if let Content::Value { lease: lease @ 1.., ttl_ms, .. } = entry.content {
+            let ttl = if ttl_ms == 0 { DEFAULT_TTL } else { Duration::from_millis(ttl_ms) };
+            self.leases.insert(lease, ttl);
+        }
+        self.report.differing.push(position);
+        self.lines.push(entry.number);
+        self.command.writes.push(write);
+        self.replaced.push(stored);
+    }
+
+    /// Returns how the writes change their keys. Omits the last keys if the differences are large.
+    ///
+    /// # Errors
+    /// See [`diff::describe`].
+    pub async fn describe(&self) -> Result<Vec<KeyDifference>, Error> {
+        let changes = self.command.writes.iter().cloned().zip(self.replaced.iter().cloned());
+        let changes = changes.filter_map(|(write, old)| match write {
+            Write::Put { key, value, .. } => Some(Change { key, old, new: Some(value) }),
+            Write::Delete { key } => Some(Change { key, old, new: None }),
+            _ => None,
+        });
+        diff::describe(Vec::from_iter(changes)).await
+    }
+
+    /// Grants the leases that do not exist, and writes the entries that differ as one revision.
+    ///
+    /// # Errors
+    /// See [`Call::write`].
+    pub async fn write(
+        self,
+        call: &Call,
+        request_key: Option<RequestKey>,
+    ) -> Result<BatchReport, Error> {
+        let Self { command, report, leases, .. } = self;
+        if command.writes.is_empty() {
+            return Ok(report);
+        }
+        for leases in Vec::from_iter(leases).chunks(GRANTS_MAX) {
+            let mut grants = Vec::new();
+            for (lease, ttl) in leases {
+                grants.push(grant_if_missing(call, *lease, *ttl));
+            }
+            try_join_all(grants).await?;
+        }
+        match call.write(Command { request_key, ..command }).await? {
+            Outcome::Written(written) => {
+                Ok(BatchReport { revision: written.revision, is_applied: true, ..report })
+            }
+            Outcome::Failed { failure, .. } => Err(failure.into()),
+            Outcome::Refused(_) | Outcome::KeyReused { .. } => {
+                let detail = "the idempotency key was already used for other writes";
+                Err(Error::new(ErrorCode::Conflict, detail)
+                    .hint("repeat the import as a new request"))
+            }
+        }
+    }
+}
+
+/// Returns the write that gives a key the content of its entry. `None` if it has this content.
+fn write_for(
+    entry: &Entry,
+    stored: Option<&Record>,
+    limits: &Limits,
+) -> Result<Option<Write>, Error> {
+    let (key, old) = (entry.key.clone(), stored.map(|record| &record.value));
+    let (value, lease) = match &entry.content {
+        Content::Delete => return Ok(stored.map(|_| Write::Delete { key })),
+        Content::File(file) if old.is_some_and(|old| is_saved_form(file, &old.bytes)) => {
+            return Ok(None);
+        }
+        Content::File(file) => (value_of_file(&key, file, old)?, 0),
+        Content::Value { value, lease, .. } => (value.clone(), *lease),
+    };
+    if stored.is_some_and(|record| record.value == value && record.lease == lease) {
+        return Ok(None);
+    }
+    limits.admit_key(&key)?;
+    if value.bytes.len() > limits.value_bytes_max {
+        return Err(Limits::value_too_large(value.bytes.len(), limits.value_bytes_max));
+    }
+    Ok(Some(Write::Put { key, value, lease }))
+}
+
+async fn grant_if_missing(call: &Call, lease: u64, ttl: Duration) -> Result<(), Error> {
+    let read = ReadLeases::One { lease, after: None, limit: 1 };
+    if !call.clone().with_follow_up(true).leases(read, Consistency::Stale).await?.leases.is_empty()
+    {
+        return Ok(());
+    }
+    let writes = vec![Write::grant_lease(lease, ttl)?];
+    match call.write(Command { writes, ..Command::default() }).await? {
+        Outcome::Failed { failure, .. } if failure != Failure::LeaseExists(lease) => {
+            Err(failure.into())
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn too_large(detail: &str) -> Error {
+    Error::new(ErrorCode::RequestTooLarge, detail).hint(
+        "raise the setting, or use `remex import`, which splits the input into several writes",
+    )
+}

@@ -1,0 +1,208 @@
+//! How keys and values correspond to the names and contents of files.
+
+use std::borrow::Cow;
+use std::ffi::OsStr;
+use std::fs::{self, FileType, ReadDir};
+use std::io;
+use std::os::unix::ffi::OsStrExt;
+use std::path::{Path, PathBuf};
+
+use bytes::Bytes;
+use remex_input::text::{self, Cause};
+use remex_model::{Error, ErrorCode, Key, Limits, Value};
+use serde_json::value::RawValue;
+
+use super::entry::{invalid, quoted, without_position};
+
+/// A directory has this file while an export changes it.
+pub(crate) const INCOMPLETE: &str = ".remex-incomplete";
+
+/// A file can be longer than its value, for example in UTF-16.
+pub(crate) const FILE_BYTES_MAX: u64 = 2 * Limits::VALUE_BYTES_CEILING as u64 + 8;
+
+/// The limit of the usual file systems for the name of a file or a directory.
+const SEGMENT_BYTES_MAX: usize = 255;
+
+/// A walk keeps one directory open for each level.
+const DEPTH_MAX: usize = 100;
+
+/// Returns why a path below a directory cannot stand for a key.
+pub(crate) fn check_name(name: &[u8]) -> Result<(), &'static str> {
+    let Ok(name) = str::from_utf8(name) else { return Err("it is not UTF-8") };
+    if name.contains(char::is_control) {
+        return Err("it has a control character");
+    }
+    name.split('/').enumerate().try_for_each(|(depth, segment)| match segment {
+        _ if name.is_empty() => Err("it equals the prefix, so the file would have no name"),
+        _ if name.starts_with('/') => Err("the name of the file would begin with a slash"),
+        "" => Err("it has two slashes in a row, or ends with a slash"),
+        "." | ".." => Err("it has the segment `.` or `..`"),
+        _ if segment.starts_with('.') => {
+            Err("a segment begins with a dot, and such names are left to Git and other tools")
+        }
+        _ if segment.len() > SEGMENT_BYTES_MAX => Err("a segment has more than 255 bytes"),
+        _ if depth >= DEPTH_MAX => Err("it has more than 100 segments"),
+        _ => Ok(()),
+    })
+}
+
+/// Returns whether a [`Walk`] would skip this path.
+pub(super) fn is_hidden(name: &[u8]) -> bool {
+    name.split(|byte| *byte == b'/').any(|segment| segment.starts_with(b"."))
+}
+
+/// Refuses to join the prefix `app` and the name `config` to the key `appconfig`.
+pub(crate) fn check_prefix(prefix: &Key) -> Result<(), Error> {
+    match prefix
+        .as_text()
+        .filter(|text| text.ends_with(|it: char| it.is_alphanumeric() || it == '*'))
+    {
+        Some(text) => Err(invalid(format!("the prefix `{text}` does not end with a separator"))
+            .hint(format!("use the prefix {}/", text.trim_end_matches(['*', '/'])))),
+        None => Ok(()),
+    }
+}
+
+/// Returns whether a file has a value, apart from what editors and Git add to a text: a byte-order mark, the line ends of
+/// Windows, and a final line break.
+pub(crate) fn is_saved_form(file: &[u8], value: &[u8]) -> bool {
+    if file == value {
+        return true;
+    }
+    let text = match text::marked_encoding(file) {
+        Some(_) => text::decode(file).ok(),
+        None => str::from_utf8(file).ok().map(Cow::Borrowed),
+    };
+    text.is_some_and(|text| {
+        [&*text, &text.replace("\r\n", "\n")].into_iter().any(|text| {
+            let forms = [Some(text), text.strip_suffix('\n'), text.strip_suffix("\r\n")];
+            forms.into_iter().flatten().any(|form| form.as_bytes() == value)
+        })
+    })
+}
+
+/// Returns the value for the bytes of a file. JSON becomes plain UTF-8, and everything else keeps its bytes.
+///
+/// # Errors
+/// Fails for broken JSON in a file whose name ends with `.json`, or that would replace JSON.
+pub(super) fn value_of_file(
+    key: &Key,
+    file: &Bytes,
+    stored: Option<&Value>,
+) -> Result<Value, Error> {
+    let is_named_json = key.as_bytes().to_ascii_lowercase().ends_with(b".json");
+    let text = match is_named_json || text::marked_encoding(file).is_some() {
+        true => text::decode(file),
+        false => str::from_utf8(file).map(Cow::Borrowed).map_err(|_binary| Cause::Binary),
+    };
+    let text = match text {
+        Ok(text) => text,
+        Err(cause) if is_named_json => return Err(unreadable(cause.of("the file"))),
+        Err(_) => return Ok(Value::raw(file.clone())),
+    };
+    let Err(error) = serde_json::from_str::<&RawValue>(&text) else {
+        return Ok(Value::json(text.into_owned()));
+    };
+    let hint = match stored.is_some_and(|it| it.json) && Value::begins_like_json(text.as_bytes()) {
+        _ if is_named_json => "correct the file, or remove .json from its name to store it as text",
+        true => "correct the file, or delete the key first to store the file as text",
+        false => return Ok(Value::raw(file.clone())),
+    };
+    let (line, column, reason) = (error.line(), error.column(), without_position(&error));
+    let cause = text::explain_syntax(&text, line);
+    let detail = format!("invalid JSON in line {line}, column {column}: {reason}{cause}");
+    Err(Error::new(ErrorCode::InvalidJson, detail).hint(hint))
+}
+
+/// Visits everything below a directory except directories, in no order. Follows no link, and skips names that begin with a
+/// dot.
+#[derive(Debug)]
+pub(crate) struct Walk {
+    /// The open directories with their paths below the root.
+    stack: Vec<(ReadDir, PathBuf)>,
+    root: PathBuf,
+    pub(crate) has_hidden: bool,
+    /// A skipped path that a user may have expected to count.
+    pub(super) skipped: Option<PathBuf>,
+}
+
+impl Walk {
+    pub(crate) fn new(root: &Path) -> Result<Self, Error> {
+        let stack = vec![(fs::read_dir(root).map_err(|it| failed(root, it))?, PathBuf::new())];
+        Ok(Self { stack, root: root.to_owned(), has_hidden: false, skipped: None })
+    }
+
+    /// Returns the next path below the root.
+    pub(crate) fn next(&mut self) -> Result<Option<(Key, FileType)>, Error> {
+        while let Some((entries, parent)) = self.stack.last_mut() {
+            let Some(entry) = entries.next() else {
+                self.stack.pop();
+                continue;
+            };
+            let entry = entry.map_err(|error| failed(&self.root.join(&*parent), error))?;
+            let (name, path) = (entry.file_name(), entry.path());
+            let relative = parent.join(&name);
+            if is_hidden(name.as_bytes()) {
+                let tools = [".git", ".hg", ".svn", ".jj", ".remex-", ".DS_Store"];
+                if !tools.iter().any(|tool| name.as_bytes().starts_with(tool.as_bytes())) {
+                    self.skipped.get_or_insert(relative);
+                }
+                self.has_hidden = true;
+                continue;
+            }
+            let kind = entry.file_type().map_err(|error| failed(&path, error))?;
+            if !kind.is_dir() {
+                return Ok(Some((Key::new(relative.as_os_str().as_bytes().to_vec()), kind)));
+            }
+            if self.stack.len() >= DEPTH_MAX {
+                let detail = format!("{} has more than {DEPTH_MAX} levels", self.root.display());
+                return Err(invalid(detail).hint("check that this is the right directory"));
+            }
+            self.stack.push((fs::read_dir(&path).map_err(|error| failed(&path, error))?, relative));
+        }
+        Ok(None)
+    }
+
+    /// Reads a file that the walk has returned. A link must lead to a file of the same directory.
+    pub(super) fn read(&self, name: &Key, kind: FileType) -> Result<Bytes, Error> {
+        let path = self.root.join(OsStr::from_bytes(name.as_bytes()));
+        let refuse =
+            |what: &str, hint| Err(invalid(format!("{} {what}", path.display())).hint(hint));
+        if let Err(reason) = check_name(name.as_bytes()) {
+            let detail = format!("the name of the file {} cannot be a key: {reason}", quoted(name));
+            return Err(Error::new(ErrorCode::InvalidKey, detail).hint("rename the file"));
+        }
+        if kind.is_symlink() {
+            let root = self.root.canonicalize().map_err(|error| failed(&self.root, error))?;
+            let target = path.canonicalize().ok().filter(|target| target.is_file());
+            let inside = target.as_ref().and_then(|target| target.strip_prefix(&root).ok());
+            // Kubernetes mounts a ConfigMap as links into a hidden directory that begins with two dots.
+            let is_private =
+                |it: &OsStr| is_hidden(it.as_bytes()) && !it.as_bytes().starts_with(b"..");
+            if inside.is_none_or(|inside| inside.iter().any(is_private)) {
+                let what = "is a symbolic link, but not to a visible file of the same directory";
+                return refuse(what, "replace the link by a copy, or delete it");
+            }
+        } else if !kind.is_file() {
+            return refuse("is not a regular file", "move it out of the directory");
+        }
+        match text::read_bytes(&path, FILE_BYTES_MAX) {
+            Err(error) if matches!(error.cause(), Cause::TooLarge { .. }) => {
+                let what = format!(
+                    "is larger than a value can be ({} bytes)",
+                    Limits::VALUE_BYTES_CEILING
+                );
+                refuse(&what, "split the file, or move it out of the directory")
+            }
+            read => read.map(Bytes::from).map_err(unreadable),
+        }
+    }
+}
+
+pub(crate) fn unreadable(error: text::Error) -> Error {
+    invalid(error.message()).hint(error.remedy())
+}
+
+fn failed(path: &Path, error: io::Error) -> Error {
+    unreadable(Cause::Io(error).of(path.display()))
+}

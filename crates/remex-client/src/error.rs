@@ -43,6 +43,10 @@ impl Code {
     pub const REQUEST_TOO_OLD: Self = Self(Cow::Borrowed("request_too_old"));
     /// A value is not JSON, or does not match its Rust type.
     pub const INVALID_JSON: Self = Self(Cow::Borrowed("invalid_json"));
+    /// The key exists, but its value has no part with this path.
+    pub const PATH_NOT_FOUND: Self = Self(Cow::Borrowed("path_not_found"));
+    /// A patch or an increment does not fit the stored value.
+    pub const PATCH_FAILED: Self = Self(Cow::Borrowed("patch_failed"));
     /// The client could not write the received snapshot.
     pub const OUTPUT: Self = Self(Cow::Borrowed("output"));
 

@@ -72,7 +72,7 @@ impl Entry {
         self.content_type.starts_with("application/json")
     }
 
-    fn from_response(response: &Response) -> Result<Self, Error> {
+    pub(crate) fn from_response(response: &Response) -> Result<Self, Error> {
         let number = |name: &str| {
             response
                 .number(name)

@@ -74,6 +74,7 @@ mod lock;
 mod members;
 mod monitor;
 mod nodes;
+mod patch;
 mod pool;
 mod put;
 mod response;
@@ -115,6 +116,7 @@ pub use monitor::{
     MemberLoad, PrefixLoad, Sample,
 };
 pub use nodes::{CertificateExpiry, Cluster, Disk, Member, Node, Quorum};
+pub use patch::{Patch, PatchResult};
 pub use put::{Condition, Put, PutResult};
 pub use remex_input::moment::Moment;
 pub use remex_tls::ClientTls;

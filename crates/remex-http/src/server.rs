@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use axum::Router;
 use remex_ops::lock::QueueReader;
+use remex_ops::patch::PatchQueues;
 use remex_server::{Protocols, Server};
 use tokio::net::TcpListener;
 
@@ -165,6 +166,7 @@ fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
         change_timeout: Duration::from_millis(config.options.change_timeout_ms),
         watches: Arc::default(),
         lock_queues: QueueReader::default(),
+        patches: PatchQueues::default(),
         versions: BTreeMap::new(),
     }
 }

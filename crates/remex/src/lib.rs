@@ -87,6 +87,7 @@ pub use remex_model::{
     MemberRole, MemberView, Moment, NodeId, NodeInfo, NodeRole, NodeStatus, PastChange, Relation,
     Retry, Revision, Setting, Settings, Value,
 };
+pub use remex_model::{ExtendedError, Reason};
 pub use remex_ops::browse::{Browse, Excerpt};
 pub use remex_ops::diff::{
     ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,
@@ -104,6 +105,7 @@ pub use store::{
     ChangeStream, Differences, Entry, History, KeptLease, Listing, Lock, LockGuard, Operations,
     Pages, Receipt, Status, Store, Transaction, TransactionResult, json,
 };
+pub use store::{Patch, PatchReceipt};
 
 /// Compiles the programs in the manual as documentation tests.
 #[cfg(doctest)]

@@ -97,7 +97,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Patch(patch) => interruptible(patch.run(globals)),
         Command::Incr(incr) => interruptible(incr.run(globals)),
         Command::Del(del) => interruptible(del.run(globals)),
-        Command::Edit(edit) => interruptible(edit.run(globals)),
+        Command::Edit(edit) => block_on(edit.run(globals)),
         Command::Ls(ls) => interruptible(ls.run(globals)),
         Command::Tree(tree) => interruptible(tree.run(globals)),
         Command::Search(search) => interruptible(search.run(globals)),

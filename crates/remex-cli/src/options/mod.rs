@@ -9,7 +9,8 @@ use std::time::Duration;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use clap::{Args, ColorChoice};
 use remex_client::{Consistency, Endpoint, Moment};
-use remex_model::units;
+use remex_model::{Error, units};
+use remex_ops::json::Pointer;
 
 use self::tls::TlsOptions;
 use crate::terminal::exit::Failure;
@@ -102,6 +103,12 @@ fn consistency() -> impl TypedValueParser<Value = Consistency> {
         true => Consistency::Stale,
         false => Consistency::Linearizable,
     })
+}
+
+/// Checks a JSON Pointer from an option.
+pub(crate) fn pointer(text: &str) -> Result<String, String> {
+    let explain = |error: Error| format!("{}; {}", error.detail, error.hint.unwrap_or_default());
+    Pointer::parse(text).map(|_| text.to_owned()).map_err(explain)
 }
 
 /// Parses a revision from an option.

@@ -1,7 +1,8 @@
 //! Exit codes, and the failure of a command with its message and hint.
 
-use std::fmt;
+use std::ffi::OsStr;
 use std::process::ExitCode;
+use std::{fmt, io};
 
 use remex::OpenError;
 use remex_client::{Code, Error, Outcome};
@@ -91,6 +92,12 @@ impl Failure {
         Self::new(Exit::Usage, message)
     }
 
+    /// Returns the failure for a program that cannot be executed, with the exit code of a shell.
+    pub(crate) fn cannot_run(program: &OsStr, error: &io::Error) -> Self {
+        let code = if error.kind() == io::ErrorKind::NotFound { 127 } else { 126 };
+        Self::new(Exit::OfCommand(code), format!("cannot run {}: {error}", program.display()))
+    }
+
     /// Appends what the user can do to the message. Failures of servers use this instead of
     /// [`Failure::hint`], because the log of a service manager may show only the last line.
     pub(crate) fn remedy(mut self, remedy: impl fmt::Display) -> Self {
@@ -160,14 +167,14 @@ impl From<OpenError> for Failure {
 
 fn exit_of(error: &Error) -> Exit {
     match (error.status, error.code.as_str()) {
-        (Some(412), _) | (_, "lock_held") => Exit::ConditionFailed,
+        (Some(412), _) | (_, "lock_held" | "patch_failed") => Exit::ConditionFailed,
         (Some(401 | 403), _) | (None, "certificate_refused") => Exit::Denied,
         // A node returns status 421 if the request was sent to its port for peers.
         (Some(421), _) => Exit::Unavailable,
         (
             _,
-            "key_not_found" | "lease_not_found" | "member_not_found" | "compacted"
-            | "future_revision",
+            "key_not_found" | "path_not_found" | "lease_not_found" | "member_not_found"
+            | "compacted" | "future_revision",
         ) => Exit::NotFound,
         (_, "would_lose_quorum") => Exit::Protected,
         _ if error.outcome == Outcome::Unknown => Exit::Unknown,

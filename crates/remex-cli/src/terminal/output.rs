@@ -160,15 +160,10 @@ pub(super) fn allows_color(choice: ColorChoice, is_terminal: bool) -> bool {
     }
 }
 
-/// Asks a question on standard error. Returns an error with the message `consequence` unless the reply
-/// is one of `words`, in upper or lower case.
+/// Asks a question on standard error. Returns the next line of standard input, which is empty at the end of the input.
 ///
 /// A thread reads the reply, so that Ctrl-C ends the command during the question.
-pub(crate) async fn confirm(
-    question: &str,
-    words: &[&str],
-    consequence: &str,
-) -> Result<(), Failure> {
+pub(crate) async fn ask(question: &str) -> Result<String, Failure> {
     let failed = |error| Failure::new(Exit::Failure, format!("cannot ask: {error}"));
     io::stderr().write_all(on_lines(question).as_bytes()).map_err(failed)?;
     let reading = tokio::task::spawn_blocking(|| {
@@ -180,6 +175,16 @@ pub(crate) async fn confirm(
         // On a terminal, the Enter key of the user ends the line of the question. Other input does not.
         writeln!(io::stderr()).map_err(failed)?;
     }
+    Ok(reply)
+}
+
+/// Asks a question. Returns an error with the message `consequence` unless the reply is one of `words`, in upper or lower case.
+pub(crate) async fn confirm(
+    question: &str,
+    words: &[&str],
+    consequence: &str,
+) -> Result<(), Failure> {
+    let reply = ask(question).await?;
     if words.iter().any(|word| word.eq_ignore_ascii_case(reply.trim())) {
         return Ok(());
     }

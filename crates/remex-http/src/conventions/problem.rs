@@ -4,7 +4,7 @@ use axum::body::Body;
 use axum::response::{IntoResponse, Response};
 use http::header::{ALLOW, CONTENT_LENGTH, CONTENT_TYPE, ETAG, RETRY_AFTER};
 use http::{HeaderName, HeaderValue, StatusCode};
-use remex_model::{Effect, Error, ErrorCode, HealthCheck, Retry, Revision};
+use remex_model::{Effect, Error, ErrorCode, HealthCheck, Reason, Retry, Revision};
 use serde::Serialize;
 
 const MEDIA_TYPE: &str = "application/problem+json";
@@ -22,6 +22,7 @@ pub(crate) struct Problem(Box<Parts>);
 struct Parts {
     status: StatusCode,
     error: Error,
+    reason: Option<Reason>,
     allow: Option<&'static str>,
     store_revision: Option<Revision>,
     checks: Vec<HealthCheck>,
@@ -29,7 +30,14 @@ struct Parts {
 
 impl Problem {
     pub(crate) fn new(status: StatusCode, error: Error) -> Self {
-        let parts = Parts { status, error, allow: None, store_revision: None, checks: Vec::new() };
+        let parts = Parts {
+            status,
+            error,
+            reason: None,
+            allow: None,
+            store_revision: None,
+            checks: Vec::new(),
+        };
         Self(Box::new(parts))
     }
 
@@ -46,6 +54,12 @@ impl Problem {
         };
         let reason = status.canonical_reason().unwrap_or("unknown status");
         Self::new(status, Error::new(code, format!("the request failed: {reason}")))
+    }
+
+    /// Sets the reason, whose name replaces the code of the error.
+    pub(super) fn reason(mut self, reason: Reason) -> Self {
+        self.0.reason = Some(reason);
+        self
     }
 
     /// Sets the header `Allow`, the methods that the path supports.
@@ -76,13 +90,14 @@ impl Problem {
 
     /// Writes the body of the response.
     pub(crate) fn write_body(&self, response: &mut Response, request_id: &str, node: &str) {
-        let Parts { status, error, checks, .. } = &*self.0;
+        let Parts { status, error, reason, checks, .. } = &*self.0;
+        let code = reason.map_or(error.code.as_str(), Reason::as_str);
         let revision = error.revision.map(Revision::get);
         let body = ProblemBody {
-            kind: format_args!("/docs/errors/{}", error.code),
-            title: error.code.title(),
+            kind: format_args!("/docs/errors/{code}"),
+            title: reason.map_or(error.code.title(), Reason::title),
             status: status.as_u16(),
-            code: error.code.as_str(),
+            code,
             detail: &error.detail,
             hint: error.hint.as_deref().unwrap_or_else(|| default_hint(error.code)),
             outcome: match error.effect {

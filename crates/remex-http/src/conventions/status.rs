@@ -2,7 +2,7 @@
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use http::StatusCode;
-use remex_model::{Error, ErrorCode, ErrorKind};
+use remex_model::{Error, ErrorCode, ErrorKind, ExtendedError, Reason};
 
 use super::problem::Problem;
 
@@ -32,5 +32,17 @@ fn status(code: ErrorCode) -> StatusCode {
 impl From<Error> for Problem {
     fn from(error: Error) -> Self {
         Problem::new(status(error.code), error)
+    }
+}
+
+impl From<ExtendedError> for Problem {
+    fn from(ExtendedError { error, reason, .. }: ExtendedError) -> Self {
+        match reason {
+            None => error.into(),
+            Some(reason @ Reason::PatchFailed) => {
+                Self::new(StatusCode::UNPROCESSABLE_ENTITY, error).reason(reason)
+            }
+            Some(reason) => Self::from(error).reason(reason),
+        }
     }
 }

@@ -28,9 +28,7 @@ pub(crate) fn of(headers: &HeaderMap) -> Result<Media, Error> {
     let unsupported =
         |detail: &str, hint| Err(Error::new(ErrorCode::UnsupportedMediaType, detail).hint(hint));
     check_whole_body(headers)?;
-    let Some(value) = headers.get(CONTENT_TYPE) else { return Ok(Media::Other) };
-    let value = String::from_utf8_lossy(value.as_bytes()).to_ascii_lowercase();
-    match value.split(';').next().unwrap_or_default().trim() {
+    match &*name(headers) {
         "application/json" => Ok(Media::Json),
         "application/octet-stream" => Ok(Media::Bytes),
         "text/plain" => Ok(Media::Text),
@@ -41,6 +39,13 @@ pub(crate) fn of(headers: &HeaderMap) -> Result<Media, Error> {
         ),
         _ => Ok(Media::Other),
     }
+}
+
+/// Returns the media type in lower case and without its parameters. It is empty without the header.
+pub(crate) fn name(headers: &HeaderMap) -> String {
+    let value = headers.get(CONTENT_TYPE).map(|it| it.as_bytes()).unwrap_or_default();
+    let name = value.split(|byte| *byte == b';').next().unwrap_or_default();
+    String::from_utf8_lossy(name).trim().to_ascii_lowercase()
 }
 
 #[cfg(test)]

@@ -15,8 +15,6 @@
 //! - `watch`: streams of events about changed keys.
 //! - `query`, `path`, `precondition`, `idempotency`, `media`, `cursor`: parts of a request.
 //! - `response`: functions that create responses.
-//!
-//! The native API cannot change a part of a value. `PATCH` changes only the lease of a key.
 
 mod convert;
 mod cursor;

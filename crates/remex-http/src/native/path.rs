@@ -67,14 +67,19 @@ pub(crate) fn is_public(path: &str) -> bool {
 
 /// Returns the key in a path. Dot segments and double slashes are part of the key.
 pub(crate) fn key(path: &str) -> Result<Key, Error> {
+    let key = any_key(path)?;
+    key_text(key.as_bytes())?;
+    Ok(key)
+}
+
+/// Like [`key`], but also accepts the keys that only other APIs can create.
+pub(crate) fn any_key(path: &str) -> Result<Key, Error> {
     let encoded = path.strip_prefix(KEY_PATH).unwrap_or_default();
     if encoded.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the key is empty")
             .hint("add a key, as in /v1/kv/app/config, or list keys with /v1/kv?prefix="));
     }
-    let decoded = decode(encoded, PlusSign::Literal)?;
-    key_text(&decoded)?;
-    Ok(Key::new(decoded.into_owned()))
+    Ok(Key::new(decode(encoded, PlusSign::Literal)?.into_owned()))
 }
 
 #[cfg(test)]

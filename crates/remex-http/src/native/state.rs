@@ -7,6 +7,7 @@ use std::time::Duration;
 use axum::extract::State;
 use remex_model::Admin;
 use remex_ops::lock::QueueReader;
+use remex_ops::patch::PatchQueues;
 use remex_server::Server;
 
 use super::watch::Watches;
@@ -23,6 +24,7 @@ pub(crate) struct NativeState {
     pub(crate) change_timeout: Duration,
     pub(crate) watches: Arc<Watches>,
     pub(crate) lock_queues: QueueReader,
+    pub(crate) patches: PatchQueues,
     /// See [`Protocol::versions`](remex_server::Protocol::versions).
     pub(crate) versions: BTreeMap<&'static str, &'static str>,
 }

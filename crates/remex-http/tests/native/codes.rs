@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use remex_model::{Error, ErrorCode};
+use remex_model::{Error, ErrorCode, Reason};
 
 use crate::server::Server;
 
@@ -94,12 +94,19 @@ fn each_code_has_a_documentation_page() {
     let reference = package.join("../../docs/reference/http-api.md");
     let reference = std::fs::read_to_string(reference).expect("the API reference exists");
     let pages = package.join("docs/errors");
-    for (position, code) in ALL.into_iter().enumerate() {
+    let codes = ALL.into_iter().enumerate().map(|(position, code)| {
         let (expected, status) = documented(code);
         assert_eq!(position, expected, "{code}");
+        (code.as_str(), code.title(), status)
+    });
+    let reasons = [(Reason::PathNotFound, 404), (Reason::PatchFailed, 422)];
+    assert_eq!(reasons.map(|(reason, _)| reason), Reason::ALL);
+    let codes: Vec<_> =
+        codes.chain(reasons.map(|(it, status)| (it.as_str(), it.title(), status))).collect();
+    for (code, title, status) in &codes {
         let page = std::fs::read_to_string(pages.join(format!("{code}.md")))
             .unwrap_or_else(|error| panic!("the page of {code}: {error}"));
-        assert!(page.starts_with(&format!("# `{code}`: {}", code.title())), "{code}");
+        assert!(page.starts_with(&format!("# `{code}`: {title}")), "{code}");
         for part in [&format!("Status {status}"), "**Cause.**", "**Check.**", "**Fix.**"] {
             assert!(page.contains(part), "the page of {code} lacks {part}");
         }
@@ -110,7 +117,10 @@ fn each_code_has_a_documentation_page() {
     for entry in std::fs::read_dir(pages).expect("the folder exists") {
         let name = entry.expect("the folder can be read").file_name();
         let name = name.to_str().expect("file names are UTF-8").to_owned();
-        assert!(ALL.iter().any(|code| format!("{code}.md") == name), "{name} has no error code");
+        assert!(
+            codes.iter().any(|(code, ..)| format!("{code}.md") == name),
+            "{name} has no error code"
+        );
     }
 }
 

@@ -4,13 +4,11 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use remex_model::{
-    Consistency, Error, ErrorCode, ExtendedError, Get, Key, Outcome, ReadOptions, Revision, Written,
-};
+use remex_model::{Consistency, Error, ErrorCode, ExtendedError, Key, Outcome, Revision, Written};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 
-use super::round::{self, Capacity, Waiter};
+use super::round::{self, Capacity, Waiter, get};
 use super::turns::Turns;
 use super::{PatchOutcome, PatchRequest};
 use crate::json::{Json, Patch, Pointer};
@@ -115,10 +113,6 @@ impl PatchQueues {
             }
         }
     }
-}
-
-pub(super) fn get(key: &Key, at: Option<Revision>) -> Get {
-    Get { key: key.clone(), options: ReadOptions { min_revision: None, at } }
 }
 
 /// Returns the number that an earlier attempt of an increment has written. The stored outcome has only its revision.

@@ -8,12 +8,11 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use remex_model::{
-    Base, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, GetResponse, Key,
-    Outcome, Reason, Refusal, Revision, Value, Written,
+    Base, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, Get, GetResponse,
+    Key, Outcome, ReadOptions, Reason, Refusal, Revision, Value, Written,
 };
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
-use super::queue::get;
 use super::turns::Turns;
 use super::{PatchOutcome, PatchRequest};
 use crate::Call;
@@ -110,6 +109,10 @@ pub(super) async fn run(
         tokio::time::sleep(pause).await;
     }
     remaining
+}
+
+pub(super) fn get(key: &Key, at: Option<Revision>) -> Get {
+    Get { key: key.clone(), options: ReadOptions { min_revision: None, at } }
 }
 
 /// Ends the requests whose callers no longer wait.

@@ -12,6 +12,7 @@ use remex_model::{
 };
 use remex_ops::Call;
 use remex_ops::lock::QueueReader;
+use remex_ops::patch::PatchQueues;
 use tokio::sync::watch;
 
 use super::Builder;
@@ -50,6 +51,7 @@ pub struct Store {
 pub(super) struct Shared {
     pub(super) node_context: Arc<NodeContext>,
     pub(super) lock_queues: QueueReader,
+    pub(super) patches: PatchQueues,
     peer_address: SocketAddr,
     /// The running node. `None` after the first call of [`Store::close`].
     node: Mutex<Option<Node>>,
@@ -112,6 +114,7 @@ impl Store {
         let shared = Shared {
             node_context: Arc::clone(&node.node_context),
             lock_queues: QueueReader::default(),
+            patches: PatchQueues::default(),
             peer_address: node.peer_address(),
             node: Mutex::new(Some(node)),
             closed: watch::Sender::new(None),

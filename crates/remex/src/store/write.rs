@@ -95,18 +95,23 @@ impl Store {
     /// Applies a command. Returns an error if one of its conditions does not hold.
     pub(super) async fn write(&self, command: remex_model::Command) -> Result<Written, Error> {
         let conditions = command.conditions.clone();
-        match self.shared.node_context.write(&self.context(), command).await? {
-            Outcome::Written(written) => Ok(written),
-            Outcome::Refused(refusal) => Err(refused(&refusal, &conditions)),
-            Outcome::Failed { failure, .. } => Err(failure.into()),
-            Outcome::KeyReused { .. } => {
-                let detail = "the name of this batch or transaction belongs to an earlier one with \
+        written(self.shared.node_context.write(&self.context(), command).await?, &conditions)
+    }
+}
+
+/// Returns the result of a command with these conditions, or the error if it was not applied.
+pub(super) fn written(outcome: Outcome, conditions: &[Condition]) -> Result<Written, Error> {
+    match outcome {
+        Outcome::Written(written) => Ok(written),
+        Outcome::Refused(refusal) => Err(refused(&refusal, conditions)),
+        Outcome::Failed { failure, .. } => Err(failure.into()),
+        Outcome::KeyReused { .. } => {
+            let detail = "the name of this batch or transaction belongs to an earlier one with \
                               other content";
-                Err(Error::new(ErrorCode::Conflict, detail).hint(
-                    "give each batch and transaction a new name; reuse a name only to retry the \
+            Err(Error::new(ErrorCode::Conflict, detail).hint(
+                "give each batch and transaction a new name; reuse a name only to retry the \
                      same write",
-                ))
-            }
+            ))
         }
     }
 }

@@ -6,6 +6,7 @@ mod cluster;
 mod data;
 mod events;
 mod history;
+mod json;
 mod leases;
 mod life;
 mod locks;

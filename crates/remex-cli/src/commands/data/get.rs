@@ -16,7 +16,7 @@ use crate::terminal::output::{self, Format};
 Prints exactly the stored bytes. On a terminal, control characters are escaped, and a line break
 follows if the value has none at its end.
 
-Exit code 3 if the key does not exist. Then nothing is printed on standard output.
+Exit code 3 if the key or the path does not exist. Then nothing is printed on standard output.
 Output formats: value (default), json (the object of the API).
 With --meta: table on a terminal, otherwise json.
 
@@ -25,6 +25,7 @@ json, ndjson and table are those of remex ls.
 
 Examples:
   remex get app/config
+  remex get app/config --path /servers/0/port
   remex get app/config --meta
   remex get app/config --rev 41
   remex get app/config --at 10m
@@ -41,6 +42,9 @@ pub(crate) struct Get {
     /// Read the value at this time, such as 14:05 or 2026-12-24T18:00, or this long ago, such as 10m
     #[arg(long, value_name = "TIME", conflicts_with = "rev", value_parser = crate::options::moment)]
     at: Option<Moment>,
+    /// Print only this part of a JSON value, such as /servers/0/port
+    #[arg(long, value_name = "POINTER", conflicts_with = "prefix", value_parser = crate::options::pointer)]
+    path: Option<String>,
     /// Also print revision, version, type and size
     #[arg(long, conflicts_with = "prefix")]
     meta: bool,
@@ -84,7 +88,11 @@ impl Get {
             revision: self.rev,
             meta: format == Format::Json,
         };
-        let response = session.send(&get.call(key)?.as_of(self.at)).await.map_err(|error| {
+        let mut call = get.call(key)?.as_of(self.at);
+        if let Some(path) = &self.path {
+            call = call.query("path", path);
+        }
+        let response = session.send(&call).await.map_err(|error| {
             let command = selection::command_for_prefix(key, "ls", globals);
             match command.filter(|_| error.code == "key_not_found") {
                 Some(command) => {

@@ -1,17 +1,112 @@
-//! `remex patch`.
+//! `remex patch`: changes a part of a JSON value.
+
+use std::path::Path;
 
 use clap::Args;
+use remex_client::{Patch as PatchOptions, PatchResult};
+use remex_input::path::expand_home;
+use remex_input::text;
+use remex_model::Limits;
+use serde::de::IgnoredAny;
 
 use crate::options::Globals;
+use crate::session::Session;
 use crate::terminal::exit::Failure;
+use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
 
-/// Not available yet
+const BYTES_MAX: u64 = Limits::VALUE_BYTES_CEILING as u64;
+
+/// Change a part of a JSON value
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  remex patch")]
-pub(crate) struct Patch {}
+#[command(
+    after_help = r#"An object is a merge patch (RFC 7396): it sets the fields that it names, and null removes a field.
+An array is a JSON patch (RFC 6902): a list of add, remove, replace, move, copy and test.
+
+A patch is atomic, and concurrent patches do not overwrite each other. The key keeps its lease, and
+the rest of the value keeps its digits, its order and its indentation.
+
+Prints the new revision on standard error. Exit code 3 if the key does not exist, 4 if --if-rev is
+not met or the patch does not fit the value.
+Output formats: value (default, prints nothing on standard output), json (the object of the API).
+
+Examples:
+  remex patch app/config '{"replicas": 5, "debug": null}'
+  remex patch app/config '[{"op": "add", "path": "/hosts/-", "value": "db3"}]'
+  remex patch app/config @change.json --if-rev 42"#
+)]
+pub(crate) struct Patch {
+    /// The key
+    key: String,
+    /// The patch, or @FILE to read a file, or - to read standard input
+    patch: String,
+    /// Write only if the last write of the key has this revision
+    #[arg(long, value_name = "R", value_parser = crate::options::revision)]
+    if_rev: Option<u64>,
+}
 
 impl Patch {
-    pub(crate) async fn run(self, _: &Globals) -> Result<(), Failure> {
-        Err(Failure::usage("this command is not available yet"))
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let mut patch = parse(read(&self.patch).await?)?;
+        if let Some(revision) = self.if_rev {
+            patch = patch.if_revision(revision);
+        }
+        let result = send(&self.key, &patch, format, globals).await?;
+        if format == Format::Value {
+            globals.note(&format!("revision {}", result.written.revision));
+        }
+        Ok(())
+    }
+}
+
+/// Sends a patch or an increment. In the format `json`, also prints the response.
+pub(super) async fn send(
+    key: &str,
+    patch: &PatchOptions,
+    format: Format,
+    globals: &Globals,
+) -> Result<PatchResult, Failure> {
+    let sent = Session::open(globals)?.send(&patch.call(key)?).await;
+    let response = sent.map_err(|error| {
+        let key = shell::quoted(key);
+        let hint = match error.code.as_str() {
+            "patch_failed" => format!("see the value: {}", globals.suggest(&format!("get {key}"))),
+            "key_not_found" => {
+                format!("create the key first: {}", globals.suggest(&format!("put {key} '{{}}'")))
+            }
+            _ => return error.into(),
+        };
+        Failure::from(error).hint(hint)
+    })?;
+    if format == Format::Json {
+        output::document(&response.body)?;
+    }
+    Ok(PatchResult::from_response(&response)?)
+}
+
+/// A separate thread reads standard input, so that Ctrl-C works.
+async fn read(argument: &str) -> Result<String, Failure> {
+    if let Some(path) = argument.strip_prefix('@') {
+        return Ok(text::read(&expand_home(Path::new(path)).map_err(Failure::usage)?, BYTES_MAX)?);
+    }
+    if argument != "-" {
+        return Ok(argument.to_owned());
+    }
+    let read = tokio::task::spawn_blocking(|| text::take_text(std::io::stdin().lock(), BYTES_MAX));
+    Ok(read.await.expect("reading does not panic").map_err(|cause| cause.of("standard input"))?)
+}
+
+fn parse(patch: String) -> Result<PatchOptions, Failure> {
+    let hint = r#"write JSON in single quotes, such as '{"replicas": 3}', or @FILE for a file"#;
+    if let Err(error) = serde_json::from_str::<IgnoredAny>(&patch) {
+        let cause = text::explain_syntax(&patch, error.line());
+        return Err(Failure::usage(format!("the patch is not JSON: {error}{cause}")).hint(hint));
+    }
+    match patch.trim_start().chars().next() {
+        Some('{') => Ok(PatchOptions::merge(patch)),
+        Some('[') => Ok(PatchOptions::operations(patch)),
+        _ => Err(Failure::usage("the patch is neither an object nor an array")
+            .hint("to replace the whole value, use: remex put KEY VALUE")),
     }
 }

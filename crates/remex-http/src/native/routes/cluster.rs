@@ -57,7 +57,7 @@ fn address<'a>(parts: &'a Parts, own_url: &'a str) -> &'a str {
 }
 
 const PATHS: &str = "
-GET PUT DELETE  /v1/kv/{key}        one key, which may have slashes; PATCH sets its lease
+GET PUT DELETE  /v1/kv/{key}        one key, which may have slashes; PATCH changes its JSON or its lease
 GET DELETE      /v1/kv?prefix=      all keys with a prefix; GET with delimiter=/ lists folders, q= searches
 GET             /v1/history/{key}   earlier changes of a key, or with ?prefix= of many
 GET POST        /v1/diff?key=       how a key or a prefix differs between from= and to=

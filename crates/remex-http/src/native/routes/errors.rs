@@ -21,7 +21,7 @@ const PAGES: &[(&str, &str)] = pages![
     already_exists bad_request change_in_progress compacted conflict denied draining
     future_revision internal invalid_json invalid_key key_not_found key_too_long
     lease_not_found lock_held member_exists member_not_found method_not_allowed no_leader no_space not_found not_ready other_cluster
-    overloaded quota_exceeded rate_limited
+    overloaded patch_failed path_not_found quota_exceeded rate_limited
     refused request_too_large request_too_old revision_mismatch timeout unknown_parameter
     unauthenticated unsupported_media_type value_too_large would_lose_quorum
 ];

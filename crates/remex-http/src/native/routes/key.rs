@@ -21,7 +21,7 @@ use remex_ops::Call;
 use remex_server::{Connection, Handler};
 
 use super::key_read::KeyRead;
-use super::long_poll;
+use super::{long_poll, patch};
 use crate::conventions::{Problem, entity_tag};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
@@ -29,9 +29,10 @@ use crate::native::state::NativeState;
 use crate::native::wire::{DeleteBody, KeyBody, PutBody, RecordBody};
 use crate::native::{convert, idempotency, lease, media, path, precondition};
 
-const GET_PARAMETERS: [&str; 8] =
-    ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after"];
+const GET_PARAMETERS: [&str; 9] =
+    ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path"];
 const PUT_PARAMETERS: [&str; 4] = ["prev", "ttl", "lease", "pretty"];
+const PATCH_PARAMETERS: [&str; 6] = ["prev", "ttl", "lease", "pretty", "incr", "path"];
 
 /// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
 pub(crate) fn handle(
@@ -44,7 +45,8 @@ pub(crate) fn handle(
     let handler = match parts.method {
         Method::GET | Method::HEAD => get(shared, call, parts, connection),
         Method::PUT => put(call, &parts, body),
-        _ => return boxed(other_method(call, parts, body)),
+        Method::PATCH => return boxed(change(Arc::clone(shared), call, parts, body)),
+        _ => return boxed(other_method(call, parts)),
     };
     handler.unwrap_or_else(|error| boxed(ready(Err(error.into()))))
 }
@@ -53,13 +55,8 @@ fn boxed(handler: impl Future<Output = HandlerResult> + Send + 'static) -> Handl
     Box::pin(handler.map(IntoResponse::into_response))
 }
 
-async fn other_method(
-    call: Call,
-    parts: Parts,
-    body: impl Body<Data = Bytes, Error: Display>,
-) -> HandlerResult {
+async fn other_method(call: Call, parts: Parts) -> HandlerResult {
     match parts.method {
-        Method::PATCH => set_lease(&call, &parts, body).await,
         Method::DELETE => delete(&call, &parts).await,
         _ => response::other_method(&parts.method, "GET, HEAD, PUT, PATCH, DELETE, OPTIONS"),
     }
@@ -113,20 +110,29 @@ fn put(
     }))
 }
 
-/// Attaches a key to a lease, or detaches the key. The value stays the same.
-async fn set_lease(
-    call: &Call,
-    parts: &Parts,
+/// Changes a part of the value, or the lease.
+async fn change(
+    shared: Arc<NativeState>,
+    call: Call,
+    parts: Parts,
     body: impl Body<Data = Bytes, Error: Display>,
 ) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
-    let key = path::key(parts.uri.path())?;
-    let has_body = |_| {
-        Error::new(ErrorCode::BadRequest, "PATCH changes only the lease of a key, not its value")
-            .hint("omit the body; to replace the value, send PUT")
+    let bytes_max = call.service().limits().value_bytes_max;
+    let too_large = |length| Error {
+        detail: format!("the patch has {length} bytes, the limit is {bytes_max}"),
+        ..Limits::value_too_large(length, bytes_max)
     };
-    remex_server::read(body, 0, call.deadline(), has_body).await?;
-    let mut request = KeyWrite::parse(parts, &query, key)?;
+    let body = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
+    let query = Query::parse(parts.uri.query(), &PATCH_PARAMETERS)?;
+    match patch::parse(&parts.headers, &query, body)? {
+        Some(patch) => patch::apply(&shared.patches, &call, (&parts, &query), patch).await,
+        None => set_lease(&call, &parts, &query).await,
+    }
+}
+
+/// Attaches a key to a lease, or detaches the key. The value stays the same.
+async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResult {
+    let mut request = KeyWrite::parse(parts, query, path::key(parts.uri.path())?)?;
     let lease = request.lease.ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, "the request has neither `ttl` nor `lease`")
             .hint("add ?ttl=30s, ?lease=ID, or ?lease=0 to detach the key from its lease")

@@ -5,6 +5,7 @@ use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use remex_model::{Consistency, Error, ErrorCode, Get, Key, Moment, Revision};
 use remex_ops::Call;
+use remex_ops::json::Pointer;
 
 use crate::conventions::Problem;
 use crate::native::history::request;
@@ -19,6 +20,7 @@ pub(super) struct KeyRead {
     at: Option<Moment>,
     consistency: Consistency,
     if_none_match: Vec<HeaderValue>,
+    path: Option<Pointer>,
     is_meta: bool,
     is_pretty: bool,
 }
@@ -27,18 +29,32 @@ impl KeyRead {
     pub(super) fn parse(parts: &Parts, query: &Query<'_>) -> Result<Self, Error> {
         let (is_meta, is_pretty) = (query.flag("meta")?, query.flag("pretty")?);
         let (options, consistency) = (convert::read_options(query)?, convert::consistency(query)?);
-        let get = Get { key: path::key(parts.uri.path())?, options };
+        let path = query.text("path").map(Pointer::parse).transpose()?;
+        let key = if path.is_some() { path::any_key } else { path::key };
+        let get = Get { key: key(parts.uri.path())?, options };
         let if_none_match = parts.headers.get_all(IF_NONE_MATCH).iter().cloned().collect();
-        Ok(Self { get, at: request::at(query)?, consistency, if_none_match, is_meta, is_pretty })
+        Ok(Self {
+            get,
+            at: request::at(query)?,
+            consistency,
+            if_none_match,
+            path,
+            is_meta,
+            is_pretty,
+        })
     }
 
     pub(super) async fn respond(&self, call: &Call) -> HandlerResult {
         let get = request::get_as_of(call, self.get.clone(), self.at, self.consistency).await?;
         let (key, options) = (&self.get.key, get.options);
         let found = call.get(get, self.consistency).await?;
-        let Some(record) = found.record else {
+        let Some(mut record) = found.record else {
             return Err(missing(key, options.at).store_revision(found.revision));
         };
+        if let Some(path) = &self.path {
+            let missing = |error| Problem::from(error).store_revision(found.revision);
+            record.value = Box::pin(path.select(record.value)).await.map_err(missing)?;
+        }
         let mut response = if precondition::client_has(&self.if_none_match, record.mod_revision) {
             response::empty(StatusCode::NOT_MODIFIED)
         } else if self.is_meta {

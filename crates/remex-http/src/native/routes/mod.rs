@@ -24,6 +24,7 @@ mod long_poll;
 mod members;
 mod monitor;
 mod node;
+mod patch;
 mod quotas;
 mod sessions;
 mod settings;

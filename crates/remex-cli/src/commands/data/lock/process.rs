@@ -1,7 +1,7 @@
 //! Starts the command of `remex lock`, below a [supervisor](super::supervisor).
 
 use std::ffi::OsString;
-use std::io::{self, ErrorKind, IsTerminal};
+use std::io::{self, IsTerminal};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::Command;
 
@@ -92,8 +92,5 @@ pub(super) fn replace(parent: i32, command: &[OsString]) -> Failure {
     }
     let (program, arguments) = command.split_first().expect("clap requires a command");
     let error = std::process::Command::new(program).args(arguments).exec();
-    // The exit codes of a shell.
-    let code = if error.kind() == ErrorKind::NotFound { 127 } else { 126 };
-    let message = format!("cannot run {}: {error}", program.to_string_lossy());
-    Failure::new(Exit::OfCommand(code), message)
+    Failure::cannot_run(program, &error)
 }

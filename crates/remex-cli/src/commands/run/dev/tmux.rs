@@ -109,10 +109,11 @@ impl Session {
             text.push_str(&format!("  {}  {url}{process}\n", member.name));
         }
         text.push_str(&format!(
-            "Data: {} (kept)\nTo attach: {}\nTo stop the cluster: {}\n\
+            "Data: {} (kept)\nConsole: {}/console/\nTo attach: {}\nTo stop the cluster: {}\n\
              In the session, Ctrl-C stops a node, Ctrl-b :respawn-pane starts it again, and Ctrl-b d \
              detaches.\n",
             cluster.directory.path,
+            cluster.directory.url(cluster.layout.members[0].client_port),
             self.attach(),
             self.end(),
         ));

@@ -1,0 +1,216 @@
+//! [`Screen`]: what `remex top` knows, and its layout. It fits 80 columns and 24 lines, and grows with the terminal.
+
+use ratatui::Frame;
+use ratatui::layout::Constraint::{Fill, Length, Min};
+use ratatui::layout::{Layout, Rect};
+use ratatui::style::{Color, Style, Stylize};
+use ratatui::text::{Line, Span};
+use ratatui::widgets::{Cell, RenderDirection, Row, Sparkline, Table};
+use remex_client::{ClusterEvent, Finding, LiveCluster, Load, Sample};
+
+use crate::terminal::output;
+
+/// Number of seconds that the charts can show.
+const SAMPLES_MAX: usize = 900;
+/// The terminal cuts a text earlier.
+const TEXT_CHARS_MAX: usize = 400;
+
+#[derive(Debug, Default)]
+pub(super) struct Screen {
+    /// Why no node sends events at the moment.
+    pub(super) failure: Option<String>,
+    is_colored: bool,
+    cluster: Option<Box<LiveCluster>>,
+    findings: Vec<Finding>,
+    /// Oldest first.
+    loads: Vec<Load>,
+    newest: Sample,
+}
+
+impl Screen {
+    pub(super) fn new(is_colored: bool) -> Self {
+        Self { is_colored, ..Self::default() }
+    }
+
+    pub(super) fn apply(&mut self, event: ClusterEvent) {
+        self.failure = None;
+        match event {
+            ClusterEvent::Cluster(cluster) => self.cluster = Some(cluster),
+            ClusterEvent::Findings(findings) => self.findings = findings,
+            ClusterEvent::Samples(samples) => {
+                self.loads = samples.iter().map(|sample| sample.total).collect();
+            }
+            ClusterEvent::Sample(sample) => {
+                self.loads.push(sample.total);
+                self.loads.drain(..self.loads.len().saturating_sub(SAMPLES_MAX));
+                self.newest = sample;
+            }
+            _ => {}
+        }
+    }
+
+    pub(super) fn draw(&self, frame: &mut Frame<'_>) {
+        let Some(live) = &self.cluster else {
+            return frame.render_widget(self.alert(), frame.area());
+        };
+        let rows = u16::try_from(live.members.len() + 1).unwrap_or(u16::MAX);
+        // Each chart has a title, and the prefixes keep at least three lines.
+        let chart_rows =
+            (frame.area().height.saturating_sub(rows).saturating_sub(10) / 2).clamp(2, 7);
+        let [head, nodes, charts, prefixes] =
+            Layout::vertical([Length(2), Length(rows), Length(2 * chart_rows), Fill(1)])
+                .spacing(1)
+                .areas(frame.area());
+        let [title, alert] = Layout::vertical([Length(1); 2]).areas(head);
+        let [title, help] = Layout::horizontal([Fill(1), Length(8)]).areas(title);
+        frame.render_widget(self.title(live), title);
+        frame.render_widget(Line::from("q quits").dim().right_aligned(), help);
+        frame.render_widget(self.alert(), alert);
+        frame.render_widget(self.nodes(live), nodes);
+        self.draw_charts(frame, charts);
+        frame.render_widget(self.prefixes(), prefixes);
+    }
+
+    fn color(&self, color: Color) -> Style {
+        if self.is_colored { Style::new().fg(color) } else { Style::new() }
+    }
+
+    fn title(&self, live: &LiveCluster) -> Line<'static> {
+        let quorum = live.cluster.quorum;
+        let color = match quorum.reachable.cmp(&quorum.needed) {
+            std::cmp::Ordering::Less => Color::Red,
+            std::cmp::Ordering::Equal => Color::Yellow,
+            std::cmp::Ordering::Greater => Color::Green,
+        };
+        Line::from(vec![
+            "Remex  ".bold(),
+            Span::styled(text(&live.summary), self.color(color)),
+            format!("  term {}", live.cluster.term).dim(),
+        ])
+    }
+
+    /// Returns the line with the worst problem.
+    fn alert(&self) -> Line<'static> {
+        let (message, color) = match (&self.failure, &self.findings[..]) {
+            (Some(failure), _) => (format!("Out of date, reconnecting: {failure}"), Color::Red),
+            (None, []) => return Line::default(),
+            (None, [worst, others @ ..]) => {
+                let color = if worst.severity == "critical" { Color::Red } else { Color::Yellow };
+                let others = match others.len() {
+                    0 => String::new(),
+                    count => format!(", and {count} more"),
+                };
+                (format!("Run `remex doctor`: {}{others}", worst.title), color)
+            }
+        };
+        Line::styled(text(&message), self.color(color).bold())
+    }
+
+    fn nodes(&self, live: &LiveCluster) -> Table<'static> {
+        let rows = live.members.iter().zip(&live.cluster.members).map(|(now, member)| {
+            let load = self.newest.members.iter().find(|it| it.name == now.name).map(|it| it.load);
+            let color = match &*now.state {
+                "leader" => Color::Cyan,
+                "follower" | "learner" => Color::Green,
+                "down" => Color::Red,
+                _ => Color::Yellow,
+            };
+            let figures = [
+                load.map(|load| rate(load.writes)),
+                load.map(|load| rate(load.reads)),
+                load.map(|load| rate(load.errors)),
+                load.and_then(|load| load.sync_p99_ms).map(latency),
+                member.lag.map(|lag| lag.to_string()),
+                member.disk.map(|disk| output::size(disk.free_bytes)),
+            ];
+            let state = Cell::from(text(&now.state)).style(self.color(color));
+            let figures = figures.map(|figure| right(figure.unwrap_or_else(|| "-".to_owned())));
+            Row::new([Cell::from(text(&now.name)), state].into_iter().chain(figures))
+        });
+        let widths =
+            [Min(8), Length(9), Length(8), Length(8), Length(8), Length(9), Length(7), Length(10)];
+        let figures = ["WRITES/S", "READS/S", "ERRORS/S", "SYNC P99", "LAG", "DISK FREE"];
+        Table::new(rows, widths).header(heading(&["NODE", "STATE"], &figures))
+    }
+
+    fn draw_charts(&self, frame: &mut Frame<'_>, area: Rect) {
+        type Figure = fn(&Load) -> Option<f64>;
+        let now = self.loads.last().copied().unwrap_or_default();
+        let latencies = |median: Option<f64>, p99: Option<f64>| match median.zip(p99) {
+            Some((median, p99)) => format!("{} (p50 {})", latency(p99), latency(median)),
+            None => "-".to_owned(),
+        };
+        let charts: [(&str, String, Figure, fn(f64) -> String); 4] = [
+            ("writes/s", rate(now.writes), |it| Some(it.writes), rate),
+            ("reads/s", rate(now.reads), |it| Some(it.reads), rate),
+            ("p99", latencies(now.write_p50_ms, now.write_p99_ms), |it| it.write_p99_ms, latency),
+            ("p99", latencies(now.read_p50_ms, now.read_p99_ms), |it| it.read_p99_ms, latency),
+        ];
+        let areas = Layout::vertical([Fill(1); 2])
+            .areas::<2>(area)
+            .map(|row| Layout::horizontal([Fill(1); 2]).spacing(2).areas::<2>(row));
+        let colors = [Color::Cyan, Color::Magenta].into_iter().cycle();
+        for (((name, value, figure, format), area), color) in
+            charts.into_iter().zip(areas.into_iter().flatten()).zip(colors)
+        {
+            let [title, plot] = Layout::vertical([Length(1), Fill(1)]).areas(area);
+            let newest = self.loads.iter().rev().take(plot.width.into());
+            let values: Vec<f64> = newest.map(|load| figure(load).unwrap_or(0.0)).collect();
+            let max = values.iter().copied().fold(0.0, f64::max);
+            if max > 0.0 {
+                frame.render_widget(
+                    Line::from(format!("max {}", format(max))).dim().right_aligned(),
+                    title,
+                );
+            }
+            frame.render_widget(Line::from(vec![format!("{name} ").into(), value.bold()]), title);
+            #[expect(
+                clippy::cast_possible_truncation,
+                clippy::cast_sign_loss,
+                reason = "the height of a bar"
+            )]
+            let heights = values.iter().map(|value| (value * 1000.0) as u64);
+            let bars = Sparkline::default().data(heights).direction(RenderDirection::RightToLeft);
+            frame.render_widget(bars.style(self.color(color)), plot);
+        }
+    }
+
+    fn prefixes(&self) -> Table<'static> {
+        let rows = self.newest.prefixes.iter().map(|it| {
+            let name = Some(it.prefix.to_string()).filter(|name| !name.is_empty());
+            let name = text(name.as_deref().unwrap_or("(other keys)"));
+            Row::new([Cell::from(name), right(rate(it.writes)), right(rate(it.reads))])
+        });
+        Table::new(rows, [Fill(1), Length(8), Length(10)])
+            .header(heading(&["BUSIEST PREFIXES"], &["WRITES/S", "READS/S"]))
+    }
+}
+
+fn text(text: &str) -> String {
+    output::on_a_line(text, TEXT_CHARS_MAX)
+}
+
+fn right(text: String) -> Cell<'static> {
+    Line::from(text).right_aligned().into()
+}
+
+fn heading(names: &[&'static str], figures: &[&str]) -> Row<'static> {
+    let figures = figures.iter().map(|name| right((*name).to_owned()));
+    Row::new(names.iter().copied().map(Cell::from).chain(figures)).reversed()
+}
+
+fn rate(per_second: f64) -> String {
+    match per_second {
+        0.05..0.95 => format!("{per_second:.1}"),
+        _ => format!("{per_second:.0}"),
+    }
+}
+
+fn latency(ms: f64) -> String {
+    match ms {
+        ..0.995 => format!("{ms:.2} ms"),
+        ..99.95 => format!("{ms:.1} ms"),
+        ..999.5 => format!("{ms:.0} ms"),
+        _ => format!("{:.1} s", ms / 1000.0),
+    }
+}

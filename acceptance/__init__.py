@@ -1,4 +1,4 @@
-"""Outside judges: programs that were written for etcd, run unchanged against Remex or a real etcd.
+"""Outside judges: programs for etcd or for OpenAPI, run unchanged against Remex or a real etcd.
 
 Each module of `judges` has a function `judge`, which starts a cluster and records checks in a `Trial`.
 Both stores get the same command line, because Remex runs as `remex as etcd`. A check may fail only if

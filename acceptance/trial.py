@@ -18,10 +18,11 @@ DIFFERENCES = tomllib.loads(Path(__file__).with_name("differences.toml").read_te
 class Trial:
     """One run of one judge against one store."""
 
-    def __init__(self, judge: str, store: Store, timed: bool) -> None:
+    def __init__(self, judge: str, store: Store, timed: bool, fuzz_seconds: int | None) -> None:
         self.judge = judge
         self.store = store
         self.timed = timed
+        self.fuzz_seconds = fuzz_seconds
         self.notes: list[str] = []
         self.passed = 0
         self.known = 0

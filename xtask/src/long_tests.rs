@@ -90,7 +90,9 @@ impl<'a> Selection<'a> {
             let mut value = || rest.next().with_context(|| format!("{argument} needs a value"));
             match argument {
                 "--timed" => judges.push(argument),
-                "--store" | "--program" | "--jobs" => judges.extend([argument, value()?]),
+                "--store" | "--program" | "--jobs" | "--fuzz" => {
+                    judges.extend([argument, value()?])
+                }
                 "--seed" | "--operations" => tests.extend([argument, value()?]),
                 _ if argument.starts_with('-') => bail!("unknown option {argument}"),
                 _ if is_judge(argument) => {

@@ -16,7 +16,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
   nightly               run all long repetitions: simulator, fault injection, comparison with etcd, upgrade
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
-  acceptance [NAME...]  run programs for etcd as judges (--store remex|etcd, --program PATH, --timed, --jobs N),
+  acceptance [NAME...]  run outside programs as judges (--store remex|etcd, --program PATH, --timed, --fuzz S, --jobs N),
                         and the tests that need root or other programs (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests

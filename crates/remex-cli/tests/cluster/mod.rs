@@ -31,6 +31,7 @@ mod lost_quorum;
 mod many_clients;
 mod members;
 mod monitoring;
+mod openapi;
 mod partitions;
 mod recovery;
 mod restore;

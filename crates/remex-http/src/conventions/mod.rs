@@ -20,6 +20,8 @@ use remex_server::{Conventions, bearer_token};
 
 use final_response::FinalResponse;
 pub use final_response::{error_text, final_error, final_response, status_of};
+#[cfg(test)]
+pub(crate) use problem::ProblemBody;
 pub use problem::retry_after;
 pub(crate) use problem::{CheckBody, Problem, entity_tag, retry_pause_ms};
 

@@ -262,17 +262,24 @@ fn has_key_revision(code: ErrorCode) -> bool {
     matches!(code, ErrorCode::RevisionMismatch | ErrorCode::AlreadyExists)
 }
 
-/// The body of an error response. The most useful fields for people are first.
+/// The body of an error response (RFC 9457).
+// The most useful fields for people are first.
 #[derive(Serialize)]
-struct ProblemBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct ProblemBody<'a> {
+    /// The path of a page that explains the error.
     #[serde(rename = "type")]
+    #[cfg_attr(test, schema(value_type = String))]
     kind: std::fmt::Arguments<'a>,
     title: &'a str,
     status: u16,
+    /// The cause, for programs. The meaning of a code never changes.
     code: &'a str,
     detail: &'a str,
     hint: &'a str,
+    /// `not_applied`, or `unknown` if a write may have been applied.
     outcome: &'static str,
+    /// Whether the same request can succeed later.
     retryable: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     oldest_revision: Option<u64>,
@@ -286,6 +293,7 @@ struct ProblemBody<'a> {
 
 /// The result of a health check in a response.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HealthCheck))]
 pub(crate) struct CheckBody<'a> {
     name: &'a str,
     ok: bool,

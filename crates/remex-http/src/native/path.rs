@@ -60,6 +60,7 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
 /// Returns whether a path works without credentials. A node that joins by URL reads the peer address from `/v1/node`.
 pub(crate) fn is_public(path: &str) -> bool {
     matches!(path, "/v1/auth/login" | "/v1/auth/recover" | "/v1/node" | "/version" | "/docs/errors")
+        || path == "/openapi.json"
         || path.starts_with("/docs/errors/")
         || is_console(path)
         || route_of(path) == Some(Route::Health)

@@ -57,8 +57,12 @@ pub(crate) fn json<T: Serialize>(status: StatusCode, body: &T, is_pretty: bool) 
 
 /// Returns the JSON response to a request whose only query parameter is `pretty`.
 pub(crate) fn info<T: Serialize>(uri: &Uri, body: &T) -> HandlerResult {
-    let is_pretty = Query::parse(uri.query(), &["pretty"])?.flag("pretty")?;
-    Ok(json(StatusCode::OK, body, is_pretty))
+    Ok(json(StatusCode::OK, body, is_pretty(uri)?))
+}
+
+/// Parses a query whose only parameter is `pretty`.
+pub(crate) fn is_pretty(uri: &Uri) -> Result<bool, Error> {
+    Query::parse(uri.query(), &["pretty"])?.flag("pretty")
 }
 
 /// Returns a text response.

@@ -28,12 +28,15 @@ impl Serialize for KeyBody<'_> {
 
 /// A key with its value and metadata: an item of a listing, and the response to `?meta` and `?prev`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct RecordBody<'a> {
     key: KeyBody<'a>,
     #[serde(flatten)]
     value: Option<ValueFields<'a>>,
+    /// Revision of the last write to the key.
     revision: u64,
     create_revision: u64,
+    /// Number of writes to the key since its creation.
     version: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     lease: Option<String>,
@@ -67,6 +70,7 @@ pub(crate) fn time_text(time_ms: u64) -> Option<String> {
 
 /// Response to a put.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PutResult))]
 pub(crate) struct PutBody<'a> {
     pub(crate) key: KeyBody<'a>,
     pub(crate) revision: u64,
@@ -77,19 +81,20 @@ pub(crate) struct PutBody<'a> {
     /// Time to live of the lease that the put has granted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) ttl_ms: Option<u64>,
-    /// The replaced record. `Some(None)` if the key did not exist, `None` if the request has no `?prev`.
+    /// The replaced record, or `null` if the key did not exist. Absent if the request has no `?prev`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) prev: Option<Option<RecordBody<'a>>>,
 }
 
 /// Response to a delete of a key or of a range.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DeleteResult))]
 pub(crate) struct DeleteBody<'a> {
     pub(crate) deleted: u64,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) dry_run: bool,
     pub(crate) revision: u64,
-    /// See [`PutBody::prev`].
+    /// The deleted record, or `null` if the key did not exist. Absent if the request has no `?prev`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) prev: Option<Option<RecordBody<'a>>>,
 }
@@ -105,14 +110,17 @@ pub(crate) struct PageBody<'a> {
 
 /// Request body of `POST /v1/leases`.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewLease))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `ttl`")]
 pub(crate) struct GrantBody {
+    #[cfg_attr(test, schema(examples("30s")))]
     pub(crate) ttl: String,
     pub(crate) id: Option<String>,
 }
 
 /// A lease.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct LeaseBody<'a> {
     pub(crate) id: String,
     pub(crate) ttl_ms: u64,
@@ -124,6 +132,7 @@ pub(crate) struct LeaseBody<'a> {
 
 /// A page of the keys that are attached to a lease.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct LeaseKeysBody<'a> {
     pub(crate) keys: Vec<KeyBody<'a>>,
     pub(crate) next: Option<String>,
@@ -131,6 +140,7 @@ pub(crate) struct LeaseKeysBody<'a> {
 
 /// Response to `GET /v1/leases`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = LeasePage))]
 pub(crate) struct LeasesBody<'a> {
     pub(crate) revision: u64,
     pub(crate) items: Vec<LeaseBody<'a>>,
@@ -139,6 +149,7 @@ pub(crate) struct LeasesBody<'a> {
 
 /// Response to a batch.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = BatchResults))]
 pub(crate) struct BatchBody<'a> {
     pub(crate) revision: u64,
     pub(crate) results: Vec<BatchResult<'a>>,
@@ -146,6 +157,7 @@ pub(crate) struct BatchBody<'a> {
 
 /// The result of one operation of a batch.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum BatchResult<'a> {
     /// Result of a put.
@@ -168,6 +180,7 @@ pub(crate) enum BatchResult<'a> {
 
 /// An operation of a batch. Exactly one field must be set.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `put` or `delete`")]
 pub(crate) struct BatchOperation<'a> {
     #[serde(borrow)]
@@ -178,12 +191,14 @@ pub(crate) struct BatchOperation<'a> {
 
 /// A put in a batch. Exactly one of `value`, `text` and `base64` must be set.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` and `value`")]
 pub(crate) struct BatchPut<'a> {
     #[serde(borrow)]
     pub(crate) key: Cow<'a, str>,
     /// Any JSON, including `null`. It is stored unchanged.
     #[serde(borrow, default, deserialize_with = "present")]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     pub(crate) value: Option<&'a RawValue>,
     /// Text. Without `json`, it is stored as text even if it is valid JSON.
     #[serde(borrow)]
@@ -197,6 +212,7 @@ pub(crate) struct BatchPut<'a> {
 
 /// A delete in a batch.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key`")]
 pub(crate) struct BatchDelete<'a> {
     #[serde(borrow)]
@@ -220,6 +236,7 @@ macro_rules! body {
     ) => {
         $(#[$doc])*
         #[derive(Debug, Serialize)]
+        #[cfg_attr(test, derive(utoipa::ToSchema))]
         pub(crate) struct $name {
             $($(#[$attribute])* $field: $type,)*
         }
@@ -247,11 +264,14 @@ body! {
 
 /// Response to `GET /version`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct VersionBody<'a> {
     pub(crate) version: &'static str,
     /// Supported versions of the native API.
+    #[cfg_attr(test, schema(value_type = Vec<String>))]
     pub(crate) api: [&'static str; 1],
     #[serde(flatten)]
+    #[cfg_attr(test, schema(ignore))]
     pub(crate) others: &'a std::collections::BTreeMap<&'static str, &'static str>,
 }
 
@@ -366,6 +386,7 @@ body! {
 
 /// Response to `GET /livez` and `GET /readyz` if all checks pass.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct HealthBody<'a> {
     status: &'static str,
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -380,6 +401,7 @@ impl<'a> HealthBody<'a> {
 
 /// Response to `GET /v1/cluster/members`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct MembersBody {
     pub(crate) changing: bool,
     pub(crate) members: Vec<MemberBody>,
@@ -387,15 +409,18 @@ pub(crate) struct MembersBody {
 
 /// Request body of `POST /v1/cluster/members`.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewMember))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `peer_url`")]
 pub(crate) struct AddMemberBody {
     pub(crate) name: Option<String>,
     pub(crate) peer_url: String,
+    #[cfg_attr(test, schema(examples("voter", "learner")))]
     pub(crate) role: Option<String>,
 }
 
 /// Request body of `POST /v1/cluster/leader/transfer`.
 #[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `to`, or an empty body")]
 pub(crate) struct TransferBody {
     pub(crate) to: Option<String>,
@@ -403,6 +428,7 @@ pub(crate) struct TransferBody {
 
 /// Response to `POST /v1/cluster/leader/transfer`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct LeaderBody {
     pub(crate) leader: String,
     pub(crate) name: Option<String>,
@@ -411,7 +437,9 @@ pub(crate) struct LeaderBody {
 
 /// Response to `/v1/log-level`, and request body of `PUT /v1/log-level`.
 #[derive(Debug, Serialize, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "an object with `level`")]
 pub(crate) struct LogLevelBody {
+    #[cfg_attr(test, schema(examples("info")))]
     pub(crate) level: String,
 }

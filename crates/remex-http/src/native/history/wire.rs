@@ -13,6 +13,7 @@ use crate::native::wire::{KeyBody, time_text};
 
 /// A page of the history, newest change first.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HistoryPage))]
 pub(crate) struct HistoryBody<'a> {
     /// Revision of the store.
     pub(crate) revision: u64,
@@ -25,6 +26,7 @@ pub(crate) struct HistoryBody<'a> {
 
 /// One change of one key.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ChangeBody<'a> {
     /// `put`, `delete` or `expire`.
     #[serde(rename = "type")]
@@ -73,6 +75,7 @@ impl<'a> ChangeBody<'a> {
 
 /// Where the history ends, and which setting extends it.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HistoryEnd))]
 pub(crate) struct EndBody<'a> {
     oldest_revision: u64,
     time: Option<String>,
@@ -99,6 +102,7 @@ impl<'a> EndBody<'a> {
 
 /// A page of the differences between two revisions.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DiffPage))]
 pub(crate) struct DiffBody<'a> {
     pub(crate) from: u64,
     /// Null if the new side is the value of the request.
@@ -113,6 +117,7 @@ pub(crate) struct DiffBody<'a> {
 
 /// How one key differs.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct DifferenceBody<'a> {
     key: KeyBody<'a>,
     /// `added`, `changed` or `removed`.
@@ -126,8 +131,9 @@ pub(crate) struct DifferenceBody<'a> {
 }
 
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "lowercase")]
-enum DetailBody<'a> {
+pub(crate) enum DetailBody<'a> {
     Json { paths: Vec<PathBody<'a>> },
     Text { hunks: Vec<HunkBody<'a>> },
     Bytes { old: Option<DigestBody<'a>>, new: Option<DigestBody<'a>> },
@@ -135,7 +141,8 @@ enum DetailBody<'a> {
 
 /// A changed part of JSON. The parts are JSON as text, so that numbers keep their digits.
 #[derive(Debug, Serialize)]
-struct PathBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PathChange))]
+pub(crate) struct PathBody<'a> {
     path: &'a str,
     #[serde(skip_serializing_if = "Option::is_none")]
     old: Option<&'a str>,
@@ -145,14 +152,16 @@ struct PathBody<'a> {
 
 /// Changed lines, as in a unified diff.
 #[derive(Debug, Serialize)]
-struct HunkBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct HunkBody<'a> {
     old_start: usize,
     new_start: usize,
     lines: &'a [String],
 }
 
 #[derive(Debug, Serialize)]
-struct DigestBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct DigestBody<'a> {
     bytes: usize,
     sha256: &'a str,
 }
@@ -191,6 +200,8 @@ impl<'a> From<&'a KeyDifference> for DifferenceBody<'a> {
 
 /// Request body of `POST /v1/diff`. Exactly one of `text` and `base64` must be set.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ValueToCompare))]
+#[cfg_attr(test, schema(examples(json!({"key": "app/config", "text": "{}"}))))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` and `text`")]
 pub(crate) struct CompareBody {
     pub(crate) key: KeyField,
@@ -199,8 +210,9 @@ pub(crate) struct CompareBody {
     pub(crate) base64: Option<String>,
 }
 
-/// A key or a prefix in a request body, as a response has it.
+/// A key or a prefix: a string, or `{"base64": …}` if it is not UTF-8.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Key))]
 #[serde(
     untagged,
     deny_unknown_fields,
@@ -228,6 +240,7 @@ impl KeyField {
 
 /// A revision, an age or a time in a request body.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Moment))]
 #[serde(untagged, expecting = "a moment must be a revision, or a string with an age or a time")]
 pub(crate) enum MomentField {
     Revision(u64),

@@ -20,9 +20,12 @@ pub(crate) const WAIT_MAX: Duration = Duration::from_secs(600);
 
 /// Request body of `POST /v1/locks/{name}`.
 #[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = LockRequest))]
 #[serde(deny_unknown_fields, expecting = "a JSON object, or an empty body")]
 pub(crate) struct RequestBody {
+    #[cfg_attr(test, schema(examples("30s")))]
     ttl: Option<String>,
+    #[cfg_attr(test, schema(examples("10s")))]
     wait: Option<String>,
     lease: Option<String>,
     value: Option<String>,
@@ -62,6 +65,7 @@ fn duration(name: &str, text: Option<String>) -> Result<Option<Duration>, Error>
 
 /// Response to `POST /v1/locks/{name}`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = HeldLock))]
 pub(crate) struct HeldBody<'a> {
     pub(crate) name: &'a str,
     #[serde(flatten)]
@@ -70,6 +74,7 @@ pub(crate) struct HeldBody<'a> {
 
 /// A key that holds a lock or waits for it.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct LockKeyBody<'a> {
     key: KeyBody<'a>,
     lease: String,
@@ -91,6 +96,7 @@ impl<'a> LockKeyBody<'a> {
 
 /// Response to `GET /v1/locks/{name}`.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct LockBody<'a> {
     name: &'a str,
     revision: u64,

@@ -25,7 +25,8 @@ const NEWEST: HeaderName = HeaderName::from_static("remex-audit-sequence");
 const PAUSE: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Serialize)]
-struct Line<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AuditRecord))]
+pub(super) struct Line<'a> {
     sequence: u64,
     time: Option<String>,
     action: &'a str,
@@ -41,6 +42,14 @@ struct Line<'a> {
     key: Option<KeyBody<'a>>,
     #[serde(flatten)]
     value: Option<ValueFields<'a>>,
+}
+
+/// The last line of a stream that has lost its permission, its quorum or its node.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = AuditError))]
+pub(super) struct ErrorLine {
+    detail: String,
+    error: &'static str,
 }
 
 /// Returns audit records as JSON lines, in the format of `/v1/audit`.
@@ -90,9 +99,8 @@ pub(crate) async fn stream(
         stream.body(written_body(|out| async move {
             if let Err(error) = write_pages(shared.admin(), &call, &out, page, from, follows).await
             {
-                let line =
-                    serde_json::json!({"error": error.code.as_str(), "detail": error.detail});
-                out.write(format!("{line}\n")).await;
+                let line = ErrorLine { error: error.code.as_str(), detail: error.detail };
+                out.write(format!("{}\n", serde_json::json!(line))).await;
             }
         }))
     };

@@ -14,18 +14,24 @@ use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{KeyBody, RecordBody};
 
-/// Response to a listing with folders, or to a search.
+/// A page of keys.
+// The OpenAPI document also uses this type for a plain listing, which has a part of these fields.
 #[derive(Debug, Serialize)]
-struct BrowseBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = KeyPage))]
+pub(super) struct BrowseBody<'a> {
     revision: u64,
     items: Vec<FoundBody<'a>>,
+    /// The folders. Only a request with `delimiter` or `q` has this field.
+    #[cfg_attr(test, schema(required = false))]
     prefixes: Vec<KeyBody<'a>>,
-    /// Always `null`, because counting would read the keys of the folders.
+    /// Number of keys in the range. `null` with `delimiter` or `q`, because counting would read all of them.
     count: Option<u64>,
+    /// The `cursor` of the next page, or `null` on the last page.
     next: Option<&'a str>,
 }
 
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ListedKey))]
 struct FoundBody<'a> {
     #[serde(flatten)]
     record: RecordBody<'a>,
@@ -35,6 +41,7 @@ struct FoundBody<'a> {
 
 /// The first place in a value that has the text of a search.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MatchBody<'a> {
     line: usize,
     column: usize,

@@ -21,9 +21,18 @@ const HINT: &str = r#"the body is {"ttl":"15m"}, or empty for one hour"#;
 const TTL_MAX_S: u32 = 7 * 86_400;
 
 #[derive(Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewJoinToken))]
 #[serde(deny_unknown_fields)]
-struct TokenRequest {
+pub(super) struct TokenRequest {
+    #[cfg_attr(test, schema(examples("15m")))]
     ttl: Option<String>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct JoinTokenBody {
+    expires: String,
+    token: String,
 }
 
 pub(crate) async fn create_join_token(
@@ -44,13 +53,14 @@ pub(crate) async fn create_join_token(
     let context = call.context();
     let (token, expires_s) =
         within(context.deadline, shared.admin().create_join_token(&context, ttl_s)).await?;
-    let body = serde_json::json!({"token": token, "expires": time(expires_s)});
+    let body = JoinTokenBody { expires: time(expires_s), token };
     let mut response = response::json(StatusCode::CREATED, &body, is_pretty);
     response.headers_mut().insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
     Ok(response)
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = CertificateExpiry))]
 struct ExpiryBody {
     expires: String,
     ca_expires: String,
@@ -59,6 +69,7 @@ struct ExpiryBody {
 
 /// A response with the expiry of the certificates of this node, if the node has TLS.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ClusterState))]
 pub(super) struct WithExpiry<T> {
     #[serde(flatten)]
     body: T,

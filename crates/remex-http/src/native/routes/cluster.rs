@@ -96,6 +96,7 @@ GET             /metrics            metrics for Prometheus
 GET             /livez /readyz      health checks; ?verbose shows all of them
 GET             /docs/errors/{code} cause and fix of an error
 GET             /version
+GET             /openapi.json       this API in OpenAPI 3.1, to generate a client
 ";
 
 #[cfg(test)]

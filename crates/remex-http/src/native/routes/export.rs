@@ -28,6 +28,7 @@ const IMPORT_PARAMETERS: [&str; 5] = ["prefix", "prune", "dry_run", "diff", "pre
 
 /// Response to an import.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ImportResult))]
 pub(super) struct ImportBody<'a> {
     /// The revision of the write, or else of the comparison.
     revision: u64,

@@ -26,8 +26,9 @@ pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn get(State(shared): Shared, uri: Uri) -> HandlerResult {
+    let is_pretty = response::is_pretty(&uri)?;
     let member = membership::find(shared.admin().cluster(), &membership::named(uri.path())?)?;
-    response::info(&uri, &MemberBody::from(member))
+    Ok(response::json(StatusCode::OK, &MemberBody::from(member), is_pretty))
 }
 
 pub(crate) async fn add(

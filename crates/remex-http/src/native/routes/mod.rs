@@ -2,6 +2,8 @@
 //!
 //! A handler decodes the request, uses its [`Call`] or `Admin`, and creates the response. The server completes the body
 //! of a [`crate::conventions::Problem`]. Every path supports OPTIONS, and responds with status 405 to other methods.
+//!
+//! A new path, method or parameter also needs an entry in `description`, which generates the OpenAPI document.
 
 mod audit;
 mod auth;
@@ -12,6 +14,8 @@ mod certificates;
 mod cluster;
 mod collection;
 mod console;
+#[cfg(test)]
+mod description;
 mod errors;
 mod export;
 mod health;
@@ -24,6 +28,7 @@ mod long_poll;
 mod members;
 mod monitor;
 mod node;
+mod openapi;
 mod patch;
 mod quotas;
 mod sessions;
@@ -123,6 +128,7 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/v1/log-level", any(node::log_level))
         .route("/metrics", only(READ, get(node::metrics)))
         .route("/version", only(READ, get(cluster::version)))
+        .route("/openapi.json", only(READ, get(openapi::document)))
         .route("/livez", only(READ, get(health::live)))
         .route("/readyz", only(READ, get(health::ready)))
         .route("/readyz/{check}", only(READ, get(health::ready_check)))

@@ -123,12 +123,14 @@ fn live(shared: &NativeState, cluster: &LiveCluster) -> serde_json::Value {
 }
 
 #[derive(Serialize)]
-struct SamplesBody {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct SamplesBody {
     interval_ms: u64,
     items: Vec<PastSampleBody>,
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct PastSampleBody {
     time_ms: u64,
     #[serde(flatten)]
@@ -142,7 +144,8 @@ impl From<&Sample> for PastSampleBody {
 }
 
 #[derive(Serialize)]
-struct SampleBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct SampleBody<'a> {
     #[serde(flatten)]
     total: PastSampleBody,
     members: Vec<MemberLoadBody<'a>>,
@@ -164,6 +167,7 @@ impl<'a> From<&'a Sample> for SampleBody<'a> {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 struct MemberLoadBody<'a> {
     name: &'a str,
     #[serde(flatten)]
@@ -171,14 +175,17 @@ struct MemberLoadBody<'a> {
 }
 
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PrefixLoad))]
 struct PrefixBody<'a> {
+    #[cfg_attr(test, schema(value_type = crate::native::wire::KeyBody<'a>))]
     prefix: BytesBody<'a>,
     reads: f64,
     writes: f64,
 }
 
 #[derive(Serialize)]
-struct LoadBody {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct LoadBody {
     reads: u32,
     writes: u32,
     errors: u32,
@@ -206,12 +213,14 @@ impl From<Load> for LoadBody {
 }
 
 #[derive(Serialize)]
-struct FindingsBody {
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct FindingsBody {
     items: Vec<FindingBody>,
 }
 
 /// Response to `GET /v1/doctor`.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Diagnosis))]
 pub(super) struct DoctorBody {
     /// The problems, critical ones first.
     findings: Vec<FindingBody>,
@@ -220,6 +229,7 @@ pub(super) struct DoctorBody {
 
 /// A problem that needs an operator.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct FindingBody {
     code: String,
     /// The name of the check that has found the problem.
@@ -245,6 +255,7 @@ impl From<Finding> for FindingBody {
 
 /// The result of one check.
 #[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct CheckResultBody {
     name: &'static str,
     /// Whether the check has no finding, or `null` if nothing could be checked.

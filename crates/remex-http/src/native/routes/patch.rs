@@ -24,6 +24,7 @@ const JSON_PATCH: &str = "application/json-patch+json";
 
 /// Response to a patch or an increment.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PatchResult))]
 pub(crate) struct PatchBody<'a> {
     #[serde(flatten)]
     written: PutBody<'a>,

@@ -13,7 +13,6 @@ use serde_json::{Map, Value, json};
 
 use super::body;
 use crate::conventions::Problem;
-use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
 use crate::native::{convert, idempotency, precondition};
@@ -36,6 +35,7 @@ pub(crate) async fn get(
     Path(name): Path<String>,
     uri: Uri,
 ) -> HandlerResult {
+    let is_pretty = response::is_pretty(&uri)?;
     let found = shared
         .admin()
         .quotas(&call.context())
@@ -46,7 +46,7 @@ pub(crate) async fn get(
         Error::new(ErrorCode::NotFound, format!("the quota `{name}` does not exist"))
             .hint("list the quotas: GET /v1/quotas")
     })?;
-    response::info(&uri, &usage_json(&found))
+    Ok(response::json(StatusCode::OK, &usage_json(&found), is_pretty))
 }
 
 pub(crate) async fn set(
@@ -55,10 +55,11 @@ pub(crate) async fn set(
     parts: Parts,
     body: Body,
 ) -> HandlerResult {
+    let is_pretty = response::is_pretty(&parts.uri)?;
     let fields = body::json(&call, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
     let quota = parse(Name::new(&name)?, fields)?;
     write(&call, &parts, AdminWrite::SetQuota(quota.clone())).await?;
-    response::info(&parts.uri, &quota_json(&quota))
+    Ok(response::json(StatusCode::OK, &quota_json(&quota), is_pretty))
 }
 
 pub(crate) async fn remove(
@@ -66,13 +67,13 @@ pub(crate) async fn remove(
     Path(name): Path<String>,
     parts: Parts,
 ) -> HandlerResult {
+    response::is_pretty(&parts.uri)?;
     write(&call, &parts, AdminWrite::RemoveQuota(Name::new(&name)?)).await?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
 async fn write(call: &Call, parts: &Parts, write: AdminWrite) -> Result<(), Problem> {
     precondition::none(&parts.headers)?;
-    Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
     let request_key = idempotency::request_key(&parts.headers)?;
     let command =
         Command { request_key, writes: vec![Write::Admin(Box::new(write))], ..Command::default() };

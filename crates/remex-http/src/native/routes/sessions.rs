@@ -6,8 +6,7 @@ use http::StatusCode;
 use http::request::Parts;
 use remex_model::{Admin, ClusterVersion, Error, ErrorCode, Write, WriteResult, new_session_id};
 use remex_ops::Call;
-use serde::Deserialize;
-use serde_json::json;
+use serde::{Deserialize, Serialize};
 
 use super::body;
 use crate::native::query::Query;
@@ -20,9 +19,18 @@ const TTL_DEFAULT: &str = "1m";
 const OPEN_HINT: &str = r#"the body is {"ttl":"1m"}, or empty"#;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewSession))]
 #[serde(deny_unknown_fields, expecting = "a JSON object, or an empty body")]
-struct OpenBody {
+pub(super) struct OpenBody {
+    #[cfg_attr(test, schema(examples("1m")))]
     ttl: Option<String>,
+}
+
+#[derive(Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(super) struct SessionBody {
+    id: String,
+    ttl_ms: u64,
 }
 
 /// Opens a session. Ignores an idempotency key: a late retry must not create an ended session again.
@@ -45,7 +53,7 @@ pub(crate) async fn open(
     let [WriteResult::Lease { lease: id, ttl_ms }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
-    let body = json!({ "id": lease::text(id), "ttl_ms": ttl_ms });
+    let body = SessionBody { id: lease::text(id), ttl_ms };
     Ok(response::written(StatusCode::CREATED, &body, &written, is_pretty))
 }
 

@@ -10,3 +10,5 @@ mod wire;
 
 pub(crate) use request::transaction;
 pub(crate) use response::body;
+#[cfg(test)]
+pub(crate) use wire::{ResponseBody, TransactionBody};

@@ -12,22 +12,27 @@ use crate::native::wire::RecordBody;
 
 /// A transaction.
 #[derive(Debug, Default, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Transaction))]
 #[serde(
     default,
     deny_unknown_fields,
     expecting = "a JSON object with the lists `if`, `then` and `else`"
 )]
-pub(super) struct TransactionBody<'a> {
+pub(crate) struct TransactionBody<'a> {
     #[serde(borrow, rename = "if")]
+    #[cfg_attr(test, schema(value_type = Vec<ConditionBody<'a>>))]
     pub(super) conditions: Vec<&'a RawValue>,
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Vec<OperationBody<'a>>))]
     pub(super) then: Vec<&'a RawValue>,
     #[serde(borrow, rename = "else")]
+    #[cfg_attr(test, schema(value_type = Vec<OperationBody<'a>>))]
     pub(super) otherwise: Vec<&'a RawValue>,
 }
 
-/// A condition. It selects its keys like [`DeleteBody`], and has exactly one field with their expected state.
+/// A condition. It selects its keys like a delete, and has exactly one field with their expected state.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` and, for example, `revision`")]
 pub(super) struct ConditionBody<'a> {
     #[serde(borrow)]
@@ -43,8 +48,10 @@ pub(super) struct ConditionBody<'a> {
     pub(super) create_revision: Option<u64>,
     pub(super) version: Option<u64>,
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     pub(super) lease: Option<&'a RawValue>,
     #[serde(borrow, default, deserialize_with = "present")]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     pub(super) value: Option<&'a RawValue>,
     #[serde(borrow)]
     pub(super) text: Option<Cow<'a, str>>,
@@ -54,33 +61,41 @@ pub(super) struct ConditionBody<'a> {
     #[serde(borrow)]
     pub(super) path: Option<Cow<'a, str>>,
     #[serde(borrow, default, deserialize_with = "present")]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     pub(super) to: Option<&'a RawValue>,
-    /// The relation; `=` by default.
+    /// The relation: `=` (default), `!=`, `<` or `>`.
     #[serde(borrow)]
     pub(super) op: Option<Cow<'a, str>>,
 }
 
 /// An operation. Exactly one field must be set.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `put`, `delete`, `get` or `txn`")]
 pub(super) struct OperationBody<'a> {
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Option<PutBody<'a>>))]
     pub(super) put: Option<&'a RawValue>,
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Option<DeleteBody<'a>>))]
     pub(super) delete: Option<&'a RawValue>,
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Option<GetBody<'a>>))]
     pub(super) get: Option<&'a RawValue>,
     #[serde(borrow)]
+    #[cfg_attr(test, schema(value_type = Option<TransactionBody<'a>>, no_recursion))]
     pub(super) txn: Option<&'a RawValue>,
 }
 
 /// A put. Exactly one of `value`, `text` and `base64` must be set, as in a batch.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PutOperation))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` and `value`")]
 pub(super) struct PutBody<'a> {
     #[serde(borrow)]
     pub(super) key: Cow<'a, str>,
     #[serde(borrow, default, deserialize_with = "present")]
+    #[cfg_attr(test, schema(value_type = Option<Value>))]
     pub(super) value: Option<&'a RawValue>,
     #[serde(borrow)]
     pub(super) text: Option<Cow<'a, str>>,
@@ -93,6 +108,7 @@ pub(super) struct PutBody<'a> {
 
 /// A delete of one key (`key`), of the keys with a prefix (`prefix`), or of a range (`start`, `end`).
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DeleteOperation))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` or `prefix`")]
 pub(super) struct DeleteBody<'a> {
     #[serde(borrow)]
@@ -105,8 +121,9 @@ pub(super) struct DeleteBody<'a> {
     pub(super) end: Option<Cow<'a, str>>,
 }
 
-/// A read. It selects its keys like [`DeleteBody`].
+/// A read. It selects its keys like a delete.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GetOperation))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` or `prefix`")]
 pub(super) struct GetBody<'a> {
     #[serde(borrow)]
@@ -130,6 +147,7 @@ fn present<'de: 'a, 'a, D: Deserializer<'de>>(
 
 /// Response to a transaction.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = TransactionResult))]
 pub(crate) struct ResponseBody<'a> {
     /// Whether all conditions held.
     pub(super) succeeded: bool,
@@ -140,16 +158,27 @@ pub(crate) struct ResponseBody<'a> {
 
 /// The result of one operation.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub(super) enum OperationResultBody<'a> {
-    Put { create_revision: u64, version: u64 },
-    Delete { deleted: u64 },
+    Put {
+        create_revision: u64,
+        version: u64,
+    },
+    Delete {
+        deleted: u64,
+    },
     Get(KeysBody<'a>),
-    Txn { succeeded: bool, results: Vec<OperationResultBody<'a>> },
+    Txn {
+        succeeded: bool,
+        #[cfg_attr(test, schema(no_recursion))]
+        results: Vec<OperationResultBody<'a>>,
+    },
 }
 
 /// The keys that a read has returned.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = GetResult))]
 pub(super) struct KeysBody<'a> {
     pub(super) items: Vec<RecordBody<'a>>,
     /// Whether keys are missing in `items`.

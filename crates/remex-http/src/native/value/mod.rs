@@ -30,7 +30,10 @@ impl Serialize for BytesBody<'_> {
 
 /// The fields of a value in a response.
 #[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct ValueFields<'a> {
+    /// JSON as it is, text as a string, other bytes as `{"base64": …}`.
+    #[cfg_attr(test, schema(value_type = Value))]
     value: ValueBody<'a>,
     /// Whether the value is stored as JSON.
     json: bool,

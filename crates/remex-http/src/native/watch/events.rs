@@ -52,8 +52,10 @@ impl ChangeType {
 /// key did not exist.
 pub(super) type Previous = Option<Option<Record>>;
 
+/// The event `put`: a key was written.
 #[derive(Serialize)]
-struct PutBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = PutEvent))]
+pub(crate) struct PutBody<'a> {
     #[serde(rename = "type")]
     kind: &'static str,
     #[serde(flatten)]
@@ -65,22 +67,25 @@ struct PutBody<'a> {
     more: bool,
 }
 
+/// The event `delete` or `expire`: a key was deleted.
 #[derive(Serialize)]
-struct DeleteBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = DeleteEvent))]
+pub(crate) struct DeleteBody<'a> {
     #[serde(rename = "type")]
     kind: &'static str,
     key: KeyBody<'a>,
     revision: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     prev: Option<Option<RecordBody<'a>>>,
-    /// See [`PutBody::more`].
+    /// Whether the next event belongs to the same revision.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     more: bool,
 }
 
-/// An event about the stream itself.
+/// An event about the stream itself: `sync`, `progress`, `compacted` or `goodbye`.
 #[derive(Serialize)]
-struct StreamBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = StreamEvent))]
+pub(crate) struct StreamBody<'a> {
     #[serde(rename = "type")]
     kind: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]

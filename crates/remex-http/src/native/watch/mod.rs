@@ -23,6 +23,10 @@ mod stream;
 mod written_body;
 
 pub(crate) use events::Format;
+#[cfg(test)]
+pub(crate) use events::{
+    DeleteBody as DeleteEvent, PutBody as PutEvent, StreamBody as StreamEvent,
+};
 pub(crate) use reconnect::Reconnect;
 pub(crate) use request::WatchRequest;
 pub(crate) use stream::{Watches, draining, event_stream};

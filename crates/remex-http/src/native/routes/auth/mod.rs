@@ -1,6 +1,7 @@
 //! `/v1/auth`: users, roles and tokens. Every change is a command, so the state machine checks the caller.
 
-mod wire;
+pub(super) mod responses;
+pub(super) mod wire;
 
 use std::iter::once;
 use std::sync::Arc;
@@ -15,6 +16,10 @@ use remex_ops::{Call, auth};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
+use self::responses::{
+    AuthEnabledBody, AuthStatusBody, CallerBody, DecisionBody, IssuedTokenBody, PermissionBody,
+    RoleBody, RolesBody, TokenBody, TokensBody, UserBody, UsersBody, text,
+};
 use super::body;
 use crate::native::precondition;
 use crate::native::query::Query;
@@ -27,6 +32,29 @@ const LOGIN_DAYS_MAX: u64 = 30;
 const TOKEN_TTL: &str = "90d";
 /// Time to live of the token that enabling users or a recovery returns.
 const ROOT_TTL_MS: u64 = 365 * wire::DAY_MS;
+
+const COLLECTION: &str = "GET, HEAD, POST, OPTIONS";
+
+/// The paths under `/v1/auth/` with their methods.
+pub(super) const PATHS: &[(&str, &str)] = &[
+    ("status", READ),
+    ("whoami", READ),
+    ("enable", POST),
+    ("disable", POST),
+    ("recover", POST),
+    ("login", POST),
+    ("check", POST),
+    ("users", COLLECTION),
+    ("users/{user}", "GET, HEAD, DELETE, OPTIONS"),
+    ("users/{user}/password", "PUT, DELETE, OPTIONS"),
+    ("users/{user}/roles/{role}", "PUT, DELETE, OPTIONS"),
+    ("roles", COLLECTION),
+    ("roles/{role}", "GET, HEAD, DELETE, OPTIONS"),
+    ("roles/{role}/grant", POST),
+    ("roles/{role}/revoke", POST),
+    ("tokens", COLLECTION),
+    ("tokens/{id}", "DELETE, OPTIONS"),
+];
 
 pub(super) async fn handle(
     State(shared): Shared,
@@ -63,16 +91,11 @@ pub(super) async fn handle(
 
 /// Returns the methods of a path. `None` if the path does not exist.
 fn methods(path: &[&str]) -> Option<&'static str> {
-    Some(match path {
-        ["status" | "whoami"] => READ,
-        ["enable" | "disable" | "recover" | "login" | "check"]
-        | ["roles", _, "grant" | "revoke"] => POST,
-        ["users" | "roles" | "tokens"] => "GET, HEAD, POST, OPTIONS",
-        ["users" | "roles", _] => "GET, HEAD, DELETE, OPTIONS",
-        ["users", _, "password"] | ["users", _, "roles", _] => "PUT, DELETE, OPTIONS",
-        ["tokens", _] => "DELETE, OPTIONS",
-        _ => return None,
-    })
+    let matches = |pattern: &str| {
+        pattern.split('/').count() == path.len()
+            && pattern.split('/').zip(path).all(|(part, it)| part.starts_with('{') || part == *it)
+    };
+    PATHS.iter().find(|(pattern, _)| matches(pattern)).map(|&(_, methods)| methods)
 }
 
 /// One request.
@@ -89,49 +112,50 @@ impl AuthRequest<'_> {
             if matches!(path, ["status" | "whoami" | "tokens"]) { Need::User } else { Need::Root };
         let (identity, rules) = self.current_rules(need).await?;
         Ok(match path {
-            ["status"] => wire::status(&rules),
-            ["whoami"] => self.describe_caller(&identity, &rules)?,
+            ["status"] => json!(AuthStatusBody::new(&rules)),
+            ["whoami"] => json!(self.describe_caller(&identity, &rules)?),
             ["tokens"] => {
                 let tokens = rules
                     .tokens
                     .iter()
                     .filter(|(_, it)| identity.is_unrestricted || identity.user == Some(it.user));
-                let tokens: Value = tokens.map(|(hash, token)| wire::token(hash, token)).collect();
-                json!({ "tokens": tokens })
+                let tokens = tokens.map(|(hash, token)| TokenBody::new(hash, token)).collect();
+                json!(TokensBody { tokens })
             }
             ["users"] => {
-                let users: Value =
-                    rules.users.iter().map(|(name, it)| wire::user(name, it)).collect();
-                json!({ "users": users })
+                let users = rules.users.iter().map(|(name, it)| UserBody::new(name, it)).collect();
+                json!(UsersBody { users })
             }
             ["roles"] => {
-                let roles = rules.roles.iter().map(|(name, it)| wire::role(name, it));
-                let roles: Value = once(wire::role(&Name::ROOT, &[])).chain(roles).collect();
-                json!({ "roles": roles })
+                let roles = rules.roles.iter().map(|(name, it)| RoleBody::new(name, it));
+                let roles = once(RoleBody::new(&Name::ROOT, &[])).chain(roles).collect();
+                json!(RolesBody { roles })
             }
             ["users", name] => {
-                Name::new(name).and_then(|it| Ok(wire::user(&it, rules.user(&it)?)))?
+                let name = Name::new(name)?;
+                json!(UserBody::new(&name, rules.user(&name)?))
             }
             ["roles", name] => {
-                Name::new(name).and_then(|it| Ok(wire::role(&it, rules.role(&it)?)))?
+                let name = Name::new(name)?;
+                json!(RoleBody::new(&name, rules.role(&name)?))
             }
             _ => return Err(no_handler()),
         })
     }
 
-    fn describe_caller(&self, identity: &Identity, rules: &Rules) -> Result<Value, Error> {
+    fn describe_caller(&self, identity: &Identity, rules: &Rules) -> Result<CallerBody, Error> {
         let name = identity.user.ok_or_else(|| self.context.caller.unauthenticated())?;
         let user = rules.user(&name)?;
-        let roles: Vec<_> = user.roles.iter().map(Name::as_str).collect();
-        let permissions: Value =
-            rules.permissions(user).map(|(_, it)| wire::permission(it)).collect();
-        let mut body = json!({ "user": name.as_str(), "roles": roles, "permissions": permissions });
-        if let Caller::Token(hash) = &self.context.caller
-            && let Some(token) = rules.tokens.get(hash)
-        {
-            body["token"] = wire::token(hash, token);
-        }
-        Ok(body)
+        let token = match &self.context.caller {
+            Caller::Token(hash) => rules.tokens.get(hash).map(|it| TokenBody::new(hash, it)),
+            _ => None,
+        };
+        Ok(CallerBody {
+            user: text(&name),
+            roles: user.roles.iter().map(text).collect(),
+            permissions: rules.permissions(user).map(|(_, it)| PermissionBody::new(it)).collect(),
+            token,
+        })
     }
 
     async fn execute(&self, path: &[&str], is_delete: bool) -> Result<Value, Error> {
@@ -141,7 +165,7 @@ impl AuthRequest<'_> {
             ["enable"] => return self.enable().await,
             ["recover"] => {
                 let caller = self.users.check_recovery(&self.context).await?;
-                return Ok(self.add_token(caller, root_token).await?.1);
+                return Ok(json!(self.add_token(caller, root_token).await?.1));
             }
             ["disable"] => RuleChange::SetEnabled(false),
             ["users", user] => RuleChange::RemoveUser(Name::new(user)?),
@@ -183,7 +207,7 @@ impl AuthRequest<'_> {
             (Name::new(&user)?, wire::ttl_ms(ttl.as_deref().unwrap_or(LOGIN_TTL), LOGIN_DAYS_MAX)?);
         let token = self.users.new_token()?;
         auth::login(self.call, self.users, (user, Secret(password)), &token, ttl_ms).await?;
-        Ok(self.describe_new_token(token))
+        Ok(json!(self.describe_new_token(token)))
     }
 
     async fn check(&self) -> Result<Value, Error> {
@@ -193,12 +217,9 @@ impl AuthRequest<'_> {
         if identity.user != Some(user) {
             self.users.authorize(&self.context, Need::Root).await?;
         }
-        let (is_allowed, reason) =
+        let (allowed, reason) =
             rules.explain(&user, Verb::parse(&access.verb)?, &access.range()?)?;
-        let mut body = wire::status(&rules);
-        body["allowed"] = is_allowed.into();
-        body["reason"] = reason.into();
-        Ok(body)
+        Ok(json!(DecisionBody { allowed, reason, status: AuthStatusBody::new(&rules) }))
     }
 
     /// Enables users. A caller without the role root gets a token of root, so that the caller keeps access.
@@ -206,17 +227,23 @@ impl AuthRequest<'_> {
         let (identity, rules) = self.current_rules(Need::Root).await?;
         let is_root =
             identity.user.is_some_and(|name| rules.user(&name).is_ok_and(|it| it.is_root()));
-        let (caller, mut body) = match is_root {
-            true => (self.context.caller, json!({})),
-            false => self.add_token(self.context.caller, root_token).await?,
+        let (caller, token) = match is_root {
+            true => (self.context.caller, None),
+            false => {
+                let (caller, token) = self.add_token(self.context.caller, root_token).await?;
+                (caller, Some(token))
+            }
         };
         self.change(caller, RuleChange::SetEnabled(true)).await?;
         let rules = self.users.rules();
         let roots = rules.users.iter().filter(|(_, user)| user.is_root());
-        body["root_users"] = roots.map(|(name, _)| name.as_str()).collect();
-        body["enabled"] = true.into();
-        body["auth_revision"] = rules.revision.into();
-        Ok(body)
+        let root_users = roots.map(|(name, _)| text(name)).collect();
+        Ok(json!(AuthEnabledBody {
+            enabled: true,
+            auth_revision: rules.revision,
+            root_users,
+            token
+        }))
     }
 
     async fn add_user(&self) -> Result<Value, Error> {
@@ -263,7 +290,7 @@ impl AuthRequest<'_> {
             wire::ttl_ms(ttl.as_deref().unwrap_or(TOKEN_TTL), wire::TOKEN_DAYS_MAX)?,
         );
         let change = |hash| RuleChange::AddToken { user, hash, ttl_ms, is_login: false };
-        Ok(self.add_token(self.context.caller, change).await?.1)
+        Ok(json!(self.add_token(self.context.caller, change).await?.1))
     }
 
     /// Creates a token. Returns a caller with this token, and the only response that contains the token.
@@ -271,25 +298,22 @@ impl AuthRequest<'_> {
         &self,
         caller: Caller,
         change: impl FnOnce(TokenHash) -> RuleChange,
-    ) -> Result<(Caller, Value), Error> {
+    ) -> Result<(Caller, IssuedTokenBody), Error> {
         let token = self.users.new_token()?;
         let hash = TokenHash::of(token.0.as_bytes());
         self.change(caller, change(hash)).await?;
         Ok((Caller::Token(hash), self.describe_new_token(token)))
     }
 
-    fn describe_new_token(&self, Secret(secret): Secret) -> Value {
-        let hash = TokenHash::of(secret.as_bytes());
-        // Another change may already have removed the token.
-        let mut body =
-            self.users.rules().tokens.get(&hash).map_or(json!({}), |it| wire::token(&hash, it));
-        body["token"] = secret.into();
-        body
+    fn describe_new_token(&self, Secret(token): Secret) -> IssuedTokenBody {
+        let hash = TokenHash::of(token.as_bytes());
+        let details = self.users.rules().tokens.get(&hash).map(|it| TokenBody::new(&hash, it));
+        IssuedTokenBody { token, details }
     }
 
     async fn change(&self, caller: Caller, change: RuleChange) -> Result<Value, Error> {
         auth::change(&self.call.clone().with_caller(caller), change).await?;
-        Ok(wire::status(&self.users.rules()))
+        Ok(json!(AuthStatusBody::new(&self.users.rules())))
     }
 
     async fn current_rules(&self, need: Need<'_>) -> Result<(Identity, Arc<Rules>), Error> {

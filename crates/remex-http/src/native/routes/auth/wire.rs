@@ -1,32 +1,40 @@
-//! Bodies of the requests and responses under `/v1/auth`.
+//! Bodies of the requests under `/v1/auth`.
 
-use remex_model::auth::{Name, Permission, Rules, Token, TokenHash, User, Verb};
+use remex_model::auth::{Permission, Verb};
 use remex_model::{Error, ErrorCode, Key, KeyRange, units};
 use serde::Deserialize;
-use serde_json::{Value, json};
 
 /// Longest time to live of a token, in days.
 pub(super) const TOKEN_DAYS_MAX: u64 = 3650;
 pub(super) const DAY_MS: u64 = 86_400_000;
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct Login {
+pub(crate) struct Login {
+    #[cfg_attr(test, schema(examples("ada")))]
     pub(super) user: String,
+    #[cfg_attr(test, schema(examples("only an example")))]
     pub(super) password: String,
+    #[cfg_attr(test, schema(examples("12h")))]
     pub(super) ttl: Option<String>,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct NewToken {
+pub(crate) struct NewToken {
+    #[cfg_attr(test, schema(examples("ada")))]
     pub(super) user: String,
+    #[cfg_attr(test, schema(examples("90d")))]
     pub(super) ttl: Option<String>,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct NewUser {
+pub(crate) struct NewUser {
+    #[cfg_attr(test, schema(examples("ada")))]
     pub(super) name: String,
     pub(super) password: Option<String>,
     #[serde(default)]
@@ -34,23 +42,33 @@ pub(super) struct NewUser {
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct NewPassword {
+pub(crate) struct NewPassword {
+    #[cfg_attr(test, schema(examples("only an example")))]
     pub(super) password: String,
     pub(super) current_password: Option<String>,
 }
 
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
-pub(super) struct NewRole {
+pub(crate) struct NewRole {
+    #[cfg_attr(test, schema(examples("app")))]
     pub(super) name: String,
 }
 
 /// Verbs and keys. Only a check has a user.
 #[derive(Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+#[cfg_attr(test, schema(examples(
+    json!({"verb": "read", "prefix": "app/"}),
+    json!({"user": "ada", "verb": "read", "key": "app/config"}),
+)))]
 #[serde(deny_unknown_fields)]
-pub(super) struct Access {
+pub(crate) struct Access {
     pub(super) user: Option<String>,
+    /// `read`, `write` or `admin`. A grant or a revoke can have several, separated by commas.
     pub(super) verb: String,
     key: Option<String>,
     prefix: Option<String>,
@@ -96,45 +114,5 @@ pub(super) fn ttl_ms(text: &str, days_max: u64) -> Result<u64, Error> {
     ms.filter(|ms| *ms <= days_max * DAY_MS).ok_or_else(|| {
         let detail = format!("the time to live `{text}` is not a time from 1ms to {days_max}d");
         Error::new(ErrorCode::BadRequest, detail).hint("use a time such as 8h or 7d")
-    })
-}
-
-pub(super) fn status(rules: &Rules) -> Value {
-    json!({ "enabled": rules.is_enabled, "auth_revision": rules.revision })
-}
-
-pub(super) fn user(name: &Name, user: &User) -> Value {
-    let roles: Vec<_> = user.roles.iter().map(Name::as_str).collect();
-    json!({ "name": name.as_str(), "roles": roles, "has_password": user.password.is_some() })
-}
-
-pub(super) fn role(name: &Name, permissions: &[Permission]) -> Value {
-    json!({ "name": name.as_str(), "permissions": permissions.iter().map(permission).collect::<Value>() })
-}
-
-pub(super) fn permission(permission: &Permission) -> Value {
-    let Permission { verb, range } = permission;
-    let start = String::from_utf8_lossy(&range.start);
-    let mut body = if range.as_key().is_some() {
-        json!({ "key": start })
-    } else if *range == KeyRange::prefix(range.start.clone()) {
-        json!({ "prefix": start })
-    } else {
-        json!({ "start": start, "end": range.end.as_deref().map(String::from_utf8_lossy) })
-    };
-    body["verb"] = verb.as_str().into();
-    body["description"] = permission.to_string().into();
-    body
-}
-
-pub(super) fn token(hash: &TokenHash, token: &Token) -> Value {
-    let time =
-        |ms: u64| Some(jiff::Timestamp::from_millisecond(ms.try_into().ok()?).ok()?.to_string());
-    json!({
-        "id": format!("{:016x}", hash.id()),
-        "user": token.user.as_str(),
-        "created": time(token.created_ms),
-        "expires": time(token.expires_ms),
-        "login": token.is_login,
     })
 }

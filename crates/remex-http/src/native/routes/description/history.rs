@@ -1,0 +1,58 @@
+//! The operations on the past of keys.
+
+use remex_model::ErrorCode::ValueTooLarge;
+
+use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
+use super::parameters::Kind::{Opaque, Switch};
+use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REVISION};
+use crate::native::history::wire::{CompareBody, DetailBody, DiffBody, HistoryBody};
+
+const SELECTION: &[Parameter] = &[
+    Parameter("key", Opaque, "Select this key."),
+    Parameter("prefix", Opaque, "Select the keys with this prefix."),
+    Parameter("from", Opaque, "The earlier moment."),
+    Parameter("to", Opaque, "The later moment. The default is now."),
+    LIMIT,
+    CURSOR,
+    CONSISTENCY,
+];
+
+pub(super) fn describe(api: &mut Api) {
+    api.group("history", "Earlier values of keys.");
+    api.schemas.of::<DetailBody<'_>>();
+    for (request, id, summary) in [
+        ("GET /v1/history", "list_changes", "List the changes of several keys"),
+        ("GET /v1/history/{key}", "get_history", "List the changes of a key"),
+    ] {
+        api.add(request, id, summary)
+            .details("Only one of the path, `key` and `prefix` can select keys.")
+            .query(SELECTION)
+            .query(&[
+                Parameter("keys", Switch, "Omit the values."),
+                Parameter(
+                    "diff",
+                    Switch,
+                    "Add the difference from the previous value to each change.",
+                ),
+            ])
+            .json::<HistoryBody<'_>>(200, "A page of changes, newest first.")
+            .response_headers(&[REVISION, LINK])
+            .errors(KEY_ERRORS)
+            .errors(REVISION_ERRORS);
+    }
+    api.add("GET /v1/diff", "diff_revisions", "Compare keys at two moments")
+        .details("Without `from` and `to`, the response shows the last change.")
+        .query(SELECTION)
+        .json::<DiffBody<'_>>(200, "A page of differences.")
+        .response_headers(&[LINK])
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS);
+    api.add("POST /v1/diff", "diff_value", "Compare a stored value with another value")
+        .details("The request writes nothing.")
+        .query(&[CONSISTENCY])
+        .body::<CompareBody>()
+        .json::<DiffBody<'_>>(200, "The difference, or no item if the values are equal.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[ValueTooLarge]);
+}

@@ -1,0 +1,25 @@
+//! Generates the OpenAPI document. Only tests compile this module, so the program contains just the result: the file
+//! `openapi.json` of this crate. After a change of the API, describe it here and run `cargo golden -p remex-http`.
+//!
+//! | part of the document | source |
+//! |---|---|
+//! | operations and their parameters | the files of this folder that are named after a topic, such as `keys` |
+//! | schemas | the types of the bodies, with their documentation |
+//! | the status of each error | the conversion of an error to a `Problem` |
+//! | operations without credentials | `path::is_public` |
+//!
+//! Tests compare the paths with the router. The test `cluster::openapi` of `remex-cli` compares methods and query
+//! parameters with a running node, and the judge `schemathesis` compares the responses.
+
+mod cluster;
+mod coordination;
+mod document;
+mod history;
+mod keys;
+mod monitoring;
+mod operation;
+mod parameters;
+mod schemas;
+mod security;
+mod tests;
+mod transfer;

@@ -90,6 +90,7 @@ fn commands_compare_read_the_past_and_report_the_end_of_the_history() {
         ("diff app/text 99999999", 3),
         ("diff app/text yesterday", 2),
         ("diff app/text 1 2 3", 2),
+        ("history app/text --from 3 --to 2", 2),
     ] {
         let output = run(line);
         assert_eq!((output.code, &*output.stdout), (Some(code), ""), "{line}: {output:?}");

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::Args;
-use remex_client::{ChangeKind, HistoryPage, Moment, PastChange};
+use remex_client::{ChangeKind, Code, HistoryPage, Moment, PastChange};
 
 use super::report::{self, JsonPages};
 use super::subject::Subject;
@@ -11,7 +11,7 @@ use crate::commands::selection;
 use crate::options::{self, Globals};
 use crate::session::Session;
 use crate::terminal::diff::Printer;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 /// Maximum number of changes in one request, and number of rows whose columns are aligned.
@@ -84,7 +84,10 @@ impl History {
         let (session, mut count) = (Session::open(globals)?, 0);
         let last = loop {
             history.limit = Some((limit - count).min(PAGE_CHANGES));
-            let response = session.send(&history.call()).await?;
+            let response = session.send(&history.call()).await.map_err(|error| {
+                let is_usage = error.code == Code::BAD_REQUEST;
+                if is_usage { Failure { exit: Exit::Usage, ..error.into() } } else { error.into() }
+            })?;
             let page: HistoryPage = response.json()?;
             count += page.items.len();
             let is_last = page.next.is_none() || count >= limit;

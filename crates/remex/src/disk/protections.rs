@@ -6,7 +6,7 @@ use std::path::Path;
 use std::{fs, io};
 
 use crate::config::security::{ClientPort, Protection, SecurityOptions};
-use crate::disk::data_directory::Directory;
+use crate::disk::data_directory::{Directory, read_identity};
 use crate::disk::file_ops::{if_exists, read_file, replace};
 use crate::{OpenError, Security};
 
@@ -54,15 +54,14 @@ pub(crate) struct Protections {
 impl Protections {
     /// Compares a start with the previous one. Returns the protections to store, if they have changed.
     pub(crate) fn check(
-        directory: &Directory,
+        path: &Path,
         security: &Security,
         options: &SecurityOptions,
     ) -> Result<Option<Self>, OpenError> {
-        let path = directory.path();
         let stored = Self::read(path)?;
         let before = match stored {
             Some(stored) => stored,
-            None => Self::infer(directory)?,
+            None => Self::infer(path)?,
         };
         let now = before.change(security, options).map_err(|reason| {
             OpenError::Config(format!("the node in {} {reason}", path.display()))
@@ -121,10 +120,12 @@ impl Protections {
 
     /// Releases before this file stored nothing. A certificate of the node in the data directory, or in one of its
     /// folders, shows that the node has used TLS.
-    fn infer(directory: &Directory) -> Result<Self, OpenError> {
-        let Some(identity) = directory.read_identity()? else { return Ok(Self::default()) };
-        let entries = fs::read_dir(directory.path()).into_iter().flatten().flatten();
-        let mut folders = entries.map(|entry| entry.path()).chain([directory.path().to_owned()]);
+    fn infer(data_dir: &Path) -> Result<Self, OpenError> {
+        let Some(identity) = read_identity(&data_dir.join("identity"))? else {
+            return Ok(Self::default());
+        };
+        let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
+        let mut folders = entries.map(|entry| entry.path()).chain([data_dir.to_owned()]);
         let has_certificate =
             folders.any(|folder| remex_tls::Files::of_node(&folder, &identity.name).cert.exists());
         Ok(Self { tls: Level::of(has_certificate, true), ..Self::default() })
@@ -234,7 +235,7 @@ mod tests {
                 dropped: dropped.map(|name| name.parse().unwrap()).collect(),
                 ..SecurityOptions::default()
             };
-            result = Protections::check(&directory, &security, &options)
+            result = Protections::check(directory.path(), &security, &options)
                 .and_then(|changed| changed.map_or(Ok(()), |it| it.store(&directory)))
                 .map_err(|error| error.to_string());
         }
@@ -290,7 +291,7 @@ mod tests {
         directory.write_identity(&Identity::new("n1".to_owned(), Phase::Fresh).unwrap()).unwrap();
         let check = |dropped| {
             let options = SecurityOptions { dropped, ..SecurityOptions::default() };
-            Protections::check(&directory, &Security::default(), &options)
+            Protections::check(directory.path(), &Security::default(), &options)
         };
         assert_eq!(check(Vec::new()).unwrap(), None);
         fs::create_dir(folder.path().join("certs")).unwrap();

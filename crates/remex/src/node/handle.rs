@@ -17,8 +17,11 @@ use crate::disk::placement;
 use crate::disk::protections::Protections;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::listener;
-use crate::membership::service::{MembershipService, REJOIN};
+use crate::membership::service::MembershipService;
 use crate::node::generation::Generation;
+use crate::node::start_checks::{
+    check_ca_has_no_cluster, check_certificate, check_identity, check_unlocked,
+};
 use crate::node::supervisor::{self, GenerationSlot};
 use crate::peers::protocol::port::PeerPort;
 use crate::requests::audit::record_in_background;
@@ -84,7 +87,7 @@ impl Node {
         config.check()?;
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
-        let protections = Protections::check(&directory, &config.security, options)?;
+        let protections = Protections::check(directory.path(), &config.security, options)?;
         let (socket, peer_address) = listen(&config).await?;
         let identity = identity(&config, &directory)?;
         // Earlier releases refuse a directory that has an unknown file and no identity.
@@ -146,6 +149,15 @@ impl Node {
             Some(conflict) => Err(OpenError::Conflict(conflict)),
             None => Ok(node),
         }
+    }
+
+    /// Compares a configuration with the name, the state and the protections in its data directory. Changes and locks
+    /// nothing, so the node may be running.
+    ///
+    /// # Errors
+    /// Returns the error with which [`Node::open_with`] would refuse the configuration.
+    pub fn check(config: &Config, options: &SecurityOptions) -> Result<(), OpenError> {
+        check_unlocked(config, options)
     }
 
     /// Returns the port for data requests.
@@ -320,60 +332,15 @@ async fn send_own_requests(node_context: Arc<NodeContext>) {
     }
 }
 
-/// The first node of a cluster often has no `--join`. After the loss of its data, it would create a cluster without
-/// users, where every client could get a certificate that the other members trust.
-fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
-    let marker = config.security.tls.as_ref().map(|tls| tls.files().joined_marker());
-    let Some(marker) = marker.filter(|marker| marker.exists()) else { return Ok(()) };
-    Err(OpenError::Config(format!(
-        "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
-         address of a member, or delete {} to create a new cluster",
-        marker.display()
-    )))
-}
-
-/// Checks that other nodes will accept the certificate of this node.
-fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
-    let Some(tls) = config.security.tls.as_ref().filter(|tls| !tls.is_foreign()) else {
-        return Ok(());
-    };
-    let (file, owner) = (tls.files().cert.display(), tls.subject().name);
-    let invalid =
-        |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));
-    remex_model::check_node_name(&owner).map_err(invalid)?;
-    match owner == name {
-        true => Ok(()),
-        false => Err(invalid(format!(
-            "this node is {name}; add --name {name}, and use a certificate with that name"
-        ))),
-    }
-}
-
 /// Reads the identity of the node. In a new directory, creates one.
 fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenError> {
     if let Some(identity) = directory.read_identity()? {
-        if let Some(name) = config.name.as_ref().filter(|name| **name != identity.name) {
-            return Err(OpenError::Identity(format!(
-                "the data directory {} belongs to node {} ({}), not to {name}; start it with \
-                 --name {}, or choose another --data-dir",
-                config.data_dir.display(),
-                identity.name,
-                identity.id,
-                identity.name
-            )));
-        }
-        check_certificate(config, &identity.name)?;
-        if let Phase::Removed { cluster } = identity.phase {
+        check_identity(config, &identity)?;
+        if matches!(identity.phase, Phase::Removed { .. }) {
             // A removed node gets a new identity and waits until a member adds it.
-            if config.wait {
-                let identity = Identity::new(identity.name, Phase::Fresh)?;
-                directory.write_identity(&identity)?;
-                return Ok(identity);
-            }
-            return Err(OpenError::Removed(format!(
-                "this node ({}, {}) was removed from cluster {cluster}; {REJOIN}",
-                identity.name, identity.id
-            )));
+            let identity = Identity::new(identity.name, Phase::Fresh)?;
+            directory.write_identity(&identity)?;
+            return Ok(identity);
         }
         return Ok(identity);
     }

@@ -6,4 +6,5 @@
 mod generation;
 pub(crate) mod handle;
 mod repair;
+mod start_checks;
 mod supervisor;

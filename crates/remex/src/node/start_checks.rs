@@ -1,0 +1,72 @@
+//! Compares the configuration of a node with its identity and its certificate. No check changes a file.
+
+use crate::config::security::SecurityOptions;
+use crate::disk::data_directory::read_identity;
+use crate::disk::identity::{Identity, Phase};
+use crate::disk::protections::Protections;
+use crate::membership::service::REJOIN;
+use crate::{Config, OpenError};
+
+/// Runs the checks of a start that need no lock, so the node may be running.
+pub(super) fn check_unlocked(config: &Config, options: &SecurityOptions) -> Result<(), OpenError> {
+    config.check()?;
+    Protections::check(&config.data_dir, &config.security, options)?;
+    let identity = read_identity(&config.data_dir.join("identity"))?;
+    match &identity {
+        Some(identity) => check_identity(config, identity)?,
+        None => check_certificate(config, &config.node_name())?,
+    }
+    if identity.is_none_or(|it| it.phase == Phase::Fresh) && config.join.is_empty() && !config.wait
+    {
+        check_ca_has_no_cluster(config)?;
+    }
+    Ok(())
+}
+
+/// Checks that the node of an existing data directory may start with this configuration.
+pub(super) fn check_identity(config: &Config, identity: &Identity) -> Result<(), OpenError> {
+    let Identity { name: own, id, phase, .. } = identity;
+    if let Some(name) = config.name.as_ref().filter(|name| *name != own) {
+        return Err(OpenError::Identity(format!(
+            "the data directory {} belongs to node {own} ({id}), not to {name}; start it with \
+             --name {own}, or choose another --data-dir",
+            config.data_dir.display(),
+        )));
+    }
+    check_certificate(config, own)?;
+    match phase {
+        Phase::Removed { cluster } if !config.wait => Err(OpenError::Removed(format!(
+            "this node ({own}, {id}) was removed from cluster {cluster}; {REJOIN}"
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// The first node of a cluster often has no `--join`. After the loss of its data, it would create a cluster without
+/// users, where every client could get a certificate that the other members trust.
+pub(super) fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
+    let marker = config.security.tls.as_ref().map(|tls| tls.files().joined_marker());
+    let Some(marker) = marker.filter(|marker| marker.exists()) else { return Ok(()) };
+    Err(OpenError::Config(format!(
+        "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
+         address of a member, or delete {} to create a new cluster",
+        marker.display()
+    )))
+}
+
+/// Checks that other nodes will accept the certificate of this node.
+pub(super) fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
+    let Some(tls) = config.security.tls.as_ref().filter(|tls| !tls.is_foreign()) else {
+        return Ok(());
+    };
+    let (file, owner) = (tls.files().cert.display(), tls.subject().name);
+    let invalid =
+        |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));
+    remex_model::check_node_name(&owner).map_err(invalid)?;
+    match owner == name {
+        true => Ok(()),
+        false => Err(invalid(format!(
+            "this node is {name}; add --name {name}, and use a certificate with that name"
+        ))),
+    }
+}

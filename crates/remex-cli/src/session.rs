@@ -151,9 +151,7 @@ impl<'a> Session<'a> {
             let endpoint = self.client.endpoints().next().map(ToString::to_string);
             let token = self.token().map_or("", |_| r#" -H "Authorization: Bearer $REMEX_TOKEN""#);
             output::note_command(
-                &(call.curl(&endpoint.unwrap_or_default())
-                    + token
-                    + &self.globals.tls.as_arguments()),
+                &(call.curl(&endpoint.unwrap_or_default()) + token + &self.globals.tls_arguments()),
             );
         }
     }

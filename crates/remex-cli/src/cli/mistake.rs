@@ -217,7 +217,7 @@ mod tests {
 
     #[test]
     fn unrelated_words_suggest_only_the_help() {
-        for line in ["tree", "edit", "lease", "foo", "pet", "status --watch", "ls --all"] {
+        for line in ["banana", "edit", "lease", "foo", "pet", "status --watch", "ls --all"] {
             let [_, hint] = mistake(&format!("remex {line}"));
             assert!(hint.starts_with("hint: run: remex"), "{line}: {hint}");
         }

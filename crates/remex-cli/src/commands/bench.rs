@@ -5,9 +5,14 @@ use std::time::Duration;
 
 use clap::Args;
 use remex_client::{Batch, Call, Consistency};
+use remex_model::KeyRange;
+use remex_model::auth::{Need, Verb};
 
 use super::cluster::status::{self, Cause};
 use crate::bench::{self, Failed, Operation, Plan, Protocol, Values};
+use crate::commands::dry_run::rules::Access;
+use crate::commands::dry_run::{self, DryRun};
+use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::runtime;
 use crate::session::{REQUEST_TIMEOUT, Session};
@@ -49,6 +54,8 @@ pub(crate) struct Bench {
     /// Write every key before the measurement
     #[arg(long)]
     fill: bool,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Bench {
@@ -67,6 +74,9 @@ impl Bench {
                 .hint("add --protocol grpc"));
         }
         let session = Session::open(globals)?;
+        if self.dry_run.is_on {
+            return preview(&session, &plan, self.fill).await;
+        }
         let batch_keys = (FILL_BYTES_MAX / plan.value_bytes.max(1)).clamp(1, FILL_KEYS_MAX);
         if self.fill && plan.protocol == Protocol::Grpc {
             bench::fill_with_grpc(&plan, batch_keys).await.map_err(failure)?;
@@ -98,6 +108,18 @@ impl Bench {
         }
         Ok(())
     }
+}
+
+async fn preview(session: &Session<'_>, plan: &Plan, is_filled: bool) -> Result<(), Failure> {
+    let (verb, word) = match plan.operation {
+        Operation::Get if !is_filled => (Verb::Read, "read"),
+        _ => (Verb::Write, "create or replace"),
+    };
+    Access::read(session)
+        .await?
+        .check(Need::Range(verb, &KeyRange::prefix(plan.prefix.clone())))?;
+    let keys = counted(plan.keys, "key");
+    dry_run::print(session.globals, &[format!("{word} up to {keys} under '{}'", plan.prefix)])
 }
 
 /// Returns the error for a request that ends the benchmark.

@@ -5,6 +5,7 @@
 mod bench;
 mod cluster;
 mod data;
+mod dry_run;
 mod history;
 mod run;
 mod security;
@@ -13,7 +14,7 @@ mod tool;
 mod transfer;
 mod version;
 
-use clap::{Parser, Subcommand};
+use clap::{CommandFactory, Parser, Subcommand};
 
 use crate::options::Globals;
 use crate::options::credentials::explain_empty_token_file;
@@ -82,12 +83,14 @@ enum Command {
     Config(tool::config::Config),
     Bench(bench::Bench),
     Completions(tool::completions::Completions),
+    Man(tool::man::Man),
     Version(version::Version),
 }
 
 /// Runs the command of a command line.
 pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
     let globals = &cli.globals;
+    globals.detect_default_context();
     let result = match cli.command {
         Command::Serve(serve) => serve.run(globals),
         Command::Dev(dev) => dev.run(globals),
@@ -125,19 +128,18 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Cert(cert) => cert.run(globals),
         Command::Audit(audit) => interruptible(audit.run(globals)),
         Command::Quota(quota) => interruptible(quota.run(globals)),
-        Command::Context(context) => interruptible(context.run(globals)),
-        Command::Config(config) => interruptible(config.run(globals)),
+        Command::Context(context) => context.run(globals),
+        Command::Config(config) => config.run(globals),
         Command::Bench(bench) => interruptible(bench.run(globals)),
-        Command::Completions(completions) => interruptible(completions.run(globals)),
+        Command::Completions(completions) => completions.run(Cli::command()),
+        Command::Man(man) => man.run(Cli::command(), globals),
         Command::Version(version) => version.run(globals),
     };
-    result.map_err(|failure| globals.tls.complete_hint(explain_empty_token_file(failure)))
+    result.map_err(|failure| globals.complete_hint(explain_empty_token_file(failure)))
 }
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory;
-
     use super::*;
     use crate::terminal::front_page;
 

@@ -69,7 +69,8 @@ pub(super) async fn confirm_prune(
         return Ok(());
     }
     if !io::stdin().is_terminal() {
-        let message = format!("--prune would delete {what}, which needs a confirmation");
+        let place = crate::terminal::target::place();
+        let message = format!("--prune would delete {what}{place}, which needs a confirmation");
         return Err(Failure::new(Exit::Protected, message).hint(
             "add --dry-run to see the changes, or --yes to continue without a confirmation",
         ));

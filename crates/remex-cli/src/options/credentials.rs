@@ -16,18 +16,42 @@ use crate::terminal::output;
 /// The message that names the token file, if that file is empty.
 static EMPTY_TOKEN_FILE: OnceLock<String> = OnceLock::new();
 
-/// Returns the token in the file of `--token-file`, in `REMEX_TOKEN`, or in the file of `REMEX_TOKEN_FILE`.
-pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
+/// Where the token of a command is.
+#[derive(Debug)]
+pub(super) enum TokenSource {
+    /// `REMEX_TOKEN`.
+    Variable,
+    /// `origin` is the option, variable or context that names the file.
+    File { path: String, origin: String },
+}
+
+impl TokenSource {
+    pub(super) fn file(path: String, origin: &str) -> Self {
+        Self::File { path, origin: origin.to_owned() }
+    }
+
+    pub(super) fn of_variables() -> Option<Self> {
+        let file = || Some(Self::file(path_variable("REMEX_TOKEN_FILE")?, "REMEX_TOKEN_FILE"));
+        variable("REMEX_TOKEN").map(|_| Self::Variable).or_else(file)
+    }
+}
+
+/// Returns the token in `REMEX_TOKEN`, or in the file of `REMEX_TOKEN_FILE`. A node never uses the token of a context.
+pub(crate) fn token_of_variables() -> Result<Option<Token>, Failure> {
+    token(TokenSource::of_variables().as_ref())
+}
+
+/// Returns the token of this command.
+pub(super) fn token(source: Option<&TokenSource>) -> Result<Option<Token>, Failure> {
     // The file can be a pipe, which returns its contents only once.
     static TOKEN: OnceLock<Option<Token>> = OnceLock::new();
     if let Some(token) = TOKEN.get() {
         return Ok(token.clone());
     }
-    let (text, file) = match (option, variable("REMEX_TOKEN"), path_variable("REMEX_TOKEN_FILE")) {
-        (Some(file), ..) => (read_token(file, "--token-file")?, Some(file.to_owned())),
-        (None, Some(text), _) => (text, None),
-        (None, None, Some(file)) => (read_token(&file, "REMEX_TOKEN_FILE")?, Some(file)),
-        (None, None, None) => (String::new(), None),
+    let (text, file) = match source {
+        Some(TokenSource::File { path, origin }) => (read_token(path, origin)?, Some(path)),
+        Some(TokenSource::Variable) => (variable("REMEX_TOKEN").unwrap_or_default(), None),
+        None => (String::new(), None),
     };
     // In `remex auth login ada > FILE`, the shell has just emptied the file.
     let token = (!text.is_empty()).then(|| Token::new(&text)).transpose()?;
@@ -36,7 +60,7 @@ pub(crate) fn token(option: Option<&str>) -> Result<Option<Token>, Failure> {
 }
 
 /// Returns the first line of a token file, which may be empty.
-fn read_token(path: &str, source: &str) -> Result<String, Failure> {
+pub(crate) fn read_token(path: &str, source: &str) -> Result<String, Failure> {
     match text::read_first_line(Path::new(path)) {
         Err(error) if matches!(error.cause(), Cause::Empty | Cause::EmptyLine) => {
             EMPTY_TOKEN_FILE.get_or_init(|| error.message());

@@ -1,9 +1,12 @@
 //! The options that all commands share: the nodes to contact, credentials, and the form of the output.
 
+pub(crate) mod contexts;
 pub(crate) mod credentials;
+pub(crate) mod target;
 mod tls;
 pub(crate) mod variables;
 
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
@@ -12,32 +15,27 @@ use remex_client::{Consistency, Endpoint, Moment};
 use remex_model::{Error, units};
 use remex_ops::json::Pointer;
 
-use self::tls::TlsOptions;
+use self::target::Target;
+use self::tls::TlsFiles;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
-use crate::terminal::shell::{self, DEFAULT_ENDPOINT};
+use crate::terminal::{self, shell};
 
 /// Options that every command accepts. Only the front page of the help describes them.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Globals {
-    /// URLs of the nodes that receive the requests
-    #[arg(
-        short,
-        long,
-        alias = "endpoints",
-        global = true,
-        hide = true,
-        value_name = "URL[,URL]",
-        env = "REMEX_ENDPOINTS",
-        default_value = DEFAULT_ENDPOINT
-    )]
-    endpoint: Vec<String>,
-    /// File with the token of a user
+    /// URLs of the nodes [env: REMEX_ENDPOINTS]
+    #[arg(short, long, alias = "endpoints", global = true, hide = true, value_name = "URL[,URL]")]
+    pub(crate) endpoint: Vec<String>,
+    /// Use the nodes and credentials of this context [env: REMEX_CONTEXT]
+    #[arg(long, global = true, hide = true, value_name = "CONTEXT")]
+    context: Option<String>,
+    /// File with the token of a user [env: REMEX_TOKEN_FILE, or REMEX_TOKEN]
     #[arg(id = "token-file", long = "token-file", global = true, hide = true, value_name = "FILE")]
     pub(crate) token_file: Option<String>,
     #[command(flatten)]
-    pub(crate) tls: TlsOptions,
-    /// Output format
+    pub(crate) tls: TlsFiles,
+    /// Output format [env: REMEX_OUTPUT]
     #[arg(short, long, global = true, hide = true, value_name = "FORMAT")]
     pub(crate) output: Option<Format>,
     /// Consistency of reads
@@ -63,6 +61,9 @@ pub(crate) struct Globals {
     /// When to use colors
     #[arg(long, global = true, hide = true, value_name = "WHEN", default_value = "auto")]
     pub(crate) color: ColorChoice,
+    /// Selected at its first use, so that a broken file of contexts affects only commands that need a cluster.
+    #[arg(skip)]
+    target: Arc<OnceLock<Result<Target, Failure>>>,
 }
 
 impl Globals {
@@ -73,23 +74,64 @@ impl Globals {
         }
     }
 
-    /// Returns the command line `remex {command}` with the `--endpoint` option of this command line.
-    /// The option is left out if `REMEX_ENDPOINTS` or the default has the same value.
-    pub(crate) fn suggest(&self, command: &str) -> String {
-        let list = self.endpoint.join(",");
-        let is_known = std::env::var("REMEX_ENDPOINTS").is_ok_and(|known| known == list);
-        let option = if is_known { String::new() } else { shell::endpoint_option(&list) };
-        format!("remex {command}{option}{}", self.tls.as_arguments())
+    /// Returns the cluster of this command. From now on, messages name its context.
+    pub(crate) fn target(&self) -> Result<&Target, Failure> {
+        let target = self.target.get_or_init(|| Target::select(self));
+        let target = target.as_ref().map_err(Failure::clone)?;
+        target.context.iter().for_each(|name| terminal::target::use_context(name));
+        Ok(target)
     }
 
-    /// Parses `--endpoint`. With a TLS option, every endpoint uses TLS.
+    /// Makes printed commands name their nodes, if they would otherwise go to the cluster of a context.
+    pub(crate) fn detect_default_context(&self) {
+        if !matches!(target::default_context(), Ok(None)) {
+            terminal::target::note_default_context(&self.endpoint.join(","));
+        }
+    }
+
+    /// Returns the command line `remex {command}` with the options for the cluster of this command line.
+    /// The endpoints are left out if a context, `REMEX_ENDPOINTS` or the default has them.
+    pub(crate) fn suggest(&self, command: &str) -> String {
+        let options = match self.target() {
+            Ok(Target { context: None, list, tls, .. }) => {
+                let is_known = target::endpoints_variable().as_ref() == Some(list);
+                let option = if is_known { String::new() } else { shell::endpoint_option(list) };
+                option + &tls.as_arguments()
+            }
+            Ok(_) | Err(_) => self.tls.as_arguments(),
+        };
+        format!("remex {command}{options}")
+    }
+
+    /// Returns the TLS files for a command line of `remex` or `curl`, each option after a space.
+    pub(crate) fn tls_arguments(&self) -> String {
+        self.target().map(|target| target.tls.as_arguments()).unwrap_or_default()
+    }
+
+    /// Adds the TLS files to a hint that ends with an `https://` endpoint, so that its command works as printed.
+    pub(crate) fn complete_hint(&self, mut failure: Failure) -> Failure {
+        if let Some(hint) = &mut failure.hint
+            && hint.rsplit_once(" -e https://").is_some_and(|(_, rest)| !rest.contains(' '))
+        {
+            hint.push_str(&self.tls_arguments());
+        }
+        failure
+    }
+
+    /// Returns the nodes with their credentials. With a TLS file, every endpoint uses TLS.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
-        let list = Endpoint::parse_list(&self.endpoint.join(",")).map_err(|error| {
+        let target = self.target()?;
+        let list = Endpoint::parse_list(&target.list).map_err(|error| {
             Failure::usage(error)
                 .hint("add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS")
         })?;
-        let token = credentials::token(self.token_file.as_deref())?;
-        let tls = self.tls.load()?;
+        let token = credentials::token(target.token.as_ref())?;
+        let tls = target.tls.load().map_err(|failure| match &target.context {
+            Some(name) => failure.hint(format!(
+                "check the TLS files of the context {name}: remex context ls -o json"
+            )),
+            None => failure,
+        })?;
         let list = list.into_iter().map(|endpoint| endpoint.with_optional_tls(tls.clone()));
         Ok(list.map(|endpoint| endpoint.with_token(token.clone())).collect())
     }

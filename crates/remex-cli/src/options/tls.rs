@@ -5,34 +5,38 @@ use std::path::Path;
 use clap::Args;
 use remex_tls::ClientTls;
 
-use super::variables::path_variable;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
 
 // Clap would print a doc comment as the description of the program. The options of `remex serve` with the
 // same names have the same ids.
-#[derive(Clone, Debug, Args)]
-pub(crate) struct TlsOptions {
-    /// File with the trusted CAs
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct TlsFiles {
+    /// File with the trusted CAs [env: REMEX_CACERT]
     #[arg(long, global = true, hide = true, value_name = "FILE")]
-    cacert: Option<String>,
-    /// Client certificate
+    pub(crate) cacert: Option<String>,
+    /// Client certificate [env: REMEX_CERT]
     #[arg(long, global = true, hide = true, value_name = "FILE")]
-    cert: Option<String>,
-    /// Private key of the client certificate
+    pub(crate) cert: Option<String>,
+    /// Private key of the client certificate [env: REMEX_KEY]
     #[arg(long = "key", global = true, hide = true, value_name = "FILE")]
-    key_file: Option<String>,
+    pub(crate) key_file: Option<String>,
 }
 
-impl TlsOptions {
-    /// Returns the name and the file of each option. A variable replaces a missing option.
+impl TlsFiles {
+    /// Takes the missing files from another source.
+    pub(super) fn or(self, other: Self) -> Self {
+        Self {
+            cacert: self.cacert.or(other.cacert),
+            cert: self.cert.or(other.cert),
+            key_file: self.key_file.or(other.key_file),
+        }
+    }
+
+    /// Returns the name and the file of each option. An empty option overrides other sources, but names no file.
     fn files(&self) -> [(&'static str, Option<String>); 3] {
-        [("cacert", &self.cacert), ("cert", &self.cert), ("key", &self.key_file)].map(
-            |(name, file)| {
-                let variable = || path_variable(&format!("REMEX_{}", name.to_ascii_uppercase()));
-                (name, file.clone().or_else(variable).filter(|file| !file.is_empty()))
-            },
-        )
+        [("cacert", &self.cacert), ("cert", &self.cert), ("key", &self.key_file)]
+            .map(|(name, file)| (name, file.clone().filter(|file| !file.is_empty())))
     }
 
     /// Reads the files. Returns `None` if no option is given.
@@ -53,18 +57,8 @@ impl TlsOptions {
         })
     }
 
-    /// Adds the options to a hint that ends with an `https://` endpoint, so that its command works as printed.
-    pub(crate) fn complete_hint(&self, mut failure: Failure) -> Failure {
-        if let Some(hint) = &mut failure.hint
-            && hint.rsplit_once(" -e https://").is_some_and(|(_, rest)| !rest.contains(' '))
-        {
-            hint.push_str(&self.as_arguments());
-        }
-        failure
-    }
-
     /// Returns the options for a command line of `remex` or `curl`, each after a space.
-    pub(crate) fn as_arguments(&self) -> String {
+    pub(super) fn as_arguments(&self) -> String {
         let files = self.files().into_iter();
         files
             .filter_map(|(name, file)| Some(format!(" --{name} {}", shell::quoted(&file?))))

@@ -5,6 +5,7 @@
 mod announce;
 mod audit_file;
 mod bind;
+pub(crate) mod check;
 pub(crate) mod etcd;
 pub(crate) mod foreign_files;
 mod join;
@@ -15,5 +16,6 @@ mod run;
 pub(crate) mod secure;
 pub(crate) mod settings;
 pub(crate) mod subject;
+pub(crate) mod writable;
 
 pub(crate) use run::{RunOptions, failed, not_opened, read, run};

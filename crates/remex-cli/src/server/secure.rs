@@ -6,11 +6,14 @@ use std::time::Duration;
 use remex::{Config, ErrorCode, Security, SecurityOptions, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
-use remex_tls::{Authority, Certificate, Files, JoinToken, NodeTls, PeerSecret, Subject, VALIDITY};
+use remex_tls::{
+    Authority, Certificate, Files, JoinToken, NewKey, NodeTls, PeerSecret, Subject, VALIDITY,
+};
 
 use super::join;
 use super::settings::{Certificates, JOIN_TOKEN_VARIABLE, Server, TokenSource};
 use super::subject::with_host_name;
+use super::writable::check_writable;
 use crate::options::variables::variable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell;
@@ -23,20 +26,67 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// Reads the certificates and the peer secret. Gets a missing certificate with the join token or the key of the CA.
 pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
+    let files = match locate(server) {
+        Some(Certificates::Files(files)) => Some(files),
+        Some(Certificates::Directory(directory)) => Some(complete(&directory, server).await?),
+        None => None,
+    };
+    load(files, server)
+}
+
+/// Like [`prepare`], but creates no file and contacts no node. Returns `None` if the start would first get a certificate.
+pub(super) fn inspect(server: &Server) -> Result<Option<Security>, Failure> {
+    let directory = match locate(server) {
+        Some(Certificates::Directory(directory)) => directory,
+        Some(Certificates::Files(files)) => return load(Some(files), server).map(Some),
+        None => return load(None, server).map(Some),
+    };
+    let name = node_name(server);
+    let files = Files::of_node(&directory, &name);
+    if files.cert.exists() {
+        return load(Some(files), server).map(Some);
+    }
+    match &server.security.join_token {
+        Some(source) if read_token(source, &name)?.has_expired() => {
+            return Err(expired(source, &name));
+        }
+        Some(_) if server.node.join.is_empty() && server.join_urls.is_empty() => {
+            return Err(no_member());
+        }
+        Some(_) => {}
+        None => {
+            let subject = with_host_name(&name, Subject::node(&name, hosts(server)).hosts);
+            // Signing checks that the CA is valid now. The certificate stays in memory.
+            let signed = Authority::open(&directory)
+                .and_then(|ca| ca.sign(&subject, &NewKey::generate()?.public_key(), VALIDITY));
+            signed.map_err(|error| not_created(&directory, &subject, &error))?;
+        }
+    }
+    check_writable(&directory)?;
+    peer_secret(server).map(|_| None)
+}
+
+/// Returns where the certificates are, and warns about variables that name none.
+fn locate(server: &Server) -> Option<Certificates> {
     let settings = &server.security;
     for variable in &settings.empty_variables {
         tracing::warn!(target: LOG_TARGET, %variable, "variable is empty, so it turns no protection on");
     }
     let from_token = server.node.data_dir.join("tls");
-    let files = match &settings.certificates {
-        Some(Certificates::Files(files)) => Some(files.clone()),
-        Some(Certificates::Directory(directory)) => Some(complete(directory, server).await?),
-        // A node that has joined with a token keeps TLS when it starts without the token.
-        None if settings.join_token.is_some() || Authority::exists(&from_token) => {
-            Some(complete(&from_token, server).await?)
-        }
-        None => None,
-    };
+    // A node that has joined with a token keeps TLS when it starts without the token.
+    let has_token = settings.join_token.is_some() || Authority::exists(&from_token);
+    settings.certificates.clone().or(has_token.then_some(Certificates::Directory(from_token)))
+}
+
+fn peer_secret(server: &Server) -> Result<Option<PeerSecret>, Failure> {
+    server.security.peer_secret_file.as_deref().map(PeerSecret::read).transpose().map_err(|error| {
+        Failure::usage(error)
+            .remedy("create a secret: head -c 32 /dev/urandom | base64 > peer-secret")
+    })
+}
+
+fn load(files: Option<Files>, server: &Server) -> Result<Security, Failure> {
+    let settings = &server.security;
     let tls = files.map(NodeTls::load).transpose().map_err(|error| {
         Failure::new(exit_of(&error), error)
             .remedy("to create or renew certificates, see: remex cert --help")
@@ -49,11 +99,7 @@ pub(super) async fn prepare(server: &Server) -> Result<Security, Failure> {
              the hosts of this node in subjectAltName"
         );
     }
-    let peer_secret = settings.peer_secret_file.as_deref().map(PeerSecret::read).transpose();
-    let peer_secret = peer_secret.map_err(|error| {
-        Failure::usage(error)
-            .remedy("create a secret: head -c 32 /dev/urandom | base64 > peer-secret")
-    })?;
+    let peer_secret = peer_secret(server)?;
     let needs_tls = |option| {
         Err(Failure::usage(format!("{option} has no effect without TLS")).remedy("add --tls DIR"))
     };
@@ -74,7 +120,7 @@ fn exit_of(error: &remex_tls::Error) -> Exit {
 /// Returns the files of this node in a directory. Creates its certificate if the certificate is missing, or lacks an
 /// address of the node.
 async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
-    let name = offline::node_name(&server.node.data_dir).unwrap_or_else(|| server.node.node_name());
+    let name = node_name(server);
     let (files, wanted) = (Files::of_node(directory, &name), Subject::node(&name, hosts(server)));
     let mut hosts = wanted.hosts.clone();
     let exists = files.cert.exists();
@@ -89,8 +135,7 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
     }
     let subject = with_host_name(&name, hosts);
     let (file, hosts) = (files.cert.display(), subject.hosts.join(","));
-    let quoted = shell::quoted(&directory.display().to_string());
-    let command = format!("remex cert issue {quoted} --node {name}={hosts}");
+    let command = issue_command(directory, &subject);
     match Authority::open(directory).and_then(|ca| ca.issue(directory, &subject, VALIDITY)) {
         Ok(_) => tracing::info!(
             target: LOG_TARGET,
@@ -101,16 +146,34 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
             %file, %reason,
             "certificate lacks an address of this node, so clients may refuse it; on the machine with ca.key, run: {command}"
         ),
-        Err(error) => {
-            let remedy = match Authority::exists(directory) {
-                true => format!("check --name, or run on the machine with ca.key: {command}"),
-                false => format!("run: remex cert init {quoted}"),
-            };
-            let message = format!("{file} does not exist and cannot be created ({error})");
-            return Err(Failure::new(exit_of(&error), message).remedy(remedy));
-        }
+        Err(error) => return Err(not_created(directory, &subject, &error)),
     }
     Ok(files)
+}
+
+fn node_name(server: &Server) -> String {
+    offline::node_name(&server.node.data_dir).unwrap_or_else(|| server.node.node_name())
+}
+
+fn issue_command(directory: &Path, subject: &Subject) -> String {
+    let quoted = shell::quoted(&directory.display().to_string());
+    format!("remex cert issue {quoted} --node {}={}", subject.name, subject.hosts.join(","))
+}
+
+/// Returns the failure for a missing certificate that the CA in the directory cannot issue.
+fn not_created(directory: &Path, subject: &Subject, error: &remex_tls::Error) -> Failure {
+    let remedy = match Authority::exists(directory) {
+        true => format!(
+            "check --name, or run on the machine with ca.key: {}",
+            issue_command(directory, subject)
+        ),
+        false => {
+            format!("run: remex cert init {}", shell::quoted(&directory.display().to_string()))
+        }
+    };
+    let file = Files::of_node(directory, &subject.name).cert;
+    let message = format!("{} does not exist and cannot be created ({error})", file.display());
+    Failure::new(exit_of(error), message).remedy(remedy)
 }
 
 /// Returns the hosts under which clients reach this node.
@@ -130,29 +193,12 @@ async fn enroll(
     subject: &Subject,
     files: &Files,
 ) -> Result<(), Failure> {
-    let token = match source {
-        TokenSource::File(file) => JoinToken::read(file).map_err(|error| error.to_string()),
-        TokenSource::Variable => {
-            let text = variable(JOIN_TOKEN_VARIABLE).unwrap_or_default();
-            text.parse().map_err(|error| format!("{JOIN_TOKEN_VARIABLE}: {error}"))
-        }
-    };
+    let token = read_token(source, &subject.name)?;
     let new_token = new_token_remedy(source, &subject.name);
-    let token = token.map_err(|message| match source {
-        // The user may have named the wrong file, such as a key, and must not be told to overwrite it.
-        TokenSource::File(file) if file.metadata().is_ok_and(|file| file.len() > 0) => {
-            Failure::usage(message).remedy(
-                "check that --token-file names a file with the output of `remex cluster \
-                 join-token`, in one line",
-            )
-        }
-        TokenSource::File(_) | TokenSource::Variable => Failure::usage(message).remedy(&new_token),
-    })?;
     let mut config = server.node.clone();
     join::resolve(&mut config, &server.join_urls, Some(token.client())).await;
     if config.join.is_empty() {
-        return Err(Failure::usage("a join token needs the address of a member")
-            .remedy("add --join HOST:PORT"));
+        return Err(no_member());
     }
     let mut logged = vec![String::new(); config.join.len()];
     while !token.has_expired() {
@@ -183,7 +229,36 @@ async fn enroll(
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
-    Err(Failure::new(Exit::Denied, "the join token has expired").remedy(new_token))
+    Err(expired(source, &subject.name))
+}
+
+fn read_token(source: &TokenSource, name: &str) -> Result<JoinToken, Failure> {
+    let token = match source {
+        TokenSource::File(file) => JoinToken::read(file).map_err(|error| error.to_string()),
+        TokenSource::Variable => {
+            let text = variable(JOIN_TOKEN_VARIABLE).unwrap_or_default();
+            text.parse().map_err(|error| format!("{JOIN_TOKEN_VARIABLE}: {error}"))
+        }
+    };
+    let new_token = new_token_remedy(source, name);
+    token.map_err(|message| match source {
+        // The user may have named the wrong file, such as a key, and must not be told to overwrite it.
+        TokenSource::File(file) if file.metadata().is_ok_and(|file| file.len() > 0) => {
+            Failure::usage(message).remedy(
+                "check that --token-file names a file with the output of `remex cluster \
+                 join-token`, in one line",
+            )
+        }
+        TokenSource::File(_) | TokenSource::Variable => Failure::usage(message).remedy(&new_token),
+    })
+}
+
+fn no_member() -> Failure {
+    Failure::usage("a join token needs the address of a member").remedy("add --join HOST:PORT")
+}
+
+fn expired(source: &TokenSource, name: &str) -> Failure {
+    Failure::new(Exit::Denied, "the join token has expired").remedy(new_token_remedy(source, name))
 }
 
 fn new_token_remedy(source: &TokenSource, name: &str) -> String {

@@ -69,7 +69,7 @@ impl From<Exit> for ExitCode {
 }
 
 /// The failure of a command.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
     /// The message, in one line. If the message is empty, nothing is printed.

@@ -32,11 +32,12 @@ Cluster:
 Other:
   context, config    Switch between clusters, or check and show the configuration of a node
   bench              Measure the speed of a cluster
-  completions        Print the completion script for bash, zsh or fish
+  completions, man   Print the completion script for bash, zsh or fish, or write manual pages
   version            Print the version
 
 Options of the data and cluster commands:
   -e, --endpoint URL[,URL]   Node URLs [env: REMEX_ENDPOINTS] [default: http://127.0.0.1:7480]
+      --context NAME         Use the nodes and credentials of this context [env: REMEX_CONTEXT]
   -o, --output FORMAT        table, json, ndjson or value (see COMMAND --help) [env: REMEX_OUTPUT]
       --token-file FILE      File with the token of a user [env: REMEX_TOKEN_FILE, or REMEX_TOKEN]
       --consistency LEVEL    Reads: linearizable, or stale (needs no leader) [default: linearizable]
@@ -46,8 +47,7 @@ Options of the data and cluster commands:
       --cert FILE --key FILE Client certificate and its key [env: REMEX_CERT, REMEX_KEY]
       --yes                  Do not ask for confirmation
 Options of every command:
-  -q, --quiet                Print fewer messages
-  -v, --verbose              Print each request as a curl command on standard error
+  -q, --quiet  -v, --verbose Print fewer messages, or print each request as a curl command
       --color WHEN           Use colors: auto, always or never [default: auto; obeys NO_COLOR]
   -h, --help (-V, --version) Print the help of a command, which has examples (the version)
 Exit codes: 0 success, 2 wrong usage, 3 not found, 4 condition not met, 5 denied, 6 unavailable and

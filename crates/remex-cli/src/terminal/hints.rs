@@ -3,7 +3,7 @@
 //! Servers write hints for HTTP clients. A user of the command line cannot use a hint that names a
 //! request, a header or a field, so a hint for the error code replaces such a hint.
 
-use super::shell;
+use super::{shell, target};
 
 /// Texts that occur only in hints for HTTP clients.
 const HTTP_TEXTS: &[&str] = &[
@@ -37,9 +37,10 @@ pub(crate) fn is_for_http(hint: &str) -> bool {
 
 /// Returns the hint for an error code from the node at `endpoint`.
 pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
-    let run = |what: &str, command: &str| {
-        format!("{what}: remex {command}{}", shell::endpoint_option(endpoint))
-    };
+    // The name of a context is added when the hint is printed.
+    let option =
+        target::context().map_or_else(|| shell::endpoint_option(endpoint), |_| String::new());
+    let run = |what: &str, command: &str| format!("{what}: remex {command}{option}");
     match code {
         "unauthenticated" => {
             run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")

@@ -8,4 +8,5 @@ mod hints;
 pub(crate) mod output;
 pub(crate) mod shell;
 pub(crate) mod suggest;
+pub(crate) mod target;
 mod text;

@@ -11,9 +11,9 @@ pub(crate) use remex_input::size::format as size;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
-use super::shell;
 pub(crate) use super::text::on_a_line;
 use super::text::{in_a_command, on_lines};
+use super::{shell, target};
 
 /// An output format. Each command offers some of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -161,11 +161,13 @@ pub(super) fn allows_color(choice: ColorChoice, is_terminal: bool) -> bool {
 }
 
 /// Asks a question on standard error. Returns the next line of standard input, which is empty at the end of the input.
+/// The question names the context of the command.
 ///
 /// A thread reads the reply, so that Ctrl-C ends the command during the question.
 pub(crate) async fn ask(question: &str) -> Result<String, Failure> {
     let failed = |error| Failure::new(Exit::Failure, format!("cannot ask: {error}"));
-    io::stderr().write_all(on_lines(question).as_bytes()).map_err(failed)?;
+    let context = target::context().map(|name| format!("[context {name}] ")).unwrap_or_default();
+    io::stderr().write_all(on_lines(&(context + question)).as_bytes()).map_err(failed)?;
     let reading = tokio::task::spawn_blocking(|| {
         let mut reply = String::new();
         io::stdin().read_line(&mut reply).map(|_| reply)

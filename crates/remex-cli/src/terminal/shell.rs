@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 pub(crate) use remex_client::shell_quoted as quoted;
 
-use super::front_page;
+use super::{front_page, target};
 
 /// The default of `--endpoint`.
 pub(crate) const DEFAULT_ENDPOINT: &str = "http://127.0.0.1:7480";
@@ -28,16 +28,18 @@ pub(crate) fn program_anywhere() -> String {
     executable.map_or("remex".to_owned(), |path| quoted(&path.display().to_string()))
 }
 
-/// Replaces `remex` in the commands of a message by [`program`], so that the commands work as printed.
+/// Replaces `remex` in the commands of a message by [`program`] and the option for the cluster, so that the commands work
+/// as printed.
 pub(crate) fn runnable(text: &str) -> Cow<'_, str> {
-    if !text.contains("remex ") || executable_off_path().is_none() {
+    if !text.contains("remex ") {
         return Cow::Borrowed(text);
     }
-    Cow::Owned(with_program(text, &quoted(&program())))
+    Cow::Owned(with_program(text, &quoted(&program()), target::option().as_deref()))
 }
 
-/// Replaces the word `remex` by `program` if a command or an option of `remex` follows.
-fn with_program(text: &str, program: &str) -> String {
+/// Replaces the word `remex` by `program` if a command or an option of `remex` follows. Adds the option `cluster` to the
+/// commands that need it.
+fn with_program(text: &str, program: &str, cluster: Option<&str>) -> String {
     const NAME: &str = "remex";
     let (mut done, mut rest) = (String::new(), text);
     while let Some(at) = rest.find(NAME) {
@@ -49,6 +51,11 @@ fn with_program(text: &str, program: &str) -> String {
         let is_command =
             next.starts_with("--") || front_page::commands().any(|name| name == command);
         done.push_str(if is_word && is_command { program } else { NAME });
+        if let Some(option) =
+            cluster.filter(|_| is_word && is_command && target::lacks_cluster(next))
+        {
+            done.push_str(&format!(" {option}"));
+        }
     }
     done + rest
 }
@@ -67,9 +74,10 @@ fn executable_off_path() -> Option<PathBuf> {
     (!is_on_path && !executable.ends_with("etcd")).then_some(executable)
 }
 
-/// Returns the option ` -e URL`, or nothing for the default URL.
+/// Returns the option ` -e URL`, or nothing if a command without options contacts this URL.
 pub(crate) fn endpoint_option(url: &str) -> String {
-    if url == DEFAULT_ENDPOINT { String::new() } else { format!(" -e {url}") }
+    let is_default = url == DEFAULT_ENDPOINT && !target::has_default_context();
+    if is_default { String::new() } else { format!(" -e {url}") }
 }
 
 /// Returns the option `--cacert` of `remex` and `curl` after a space, or an empty text without a file.
@@ -84,7 +92,7 @@ mod tests {
 
     #[test]
     fn with_program_replaces_only_commands() {
-        let here = |text| with_program(text, "./target/release/remex");
+        let here = |text| with_program(text, "./target/release/remex", None);
         for (text, want) in [
             ("run: remex --help", "run: ./target/release/remex --help"),
             ("remex ls; remex get a", "./target/release/remex ls; ./target/release/remex get a"),
@@ -95,6 +103,18 @@ mod tests {
         for text in ["remex", "a remex node", "/bin/remex ls", "in ./remex-data ls", "my-remex ls"]
         {
             assert_eq!(here(text), text);
+        }
+    }
+
+    #[test]
+    fn with_program_names_the_cluster_only_where_it_is_missing() {
+        let named = |text| with_program(text, "remex", Some("--context prod"));
+        assert_eq!(
+            named("run: remex cluster remove n1; remex ls -e h"),
+            "run: remex --context prod cluster remove n1; remex ls -e h"
+        );
+        for text in ["remex serve --name n1", "remex del --help", "remex --context dev ls"] {
+            assert_eq!(named(text), text);
         }
     }
 

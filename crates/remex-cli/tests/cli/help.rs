@@ -13,7 +13,8 @@ fn help_is_printed_to_stdout_with_examples() {
     let front = run(&["--help"]);
     assert_eq!((front.code, front.stderr.as_str()), (Some(0), ""));
     for command in COMMANDS {
-        assert!(front.stdout().contains(&format!("\n  {command} ")), "{command}");
+        let names = front.stdout().lines().filter_map(|line| line.split("  ").nth(1));
+        assert!(names.flat_map(|it| it.split(", ")).any(|it| it == command), "{command}");
         let help = run(&[command, "--help"]);
         assert_eq!((help.code, help.stderr.as_str()), (Some(0), ""), "{command}");
         let (_, examples) = help.stdout().rsplit_once("\nExamples:\n").unwrap();
@@ -35,7 +36,7 @@ fn usage_errors_have_one_line_and_one_hint() {
     for (arguments, error, hint) in [
         (&["statsu"][..], "'statsu'", "'status'"),
         (&["set", "a", "b"], "'set'", "'put'"),
-        (&["tree"], "'tree'", "remex --help"),
+        (&["banana"], "'banana'", "remex --help"),
         (&["watch"], "<KEY", "remex watch --help"),
         (&["watch", "a", "--from", "3", "--initial"], "--initial", "remex watch --help"),
         (&["put", "a"], "<VALUE>", "remex put --help"),

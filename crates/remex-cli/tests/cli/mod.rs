@@ -2,11 +2,15 @@
 //! a single real node.
 
 mod cluster;
+mod completions;
+mod config;
+mod contexts;
 mod damaged_files;
 mod data;
 mod help;
 mod inputs;
 mod long_commands;
+mod manual;
 mod node;
 mod notify;
 mod refused_starts;

@@ -12,6 +12,7 @@ mod dev;
 mod disk_copies;
 mod disk_damage;
 mod documents;
+mod dry_run;
 mod edit_and_run;
 mod exact_values;
 mod export;

@@ -125,7 +125,7 @@ fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     };
     match fix.strip_prefix("remex ").filter(contacts_cluster) {
         Some(command) if command.starts_with("health --wait -e ") => {
-            format!("{fix}{}", globals.tls.as_arguments())
+            format!("{fix}{}", globals.tls_arguments())
         }
         Some(command) => globals.suggest(command),
         None => fix.to_owned(),

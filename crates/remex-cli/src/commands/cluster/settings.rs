@@ -2,9 +2,12 @@
 
 use clap::Args;
 use remex_client::{Call, SettingAction};
-use remex_model::SettingId;
+use remex_model::auth::SettingNeed;
+use remex_model::{ExtendedCommand, Limits, SettingChange, SettingId};
 use serde_json::Value;
 
+use crate::commands::dry_run::rules::Access;
+use crate::commands::dry_run::{self, DryRun, keys, refused};
 use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
@@ -16,16 +19,19 @@ use crate::terminal::output::{self, Format};
 #[command(after_help = help())]
 pub(crate) struct Settings {
     /// Name of a setting
+    #[arg(id = "setting", value_name = "NAME")]
     name: Option<String>,
     /// New value
     #[arg(conflicts_with = "unset")]
     value: Option<String>,
     /// Change the setting only for the keys with this prefix
-    #[arg(long, value_name = "PREFIX", requires = "name")]
+    #[arg(long, value_name = "PREFIX", requires = "setting")]
     prefix: Option<String>,
     /// Restore the default, or remove the value for --prefix
-    #[arg(long, requires = "name")]
+    #[arg(long, requires = "setting")]
     unset: bool,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Settings {
@@ -39,6 +45,10 @@ impl Settings {
                 _ => output::write(table(&response.json()?).as_bytes()),
             };
         };
+        if self.dry_run.is_on && (self.value.is_some() || self.unset) {
+            let prefix = self.prefix.unwrap_or_default();
+            return preview(&session, &name, &prefix, self.value.as_deref()).await;
+        }
         let action = match self.value {
             Some(value) => SettingAction::Set(value),
             None if self.unset => SettingAction::Unset,
@@ -63,6 +73,46 @@ impl Settings {
             }
         }
     }
+}
+
+/// Prints what a new value would change. Without `text`, the stored value is removed.
+async fn preview(
+    session: &Session<'_>,
+    name: &str,
+    prefix: &str,
+    text: Option<&str>,
+) -> Result<(), Failure> {
+    let invalid = |error| Failure { exit: Exit::Usage, ..refused(error) };
+    let setting = SettingId::from_name(name).map_err(invalid)?;
+    let parse = |text: &str| {
+        setting.unit().parse(text.trim().trim_matches('"')).map_err(|reason| {
+            Failure::usage(format!("`{text}` is not a valid value for `{name}`: {reason}"))
+        })
+    };
+    let change =
+        SettingChange::new(setting, prefix.to_owned().into(), text.map(parse).transpose()?);
+    let command = ExtendedCommand::change_settings(vec![change.clone()], None);
+    Limits::default().admit_extended(&command).map_err(invalid)?;
+    Access::read(session).await?.check(SettingNeed::of(setting, &change.prefix).need())?;
+    let stored = keys::settings(session).await?;
+    let (inherited, scope) = match prefix {
+        "" => (setting.default_value(), String::new()),
+        prefix => (stored.value(setting), format!(" for the prefix '{prefix}'")),
+    };
+    let old = stored.stored(setting, &change.prefix).unwrap_or(inherited);
+    let new = change.value.unwrap_or(inherited);
+    let [from, to] = [old, new].map(|value| match value {
+        u64::MAX => "unlimited".to_owned(),
+        value => setting.unit().format(value),
+    });
+    let mut actions = vec![format!("change {name}{scope} from {from} to {to}")];
+    if new < old && setting.is_history() {
+        actions.push(format!("delete the history{scope} beyond {to} permanently"));
+    } else if new < old && [SettingId::AUDIT_AGE, SettingId::AUDIT_BYTES].contains(&setting) {
+        actions.push(format!("delete the audit records beyond {to} permanently"));
+    }
+    selection::note_wildcard_in_rule(text.map(|_| prefix), session.globals);
+    dry_run::print(session.globals, &actions)
 }
 
 fn help() -> String {

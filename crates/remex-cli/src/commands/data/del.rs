@@ -5,12 +5,18 @@ use std::time::Duration;
 
 use clap::Args;
 use remex_client::{Call, Delete, DeletePrefix, Deleted, Response};
+use remex_model::Write;
+use serde_json::json;
 
+use crate::commands::dry_run::keys::{self, Expected, Found};
+use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection::{self, Selection};
+use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
+use crate::terminal::target;
 
 /// Time limit for deleting a prefix or revoking a lease, if `--timeout` is not given. A million keys take many seconds.
 const PREFIX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -33,6 +39,7 @@ Examples:
   remex del app/config
   remex del app/config --if-rev 42
   remex del --prefix app/
+  remex del --prefix app/ --dry-run
   remex del tmp/ --prefix --yes
   remex del --prefix '' --yes")]
 pub(crate) struct Del {
@@ -45,6 +52,8 @@ pub(crate) struct Del {
     /// Delete all keys that start with P; '' deletes all keys
     #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
     prefix: Option<String>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Del {
@@ -52,6 +61,9 @@ impl Del {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let selection = Selection::new(self.key, self.prefix)?;
         let session = Session::open(globals)?;
+        if self.dry_run.is_on {
+            return preview(&session, &selection, self.if_rev).await;
+        }
         let response = match &selection {
             Selection::Prefix(prefix) => delete_prefix(&session, prefix).await?,
             Selection::Key(key) => {
@@ -69,6 +81,35 @@ impl Del {
         }
         Ok(())
     }
+}
+
+async fn preview(
+    session: &Session<'_>,
+    selection: &Selection,
+    revision: Option<u64>,
+) -> Result<(), Failure> {
+    let (deleted, action) = match selection {
+        Selection::Prefix(prefix) => {
+            let deleted = count(session, prefix).await?;
+            (Some(deleted), format!("delete {}", describe(deleted, prefix)))
+        }
+        Selection::Key(key) => {
+            let expected = Expected { revision, is_absent: false };
+            match keys::check_key(session, key, Write::Delete { key: key.into() }, expected).await?
+            {
+                Found::Absent => {
+                    note_no_keys(selection, session.globals);
+                    (Some(0), format!("delete 0 keys, because '{key}' does not exist"))
+                }
+                Found::Present { revision, bytes } => {
+                    let size = output::size(bytes);
+                    (Some(1), format!("delete 1 key: '{key}' ({size} of revision {revision})"))
+                }
+                Found::Hidden => (None, format!("delete '{key}' if it exists")),
+            }
+        }
+    };
+    dry_run::print_with(session.globals, &[action], json!({ "deleted": deleted }))
 }
 
 /// Prints a note if the user has probably meant other keys.
@@ -90,16 +131,28 @@ fn note_no_keys(selection: &Selection, globals: &Globals) {
 async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, Failure> {
     let delete = DeletePrefix { all: prefix.is_empty(), ..DeletePrefix::default() };
     if !session.globals.yes {
-        let dry_run = DeletePrefix { dry_run: true, ..delete.clone() };
-        let counted = session.send(&dry_run.call(prefix)).await?;
-        let counted: Deleted = counted.json()?;
-        if counted.deleted == 0 {
-            selection::note_wildcard(prefix, "del --prefix", session.globals);
-        }
-        confirm(counted.deleted, prefix).await?;
+        confirm(&describe(count(session, prefix).await?, prefix)).await?;
     }
     // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
     send_large_delete(session.globals, &delete.call(prefix)).await
+}
+
+/// Counts the keys with a prefix, and checks the permission to delete them.
+async fn count(session: &Session<'_>, prefix: &str) -> Result<u64, Failure> {
+    let count = DeletePrefix { all: prefix.is_empty(), dry_run: true, ..DeletePrefix::default() };
+    let Deleted { deleted, .. } = session.send(&count.call(prefix)).await?.json()?;
+    if deleted == 0 {
+        selection::note_wildcard(prefix, "del --prefix", session.globals);
+    }
+    Ok(deleted)
+}
+
+fn describe(count: u64, prefix: &str) -> String {
+    let keys = counted(count, "key");
+    match prefix {
+        "" => format!("all {keys} of the store"),
+        prefix => format!("{keys} under '{}'", output::on_a_line(prefix, 200)),
+    }
 }
 
 /// Sends a request that can delete any number of keys.
@@ -112,16 +165,12 @@ pub(super) async fn send_large_delete(globals: &Globals, call: &Call) -> Result<
 }
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.
-async fn confirm(count: u64, prefix: &str) -> Result<(), Failure> {
-    let keys = if count == 1 { "1 key".to_owned() } else { format!("{count} keys") };
-    let what = match prefix {
-        "" => format!("all {keys} of the store"),
-        prefix => format!("{keys} under '{}'", output::on_a_line(prefix, 200)),
-    };
+async fn confirm(what: &str) -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
+        let place = target::place();
         return Err(Failure::new(
             Exit::Protected,
-            format!("this command would delete {what}, which needs a confirmation"),
+            format!("this command would delete {what}{place}, which needs a confirmation"),
         )
         .hint("add --yes to delete the keys without confirmation"));
     }

@@ -10,8 +10,10 @@ use remex_model::check_node_name;
 use remex_model::units;
 use remex_tls::{Authority, CA_VALIDITY, Certificate, Files, Kind, Subject, VALIDITY, days_until};
 
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::server::subject::with_host_name;
+use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -90,6 +92,8 @@ Examples:
         /// Directory of the certificates
         #[arg(default_value = DIRECTORY)]
         dir: PathBuf,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -98,6 +102,16 @@ enum Step {
     AddCa,
     Renew,
     DropCa,
+}
+
+impl Step {
+    fn name(self) -> String {
+        self.to_possible_value().expect("no step is hidden").get_name().to_owned()
+    }
+
+    fn command(self, dir: &Path) -> String {
+        format!("remex cert rotate {} {}", self.name(), quoted(dir))
+    }
 }
 
 #[derive(Debug, Args)]
@@ -114,6 +128,8 @@ struct Subjects {
     /// Time after which the certificates of nodes and clients expire [default: 365d]
     #[arg(long, value_name = "TIME", value_parser = ttl)]
     ttl: Option<Duration>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 fn node(text: &str) -> Result<(String, Vec<String>), String> {
@@ -150,9 +166,13 @@ impl Cert {
                 Err(Failure::usage("the command names no certificate")
                     .hint("add --node NAME=HOST or --client USER"))
             }
+            Command::Issue(subjects) if subjects.dry_run.is_on => {
+                Authority::open(&subjects.dir)?;
+                preview(&subjects.dir, subjects.files(), globals)
+            }
             Command::Issue(subjects) => subjects.issue(&Authority::open(&subjects.dir)?, globals),
             Command::Show { path } => show(&path, globals),
-            Command::Rotate { step, dir } => rotate(step, &dir, globals),
+            Command::Rotate { step, dir, dry_run } => rotate(step, &dir, dry_run, globals),
         }
     }
 }
@@ -172,6 +192,9 @@ impl Subjects {
             let own = with_host_name(&remex::Config::new("").node_name(), Vec::new());
             self.node.push((own.name, own.hosts));
         }
+        if self.dry_run.is_on {
+            return preview(&self.dir, [ca].into_iter().chain(self.files()), globals);
+        }
         let authority = Authority::create(&self.dir)?;
         print_written(&ca, globals);
         self.issue(&authority, globals)?;
@@ -181,6 +204,11 @@ impl Subjects {
         globals.note(&format!("To use the node: remex status --cacert {cacert}"));
         globals.note(&format!("To add machines: remex cluster join-token --cacert {cacert}"));
         Ok(())
+    }
+
+    fn files(&self) -> impl Iterator<Item = Files> {
+        let nodes = self.node.iter().map(|(name, _)| Files::of_node(&self.dir, name));
+        nodes.chain(self.client.iter().map(|user| Files::of_client(&self.dir, user)))
     }
 
     fn issue(&self, authority: &Authority, globals: &Globals) -> Result<(), Failure> {
@@ -204,72 +232,108 @@ impl Subjects {
     }
 }
 
-fn rotate(step: Step, dir: &Path, globals: &Globals) -> Result<(), Failure> {
+/// Prints which certificates and keys a command would write.
+fn preview(
+    dir: &Path,
+    files: impl IntoIterator<Item = Files>,
+    globals: &Globals,
+) -> Result<(), Failure> {
+    check_writable(dir)?;
+    let action = |Files { cert, key, .. }| {
+        let verb = if cert.exists() || key.exists() { "replace" } else { "create" };
+        format!("{verb} {} and {}", cert.display(), key.display())
+    };
+    dry_run::print(globals, &files.into_iter().map(action).collect::<Vec<_>>())
+}
+
+fn rotate(step: Step, dir: &Path, dry_run: DryRun, globals: &Globals) -> Result<(), Failure> {
     let (ca, mut issued) = (Files::of_ca(dir), certificates(dir)?);
     issued.retain(|(file, certificate)| certificate.subject.kind != Kind::Ca && *file != ca.cert);
-    let command = |step: &str| format!("remex cert rotate {step} {}", quoted(dir));
-    let refused =
-        |reason: &str| Failure::new(Exit::Protected, format!("{reason}; nothing was changed"));
-    let from_old_ca =
-        |authority: &Authority| issued.iter().find(|(_, it)| !authority.has_issued(it));
+    check_order(step, dir, &issued)?;
     match step {
+        Step::AddCa if dry_run.is_on => {
+            Certificate::read(&ca.cert)?;
+            check_writable(dir)?;
+            let (cert, key) = (ca.cert.display(), ca.key.display());
+            dry_run::print(globals, &[format!("add a new CA to {cert}, and replace {key}")])?;
+        }
         Step::AddCa => {
-            // This step also replaces a CA whose key is lost or unsupported.
-            if let Ok(authority) = Authority::open(dir)
-                && authority.is_replacing()
-            {
-                let next = if from_old_ca(&authority).is_some() { "renew" } else { "drop-ca" };
-                let reason = format!("ca.crt already has a new CA, and the step {next} is missing");
-                return Err(refused(&reason).hint(format!("run: {}", command(next))));
-            }
             Authority::add(dir)?;
             print_written(&ca, globals);
-            let renew = command("renew");
+            let renew = Step::Renew.command(dir);
             globals.note(&format!("Copy ca.crt to all nodes and clients. Then run: {renew}"));
         }
         Step::Renew => {
             let authority = Authority::open(dir)?;
-            for (file, old) in &issued {
-                if authority.knows_issuer(old) {
-                    print_written(&authority.issue(dir, &old.subject, old.validity)?, globals);
-                } else {
-                    globals.note(&format!("skipped {}: its CA is not in ca.crt", file.display()));
-                }
+            for (file, _) in issued.extract_if(.., |(_, old)| !authority.knows_issuer(old)) {
+                globals.note(&format!("skipped {}: its CA is not in ca.crt", file.display()));
+            }
+            if dry_run.is_on {
+                let files =
+                    issued.iter().map(|(_, Certificate { subject, .. })| match subject.kind {
+                        Kind::Client => Files::of_client(dir, &subject.name),
+                        Kind::Node | Kind::Ca => Files::of_node(dir, &subject.name),
+                    });
+                return preview(dir, files, globals);
+            }
+            for (_, old) in &issued {
+                print_written(&authority.issue(dir, &old.subject, old.validity)?, globals);
             }
             globals.note("Copy each certificate and its key to their node or client.");
             if authority.is_replacing() {
-                globals.note(&format!("Then run: {}", command("drop-ca")));
+                globals.note(&format!("Then run: {}", Step::DropCa.command(dir)));
             }
         }
+        Step::DropCa if dry_run.is_on => {
+            check_writable(dir)?;
+            let cert = ca.cert.display();
+            let action =
+                format!("remove the old CA from {cert}, which invalidates its certificates");
+            dry_run::print(globals, &[action])?;
+        }
         Step::DropCa => {
-            let authority = Authority::open(dir)?;
-            if !authority.has_others() {
-                return Err(refused(
-                    "ca.crt has no old CA to drop, because the step add-ca is missing",
-                )
-                .hint(format!("to replace the CA, first run: {}", command("add-ca"))));
-            }
-            if !authority.is_replacing() {
-                return Err(refused(
-                    "ca.key belongs to the old CA, so the new CA would be dropped",
-                )
-                .hint(format!(
-                    "use the ca.key that add-ca has written, or run: {}",
-                    command("add-ca")
-                )));
-            }
-            if let Some((file, _)) = from_old_ca(&authority) {
-                let reason =
-                    format!("{} is from the old CA, so the step renew is missing", file.display());
-                return Err(
-                    refused(&reason).hint(format!("delete the file, or run: {}", command("renew")))
-                );
-            }
-            authority.drop_others(dir)?;
+            Authority::open(dir)?.drop_others(dir)?;
             globals.note("ca.crt contains only the new CA. Copy ca.crt to all nodes and clients.");
         }
     }
     Ok(())
+}
+
+/// Fails if an earlier step of the replacement of the CA is missing.
+fn check_order(step: Step, dir: &Path, issued: &[(PathBuf, Certificate)]) -> Result<(), Failure> {
+    let refused = |reason: &str, remedy: &str, next: Step| {
+        Err(Failure::new(Exit::Protected, format!("{reason}; nothing was changed"))
+            .hint(format!("{remedy}: {}", next.command(dir))))
+    };
+    let authority = match Authority::open(dir) {
+        // This step also replaces a CA whose key is lost or unsupported.
+        Err(_) if matches!(step, Step::AddCa) => return Ok(()),
+        result => result?,
+    };
+    match (step, issued.iter().find(|(_, it)| !authority.has_issued(it))) {
+        (Step::AddCa, from_old_ca) if authority.is_replacing() => {
+            let next = if from_old_ca.is_some() { Step::Renew } else { Step::DropCa };
+            let reason =
+                format!("ca.crt already has a new CA, and the step {} is missing", next.name());
+            refused(&reason, "run", next)
+        }
+        (Step::DropCa, _) if !authority.has_others() => refused(
+            "ca.crt has no old CA to drop, because the step add-ca is missing",
+            "to replace the CA, first run",
+            Step::AddCa,
+        ),
+        (Step::DropCa, _) if !authority.is_replacing() => refused(
+            "ca.key belongs to the old CA, so the new CA would be dropped",
+            "use the ca.key that add-ca has written, or run",
+            Step::AddCa,
+        ),
+        (Step::DropCa, Some((file, _))) => {
+            let reason =
+                format!("{} is from the old CA, so the step renew is missing", file.display());
+            refused(&reason, "delete the file, or run", Step::Renew)
+        }
+        (Step::AddCa | Step::Renew | Step::DropCa, _) => Ok(()),
+    }
 }
 
 fn show(path: &Path, globals: &Globals) -> Result<(), Failure> {

@@ -2,11 +2,13 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 use remex_client::Call;
+use remex_model::auth::Name;
 use remex_model::quota::Resource;
 use remex_model::units;
 use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::commands::dry_run::{self, DryRun, items, refused};
 use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
@@ -51,6 +53,8 @@ Examples:
     Remove {
         /// Name of the quota
         name: String,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -81,15 +85,24 @@ struct Set {
     /// Maximum number of open watches on each node
     #[arg(long, value_name = "N")]
     watches: Option<u64>,
+    #[serde(skip)]
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Quota {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
         let call = match &self.action {
+            Action::Set(set) if set.dry_run.is_on => {
+                return preview(&set.name, Some(json!(set)), globals).await;
+            }
+            Action::Remove { name, dry_run } if dry_run.is_on => {
+                return preview(name, None, globals).await;
+            }
             Action::Set(set) => Call::set_quota(&set.name, json!(set).to_string()),
             Action::Ls => Call::read("/v1/quotas"),
-            Action::Remove { name } => Call::remove_quota(name),
+            Action::Remove { name, dry_run: _ } => Call::remove_quota(name),
         };
         let response =
             Session::open(globals)?.send(&call).await.map_err(|error| match error.status {
@@ -118,12 +131,55 @@ impl Quota {
     }
 }
 
-fn row(quota: &Value) -> Vec<String> {
-    let scope = match quota["user"].as_str() {
+/// Prints what would happen to a quota. Without `new`, it would be removed.
+async fn preview(name: &str, new: Option<Value>, globals: &Globals) -> Result<(), Failure> {
+    Name::new(name).map_err(refused)?;
+    // This read needs the same role as a change.
+    let all = dry_run::read(&Session::open(globals)?, "/v1/quotas").await?;
+    let (all, list) =
+        (items(&all["quotas"]), format!("list the quotas: {}", globals.suggest("quota ls")));
+    let has_scope =
+        |it: &Value, new: &Value| it["user"] == new["user"] && it["prefix"] == new["prefix"];
+    let rival =
+        all.iter().find(|it| it["name"] != name && new.iter().any(|new| has_scope(it, new)));
+    if let Some(rival) = rival {
+        let message = format!("{} already has the quota {}", scope(rival), rival["name"]);
+        return Err(Failure::new(Exit::Failure, message).hint(list));
+    }
+    let action = match (
+        all.iter().find(|it| it["name"] == name).map(describe),
+        new.as_ref().map(describe),
+    ) {
+        (Some(old), Some(new)) => format!("replace the quota {name} for {old} with one for {new}"),
+        (Some(old), None) => format!("remove the quota {name} for {old}"),
+        (None, Some(new)) => format!("create the quota {name} for {new}"),
+        (None, None) => {
+            let message = format!("the quota `{name}` does not exist");
+            return Err(Failure::new(Exit::NotFound, message).hint(list));
+        }
+    };
+    dry_run::print(globals, &[action])
+}
+
+/// Returns the scope and the limits of a quota.
+fn describe(quota: &Value) -> String {
+    let limit = |it: &Resource| {
+        Some(format!("{} {}", it.name(), it.unit().format(quota[it.name()].as_u64()?)))
+    };
+    let limits: Vec<String> = Resource::ALL.iter().filter_map(limit).collect();
+    let limits = if limits.is_empty() { "no limits".to_owned() } else { limits.join(", ") };
+    format!("{} ({limits})", scope(quota))
+}
+
+fn scope(quota: &Value) -> String {
+    match quota["user"].as_str() {
         Some(user) => format!("user {user}"),
         None if quota["counting"] == true => format!("prefix {} (counting)", quota["prefix"]),
         None => format!("prefix {}", quota["prefix"]),
-    };
+    }
+}
+
+fn row(quota: &Value) -> Vec<String> {
     let cells = Resource::ALL.map(|resource| {
         let text = |number| {
             if resource == Resource::Bytes { output::size(number) } else { number.to_string() }
@@ -134,7 +190,7 @@ fn row(quota: &Value) -> Vec<String> {
             [used, None] => used.unwrap_or_else(|| "-".to_owned()),
         }
     });
-    [quota["name"].as_str().unwrap_or_default().to_owned(), scope]
+    [quota["name"].as_str().unwrap_or_default().to_owned(), scope(quota)]
         .into_iter()
         .chain(cells)
         .collect()

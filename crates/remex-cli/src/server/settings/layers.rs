@@ -22,8 +22,14 @@ use crate::terminal::exit::{Exit, Failure};
 pub(crate) const JOIN_TOKEN_VARIABLE: &str = "REMEX_JOIN_TOKEN";
 
 /// Environment variables that are not settings of a server.
-const OTHER_VARIABLES: [&str; 5] =
-    ["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_LOCK_KEY", "REMEX_LOCK_REVISION", "REMEX_OUTPUT"];
+const OTHER_VARIABLES: [&str; 6] = [
+    "REMEX_CONFIG",
+    "REMEX_CONTEXT",
+    "REMEX_ENDPOINTS",
+    "REMEX_LOCK_KEY",
+    "REMEX_LOCK_REVISION",
+    "REMEX_OUTPUT",
+];
 
 /// All settings that the user has given: as options, as environment variables, or in files.
 #[derive(Debug, Default)]
@@ -140,7 +146,7 @@ impl Layers {
 
     /// Returns the value of a setting as the user has written it, and its source for error messages. An empty
     /// environment variable counts as not set, which is usual in scripts and containers.
-    fn given(&self, setting: &Setting) -> Option<(&str, String)> {
+    pub(super) fn given(&self, setting: &Setting) -> Option<(&str, String)> {
         let name = setting.name;
         if let Some((_, text)) = self.flags.0.iter().find(|(flag, _)| *flag == name) {
             return Some((text, format!("--{name}")));
@@ -215,9 +221,9 @@ impl Layers {
         Ok(self.optional(setting)?.expect("the setting is given or has a default"))
     }
 
-    /// Checks every setting, also one that the other settings make unnecessary.
-    pub(super) fn check_all(&self) -> Result<(), Failure> {
-        ALL.iter().try_for_each(|it| self.parse_with(it, |text| it.parser.check(text)).map(drop))
+    /// Returns the failures of all settings, also of one that the other settings make unnecessary.
+    pub(crate) fn invalid(&self) -> impl Iterator<Item = Failure> {
+        ALL.iter().filter_map(|it| self.parse_with(it, |text| it.parser.check(text)).err())
     }
 
     pub(super) fn is_on(&self, setting: &Setting<Switch>) -> Result<bool, Failure> {

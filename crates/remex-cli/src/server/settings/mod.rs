@@ -41,10 +41,11 @@ pub(crate) mod reference;
 mod security;
 mod server;
 mod setting;
+pub(crate) mod shown;
 mod texts;
 
 pub(crate) use definitions::{ALL, find};
 pub(crate) use flags::Flags;
 pub(crate) use layers::{JOIN_TOKEN_VARIABLE, Layers};
 pub(crate) use security::{Certificates, TokenSource};
-pub(crate) use server::Server;
+pub(crate) use server::{Server, with_placeholders};

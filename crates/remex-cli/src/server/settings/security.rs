@@ -15,7 +15,7 @@ use super::setting::Setting;
 use crate::terminal::exit::Failure;
 
 /// Where the certificates of a node are.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Certificates {
     Directory(PathBuf),
     Files(Files),

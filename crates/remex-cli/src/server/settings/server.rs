@@ -97,8 +97,7 @@ impl Server {
             worker_threads: layers.optional(&setting::WORKER_THREADS)?,
             etcd: None,
         };
-        layers.check_all()?;
-        Ok(server)
+        layers.invalid().next().map_or(Ok(server), Err)
     }
 }
 
@@ -136,15 +135,17 @@ fn check_ports(
     ports::check(&addresses)
 }
 
+/// Prepares settings for checks before the start. When the node starts, it resolves the URLs in `--join` and replaces port 0
+/// by a free port. The checks get the URLs as text, and port 1 instead of port 0.
+pub(crate) fn with_placeholders(mut node: Config, join_urls: &[Endpoint]) -> Config {
+    node.join.extend(join_urls.iter().map(ToString::to_string));
+    node.peer_listen.set_port(node.peer_listen.port().max(1));
+    node
+}
+
 /// Checks that the settings of the node are consistent.
 fn check(node: &Config, join_urls: &[Endpoint]) -> Result<(), Failure> {
-    let mut node = node.clone();
-    // When the node starts, it resolves the URLs in `--join` and replaces port 0 by a free port. `Config::check` runs
-    // earlier, so it gets the URLs as text, and port 1 instead of port 0.
-    node.join.extend(join_urls.iter().map(ToString::to_string));
-    if node.peer_listen.port() == 0 {
-        node.peer_listen.set_port(1);
-    }
+    let node = with_placeholders(node.clone(), join_urls);
     node.check().map_err(Failure::usage)?;
     let is_reachable = node.peer_advertise.is_some() || !node.peer_listen.ip().is_unspecified();
     if is_reachable || node.join.is_empty() {

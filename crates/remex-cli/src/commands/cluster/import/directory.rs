@@ -19,16 +19,6 @@ use crate::terminal::exit::{Exit, Failure};
 /// Time limit for the snapshot of the temporary node.
 const TIMEOUT: Duration = Duration::from_secs(3600);
 
-/// Fails before the import if the restore would fail after it.
-pub(super) fn check_empty(data_dir: &Path) -> Result<(), Failure> {
-    let mut entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
-    if entries.all(|entry| entry.file_name() == "lost+found") {
-        return Ok(());
-    }
-    Err(Failure::new(Exit::Protected, format!("the directory {} is not empty", data_dir.display()))
-        .hint("choose a new directory with --data-dir"))
-}
-
 /// Creates a data directory with the data that `fill` imports.
 pub(super) async fn create(
     data_dir: &Path,

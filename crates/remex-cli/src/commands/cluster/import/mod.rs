@@ -20,7 +20,7 @@ use remex_ops::import::{ImportFormat, ImportOptions};
 
 use self::report::Reporter;
 use self::source::SourceOptions;
-use super::snapshot::restore::check_name;
+use super::snapshot::restore::{check_empty, check_name};
 use super::snapshot::verify::read_start;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
@@ -174,8 +174,10 @@ impl Import {
             ));
         }
         check_name(self.name.as_deref())?;
-        self.data_dir.as_deref().map_or(Ok(()), directory::check_empty)?;
+        self.data_dir.as_deref().map_or(Ok(()), check_empty)?;
         if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {
+            // The question names the context only after its selection.
+            globals.target()?;
             let question = "Delete all keys of the cluster before the import? [y/N] ";
             output::confirm(question, &["y", "yes"], "nothing was changed").await?;
         }

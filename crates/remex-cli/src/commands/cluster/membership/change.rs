@@ -7,6 +7,8 @@ use remex_client::{
     AddMember, Call, ChangeMember, Leader, Member, Outcome, Response, Transfer as TransferOptions,
 };
 
+use super::preview::{self, Action};
+use crate::commands::dry_run::DryRun;
 use crate::options::Globals;
 use crate::session::{self, NodeAddress, REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::Failure;
@@ -71,14 +73,28 @@ impl Add {
 #[derive(Debug, Args)]
 pub(crate) struct Change {
     /// Name or id of the member
+    #[arg(id = "member", value_name = "NAME")]
     name: String,
     /// Change the member even if too few voters could take writes for a quorum
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Change {
-    pub(crate) async fn remove(self, globals: &Globals) -> Result<(), Failure> {
+    pub(super) async fn run(self, action: Action, globals: &Globals) -> Result<(), Failure> {
+        match action {
+            _ if self.dry_run.is_on => {
+                preview::change(&Session::open(globals)?, action, &self.name, self.force).await
+            }
+            Action::Remove => self.remove(globals).await,
+            Action::Promote => self.promote(globals).await,
+            Action::Demote => self.send(ChangeMember::demote, globals).await.map(drop),
+        }
+    }
+
+    async fn remove(self, globals: &Globals) -> Result<(), Failure> {
         if let Some(Member { name, pending, .. }) = self.send(ChangeMember::remove, globals).await?
         {
             globals.note(&match pending {
@@ -89,16 +105,12 @@ impl Change {
         Ok(())
     }
 
-    pub(crate) async fn promote(self, globals: &Globals) -> Result<(), Failure> {
+    async fn promote(self, globals: &Globals) -> Result<(), Failure> {
         let member = self.send(ChangeMember::promote, globals).await?;
         if let Some(Member { name, .. }) = member.filter(|member| member.pending) {
             globals.note(&format!("{name} becomes a voter once its node has joined and caught up"));
         }
         Ok(())
-    }
-
-    pub(crate) async fn demote(self, globals: &Globals) -> Result<(), Failure> {
-        self.send(ChangeMember::demote, globals).await.map(drop)
     }
 
     async fn send(
@@ -125,12 +137,18 @@ Examples:
   remex cluster transfer n2")]
 pub(crate) struct Transfer {
     /// Name or id of the voter
+    #[arg(id = "member", value_name = "NAME")]
     name: Option<String>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Transfer {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        if self.dry_run.is_on {
+            return preview::transfer(&Session::open(globals)?, self.name.as_deref()).await;
+        }
         let transfer = TransferOptions { to: self.name };
         let response = request(&Session::open(globals)?, &transfer.call()).await?;
         if format == Format::Json {

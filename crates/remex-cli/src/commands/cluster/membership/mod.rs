@@ -4,10 +4,12 @@ mod change;
 mod compare;
 mod join_token;
 mod members;
+mod preview;
 mod recover;
 
 use clap::{Args, Subcommand};
 
+use self::preview::Action;
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 
@@ -51,6 +53,7 @@ member anyway. Then the cluster accepts no writes until enough voters work again
 Output formats: value (default): name, id and previous role; json (the object of the API).
 
 Examples:
+  remex cluster remove n3 --dry-run
   remex cluster remove n3
   remex cluster remove 52b1c07a9e34d681
   remex cluster remove n3 --force")]
@@ -87,9 +90,9 @@ impl Cluster {
             Command::Members(members) => members.run(globals).await,
             Command::Add(add) => add.run(globals).await,
             Command::JoinToken(token) => token.run(globals).await,
-            Command::Remove(change) => change.remove(globals).await,
-            Command::Promote(change) => change.promote(globals).await,
-            Command::Demote(change) => change.demote(globals).await,
+            Command::Remove(change) => change.run(Action::Remove, globals).await,
+            Command::Promote(change) => change.run(Action::Promote, globals).await,
+            Command::Demote(change) => change.run(Action::Demote, globals).await,
             Command::Transfer(transfer) => transfer.run(globals).await,
             Command::Compare(compare) => compare.run(globals),
             Command::Recover(recover) => recover.run(globals).await,

@@ -8,6 +8,7 @@ use remex::OpenError;
 use remex::offline::{self, RespondingMember, Survivor};
 
 use crate::commands::cluster::snapshot::restore::print_created;
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -42,6 +43,8 @@ pub(crate) struct Recover {
     /// Recover the node even if it seems to need no recovery. The node must be stopped
     #[arg(long)]
     force: bool,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Recover {
@@ -54,11 +57,19 @@ impl Recover {
                     let answering = offline::contact_members(&survivor, CONTACT_TIMEOUT).await;
                     check_lost(&survivor, &answering, &data_dir)?;
                 }
-                ask(&survivor, globals).await?;
+                consequences(&survivor).iter().for_each(|line| output::note_line(line));
+                if !globals.yes && !self.dry_run.is_on {
+                    ask(&survivor).await?;
+                }
             }
+            None if self.dry_run.is_on => {}
             None => output::note(
                 "A previous recovery of this directory was interrupted and continues now.",
             ),
+        }
+        if self.dry_run.is_on {
+            let action = format!("create a new cluster of one node from the data in {data_dir}");
+            return dry_run::print(globals, &[action]);
         }
         let created = offline::recover(&self.data_dir)?;
         print_created(&created, &self.data_dir, format, globals)
@@ -122,14 +133,7 @@ fn check_lost(
     )
 }
 
-/// Prints which data the recovery keeps and loses. Asks for confirmation unless `--yes` is given.
-async fn ask(survivor: &Survivor, globals: &Globals) -> Result<(), Failure> {
-    for line in consequences(survivor) {
-        output::note_line(&line);
-    }
-    if globals.yes {
-        return Ok(());
-    }
+async fn ask(survivor: &Survivor) -> Result<(), Failure> {
     let word = survivor.cluster.to_string();
     let question = format!("Type the id of the lost cluster ({word}) to continue: ");
     output::confirm(&question, &[&word], "nothing was changed").await

@@ -7,7 +7,9 @@ use remex::OpenError;
 use remex::offline::{self, NewCluster};
 
 use super::verify;
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
+use crate::server::writable::check_writable;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -38,6 +40,8 @@ pub(crate) struct Restore {
     /// Name of the node [default: the host name]
     #[arg(long, value_name = "NAME")]
     name: Option<String>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Restore {
@@ -45,6 +49,15 @@ impl Restore {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         check_name(self.name.as_deref())?;
         verify::check_file(&self.file)?;
+        if self.dry_run.is_on {
+            let revision = verify::summary(&self.file)?.header.revision;
+            check_empty(&self.data_dir)?;
+            check_writable(&self.data_dir)?;
+            let place = self.data_dir.display();
+            let action =
+                format!("create a new cluster in {place} from the data of revision {revision}");
+            return dry_run::print(globals, &[action]);
+        }
         let restored = offline::restore(&self.file, &self.data_dir, self.name);
         let created = restored.map_err(|error| match error {
             OpenError::Recovery(message) => Failure::new(Exit::CheckFailed, message),
@@ -52,6 +65,16 @@ impl Restore {
         })?;
         print_created(&created, &self.data_dir, format, globals)
     }
+}
+
+/// Fails if a restore would refuse the directory.
+pub(crate) fn check_empty(data_dir: &Path) -> Result<(), Failure> {
+    let mut entries = std::fs::read_dir(data_dir).into_iter().flatten().flatten();
+    if entries.all(|entry| entry.file_name() == "lost+found") {
+        return Ok(());
+    }
+    Err(Failure::new(Exit::Protected, format!("the directory {} is not empty", data_dir.display()))
+        .hint("choose a new directory with --data-dir"))
 }
 
 /// Checks the option `--name`.

@@ -7,12 +7,16 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use remex_client::{SavedSnapshot, Snapshot};
+use remex_client::{Consistency, SavedSnapshot, Snapshot};
+use remex_model::auth::Need;
 use tempfile::TempPath;
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
+use crate::commands::dry_run::rules::Access;
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
+use crate::server::writable::check_writable;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -37,18 +41,45 @@ Examples:
 pub(crate) struct Save {
     /// File name, a directory (the node chooses the file name), or - for standard output
     file: String,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Save {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let session = Session::open(globals)?;
+        if self.dry_run.is_on {
+            return self.preview(&session).await;
+        }
         let limit = globals.timeout.unwrap_or(Duration::MAX);
         timeout(limit, self.save(&session, format)).await.unwrap_or_else(|_elapsed| {
             let message = format!("the snapshot did not arrive within {limit:?}");
             Err(Failure::new(Exit::Unavailable, message)
                 .hint("raise or omit --timeout; the default has no limit for the whole download"))
         })
+    }
+
+    async fn preview(&self, session: &Session<'_>) -> Result<(), Failure> {
+        // A stale snapshot needs no quorum, but the read of the permissions does.
+        if session.globals.consistency == Consistency::Linearizable {
+            Access::read(session).await?.check(Need::Root)?;
+        }
+        let (file, path) = (&self.file, Path::new(&self.file));
+        let (action, directory) = match path.metadata() {
+            _ if file == "-" => ("write a snapshot to standard output".to_owned(), None),
+            Ok(found) if found.is_dir() => (format!("save a snapshot in {file}"), Some(path)),
+            Ok(found) => {
+                let size = output::size(found.len());
+                (format!("replace {file} ({size}) with a snapshot"), Some(directory_of(path)))
+            }
+            Err(_) => (format!("save a snapshot as {file}"), Some(directory_of(path))),
+        };
+        if let Some(directory) = directory {
+            directory.metadata().map_err(|error| not_written(path, &error))?;
+            check_writable(directory)?;
+        }
+        dry_run::print(session.globals, &[action])
     }
 
     async fn save(&self, session: &Session<'_>, format: Format) -> Result<(), Failure> {
@@ -106,14 +137,7 @@ async fn save(
     path: &Path,
     globals: &Globals,
 ) -> Result<SavedSnapshot, Failure> {
-    let failed = |error: io::Error| {
-        Failure::new(Exit::Failure, format!("cannot write {}: {error}", path.display()))
-            .hint("name a file in a directory that is writable and has enough disk space")
-    };
-    let directory = match path.parent() {
-        Some(parent) if !parent.as_os_str().is_empty() => parent,
-        _ => Path::new("."),
-    };
+    let (failed, directory) = (|error| not_written(path, &error), directory_of(path));
     // The temporary file is in the same directory as the snapshot, because a file cannot be renamed to another disk.
     // The file is deleted after any error, also after Ctrl-C.
     let temporary =
@@ -123,6 +147,15 @@ async fn save(
     let saved = receive(snapshot, &mut file, globals).await?;
     finish(&file.into_std().await, temporary, path, directory).map_err(failed)?;
     Ok(saved)
+}
+
+fn not_written(path: &Path, error: &io::Error) -> Failure {
+    Failure::new(Exit::Failure, format!("cannot write {}: {error}", path.display()))
+        .hint("name a file in a directory that is writable and has enough disk space")
+}
+
+fn directory_of(file: &Path) -> &Path {
+    file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Syncs the file, renames it, and syncs the directory.

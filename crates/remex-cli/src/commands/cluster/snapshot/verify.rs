@@ -35,11 +35,7 @@ impl Verify {
         let option = globals.output.or(Some(Format::Table));
         let format = output::choose(option, &[Format::Table, Format::Json])?;
         check_file(&self.file)?;
-        let summary = offline::verify(&self.file).map_err(|error| {
-            let message = format!("{} is not a valid snapshot: {error}", self.file.display());
-            Failure::new(Exit::CheckFailed, message)
-                .hint("save another snapshot: remex snapshot save FILE")
-        })?;
+        let summary = summary(&self.file)?;
         let header = &summary.header;
         let members = header.membership.members();
         let members: Vec<&str> = members.map(|(member, _)| member.name.as_str()).collect();
@@ -65,6 +61,15 @@ impl Verify {
         ]);
         output::write(table.as_bytes())
     }
+}
+
+/// Reads a whole snapshot, and checks its checksums.
+pub(super) fn summary(file: &Path) -> Result<offline::Summary, Failure> {
+    offline::verify(file).map_err(|error| {
+        let message = format!("{} is not a valid snapshot: {error}", file.display());
+        Failure::new(Exit::CheckFailed, message)
+            .hint("save another snapshot: remex snapshot save FILE")
+    })
 }
 
 /// Checks that a file can be read, and has no other known format than that of a snapshot.

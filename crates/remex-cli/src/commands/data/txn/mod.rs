@@ -1,6 +1,7 @@
 //! `remex txn`: executes a transaction.
 
 mod lines;
+mod preview;
 mod words;
 
 use clap::Args;
@@ -9,6 +10,7 @@ use remex_input::text::{self, Cause};
 use remex_model::Limits;
 
 use super::ls;
+use crate::commands::dry_run::DryRun;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -55,12 +57,15 @@ read, one JSON object per line), json (the object of the API).
 
 Examples:
   remex txn take-lock.txt
+  remex txn take-lock.txt --dry-run
   printf 'if lock = me\\nthen del lock\\n' | remex txn
   remex txn -o json < transaction.json")]
 pub(crate) struct Txn {
     /// The file with the transaction; - is standard input
     #[arg(default_value = "-")]
     file: String,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Txn {
@@ -69,6 +74,9 @@ impl Txn {
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
         let transaction = parse(&read(self.file).await?)?;
         let session = Session::open(globals)?;
+        if self.dry_run.is_on {
+            return preview::run(&session, &transaction).await;
+        }
         let response = session.send(&transaction.call()).await?;
         let result = TransactionResult::from_response(&response)?;
         let (revision, items) = (result.revision, ExactItem::of_transaction(&response)?);

@@ -99,7 +99,7 @@ fn create_cluster(flags: Flags, config: Option<&Path>) -> Result<(), Failure> {
 /// Returns an error if this node already has the data of another cluster than the one to join.
 async fn join(request: JoinRequest, data_dir: PathBuf) -> Result<(), Failure> {
     let JoinRequest { node, path, body } = request;
-    let token = crate::options::credentials::token(None)?;
+    let token = crate::options::credentials::token_of_variables()?;
     let client = Client::for_node(node.clone().with_token(token), JOIN_TIMEOUT);
     let call = Call::write(Method::POST, path)
         .header("content-type", "application/json")

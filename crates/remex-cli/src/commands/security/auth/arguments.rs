@@ -8,6 +8,9 @@ use clap::error::ErrorKind;
 use clap::{ArgGroup, Args, Subcommand};
 use remex_model::auth::Name;
 
+use crate::commands::dry_run::DryRun;
+use crate::terminal::exit::Failure;
+
 #[derive(Debug, Subcommand)]
 pub(super) enum Action {
     /// Require credentials for every request, on all nodes
@@ -17,12 +20,18 @@ its token, which is valid for one year. The token is shown only once.
 
 Examples:
   remex auth enable > root.token")]
-    Enable,
+    Enable {
+        #[command(flatten)]
+        dry_run: DryRun,
+    },
     /// Allow every request again; users, roles and tokens are kept
     #[command(after_help = "\
 Examples:
   remex auth disable --token-file root.token")]
-    Disable,
+    Disable {
+        #[command(flatten)]
+        dry_run: DryRun,
+    },
     /// Show whether users are enabled
     #[command(after_help = "\
 Examples:
@@ -143,6 +152,8 @@ Examples:
         /// Name of the user
         #[arg(value_parser = NameParser)]
         user: Name,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
     /// Set a password, and revoke the logins of the user
     #[command(after_help = "\
@@ -159,6 +170,8 @@ Examples:
         /// Ask for the current password first; necessary without the role root
         #[arg(long)]
         current: bool,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
     /// Give a role to a user
     #[command(after_help = "\
@@ -183,6 +196,8 @@ Examples:
         /// Name of the role
         #[arg(value_parser = NameParser)]
         role: Name,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -213,6 +228,8 @@ Examples:
         /// Name of the role
         #[arg(value_parser = NameParser)]
         role: Name,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
     /// Give a permission to a role
     #[command(after_help = "\
@@ -243,6 +260,8 @@ Examples:
         verbs: String,
         #[command(flatten)]
         keys: Keys,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -275,6 +294,8 @@ Examples:
     Revoke {
         /// Id from `remex auth token ls`
         id: String,
+        #[command(flatten)]
+        dry_run: DryRun,
     },
 }
 
@@ -292,6 +313,14 @@ pub(super) struct Keys {
     /// The range ends before this key [default: no end]
     #[arg(long, value_name = "KEY", conflicts_with_all = ["key", "prefix"])]
     end: Option<String>,
+}
+
+/// Parses the id of a token. The error omits the text, which may be the token itself.
+pub(super) fn token_id(text: &str) -> Result<u64, Failure> {
+    u64::from_str_radix(text, 16).map_err(|_invalid| {
+        Failure::usage("the id of a token has 16 hexadecimal digits")
+            .hint("list the ids: remex auth token ls")
+    })
 }
 
 /// Parses a name. The usual error of clap would repeat the whole argument, which may be NAME:PASSWORD.

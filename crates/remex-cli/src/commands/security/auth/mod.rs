@@ -1,6 +1,7 @@
 //! `remex auth`: users, roles and tokens. Each subcommand sends one request.
 
 mod arguments;
+mod preview;
 
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
@@ -11,7 +12,7 @@ use remex_client::{Call, Error, Method, Response, Token};
 use remex_model::auth::{RECOVERY_FILE, TokenHash};
 use serde_json::{Value, json};
 
-use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction};
+use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction, token_id};
 use crate::commands::selection;
 use crate::options::Globals;
 use crate::options::credentials::{Password, new_password, password};
@@ -45,6 +46,9 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Table, Format::Json])?;
+        if let Some(change) = preview::change(&self.action)? {
+            return preview::run(&Session::open(globals)?, &self.action, &change).await;
+        }
         let request = self.action.request().await?;
         let response = match &self.action {
             Action::Recover { data_dir } => recover(data_dir, &request.call, globals).await?,
@@ -103,8 +107,8 @@ impl From<Call> for Request {
 impl Action {
     async fn request(&self) -> Result<Request, Failure> {
         Ok(Request::from(match self {
-            Self::Enable => write(Method::POST, "enable"),
-            Self::Disable => write(Method::POST, "disable"),
+            Self::Enable { .. } => write(Method::POST, "enable"),
+            Self::Disable { .. } => write(Method::POST, "disable"),
             Self::Recover { .. } => write(Method::POST, "recover"),
             Self::Status => Call::read("/v1/auth/status"),
             Self::Whoami => Call::read("/v1/auth/whoami"),
@@ -124,25 +128,21 @@ impl Action {
                 post("roles", &json!({ "name": role.as_str() }))
             }
             Self::Role(RoleAction::Ls) => Call::read("/v1/auth/roles"),
-            Self::Role(RoleAction::Remove { role }) => {
+            Self::Role(RoleAction::Remove { role, .. }) => {
                 write(Method::DELETE, &format!("roles/{role}"))
             }
             Self::Role(RoleAction::Grant { role, verbs, keys }) => {
                 post(&format!("roles/{role}/grant"), &access(verbs, keys))
             }
-            Self::Role(RoleAction::Revoke { role, verbs, keys }) => {
+            Self::Role(RoleAction::Revoke { role, verbs, keys, .. }) => {
                 post(&format!("roles/{role}/revoke"), &access(verbs, keys))
             }
             Self::Token(TokenAction::Create { user, ttl }) => {
                 post("tokens", &json!({ "user": user.as_str(), "ttl": ttl }))
             }
             Self::Token(TokenAction::Ls) => Call::read("/v1/auth/tokens"),
-            Self::Token(TokenAction::Revoke { id }) => {
-                let id = u64::from_str_radix(id, 16).map_err(|_invalid| {
-                    Failure::usage("the id of a token has 16 hexadecimal digits")
-                        .hint("list the ids: remex auth token ls")
-                })?;
-                write(Method::DELETE, &format!("tokens/{id:016x}"))
+            Self::Token(TokenAction::Revoke { id, .. }) => {
+                write(Method::DELETE, &format!("tokens/{:016x}", token_id(id)?))
             }
         }))
     }
@@ -156,7 +156,7 @@ impl Action {
             ));
         }
         let lines = match self {
-            Self::Enable => {
+            Self::Enable { .. } => {
                 globals.note(&format!(
                     "Users are enabled. Users with the role root: {}.",
                     text(&body["root_users"])
@@ -165,7 +165,7 @@ impl Action {
                     .note("Commands now need --token-file FILE, REMEX_TOKEN_FILE or REMEX_TOKEN.");
                 return Ok(());
             }
-            Self::Status | Self::Disable => {
+            Self::Status | Self::Disable { .. } => {
                 if body["enabled"] == true { "enabled\n" } else { "disabled\n" }.to_owned()
             }
             Self::Whoami => output::fields([
@@ -218,8 +218,8 @@ impl UserAction {
                 write(Method::POST, "users").secret_body(body.to_string())
             }
             Self::Ls => Call::read("/v1/auth/users"),
-            Self::Remove { user } => write(Method::DELETE, &format!("users/{user}")),
-            Self::Passwd { user, password_file, current } => {
+            Self::Remove { user, .. } => write(Method::DELETE, &format!("users/{user}")),
+            Self::Passwd { user, password_file, current, .. } => {
                 let current = match current {
                     true => Some(password(None, "Current password:").await?),
                     false => None,
@@ -232,7 +232,7 @@ impl UserAction {
                 call.secret_body(body.to_string())
             }
             Self::Grant { user, role } => write(Method::PUT, &format!("users/{user}/roles/{role}")),
-            Self::Revoke { user, role } => {
+            Self::Revoke { user, role, .. } => {
                 write(Method::DELETE, &format!("users/{user}/roles/{role}"))
             }
         }))

@@ -1,0 +1,241 @@
+//! `--dry-run` of every destructive command: what it prints, what it refuses, and that it changes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use remex_testkit::cluster::{Cluster, Node};
+
+use crate::cluster::users::User;
+use crate::cluster::{binary, expect_success, run, start, wait_for, wait_for_settings};
+
+/// The commands that destroy nothing. The last three change a part of one value, and `remex revert` undoes that.
+const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect history diff status top \
+    doctor health audit completions man version lease-grant lease-renew lease-ls cluster-members cluster-add \
+    cluster-join-token cluster-compare snapshot-verify auth-status auth-login auth-whoami auth-check \
+    auth-recover auth-user-add auth-user-ls auth-user-grant auth-role-add auth-role-ls auth-role-grant \
+    auth-token-create auth-token-ls quota-ls cert-show context-use context-ls config-check config-show \
+    edit patch incr";
+
+/// The commands whose dry run is tested with their other options.
+const TESTED_ELSEWHERE: [&str; 5] = ["dev", "export", "import", "revert", "forget"];
+
+/// A command of root, the exit code of its dry run, and a part of the output.
+const OF_ROOT: &[(&str, i32, &str)] = &[
+    ("put app/a 22", 0, "would replace 'app/a' (1 B of revision"),
+    ("put app/new 1", 0, "would create 'app/new'"),
+    ("put app/a 1 --if-absent", 4, "the condition does not hold"),
+    ("put app/a {\"a\"", 1, "is not JSON"),
+    ("put app/a 1 --lease 99", 3, "lease"),
+    ("del app/a", 0, "would delete 1 key: 'app/a'"),
+    ("del app/a --if-rev 999", 4, "the condition does not hold"),
+    ("del --prefix app/ --yes", 0, "would delete 2 keys under 'app/'"),
+    ("touch app/a --ttl 2s", 0, "would delete 'app/a' after 2s"),
+    ("touch app/new --ttl 2s", 3, "does not exist"),
+    ("txn delete.txn", 0, "would delete 2 keys under 'app/'\nwould write 'b'"),
+    ("txn inner.txn", 4, "does not hold\nwould delete 'inner'\n"),
+    ("txn twice.txn", 1, "once"),
+    ("lease revoke 2a", 0, "and delete 1 key"),
+    ("lease revoke 99", 3, "lease"),
+    ("bench put --prefix app/", 0, "would create or replace up to"),
+    ("settings history-age 1s", 0, "would delete the history beyond 1s permanently"),
+    ("settings history-age --unset", 0, "from 24h to 24h"),
+    ("settings max-key-chars 0", 2, "out of range"),
+    ("cluster remove n2", 0, "would leave 2 voters, and the next failure"),
+    ("cluster remove n9", 3, "no member n9"),
+    ("cluster demote n2", 0, "would make n2 a learner"),
+    ("cluster promote n2", 0, "would keep n2 a voter"),
+    ("cluster transfer", 0, "would transfer leadership to"),
+    ("snapshot save backup", 0, "would replace backup"),
+    ("snapshot restore backup --data-dir new", 0, "would create a new cluster in new"),
+    ("snapshot restore backup --data-dir tls", 9, "is not empty"),
+    ("snapshot restore delete.txn --data-dir new", 8, "not a valid snapshot"),
+    ("auth enable", 0, "would refuse all requests without credentials"),
+    ("auth disable", 0, "would allow all requests without credentials"),
+    ("auth user remove ada", 0, "1 token"),
+    ("auth user remove bob", 3, "bob"),
+    ("auth user remove root", 1, "no user with the role root"),
+    ("auth user passwd ada", 0, "would change the password of ada"),
+    ("auth user revoke ada ada", 0, "would take from the user ada: read"),
+    ("auth role remove ada", 0, "would take from the user ada: read"),
+    ("auth role revoke ada read --prefix app/", 0, "would take from the user ada: read"),
+    ("auth role revoke ada read --prefix other/", 3, "does not have the permission"),
+    ("auth token revoke TOKEN", 0, "would take from the user ada: 1 token"),
+    ("quota set q --prefix app/ --keys 1", 0, "(keys 9) with one for prefix \"app/\" (keys 1)"),
+    ("quota remove q", 0, "would remove the quota q"),
+    ("quota remove other", 3, "does not exist"),
+    ("cert init new", 0, "would create new/ca.crt"),
+    ("cert issue tls --node n1", 0, "would replace tls/n1.crt and tls/n1.key"),
+    ("cert rotate add-ca tls", 0, "would add a new CA"),
+    ("cert rotate renew tls", 0, "would replace tls/n1.crt"),
+    ("cert rotate drop-ca tls", 9, "the step add-ca is missing"),
+    ("cert rotate drop-ca rotated", 0, "would remove the old CA"),
+    ("context add c -e 127.0.0.1:2 --replace", 0, "would replace the context c"),
+    ("context remove c", 0, "would remove the context c"),
+];
+
+/// The commands that a user with only the permission to read must not pass.
+const DENIED: [&str; 12] = [
+    "put app/a 1",
+    "del app/a",
+    "del --prefix app/",
+    "touch app/a --no-ttl",
+    "txn delete.txn",
+    "lease revoke 2a",
+    "settings history-age 1s",
+    "cluster remove n2",
+    "cluster transfer",
+    "snapshot save backup",
+    "auth user remove ada",
+    "quota remove q",
+];
+
+/// Runs a command in a folder. Returns its exit code, and both outputs.
+fn run_in(folder: &Path, User(node, token): &User<'_>, line: &str) -> (i32, String) {
+    let mut command = Command::new(binary());
+    command
+        .args(line.split(' '))
+        .args(["--timeout", "60s"])
+        .stdin(Stdio::null())
+        .current_dir(folder);
+    command.env("REMEX_TOKEN", token).env("REMEX_ENDPOINTS", node.address().to_string());
+    let output = command.env("XDG_CONFIG_HOME", folder).output().unwrap();
+    (
+        output.status.code().unwrap(),
+        String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+    )
+}
+
+fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+    let mut found = BTreeMap::new();
+    for entry in fs::read_dir(folder).unwrap() {
+        let path = entry.unwrap().path();
+        found.extend(path.is_dir().then(|| files(&path)).unwrap_or_default());
+        found.insert(path.clone(), fs::read(path).unwrap_or_default());
+    }
+    found
+}
+
+/// Returns all that a command could change in the cluster. The list of keys has the revision of the store.
+fn state(root: &User<'_>) -> Vec<String> {
+    let paths = ["kv?prefix=", "settings", "quotas", "auth/status", "auth/tokens"];
+    let mut state = paths.map(|path| root.send(&format!("GET /v1/{path}")).text()).to_vec();
+    let cluster = root.send("GET /v1/cluster").json().unwrap();
+    state.extend(
+        cluster["members"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|it| format!("{} {}", it["id"], it["role"])),
+    );
+    state.push(expect_success(root.run("lease ls -o value", "")).contains("2a").to_string());
+    state
+}
+
+fn prepare(folder: &Path, root: &User<'_>) {
+    for line in [
+        "put app/a 1",
+        "lease grant 1h --id 2a",
+        "put app/b 1 --lease 2a",
+        "quota set q --prefix app/ --keys 9",
+        "snapshot save backup",
+        "cert init tls --node n1",
+        "cert init rotated --node n1",
+        "cert rotate add-ca rotated",
+        "cert rotate renew rotated",
+        "context add c -e 127.0.0.1:1",
+    ] {
+        let (code, output) = run_in(folder, root, line);
+        assert_eq!(code, 0, "{line}: {output}");
+    }
+    let inner = r#"{"if":[{"key":"x","exists":true}],"else":[{"txn":{"if":[{"key":"app/a","value":1}],
+        "then":[{"delete":{"key":"inner"}}],"else":[{"delete":{"key":"app/a"}}]}}]}"#;
+    fs::write(folder.join("inner.txn"), inner).unwrap();
+    fs::write(folder.join("delete.txn"), "if app/a = 1\nthen\ndel --prefix app/\nput b 1").unwrap();
+    fs::write(folder.join("twice.txn"), "then\nput b 1\nput b 2").unwrap();
+    wait_for("counted quota", || {
+        root.send("GET /v1/quotas/q").json().unwrap()["counting"] == false
+    });
+}
+
+fn is_reported_down(node: &User<'_>) -> bool {
+    node.send("GET /v1/cluster").json().unwrap()["problems"][0]["code"] == "unreachable"
+}
+
+#[test]
+fn dry_runs_check_and_change_nothing() {
+    let (mut cluster, folder) = (start(3), tempfile::tempdir().unwrap());
+    let (node, folder) = (&cluster.nodes()[0], folder.path());
+    wait_for_settings(node);
+    let token = User(node, "").auth("enable");
+    let root = User(node, &token);
+    let reader = root.add_user("ada", "read");
+    let id = User(node, &reader).send("GET /v1/auth/whoami").json().unwrap()["token"]["id"].clone();
+    prepare(folder, &root);
+    let before = (state(&root), files(folder));
+    for (line, code, part) in OF_ROOT {
+        let line = format!("{} --dry-run", line.replace("TOKEN", id.as_str().unwrap()));
+        let (found, output) = run_in(folder, &root, &line);
+        assert!(found == *code && output.contains(part), "{line}: {found} {output}");
+    }
+    for line in DENIED {
+        let (code, output) = run_in(folder, &User(node, &reader), &format!("{line} --dry-run"));
+        assert_eq!(code, 5, "{line}: {output}");
+    }
+    assert!(before == (state(&root), files(folder)), "{:?}\n{:?}", before.0, state(&root));
+    check_lost_members(&mut cluster, &token, folder);
+}
+
+fn check_lost_members(cluster: &mut Cluster, token: &str, folder: &Path) {
+    let expect = |node: &Node, line: &str, code: i32, part: &str| {
+        let (found, output) = run_in(folder, &User(node, token), &format!("{line} --dry-run"));
+        assert!(found == code && output.contains(part), "{line}: {found} {output}");
+    };
+    cluster.node(2).kill().unwrap();
+    let node = &cluster.nodes()[0];
+    wait_for("unreachable member", || is_reported_down(&User(node, token)));
+    expect(node, "cluster remove n2", 9, "only 1 of 2 voters");
+    expect(node, "cluster demote n2 --force", 0, "would stop all writes");
+    expect(node, "cluster remove n3", 0, "would leave 2 voters");
+
+    cluster.node(1).kill().unwrap();
+    expect(&cluster.nodes()[0], "cluster remove n3 --retries 0", 6, "error:");
+
+    cluster.node(0).kill().unwrap();
+    let node = &cluster.nodes()[0];
+    let (before, directory) = (files(node.data_directory()), node.data_directory().display());
+    expect(
+        node,
+        &format!("cluster recover --data-dir {directory} --yes"),
+        0,
+        "would create a new cluster",
+    );
+    assert!(before == files(node.data_directory()));
+}
+
+/// A new command fails this test until it has a tested dry run, or is listed as harmless.
+#[test]
+fn every_command_has_a_tested_dry_run_or_needs_none() {
+    let folder = tempfile::tempdir().unwrap();
+    expect_success(run(&["man", "--dir", folder.path().to_str().unwrap()]));
+    let harmless: BTreeSet<&str> = WITHOUT_DRY_RUN.split_whitespace().collect();
+    let tested =
+        OF_ROOT.iter().map(|(line, ..)| *line).chain(TESTED_ELSEWHERE).chain(["cluster recover"]);
+    let tested: Vec<String> = tested.map(|line| line.replace(' ', "-") + "-").collect();
+    let mut wrong = Vec::new();
+    for (file, page) in files(folder.path()) {
+        let (page, name) =
+            (String::from_utf8(page).unwrap(), file.file_stem().unwrap().to_str().unwrap());
+        let Some(name) = name.strip_prefix("remex-").filter(|_| !page.contains(".SH COMMANDS"))
+        else {
+            continue;
+        };
+        let is_right = match page.contains(r"\fB\-\-dry\-run\fR") {
+            true => tested.iter().any(|line| line.starts_with(&format!("{name}-"))),
+            false => harmless.contains(name),
+        };
+        wrong.extend((!is_right).then(|| name.to_owned()));
+    }
+    assert!(wrong.is_empty(), "{wrong:?}");
+}

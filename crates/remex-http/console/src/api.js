@@ -15,6 +15,12 @@ import { encodeQuery } from './bytes.js';
  * @property {AbortSignal} [signal]
  */
 
+/** The URL of the API. It keeps a prefix that a proxy adds to the paths. */
+export const ENDPOINT = new URL('..', location.origin + location.pathname).href.slice(0, -1);
+
+/** Whether reads of keys accept what this node has, because the cluster has no quorum. */
+export const reads = { areStale: false };
+
 const TOKEN = 'remex.token';
 
 /** An error response, or a request without a response, whose status is 0. */
@@ -66,8 +72,7 @@ export async function send(method, path, { query = {}, json, body, headers, sign
   const token = sessionStorage.getItem(TOKEN);
   let response;
   try {
-    // The relative URL also works behind a proxy that adds a prefix to the paths.
-    response = await fetch(`..${path}${encodeQuery(query)}`, {
+    response = await fetch(ENDPOINT + path + encodeQuery(query), {
       method,
       signal,
       cache: 'no-store',
@@ -116,7 +121,8 @@ export async function call(method, path, options) {
  * @returns {Promise<T>}
  */
 export function get(path, query, signal) {
-  return call('GET', path, { query, signal });
+  const isStale = reads.areStale && /^\/v1\/(kv|history|diff|leases)\b/.test(path);
+  return call('GET', path, { query: { ...query, consistency: isStale && 'stale' }, signal });
 }
 
 /**

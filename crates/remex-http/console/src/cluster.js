@@ -8,7 +8,7 @@ import { follow, repeat } from './api.js';
 /** @typedef {({type: 'cluster'} & Cluster) | ({type: 'sample'} & Sample) | {type: 'samples', items: Sample[]} | {type: 'findings', items: Finding[]}} ClusterEvent */
 
 export const WINDOW_MS = 15 * 60_000;
-const HAPPENINGS_MAX = 8;
+const HAPPENINGS_MAX = 5;
 
 export const live = {
   /** @type {Cluster | null} */
@@ -59,7 +59,7 @@ export function connect(isWanted) {
 function apply(event) {
   if (event.type === 'cluster') {
     if (live.cluster) live.happenings = [...compare(live.cluster, event), ...live.happenings].slice(0, HAPPENINGS_MAX);
-    live.cluster = event;
+    live.cluster = { ...event, summary: event.summary.replace(/^LOST: /, '') };
     live.isLost = false;
   } else if (event.type === 'samples') {
     live.samples = event.items;
@@ -100,6 +100,11 @@ function compare(before, after) {
   return found;
 }
 
+/** @returns {boolean} false only if the quorum is known to be lost */
+export function hasQuorum() {
+  return !live.cluster || live.cluster.quorum.reachable >= live.cluster.quorum.needed;
+}
+
 /**
  * Returns the state of the cluster in a few words.
  * @returns {{tone: 'good' | 'warn' | 'bad' | 'idle', text: string}}
@@ -108,7 +113,7 @@ export function health() {
   const { cluster, findings, isLost } = live;
   if (isLost) return { tone: 'bad', text: 'No connection' };
   if (!cluster) return { tone: 'idle', text: 'Connecting' };
-  if (cluster.quorum.reachable < cluster.quorum.needed) return { tone: 'bad', text: 'No quorum' };
+  if (!hasQuorum()) return { tone: 'bad', text: 'No quorum' };
   if (!cluster.leader) return { tone: 'warn', text: 'Electing a leader' };
   if (findings?.some((it) => it.severity === 'critical')) return { tone: 'bad', text: 'Needs attention' };
   if (findings?.length || cluster.members.some((it) => it.state === 'down')) return { tone: 'warn', text: 'Needs attention' };

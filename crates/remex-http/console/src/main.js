@@ -1,10 +1,10 @@
 // The frame of the console: login, navigation, and the choice of the view for the URL.
 
-import { hasStatus, hasToken } from './api.js';
+import { hasStatus, hasToken, reads } from './api.js';
 import { display } from './bytes.js';
-import { connect, health, live, subscribe } from './cluster.js';
+import { connect, hasQuorum, health, live, subscribe } from './cluster.js';
 import { fill, h, icon, refresh, set } from './dom.js';
-import { current, link } from './route.js';
+import { current, link, redraw } from './route.js';
 import { identify, isRoot, logOut, session } from './session.js';
 import { button, empty, heading, notice, problem, toasts } from './ui.js';
 import { audit } from './views/audit.js';
@@ -80,6 +80,24 @@ function lostConnection() {
       others.flatMap((it, index) => [index > 0 && ', ', h('a', { href: `${it.client_url.replace(/\/$/, '')}/console/` }, it.name)])));
 }
 
+/**
+ * @param {boolean} areStale
+ * @returns {void}
+ */
+function setStaleReads(areStale) {
+  reads.areStale = areStale;
+  dispatchEvent(new Event('reread'));
+  redraw();
+}
+
+/** @returns {Child} */
+function lostQuorum() {
+  return notice('warn',
+    h('p', {}, h('strong', {}, 'The cluster has no quorum,'), ' so nothing can be changed. The ', h('a', { href: link('overview') }, 'overview'), ' says what to do.'),
+    reads.areStale ? h('p', {}, `This is the data of ${live.cluster?.node}, which may lack the newest writes.`)
+      : button(`Read what ${live.cluster?.node} has`, () => setStaleReads(true)));
+}
+
 /** @returns {void} */
 function showFrame() {
   const main = h('main', { tabindex: -1 });
@@ -102,7 +120,13 @@ function showFrame() {
   subscribe(signal, () => {
     const { tone, text } = health();
     refresh(set(status, { class: `health ${tone}` }), text);
-    refresh(alert, live.isLost && lostConnection());
+    refresh(alert, live.isLost ? lostConnection() : !hasQuorum() && current().view !== 'overview' && lostQuorum());
+    if (!hasQuorum() || !live.cluster?.leader || live.isLost) return;
+    if (reads.areStale) setStaleReads(false);
+    if (!session.isKnown) {
+      session.isKnown = true;
+      identify().then(() => session.identity && !signal.aborted && showFrame(), () => null);
+    }
   });
 
   let [shown, visit] = ['', new AbortController()];

@@ -5,6 +5,8 @@ import { decodeQuery, encodeQuery } from './bytes.js';
 /** @import {Bytes, Query} from './bytes.js' */
 /** @import {Subject} from './session.js' */
 
+// The event `reread` on the window makes a view also read the parts that it keeps between URLs.
+
 /** @typedef {Map<string, Bytes>} Params */
 /**
  * Draws a view. `main` keeps its content while only the parameters change, and `signal` aborts when the URL changes.

@@ -8,11 +8,11 @@ import { fromText } from './bytes.js';
 
 /** @typedef {{key: Bytes} | {prefix: Bytes}} Subject */
 
-/** @type {{identity: Identity | null, hasUsers: boolean}} */
-export const session = { identity: null, hasUsers: false };
+/** @type {{identity: Identity | null, hasUsers: boolean, isKnown: boolean}} */
+export const session = { identity: null, hasUsers: false, isKnown: false };
 
 /**
- * Reads the user. Without a quorum this fails, and the pages offer everything.
+ * Reads the user. Without a quorum this fails, and the pages offer everything until it is repeated.
  * @returns {Promise<void>}
  */
 export async function identify() {
@@ -21,11 +21,12 @@ export async function identify() {
     const status = /** @type {{enabled: boolean}} */ (await call('GET', '/v1/auth/status', options));
     session.hasUsers = status.enabled;
     session.identity = status.enabled ? await call('GET', '/v1/auth/whoami', options) : null;
+    session.isKnown = true;
   } catch (error) {
-    session.identity = null;
-    // Only a node that demands a login refuses the state of its cluster, which needs no quorum.
-    if (!hasStatus(error, 401)) await get('/v1/cluster');
-    else throw error;
+    Object.assign(session, { identity: null, isKnown: false });
+    if (hasStatus(error, 401)) throw error;
+    // The state of the cluster needs no quorum, so it shows whether a login is needed.
+    await get('/v1/cluster');
   }
 }
 

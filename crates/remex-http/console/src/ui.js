@@ -9,10 +9,21 @@ export const toasts = h('div', { class: 'toasts', role: 'status' });
 
 /**
  * @param {string} text
- * @returns {string} the text with a capital letter and a period
+ * @returns {string} the text with a period, and with a capital letter unless it may begin with a name
  */
 export function sentence(text) {
-  return text.charAt(0).toUpperCase() + text.slice(1) + (/[.!?]$/.test(text) ? '' : '.');
+  const start = /^(the|this|an?|no|all|only|revision|earlier|older) /.test(text) ? text.charAt(0).toUpperCase() : text.charAt(0);
+  return start + text.slice(1) + (/[.!?]$/.test(text) ? '' : '.');
+}
+
+/**
+ * Shows a message of the node, which quotes names with backticks.
+ * @param {string} text
+ * @returns {HTMLElement}
+ */
+export function prose(text) {
+  const parts = text.split('`');
+  return h('span', {}, parts.length % 2 === 0 ? text : parts.map((part, index) => (index % 2 ? h('code', { class: 'quoted' }, part) : part)));
 }
 
 /**
@@ -83,9 +94,9 @@ export function empty(title, ...content) {
 function explain(error) {
   if (!(error instanceof ApiError)) return [h('p', {}, sentence(error instanceof Error ? error.message : String(error)))];
   return [
-    h('p', {}, h('strong', {}, sentence(error.message))),
+    h('p', {}, h('strong', {}, prose(sentence(error.message)))),
     error.mayBeApplied && h('p', {}, 'The change may have been applied. Check before you repeat it.'),
-    error.hint && h('p', {}, `Hint: ${error.hint}`),
+    error.hint && h('p', {}, prose(`Hint: ${error.hint}`)),
   ];
 }
 
@@ -191,6 +202,15 @@ export function table(columns, rows = []) {
 export function row(columns, cells) {
   return h('tr', {}, cells.map((cell, index) =>
     h('td', { 'data-label': columns[index] }, h('div', { class: !columns[index] && 'actions' }, cell))));
+}
+
+/**
+ * Scrolls up to an element whose beginning is above the screen.
+ * @param {HTMLElement} element
+ * @returns {void}
+ */
+export function reveal(element) {
+  if (element.getBoundingClientRect().top < 0) element.scrollIntoView();
 }
 
 /**

@@ -145,12 +145,14 @@ export function describe(value) {
 
 /**
  * @param {ValueFields} fields
- * @returns {string} the beginning of a value in one line
+ * @param {string} [searched]
+ * @returns {string} one line of a value, from its beginning or from shortly before the searched text
  */
-export function preview(fields) {
+export function preview(fields, searched = '') {
   const value = valueOf(fields);
   if (value.kind === 'binary') return `${kubernetesKind(value) ?? 'binary'}, ${size(value.bytes.length)}`;
-  return clip(value.text.slice(0, 400).replace(/\s+/g, ' '), 140);
+  const start = searched ? Math.max(value.text.toLowerCase().indexOf(searched.toLowerCase()) - 12, 0) : 0;
+  return clip((start > 0 ? '…' : '') + value.text.slice(start, start + 400).replace(/\s+/g, ' '), 140);
 }
 
 /**

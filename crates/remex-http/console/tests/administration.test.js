@@ -62,10 +62,10 @@ test('a role, a user and a token from the console work, and appear in the audit 
 test('a setting changes, and the snapshot is complete', async (t) => {
   const { page } = await openView(t, 'settings');
   await click(page, 'Change history-age');
-  await page.getByLabel('Value').fill('soon');
+  await page.getByRole('textbox').fill('soon');
   await click(page, 'Save');
   await sees(page.getByRole('dialog').getByRole('alert'), 'not a valid value');
-  await page.getByLabel('Value').fill('36h');
+  await page.getByRole('textbox').fill('36h');
   await click(page, 'Save');
   await sees(page.getByRole('row', { name: /^history-age/ }), '36h');
 

@@ -20,6 +20,7 @@ async function threeNodes(t) {
 test('a killed leader shows as an election, and a lost quorum names the members and the fix', async (t) => {
   const { cluster, leader, followers } = await threeNodes(t);
   await addUsers(cluster);
+  await cluster.put('survivor', '1');
   const { page } = await openFor(t, browser, followers[0].url, { token: cluster.token });
   await sees(page.locator('.banner'), /lose 1 more/);
   await sees(page.locator('.node.leader'), leader.name);
@@ -41,10 +42,15 @@ test('a killed leader shows as an election, and a lost quorum names the members 
   });
   await sees(page.locator('.notice .command'), findings.find((it) => it.severity === 'critical').fix);
   await assertAccessible(page);
+  await click(page, 'Keys');
+  await click(page, `Read what ${followers[0].name} has`);
+  await sees(page.locator('.detail'), 'survivor');
 
   cluster.startNode(leader);
   cluster.startNode(followers[1]);
+  await click(page, 'Overview');
   await sees(page.locator('.banner'), /lose 1 more/);
+  await sees(page.locator('.side-end'), 'root');
 });
 
 test('charts show requests from before the page opened, and a dead node links to the others', async (t) => {

@@ -6,7 +6,7 @@ import { append, fill, h } from '../dom.js';
 import { time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
-import { badge, card, empty, heading, loading, pager, row, table } from '../ui.js';
+import { badge, card, empty, heading, loading, pager, prose, row, table } from '../ui.js';
 import { preview } from '../value.js';
 
 /** @import {View} from '../route.js' */
@@ -68,9 +68,9 @@ function showRecord(record) {
     time(record.time),
     record.user ?? h('span', { class: 'muted' }, record.credential),
     badge(record.action),
-    [record.detail, key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
+    [record.detail && prose(record.detail), key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
       record.value !== undefined && h('code', { class: 'preview' }, preview(record))],
-    h('code', { class: 'muted' }, record.address ?? '–'),
+    h('code', { class: 'muted nowrap' }, record.address ?? '–'),
   ]);
 }
 

@@ -111,5 +111,5 @@ export function changes(main, params, signal) {
       isInline: true,
       action: () => go('live', { prefix: fromText(prefixInput.value) || null, filter: fromText(filterInput.value) || null }),
     }),
-    card('Changes', h('div', { class: 'stack changes' }, state, waiting), rate, pause));
+    card('Changes', h('div', { class: 'stack changes compact' }, state, waiting), rate, pause));
 }

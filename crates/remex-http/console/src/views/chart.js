@@ -58,7 +58,9 @@ export function chart(title, unit, series) {
       svg('path', { class: 'grid', d: `M0 0H${WIDTH}M0 ${HEIGHT / 2}H${WIDTH}M0 ${HEIGHT}H${WIDTH}` }), lines.reverse(),
       pointer !== null && pointed && svg('path', { class: 'pointer', d: `M${x(pointed.time_ms)} 0V${HEIGHT}` }));
     refresh(legend, series.map(([figure, name], index) => {
-      const value = pointed?.[figure];
+      // A second without requests has no latency, so the legend keeps a recent one.
+      const value = shown.findLast((it) => typeof it[figure] === 'number' && pointed && it.time_ms <= pointed.time_ms
+        && it.time_ms > pointed.time_ms - 2 * GAP_MS)?.[figure];
       return h('div', { class: `series-${index}` },
         h('strong', {}, typeof value === 'number' ? [short(value), h('small', {}, unit)] : '–'), h('span', {}, name));
     }));

@@ -19,6 +19,7 @@ import { compact, indent, jsonError, showValue, valueOf } from '../value.js';
  * @property {string} name the key as the user has typed it
  * @property {string} text
  * @property {string} type
+ * @property {string | undefined} user
  * @property {number} revision of the value on which the text is based, or 0 for a new key
  */
 
@@ -26,10 +27,16 @@ import { compact, indent, jsonError, showValue, valueOf } from '../value.js';
 const largeDrafts = new Map();
 
 /** @type {(key: Bytes) => string} */
-const draftName = (key) => `remex.draft.${session.identity?.user ?? ''} ${key}`;
+const draftName = (key) => `remex.draft ${key}`;
 
-/** @type {(key: Bytes) => Draft | null} */
-const readDraft = (key) => JSON.parse(largeDrafts.get(draftName(key)) ?? sessionStorage.getItem(draftName(key)) ?? 'null');
+/**
+ * @param {Bytes} key
+ * @returns {Draft | null} null also for the draft of another user
+ */
+function readDraft(key) {
+  const draft = JSON.parse(largeDrafts.get(draftName(key)) ?? sessionStorage.getItem(draftName(key)) ?? 'null');
+  return draft?.user && session.identity && draft.user !== session.identity.user ? null : draft;
+}
 
 /** @type {(key: Bytes) => boolean} */
 export const hasDraft = (key) => readDraft(key) !== null;
@@ -84,7 +91,7 @@ export async function readKey(key, signal) {
  */
 export function announce(key, message) {
   toast(message);
-  dispatchEvent(new Event('written'));
+  dispatchEvent(new Event('reread'));
   go('keys', { key });
 }
 
@@ -123,7 +130,11 @@ export function editor({ key, item, isNew }) {
   const hasCrlf = stored.includes('\r\n') && !/(?<!\r)\n/.test(stored);
   const slot = isNew ? '' : key;
   const draft = readDraft(slot) ?? {
-    name: toText(key) ?? '', text: isCompact ? indent(stored) : stored, type: value?.kind === 'text' ? 'Text' : 'JSON', revision: item?.revision ?? 0,
+    name: toText(key) ?? '',
+    text: isCompact ? indent(stored) : stored,
+    type: value?.kind === 'text' ? 'Text' : 'JSON',
+    user: session.identity?.user,
+    revision: item?.revision ?? 0,
   };
   const [name, type] = [input({ value: draft.name, required: true, class: 'key' }), select(['JSON', 'Text'], draft.type)];
   const text = h('textarea', { spellcheck: 'false', autocapitalize: 'off', rows: 16, 'aria-describedby': 'validation' });

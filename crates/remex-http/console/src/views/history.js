@@ -8,7 +8,7 @@ import { clip, count, time } from '../format.js';
 import { ask, field, form, inform, input, select } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
 import { may, readable } from '../session.js';
-import { badge, button, card, empty, heading, loading, notice, pager, sentence, toast } from '../ui.js';
+import { badge, button, card, empty, heading, loading, notice, pager, prose, reveal, sentence, toast } from '../ui.js';
 import { nameOf } from './tree.js';
 
 /** @import {Params, View} from '../route.js' */
@@ -16,11 +16,15 @@ import { nameOf } from './tree.js';
 /** @import {Change, Comparison, HistoryPage, Reverted} from '../wire.js' */
 
 const PAGE = 40;
+/** The timeline grows by at least this many revisions. */
+const REVISIONS_MIN = 8;
 /** The timeline names this many keys of a revision, and counts the others. */
 const KEYS_SHOWN = 4;
 
 /** @type {{name: string, element: HTMLElement, detail: HTMLElement, life: AbortController} | null} Stays while the subject is the same. */
 let shown = null;
+
+addEventListener('reread', () => (shown &&= { ...shown, name: '' }));
 
 /** @type {View} */
 export function history(main, params, signal) {
@@ -35,6 +39,7 @@ export function history(main, params, signal) {
   shown.element.classList.toggle('has-detail', params.has('from'));
   markSelection(shown.element);
   fill(shown.detail, comparison(subject, params, signal));
+  reveal(shown.detail);
 }
 
 /**
@@ -58,7 +63,7 @@ function subjectForm(subject) {
     tone: '',
     isInline: true,
     action() {
-      if (shown) shown.name = '';
+      dispatchEvent(new Event('reread'));
       go('history', kind.value === 'Key' && name.value ? { key: fromText(name.value) } : { prefix: fromText(name.value) });
     },
   });
@@ -89,12 +94,21 @@ function timeline(subject, signal) {
           type === 'put' ? h('code', { class: 'muted' }, clip(diff?.summary ?? 'written', 120)) : badge(type === 'expire' ? 'expired' : 'deleted', TONES[type])));
       }
     };
-    const more = await pager('Show older changes', async (cursor) => {
-      const page = /** @type {HistoryPage} */ (await getPage('/v1/history', { ...subject, keys: true, diff: true, limit: PAGE, cursor }, signal));
+    /** @type {{cursor?: string, to?: number} | null} */
+    let next = {};
+    const addPage = async () => {
+      const page = /** @type {HistoryPage} */ (await getPage('/v1/history', { ...subject, ...next, keys: true, diff: true, limit: PAGE }, signal));
       page.items.forEach(add);
-      markSelection(list.parentElement ?? h('div', {}, list));
-      if (page.end) fill(end, h('p', {}, sentence(page.end.detail)), page.end.hint && h('p', {}, `Hint: ${page.end.hint}`));
-      return page.next;
+      if (page.end) fill(end, h('p', {}, sentence(page.end.detail)), page.end.hint && h('p', {}, prose(`Hint: ${page.end.hint}`)));
+      // The next page skips the rest of a long revision.
+      const isCut = page.next !== null && last.total > KEYS_SHOWN;
+      if (isCut) fill(last.others, `and at least ${count(last.total - KEYS_SHOWN)} more`);
+      next = page.next === null ? null : isCut ? { to: last.revision - 1 } : { to: next?.to, cursor: page.next };
+    };
+    const more = await pager('Show older changes', async () => {
+      for (const wanted = list.childElementCount + REVISIONS_MIN; next && list.childElementCount < wanted;) await addPage();
+      markSelection(list);
+      return next && 'older';
     });
     return [list.hasChildNodes() ? list : empty('No changes'), more, end];
   });
@@ -163,7 +177,7 @@ async function previewRevert(subject, to) {
   ask(`${title}?`, {
     body: [
       h('p', {}, `This changes ${count(plan.count, 'key')} in one new revision. The history stays, so you can undo the revert.`),
-      plan.warnings.map((it) => notice('warn', sentence(it))),
+      plan.warnings.map((it) => notice('warn', prose(sentence(it)))),
       h('div', { class: 'stack scroll', tabindex: 0, role: 'group', 'aria-label': 'Changes' }, plan.changes.map((it) => showDifference(it))),
       plan.changes.length < plan.count && h('p', { class: 'muted' }, `Only the first ${count(plan.changes.length, 'key')} are shown.`),
     ],
@@ -172,7 +186,7 @@ async function previewRevert(subject, to) {
     async action() {
       const done = /** @type {Reverted} */ (await call('POST', '/v1/revert', { json: { ...target, if_revision: plan.revision } }));
       toast(`Reverted ${count(done.count, 'key')} as revision ${done.revision}.`);
-      if (shown) shown.name = '';
+      dispatchEvent(new Event('reread'));
       go('history', { ...subject, from: done.revision - 1, to: done.revision });
     },
   });

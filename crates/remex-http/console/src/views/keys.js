@@ -1,13 +1,13 @@
 // The browser for keys: the tree on one side, and a folder, a search or a key on the other.
 
-import { get, getPage } from '../api.js';
+import { ENDPOINT, get, getPage } from '../api.js';
 import { display, fromText, fromWire, toText } from '../bytes.js';
 import { append, fill, h } from '../dom.js';
 import { count, quote, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
 import { may, readable } from '../session.js';
-import { card, command, empty, heading, loading, pager, row, table } from '../ui.js';
+import { card, command, empty, heading, loading, pager, reveal, row, table } from '../ui.js';
 import { preview } from '../value.js';
 import { editor } from './editor.js';
 import { breadcrumbs, showKey } from './key.js';
@@ -28,8 +28,8 @@ let browser = null;
 /** @returns {{element: HTMLElement, detail: HTMLElement, search: HTMLElement, keys: ReturnType<typeof tree>, end: () => void}} */
 function createBrowser() {
   const life = new AbortController();
-  const [keys, detail, search] = [tree(life.signal), h('div', { class: 'detail' }), h('div')];
-  addEventListener('written', keys.reload, { signal: life.signal });
+  const [keys, detail, search] = [tree(life.signal), h('div', { class: 'detail compact' }), h('div')];
+  addEventListener('reread', keys.reload, { signal: life.signal });
   const element = h('div', { class: 'browser' }, h('div', { class: 'card stack' }, search, keys.element), detail);
   return { element, detail, search, keys, end: () => life.abort() };
 }
@@ -51,6 +51,7 @@ export function keys(main, params, signal) {
       : params.get('q') ? showSearch(params, signal)
         : subject && 'key' in subject ? showKey(subject.key, params.has('edit'), signal)
           : showFolder(prefix, signal));
+  if (params.size > 0) reveal(browser.detail);
 }
 
 /**
@@ -93,7 +94,7 @@ async function listKeys(prefix, filter, signal) {
     const key = fromWire(item.key);
     return row(COLUMNS, [
       h('a', { class: 'key', href: link('keys', { key }) }, display(key.slice(prefix.length) || key)),
-      h('code', { class: 'preview' }, preview(item)),
+      h('code', { class: 'preview' }, preview(item, toText(String(filter.q ?? '')) ?? '')),
       time(item.time),
     ]);
   };
@@ -134,7 +135,7 @@ function showFolder(prefix, signal) {
     get('/v1/kv', { prefix, keys: true, limit: 1 }, signal).then((/** @type {Listing} */ page) =>
       fill(total, page.count === null ? 'more than 10,000 keys' : count(page.count, 'key')), () => null);
   }
-  const example = `curl -X PUT ${quote(new URL('../v1/kv/app/config', location.href).href)} -d '{"replicas": 3}'`;
+  const example = `curl -X PUT ${quote(`${ENDPOINT}/v1/kv/app/config`)} -d '{"replicas": 3}'`;
   const nothing = () => (prefix || !may('write', { prefix }) ? empty('No keys that you may read are here')
     : empty('The store is empty', 'Create the first key here, or in a terminal:', command(example)));
   return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),

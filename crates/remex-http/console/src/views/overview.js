@@ -1,11 +1,12 @@
 // The first page: is the cluster healthy, what does it do, and what must be fixed?
 
+import { ENDPOINT } from '../api.js';
 import { display, fromWire } from '../bytes.js';
 import { health, live, subscribe } from '../cluster.js';
 import { fill, h, icon, refresh, set } from '../dom.js';
-import { count, duration, short, size, time } from '../format.js';
+import { count, duration, quote, short, size, time } from '../format.js';
 import { link } from '../route.js';
-import { badge, card, command, heading, notice, sentence, table } from '../ui.js';
+import { badge, card, command, heading, notice, prose, sentence, table } from '../ui.js';
 import { chart } from './chart.js';
 import { picture, STATE_TONES } from './picture.js';
 
@@ -16,7 +17,7 @@ import { picture, STATE_TONES } from './picture.js';
 /** @type {View} */
 export function overview(main, _params, signal) {
   const [banner, findings] = [h('div', { role: 'status' }), h('div', { class: 'stack' })];
-  const [subtitle, nodes, prefixes, happenings] = [h('span'), h('div'), h('div'), h('div')];
+  const [subtitle, nodes, prefixes, happenings] = [h('span'), h('div', { class: 'compact' }), h('div'), h('div')];
   const cluster = picture();
   const charts = [
     chart('Requests', '/s', [['writes', 'writes'], ['reads', 'reads'], ['errors', 'errors']]),
@@ -26,9 +27,9 @@ export function overview(main, _params, signal) {
   ];
   const page = h('div', { class: 'stack overview' },
     banner, findings,
-    h('div', { class: 'columns cluster' }, card('Replication', cluster.element), card('Nodes', nodes)),
+    h('div', { class: 'columns cluster' }, card('Replication', cluster.element), h('div', { class: 'stack' }, card('Nodes', nodes), card('Events', happenings))),
     h('div', { class: 'charts' }, charts.map((it) => it.element)),
-    h('div', { class: 'columns' }, card('Busiest prefixes', prefixes), card('Since this page was opened', happenings)));
+    card('Busiest prefixes', prefixes));
   fill(main, heading('Overview', subtitle), page);
 
   subscribe(signal, () => {
@@ -39,7 +40,7 @@ export function overview(main, _params, signal) {
     refresh(findings, live.findings?.map(showFinding));
     charts.forEach((it) => it.draw(live.samples));
     refresh(prefixes, busiestPrefixes());
-    refresh(happenings, live.happenings.length === 0 ? h('p', { class: 'muted' }, 'No election, and no member has failed.')
+    refresh(happenings, live.happenings.length === 0 ? h('p', { class: 'muted' }, 'No election and no failure since this page was opened.')
       : h('ul', { class: 'happenings' }, live.happenings.map((it) => h('li', { class: it.tone }, time(it.time), it.text))));
     if (!live.cluster) return;
     refresh(subtitle, `${count(live.cluster.members.length, 'member')}, as ${live.cluster.node} sees them`);
@@ -53,7 +54,7 @@ export function overview(main, _params, signal) {
  * @returns {HTMLElement}
  */
 function showFinding({ severity, title, detail, fix }) {
-  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, detail), command(fix));
+  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, prose(detail)), command(fix));
 }
 
 /**
@@ -84,10 +85,15 @@ function showNodes({ members }) {
 /** @returns {HTMLElement} */
 function busiestPrefixes() {
   const prefixes = live.samples.at(-1)?.prefixes?.slice(0, 6) ?? [];
+  if (prefixes.length === 0 && live.cluster?.members.every((it) => it.revision === 1)) {
+    return h('div', { class: 'stack' },
+      h('p', {}, 'The store is empty. ', h('a', { href: link('keys', { new: true }) }, 'Create a key'), ', or watch the cluster under load:'),
+      command(`remex bench mixed --rate 2000 --duration 1m -e ${quote(ENDPOINT)}`));
+  }
   if (prefixes.length === 0) return h('p', { class: 'muted' }, 'No requests at the moment.');
   const max = Math.max(...prefixes.map((it) => it.reads + it.writes));
   return h('ul', { class: 'bars' }, prefixes.map(({ prefix, reads, writes }) => h('li', {},
-    h('a', { class: 'key', href: link('live', { prefix: fromWire(prefix) }) }, display(fromWire(prefix)) || '(top level)'),
+    h('a', { class: 'key', href: link('live', { prefix: fromWire(prefix) }) }, display(fromWire(prefix)) || '(other keys)'),
     h('span', { class: 'muted' }, `${short(writes)} writes/s, ${short(reads)} reads/s`),
     h('meter', { max, value: reads + writes, 'aria-hidden': 'true' }))));
 }

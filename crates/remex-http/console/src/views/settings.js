@@ -6,7 +6,7 @@ import { fill, h } from '../dom.js';
 import { ask, field, input, select } from '../forms.js';
 import { redraw } from '../route.js';
 import { isRoot, may } from '../session.js';
-import { button, card, empty, heading, loading, table, toast } from '../ui.js';
+import { button, card, empty, heading, loading, prose, table, toast } from '../ui.js';
 
 /** @import {Child} from '../dom.js' */
 /** @import {View} from '../route.js' */
@@ -83,7 +83,7 @@ export function settings(main, _params, signal) {
       card('For all keys', table(['Setting', 'Value', 'Meaning', ''], definitions.map((it) => [
         h('code', { class: 'nowrap' }, it.name),
         h('strong', { class: 'nowrap' }, values[it.name] ?? it.default ?? 'no limit'),
-        h('span', { class: 'muted' }, it.description.replaceAll('`', '')),
+        h('span', { class: 'muted' }, prose(it.description)),
         actions(it, '', values[it.name]),
       ]))),
       card('For prefixes', forPrefixes.length > 0 ? table(['Prefix', 'Setting', 'Value', ''], forPrefixes)

@@ -1,6 +1,6 @@
 // The download of a snapshot.
 
-import { send } from '../api.js';
+import { ENDPOINT, send } from '../api.js';
 import { fill, h } from '../dom.js';
 import { quote, size } from '../format.js';
 import { field, form, input } from '../forms.js';
@@ -46,7 +46,7 @@ export function snapshot(main, _params, signal) {
     }), state)),
     card('In a terminal', h('div', { class: 'stack' },
       h('p', {}, 'For large stores and regular backups:'),
-      command(`remex snapshot save backup.snapshot -e ${quote(new URL('..', location.href).href.slice(0, -1))}`),
+      command(`remex snapshot save backup.snapshot -e ${quote(ENDPOINT)}`),
       h('p', {}, 'To create a new cluster from the file:'),
       command('remex snapshot restore backup.snapshot --data-dir ./remex-data'))));
 }

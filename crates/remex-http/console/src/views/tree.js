@@ -75,6 +75,12 @@ export function tree(signal) {
   /** @type {WeakMap<Element, () => void>} Updates an entry after the selection has changed. */
   const updates = new WeakMap();
 
+  /** @type {(label: HTMLElement) => void} Scrolls only the tree, not the page. */
+  const scrollTo = (label) => {
+    const top = label.getBoundingClientRect().top - element.getBoundingClientRect().top;
+    if (top < 0 || top > element.clientHeight - label.offsetHeight) element.scrollTop += top - element.clientHeight / 3;
+  };
+
   /** @type {(subject: Subject, parent: Bytes, isAlone: boolean) => HTMLElement} */
   const entry = (subject, parent, isAlone) => {
     const [name, href] = [nameOf(subject), link('keys', subject)];
@@ -89,7 +95,9 @@ export function tree(signal) {
     const toggle = button(icon('chevron'), () => open(toggle.ariaExpanded !== 'true'),
       { class: 'plain', 'aria-label': `Folder ${display(name)}`, 'aria-expanded': 'false', tabindex: -1 });
     const update = () => {
-      set(label, { 'aria-current': selected !== null && link('keys', selected) === href && 'true' });
+      const isSelected = selected !== null && link('keys', selected) === href;
+      set(label, { 'aria-current': isSelected && 'true' });
+      if (isSelected) requestAnimationFrame(() => scrollTo(label));
       if ('prefix' in subject && selected && nameOf(selected).startsWith(name)) open(true);
     };
     updates.set(item, update);

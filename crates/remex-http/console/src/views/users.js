@@ -6,7 +6,7 @@ import { time } from '../format.js';
 import { ask, field, inform, input, select } from '../forms.js';
 import { redraw } from '../route.js';
 import { isRoot, session } from '../session.js';
-import { badge, button, card, command, empty, heading, loading, notice, pager, row, table, toast } from '../ui.js';
+import { badge, button, card, command, heading, loading, notice, pager, prose, row, table, toast } from '../ui.js';
 
 /** @import {Child} from '../dom.js' */
 /** @import {View} from '../route.js' */
@@ -52,7 +52,7 @@ async function longTable(columns, items, cells) {
     element.tBodies[0]?.append(...items.slice(end - PAGE, end).map((it) => row(columns, cells(it))));
     return end < items.length ? String(end) : null;
   });
-  return items.length > 0 ? [element, more] : empty('None yet');
+  return items.length > 0 ? [element, more] : h('p', { class: 'muted' }, 'None yet.');
 }
 
 /**
@@ -84,7 +84,7 @@ function ownAccess() {
   const { user = '', roles = [], permissions = [] } = session.identity ?? {};
   return card(`Access of ${user}`, h('div', { class: 'stack' },
     h('div', { class: 'actions' }, 'Roles:', roles.length > 0 ? roles.map((it) => badge(it)) : ' none'),
-    h('ul', {}, permissions.map((it) => h('li', {}, it.description)))),
+    h('ul', {}, permissions.map((it) => h('li', {}, prose(it.description))))),
   change('Change password', 'Change password and log out', () => {
     const [old, next] = ['current-password', 'new-password'].map((autocomplete) => input({ type: 'password', autocomplete, required: true }));
     return {
@@ -178,8 +178,8 @@ function addRole() {
  */
 function roleCells({ name, permissions }) {
   if (name === 'root') return [h('strong', {}, name), 'everything', null];
-  const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, description,
-    change('Revoke', `Revoke ${description} from ${name}`, () => ({
+  const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, prose(description),
+    change('Revoke', `Revoke ${description.replaceAll('`', '')} from ${name}`, () => ({
       body: [h('p', {}, 'Watches that need this permission end at once.')],
       send: () => call('POST', path('roles', name, 'revoke'), { json }),
     })));

@@ -30,18 +30,11 @@ impl KeyRead {
         let (is_meta, is_pretty) = (query.flag("meta")?, query.flag("pretty")?);
         let (options, consistency) = (convert::read_options(query)?, convert::consistency(query)?);
         let path = query.text("path").map(Pointer::parse).transpose()?;
-        let key = if path.is_some() { path::any_key } else { path::key };
+        let at = request::at(query)?;
+        let key = if path.is_some() || at.is_some() { path::any_key } else { path::key };
         let get = Get { key: key(parts.uri.path())?, options };
         let if_none_match = parts.headers.get_all(IF_NONE_MATCH).iter().cloned().collect();
-        Ok(Self {
-            get,
-            at: request::at(query)?,
-            consistency,
-            if_none_match,
-            path,
-            is_meta,
-            is_pretty,
-        })
+        Ok(Self { get, at, consistency, if_none_match, path, is_meta, is_pretty })
     }
 
     pub(super) async fn respond(&self, call: &Call) -> HandlerResult {

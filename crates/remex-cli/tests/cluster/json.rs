@@ -167,6 +167,7 @@ fn commands_patch_and_increment_with_permissions() {
         ("patch app/a {} --if-rev 1", 4, ""),
         ("incr app/a", 4, ""),
         ("patch app/a {b:1}", 2, ""),
+        ("incr app/n one", 2, ""),
         ("incr other", 5, ""),
     ] {
         let output = User(node, &tokens[2]).run(line, "");

@@ -2,6 +2,7 @@
 
 use clap::Args;
 use remex_client::Patch;
+use remex_ops::json::Json;
 
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
@@ -24,7 +25,7 @@ pub(crate) struct Incr {
     /// The key
     key: String,
     /// The amount, such as 5, -1 or 0.25
-    #[arg(value_name = "N", default_value = "1", allow_negative_numbers = true)]
+    #[arg(value_name = "N", default_value = "1", allow_negative_numbers = true, value_parser = amount)]
     amount: String,
     /// Add to this part of a JSON value, such as /stats/hits
     #[arg(long, value_name = "POINTER", value_parser = crate::options::pointer)]
@@ -38,4 +39,11 @@ impl Incr {
         let result = super::patch::send(&self.key, &patch, format, globals).await?;
         result.number.filter(|_| format == Format::Value).map_or(Ok(()), |sum| output::line(&sum))
     }
+}
+
+fn amount(text: &str) -> Result<String, &'static str> {
+    let number = text.strip_prefix('+').unwrap_or(text);
+    let is_number = number.starts_with(|first: char| first == '-' || first.is_ascii_digit())
+        && Json::parse(number.as_bytes()).is_ok();
+    is_number.then(|| text.to_owned()).ok_or("use a number such as 1, -5 or 0.25")
 }

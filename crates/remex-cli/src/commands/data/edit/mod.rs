@@ -14,7 +14,7 @@ use remex_input::text;
 use remex_model::Value;
 use remex_ops::diff;
 use remex_ops::json::Json;
-use serde::de::IgnoredAny;
+use serde_json::value::RawValue;
 
 use self::draft::{Draft, interrupted};
 use super::lock::signals::Signals;
@@ -129,7 +129,7 @@ impl Editing<'_> {
                 Kind::Text => false,
                 Kind::Raw { is_checked } => is_checked,
             };
-            let error = serde_json::from_slice::<IgnoredAny>(&text).err();
+            let error = serde_json::from_slice::<&RawValue>(&text).err();
             let Some(error) = error.filter(|_| is_checked && !text.is_empty()) else {
                 return Ok(text);
             };
@@ -209,7 +209,8 @@ impl Editing<'_> {
                 ('o', _) => return Ok(Some(text)),
                 _ => {
                     let message = "another client has changed the key; nothing was written";
-                    return Err(Failure::new(Exit::ConditionFailed, message));
+                    return Err(Failure::new(Exit::ConditionFailed, message)
+                        .hint("your text would replace their change"));
                 }
             }
         }
@@ -235,7 +236,9 @@ impl Editing<'_> {
             choices.iter().map(|it| format!("[{}]{}", &it[..1], &it[1..])).collect();
         let question = format!("{}? ", labels.join(", "));
         loop {
-            let reply = until_signal(&mut self.signals, output::ask(&question)).await?;
+            let reply = until_signal(&mut self.signals, output::ask(&question)).await;
+            // Ctrl-C does not end the line of the question.
+            let reply = reply.inspect_err(|_| output::note(""))?;
             let word = reply.trim().to_lowercase();
             let letter =
                 word.chars().next().filter(|_| choices.iter().any(|it| it.starts_with(&word)));

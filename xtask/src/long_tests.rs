@@ -20,7 +20,7 @@ const NIGHTLY_SEEDS: u64 = 50_000;
 const FUZZER_OPERATIONS: &str = "100000";
 
 /// The test that needs the program of an earlier commit.
-const UPGRADE_TEST: &str = "upgrade_and_downgrade_fail_no_request";
+const UPGRADE_TEST: &str = "upgrade_and_downgrade";
 
 /// Runs all long repetitions. This takes hours.
 ///

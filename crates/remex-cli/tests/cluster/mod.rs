@@ -11,9 +11,12 @@ mod configuration;
 mod dev;
 mod disk_copies;
 mod disk_damage;
+#[cfg(target_os = "linux")]
+pub(crate) mod doctor;
 mod documents;
 mod dry_run;
 mod edit_and_run;
+mod events;
 mod exact_values;
 mod export;
 mod first_start;

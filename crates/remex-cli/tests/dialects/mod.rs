@@ -92,7 +92,7 @@ impl Sandbox {
 }
 
 /// Returns an address of this machine beyond loopback.
-fn own_ip() -> IpAddr {
+pub(crate) fn own_ip() -> IpAddr {
     // Connecting a UDP socket sends nothing, but selects the address of an interface.
     let socket = UdpSocket::bind("0.0.0.0:0").unwrap();
     socket.connect("198.51.100.1:9").expect("this machine has a network interface");

@@ -7,6 +7,7 @@
 //! - `unsynced`: the power fails during or after a command, and unsynced data is lost
 //! - `sync_order`: commands sync and rename their files in the expected order
 //! - `full`: the disk of a node becomes full
+//! - `doctor`: `remex doctor` finds a nearly full disk
 //! - `overwrites`: overwrites keys many times and measures the disk usage
 //!
 //! After each fault, the node restarts normally. All acknowledged writes must exist with their revisions and versions, and
@@ -16,6 +17,7 @@
 //! by default.
 
 mod disks;
+mod doctor;
 mod faults;
 mod full;
 mod overwrites;

@@ -114,6 +114,12 @@ impl Shim {
         Self { library, _directory: directory }
     }
 
+    /// Returns environment variables that add `seconds` to the wall clock of a process.
+    pub fn shift_clock(&self, seconds: i64) -> Vec<(String, String)> {
+        let library = ("LD_PRELOAD".to_owned(), self.library.display().to_string());
+        vec![library, ("RIG_CLOCK_S".to_owned(), seconds.to_string())]
+    }
+
     /// Returns environment variables for a process with the data directory `root`. The library writes one line to `trace`
     /// for each counted call.
     ///

@@ -17,6 +17,7 @@
  *   RIG_TRACE   file to which each counted call is appended: number, name, path, and FAULT if there was one
  *   RIG_SYNC_US additional duration of each counted sync, in microseconds
  *   RIG_HANG    while this file exists, all counted calls wait
+ *   RIG_CLOCK_S seconds that are added to the wall clock
  *   RIG_SYNCED  directory for copies of all synced files and directories. They show what a power failure would leave.
  */
 #define _GNU_SOURCE
@@ -39,11 +40,12 @@
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <sys/uio.h>
+#include <time.h>
 #include <unistd.h>
 
 static const char *root, *only, *calls, *fault, *hang, *synced;
 static size_t root_bytes;
-static long point, span, sync_us;
+static long point, span, sync_us, clock_s;
 static int trace = -1;
 static atomic_long count;
 
@@ -142,12 +144,22 @@ __attribute__((constructor)) static void begin(void) {
     point = atol(text("RIG_POINT"));
     span = atol(text("RIG_SPAN"));
     sync_us = atol(text("RIG_SYNC_US"));
+    clock_s = atol(text("RIG_CLOCK_S"));
     hang = text("RIG_HANG");
     synced = text("RIG_SYNCED");
     copy_existing();
     if (*text("RIG_TRACE"))
         trace = (int)syscall(SYS_openat, AT_FDCWD, text("RIG_TRACE"),
                              O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
+}
+
+int clock_gettime(clockid_t clock, struct timespec *time) {
+    /* Unlike the system call, the function of the C library does not enter the kernel. */
+    static int (*_Atomic next)(clockid_t, struct timespec *);
+    if (!next) next = dlsym(RTLD_NEXT, "clock_gettime");
+    int result = next(clock, time);
+    if (!result && clock == CLOCK_REALTIME) time->tv_sec += clock_s;
+    return result;
 }
 
 enum kind { WRITE, SYNC, NAME };

@@ -1,7 +1,7 @@
 //! Counts the requests of all APIs for the [`Traffic`](crate::shared::traffic::Traffic) of the node.
 
 use futures_util::FutureExt;
-use remex_model::{Command, Context, Error, Operation, ResultFuture, Write};
+use remex_model::{Command, Context, Error, Operation, ResultFuture, SESSION_ID_MIN, Write};
 
 use crate::requests::context::NodeContext;
 use crate::shared::traffic::{Access, Request};
@@ -21,6 +21,12 @@ impl NodeContext {
             [Write::Transaction(transaction)] if transaction.is_read_only() => {
                 self.count_read(context, key.unwrap_or_default())
             }
+            // A client opens a session by itself, and its user would not expect these writes.
+            [
+                Write::GrantLease { lease, .. }
+                | Write::RenewLease { lease }
+                | Write::RevokeLease { lease },
+            ] if *lease >= SESSION_ID_MIN => self.measurements.traffic.follow_up(),
             _ => self.measurements.traffic.begin(Access::Write, key),
         }
     }

@@ -33,7 +33,8 @@ pub(crate) struct Observation {
 /// The result of asking all members for their reports, once per second.
 #[derive(Debug)]
 pub(crate) struct Round {
-    pub(crate) asked_at: Instant,
+    /// When the round began, or when its oldest report arrived, whichever is earlier.
+    pub(crate) observed_at: Instant,
     /// The seconds before `sample`, oldest first.
     pub(crate) past: Vec<Sample>,
     /// The last second, with the prefixes for all callers.

@@ -116,7 +116,7 @@ impl Traffic {
         Request { traffic: self, access, sample }
     }
 
-    /// Returns a step of a request that is counted elsewhere. Only its failure counts.
+    /// Returns a step that belongs to another request. Only its failure counts.
     pub(crate) fn follow_up(&self) -> Request<'_> {
         Request { traffic: self, access: Access::Read, sample: None }
     }

@@ -76,11 +76,12 @@ async fn diagnose(globals: &Globals) -> Result<Diagnosis, Failure> {
             Err(error) => refusal = refusal.or(Some(refused(&endpoint, error, globals))),
         }
     }
-    let (mut diagnosis, mut check) = (Diagnosis::default(), CheckResult::default());
-    (check.name, check.ok) = ("connection".to_owned(), Some(false));
-    "a node responds".clone_into(&mut check.expects);
-    check.skipped.push("all other checks need a node".to_owned());
-    (diagnosis.findings, diagnosis.checks) = (silent, vec![check]);
+    let (mut connection, mut others) = (CheckResult::default(), CheckResult::default());
+    (connection.name, connection.expects) = ("connection".into(), "a node responds".into());
+    (others.name, others.expects) = ("cluster".into(), "a node finds no problem".into());
+    (connection.ok, others.skipped) = (Some(false), vec!["no node responds".into()]);
+    let mut diagnosis = Diagnosis::default();
+    (diagnosis.findings, diagnosis.checks) = (silent, vec![connection, others]);
     refusal.map_or(Ok(diagnosis), Err)
 }
 

@@ -97,7 +97,9 @@ impl Collector<'_> {
                 let (past, sample) = samples::samples(&cluster.view, &sources, second, time_ms);
                 let is_asked = |id| state.fetchers.contains_key(&id);
                 let examination = findings::examine(node, &cluster, &sources, is_asked);
-                Some(Arc::new(Round { asked_at, past, sample, examination }))
+                let arrivals = state.fetchers.keys().filter_map(|id| sources[id].received_at);
+                let observed_at = arrivals.fold(asked_at, Instant::min);
+                Some(Arc::new(Round { observed_at, past, sample, examination }))
             }
             _ => match &state.published {
                 Some(before) if !has_changed(&before.cluster, &cluster) => return,

@@ -21,7 +21,7 @@ use crate::shared::rules::authorize_now;
 /// Number of prefixes in a sample.
 const PREFIXES_MAX: usize = 10;
 
-/// A diagnosis uses a round that has begun this long after the request, when the members have tested their disks.
+/// A diagnosis uses reports from at least this long after the request, when the members have tested their disks.
 const DIAGNOSIS_MIN: Duration = Duration::from_millis(100);
 
 /// After this time, a diagnosis no longer waits for members. It is long enough to find a hung disk.
@@ -109,7 +109,7 @@ pub(in crate::requests) async fn diagnose(
     let mut observations = node.observations.subscribe();
     let round_of = |newest: &Option<Observation>| newest.as_ref()?.round.clone();
     let is_final = |round: Arc<Round>| {
-        round.asked_at >= start + DIAGNOSIS_MIN && round.examination.is_complete
+        round.observed_at >= start + DIAGNOSIS_MIN && round.examination.is_complete
     };
     let waiting = async {
         observations.wait_for(|newest| round_of(newest).is_some_and(is_final)).await.is_ok()

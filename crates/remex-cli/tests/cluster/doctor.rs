@@ -118,27 +118,16 @@ fn slow_disk_and_shifted_clock_of_an_idle_member_are_found() {
 }
 
 #[test]
-fn hung_disk_is_found_without_a_write_and_stops_no_stream() {
+fn hung_disk_is_found_although_nothing_waits_for_it() {
     let (shim, mut cluster) = (Shim::build(), prepare(1));
-    let disk = SlowDisk::attach(&shim, cluster.node(0), Duration::ZERO);
+    let disk = SlowDisk::attach_to(&shim, cluster.node(0), Duration::ZERO, "/engine");
     cluster.node(0).start().unwrap();
     cluster.wait_ready().unwrap();
-    let (node, doctor) = (&cluster.nodes()[0], Doctor::of(&cluster.nodes()[0]));
-    wait_for_settings(node);
+    let doctor = Doctor::of(&cluster.nodes()[0]);
     disk.hang();
     assert!(doctor.find("disk_hangs").detail.starts_with("A test write has waited"));
     disk.resume();
     doctor.wait(&[]);
-
-    let token = User(node, "").auth("enable");
-    disk.hang();
-    let headers = [("authorization", &*format!("Bearer {token}"))];
-    // The write gets no response in time, and blocks the thread that writes the log.
-    drop(node.client().request("PUT", "/v1/kv/a", &headers, b"1"));
-    let mut events = Events::open(&[node], Some(&token));
-    events.findings(&["disk_hangs", "quorum_lost"]);
-    disk.resume();
-    events.findings(&[]);
 }
 
 #[test]
@@ -150,12 +139,17 @@ fn leader_whose_disk_hangs_streams_the_next_leader() {
     cluster.wait_ready().unwrap();
     let first = cluster.wait_leader().unwrap();
     let node = &cluster.nodes()[first];
+    let (token, file) = (User(node, "").auth("enable"), cluster.directory().join("token"));
+    std::fs::write(&file, &token).unwrap();
     disks[first].hang();
-    drop(node.client().request("PUT", "/v1/kv/a", &[], b"1"));
-    let mut events = Events::open(&[node], None);
+    // The write blocks the thread that writes the log, and may get no response.
+    let authorization = format!("Bearer {token}");
+    drop(node.client().request("PUT", "/v1/kv/a", &[("authorization", &authorization)], b"1"));
+    let mut events = Events::open(&[node], Some(&token));
     events.cluster(|it| it.members.iter().any(|it| it.state == "leader" && it.name != node.name()));
     events.sample(|sample| sample.members.len() == 3);
-    let hangs = Doctor::of(node).wait(&["disk_hangs", "no_margin"]).findings.remove(0);
+    let doctor = Doctor(format!("{} --token-file {}", Doctor::of(node).0, file.display()));
+    let hangs = doctor.wait(&["disk_hangs", "no_margin"]).findings.remove(0);
     assert!(
         hangs.fix.starts_with(&format!("remex cluster remove {} -e ", node.name())),
         "{hangs:?}"

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use remex_engine::Engine;
+use remex_model::SettingId;
 
 use crate::history::{History, Retention};
 use crate::state::State;
@@ -50,15 +51,20 @@ impl<E: Engine> State<E> {
                 return None;
             }
             let (bytes, revisions) = (retention.history_bytes_max, retention.revisions_max);
+            let enforced = Retention { history_bytes_max: bytes.min(disk_bytes), ..retention };
             let first = history.before(self.meta.revision, revisions.saturating_sub(1));
-            let limit = if first >= history.oldest() {
-                HistoryLimit::Revisions(revisions)
-            } else if !has_reached(history, bytes.min(disk_bytes)) {
-                return None;
-            } else if disk_bytes <= bytes {
-                HistoryLimit::Disk(disk_bytes)
-            } else {
-                HistoryLimit::Bytes(bytes)
+            // A limit that was raised since it has removed history no longer counts.
+            let limit = match history.limiting_setting(self.meta.revision, now_ms, &enforced)? {
+                SettingId::HISTORY_REVISIONS if first >= history.oldest() => {
+                    HistoryLimit::Revisions(revisions)
+                }
+                SettingId::HISTORY_BYTES if has_reached(history, enforced.history_bytes_max) => {
+                    match disk_bytes <= bytes {
+                        true => HistoryLimit::Disk(disk_bytes),
+                        false => HistoryLimit::Bytes(bytes),
+                    }
+                }
+                _ => return None,
             };
             Some(ShortHistory { prefix: prefix.clone(), limit, kept_ms, age_ms })
         };

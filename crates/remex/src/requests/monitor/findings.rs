@@ -176,7 +176,7 @@ fn add_voter(
         ),
         false => (
             "To add a voter, run this on a new machine:",
-            r#"--listen "$(hostname -I | cut -d' ' -f1)" --peer-listen "$(hostname -I | cut -d' ' -f1)""#,
+            r#"--listen "$(hostname -I | cut -d' ' -f1):7480" --peer-listen "$(hostname -I | cut -d' ' -f1):7481""#,
         ),
     };
     let has_secret = node.config.security.peer_secret.is_some();

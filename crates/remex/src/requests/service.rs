@@ -121,7 +121,7 @@ impl Service for NodeContext {
         context: &'a Context<'a>,
         read: ReadHistory,
     ) -> ResultFuture<'a, HistoryPage> {
-        Box::pin(self.requests.history(context, read))
+        self.count_read(context, &read.range.start).run(self.requests.history(context, read))
     }
 
     fn revision_at<'a>(

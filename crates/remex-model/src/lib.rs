@@ -27,6 +27,7 @@ pub use command::admin_write::AdminWrite;
 pub use command::batch::{Batch, BatchBuilder, BatchTime, Proposal, ProposalId};
 pub use command::condition::{Condition, Predicate};
 pub use command::extended::ExtendedCommand;
+pub use command::guard::Guard;
 pub use command::import::{Import, ImportedChange, ImportedLease};
 pub use command::maintenance::{Alarm, AlarmKind, Maintenance, MaintenanceWrite};
 pub use command::origin::Origin;

@@ -318,7 +318,7 @@ impl Call {
         Self::written(self.write_extended(write.into()).await?)
     }
 
-    fn written(outcome: Outcome) -> Result<Written, Error> {
+    pub(crate) fn written(outcome: Outcome) -> Result<Written, Error> {
         match outcome {
             Outcome::Written(written) => Ok(written),
             Outcome::Failed { failure, .. } => Err(failure.into()),

@@ -10,7 +10,7 @@ use std::ops::{Bound, Deref};
 
 use remex_engine::Engine;
 use remex_model::{
-    Command, Comparison, Key, KeyRange, List, Operation, Order, Record, Transaction, Write,
+    Command, Comparison, Guard, Key, KeyRange, List, Operation, Order, Record, Transaction, Write,
 };
 
 use crate::apply::holds;
@@ -19,7 +19,7 @@ use crate::read::list;
 use crate::state::State;
 
 /// Maximum work of one revision. A batch that replaces 1,024 values of 16 KiB fits. For leases, it is part of the log format.
-pub const ATOMIC_BYTES_MAX: usize = 20 << 20;
+pub const ATOMIC_BYTES_MAX: usize = Guard::WORK_BYTES_MAX;
 
 /// Work of one step of a larger delete. For leases, it is part of the log format.
 pub const STEP_BYTES: usize = 4 << 20;

@@ -94,6 +94,7 @@ pub use remex_ops::diff::{
 };
 pub use remex_ops::export::Export;
 pub use remex_ops::import::{ImportCounts, ImportFormat, ImportOptions, ImportSummary};
+pub use remex_ops::revert::{Revert, Reverted};
 pub use remex_replica::Fatal;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;

@@ -5,7 +5,7 @@ use std::process::Command;
 use remex_testkit::cluster::{Cluster, Logs, Process};
 use serde_json::{Map, Value};
 
-use crate::cluster::{put, start, wait_for, wait_for_settings};
+use crate::cluster::{expect_success, get, put, run_on, start, wait_for, wait_for_settings};
 
 const REFERENCE: &str = include_str!("../../../../docs/reference/http-api.md");
 const TUTORIAL: &str = include_str!("../../../../docs/tutorial/first-application.md");
@@ -91,6 +91,24 @@ fn curl_commands_of_http_reference_succeed() {
     run_curl_commands(&page, &cluster);
 }
 
+/// Runs the `remex` commands of that section of the tutorial, and calls `after_mistake` after the first one.
+fn break_and_undo_configuration(cluster: &Cluster, after_mistake: impl Fn()) {
+    let node = &cluster.nodes()[0];
+    let good =
+        node.get("/v1/kv/orders/prefix?meta").unwrap().json().unwrap()["revision"].to_string();
+    let section =
+        TUTORIAL.split("\n## ").find(|it| it.contains("Break the configuration")).unwrap();
+    let commands = section.lines().filter_map(|line| line.strip_prefix("$ remex "));
+    for (position, command) in commands.enumerate() {
+        let command = command.replace("--to 14", &format!("--to {good}")) + " --yes";
+        expect_success(run_on(node, &command.split(' ').collect::<Vec<_>>()));
+        if position == 0 {
+            after_mistake();
+        }
+    }
+    assert_eq!(get(node, "orders/prefix"), "\"B-\"");
+}
+
 #[test]
 #[ignore = "needs curl and Python"]
 fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
@@ -113,6 +131,9 @@ fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
     wait_output(&ben, "order A-");
     run_curl_commands(after, &cluster);
     wait_output(&ben, "order B-");
+    break_and_undo_configuration(&cluster, || wait_output(&ben, "order None"));
+    let has_recovered = || output(&ben).rsplit("None").next().unwrap().contains("order B-");
+    wait_for("the earlier prefix", has_recovered);
 
     cluster.node(0).kill().unwrap();
     cluster.wait_leader().unwrap();

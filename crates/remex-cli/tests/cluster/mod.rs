@@ -39,6 +39,7 @@ mod openapi;
 mod partitions;
 mod recovery;
 mod restore;
+mod revert;
 mod rolling_restart;
 mod security_accidents;
 mod sessions;

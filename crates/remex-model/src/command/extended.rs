@@ -1,6 +1,6 @@
 //! The successor of [`Command`], which can also change every setting, the compaction mark and the alarms.
 //!
-//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`] or an [`Update`] is
+//! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`], an [`Update`] or a [`Guard`] is
 //! encoded as the only write of a command. The command that forgets a key has `u8 3, bytes key` instead of a
 //! [`MaintenanceWrite`].
 
@@ -8,8 +8,8 @@ use bytes::Bytes;
 
 use super::{Command, RequestKey};
 use crate::{
-    Base, ClusterVersion, DecodeError, Decoder, Encoder, Import, Key, MaintenanceWrite, Origin,
-    Setting, SettingChange, Update, Value, Write,
+    Base, ClusterVersion, DecodeError, Decoder, Encoder, Guard, Import, Key, MaintenanceWrite,
+    Origin, Setting, SettingChange, Update, Value, Write,
 };
 
 /// The version of the encoding that has changes of settings.
@@ -34,6 +34,8 @@ pub struct ExtendedCommand {
     update: Option<Box<Update>>,
     /// If this is set, the other fields have only an origin. The box keeps other commands small.
     forget: Option<Box<Key>>,
+    /// The condition for the writes of `command`.
+    guard: Option<Box<Guard>>,
 }
 
 impl ExtendedCommand {
@@ -50,7 +52,24 @@ impl ExtendedCommand {
             import: None,
             update: None,
             forget: None,
+            guard: None,
         }
+    }
+
+    /// Creates a command that applies puts and deletes at one revision if a range has not changed. It may have no writes.
+    pub fn guarded(guard: Guard, writes: Vec<Write>, request_key: Option<RequestKey>) -> Self {
+        let command = Command { request_key, writes, ..Command::default() };
+        Self { guard: Some(Box::new(guard)), ..Self::plain(command) }
+    }
+
+    /// Returns the condition for the writes of [`ExtendedCommand::command`].
+    pub fn guard(&self) -> Option<&Guard> {
+        self.guard.as_deref()
+    }
+
+    /// Returns whether the command has a part that [`Command`] lacks, other than changes of settings.
+    fn has_own_encoding(&self) -> bool {
+        self.is_privileged() || self.update.is_some() || self.guard.is_some()
     }
 
     /// Creates a command that erases the earlier values of a key. Send it with [`Service::forget`](crate::Service::forget).
@@ -129,8 +148,7 @@ impl ExtendedCommand {
 
     /// Returns the equivalent [`Command`], or `None` if that type cannot express the command.
     pub fn to_released(&self) -> Option<Command> {
-        let is_released = !self.is_privileged() && self.update.is_none();
-        let mut command = is_released.then(|| self.command.clone())?;
+        let mut command = (!self.has_own_encoding()).then(|| self.command.clone())?;
         for SettingChange { setting, prefix, value } in self.settings.iter().cloned() {
             command.writes.push(Write::Set { setting: Setting::from_id(setting)?, prefix, value });
         }
@@ -142,6 +160,9 @@ impl ExtendedCommand {
         if self.is_privileged() {
             return ClusterVersion::MAINTENANCE;
         }
+        if self.guard.is_some() {
+            return ClusterVersion::GUARDS;
+        }
         if self.update.is_some() {
             return ClusterVersion::UPDATES;
         }
@@ -151,7 +172,7 @@ impl ExtendedCommand {
 
     /// Returns the encoded command.
     pub fn to_bytes(&self) -> Bytes {
-        if self.settings.is_empty() && !self.is_privileged() && self.update.is_none() {
+        if self.settings.is_empty() && !self.has_own_encoding() {
             return self.command.to_bytes();
         }
         let mut out = Vec::new();
@@ -164,6 +185,10 @@ impl ExtendedCommand {
             self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
             encoder.raw(&[MAINTENANCE_VERSION, FORGET_KIND]);
             encoder.bytes(key.as_bytes());
+        } else if let Some(guard) = &self.guard {
+            self.command.encode_head(VERSION, &mut encoder);
+            encoder.count(1);
+            guard.encode(&self.command.writes, &mut encoder);
         } else if let Some(import) = &self.import {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(1);
@@ -192,6 +217,7 @@ impl ExtendedCommand {
                 .or_else(|_| Self::decode_settings(input.clone()))
                 .or_else(|_| Self::decode_maintenance(input.clone()))
                 .or_else(|_| Self::decode_import(input.clone()))
+                .or_else(|_| Self::decode_guarded(input.clone()))
                 .or(Err(error)),
         }
     }
@@ -228,6 +254,18 @@ impl ExtendedCommand {
             (_, other) => return Err(DecodeError::unknown("kind of write", other)),
         };
         decoder.finish().map(|()| Self { import, ..command.into() })
+    }
+
+    #[cold]
+    fn decode_guarded(input: Bytes) -> Result<Self, DecodeError> {
+        let (command, mut decoder) = Command::decode_head(input)?;
+        let (guard, writes) = match (decoder.u32("number of writes")?, decoder.u8("kind of write")?)
+        {
+            (1, Guard::KIND) if command.delete_step.is_none() => Guard::decode(&mut decoder)?,
+            (_, other) => return Err(DecodeError::unknown("kind of write", other)),
+        };
+        decoder.finish()?;
+        Ok(Self { guard: Some(Box::new(guard)), ..Self::plain(Command { writes, ..command }) })
     }
 
     #[cold]

@@ -25,6 +25,7 @@ pub mod audit;
 pub(crate) mod batch;
 pub(crate) mod condition;
 pub(crate) mod extended;
+pub(crate) mod guard;
 pub(crate) mod import;
 pub(crate) mod maintenance;
 pub(crate) mod origin;

@@ -5,7 +5,7 @@
 //! | 1 | all features of the releases before nodes negotiated versions |
 //! | 2 | the cluster version in the membership; conditions on the value of a key |
 //! | 3 | leases, transactions, sessions, settings, users, quotas and the audit log; the leader's monotonic clock in log entries |
-//! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports; forgetting the earlier values of a key |
+//! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports; guarded writes; forgetting the earlier values of a key |
 //! | 5 | updates, which patches and increments need |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
@@ -33,6 +33,9 @@ impl ClusterVersion {
 
     /// The first version with [`Maintenance`](crate::Maintenance).
     pub const MAINTENANCE: Self = Self(4);
+
+    /// The first version with [`Guard`](crate::Guard).
+    pub const GUARDS: Self = Self(4);
 
     /// The first version with sliding tokens, and with password hashes of bcrypt.
     pub const SLIDING_TOKENS: Self = Self(4);

@@ -160,6 +160,17 @@ impl Limits {
         if let Some(import) = command.as_import() {
             return self.admit_request_key(command.command()).and_then(|()| import.check(self));
         }
+        if let Some(guard) = command.guard() {
+            let writes = &command.command().writes;
+            if !guard.allows(writes) {
+                let detail =
+                    "a guarded command has too many keys, or other writes than puts and deletes";
+                return Err(Error::new(ErrorCode::BadRequest, detail));
+            }
+            if writes.is_empty() {
+                return self.admit_request_key(command.command());
+            }
+        }
         if let Some(key) = command.as_forget() {
             return self.admit_key(key);
         }

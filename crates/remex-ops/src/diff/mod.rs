@@ -24,6 +24,7 @@ use sha2::{Digest as _, Sha256};
 use similar::{Algorithm, DiffOp};
 
 pub use self::keys::{ChangeType, ChangedKey, KeyDifference, describe, describe_history};
+pub(crate) use self::range::resolve_up_to;
 pub use self::range::{Comparison, ComparisonPage, DifferencePage, compare, page};
 use crate::json::Json;
 

@@ -121,7 +121,7 @@ impl Comparison {
     }
 }
 
-async fn resolve_up_to(
+pub(crate) async fn resolve_up_to(
     newest: Revision,
     call: &Call,
     range: &KeyRange,

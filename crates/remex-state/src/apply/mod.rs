@@ -12,6 +12,7 @@ mod audit;
 mod auth;
 mod condition;
 mod forget;
+mod guard;
 mod import;
 mod lease;
 mod maintenance;
@@ -211,12 +212,18 @@ impl<E: Engine> State<E> {
         if let Some(import) = command.as_import() {
             return self.apply_import(command.command(), import, bytes, changes);
         }
-        let update = command.as_update();
+        let (update, guard) = (command.as_update(), command.guard().cloned());
         let (mut command, settings) = command.into_parts();
         let identity = match self.authorize(&command, &settings)? {
             Ok(identity) => identity,
             Err(error) => return Ok(self.reject(error)),
         };
+        if let Some(guard) = &guard
+            && let Some(error) = self.check_guard(guard, &command, &identity)?
+        {
+            return Ok(self.reject(error));
+        }
+        let bytes = guard.as_ref().map_or(bytes, |guard| &guard.request[..]);
         let records = self.describe_command(&command, &settings, identity.user);
         if let [Write::Auth(change)] = &command.writes[..] {
             let outcome = self.change_rules(change);

@@ -12,6 +12,7 @@ pub(crate) mod cluster_settings;
 pub(crate) mod context;
 mod counted;
 mod defragment;
+mod guarded;
 pub(crate) mod handler;
 mod history;
 pub(crate) mod lease_cleanup;

@@ -223,6 +223,9 @@ impl Service for NodeContext {
         let requests = &self.requests;
         self.count_command(context, command.command()).run(async move {
             requests.check_open()?;
+            if let Some(guard) = command.guard() {
+                return Box::pin(requests.write_guarded(context, &command, guard)).await;
+            }
             // This check keeps forbidden commands out of the log. The check at apply time decides.
             if command.is_privileged() {
                 requests.admit(context, Need::Root).await?;

@@ -18,6 +18,7 @@ mod lock;
 mod members;
 mod patch;
 mod read;
+mod revert;
 mod settings;
 mod transaction;
 mod write;

@@ -10,6 +10,7 @@ mod json;
 mod leases;
 mod life;
 mod locks;
+mod revert;
 mod settings;
 
 use std::path::Path;

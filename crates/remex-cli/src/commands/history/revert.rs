@@ -1,17 +1,243 @@
-//! `remex revert`.
+//! `remex revert`: gives a key or a prefix its earlier state.
+
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::time::{Duration, Instant};
 
 use clap::Args;
+use remex_client::{Error, Moment, Outcome, Response, Revert as Request, Reverted};
 
+use super::subject::Subject;
+use crate::commands::selection;
 use crate::options::Globals;
-use crate::terminal::exit::Failure;
+use crate::session::Session;
+use crate::terminal::diff::Printer;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
 
-/// Not available yet
+/// Time between two notes about the progress of steps.
+const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+
+/// Undo the changes of a key or a prefix
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  remex revert")]
-pub(crate) struct Revert {}
+#[command(after_help = "\
+Restores changed and deleted keys, and deletes newer ones, as one new revision. The history stays,
+so a revert can be undone too. The command shows the changes and asks for confirmation. Without a
+terminal, --yes is required. If a key changes in the meantime, nothing is written.
+
+A restored key gets its earlier lease if that still exists. Under a prefix, a deleted key whose
+lease has ended is not restored. Locks never change. A warning names each such decision.
+
+Exit code 3 if the history does not go back so far, 4 if a key has changed, 9 if not confirmed.
+Output formats: value (default), json (the object of the API).
+
+Examples:
+  remex revert app/config --to 41
+  remex revert --prefix app/ --to 10m --dry-run
+  remex revert --prefix app/ --to 14:05 --yes")]
+pub(crate) struct Revert {
+    /// The key
+    #[arg(required_unless_present = "prefix")]
+    key: Option<OsString>,
+    /// Revert all keys that start with P; '' reverts all keys
+    #[arg(long, value_name = "P", num_args = 0..=1, default_missing_value = selection::NO_VALUE)]
+    prefix: Option<OsString>,
+    /// The state to restore: a revision of `remex history`, an age such as 10m, or a time
+    #[arg(long, value_name = "R|TIME", value_parser = crate::options::moment)]
+    to: Moment,
+    /// Only show the changes
+    #[arg(long)]
+    dry_run: bool,
+    /// Use several revisions if the changes do not fit into one write
+    #[arg(long)]
+    steps: bool,
+}
+
+/// The options of a running command.
+#[derive(Debug)]
+struct Run<'a> {
+    globals: &'a Globals,
+    subject: Subject,
+    format: Format,
+    options: &'a Revert,
+}
 
 impl Revert {
-    pub(crate) async fn run(self, _: &Globals) -> Result<(), Failure> {
-        Err(Failure::usage("this command is not available yet"))
+    pub(crate) async fn run(mut self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let subject = Subject::new(self.key.take(), self.prefix.take())?;
+        let mut request = subject.revert(self.to);
+        request.steps = self.steps;
+        let run = Run { globals, subject, format, options: &self };
+        let (preview, response, count) = run.preview(&request).await?;
+        let to = preview.to;
+        if count == 0 {
+            if format == Format::Json && !self.dry_run {
+                output::document(&response.body)?;
+            }
+            run.note_other_selection();
+            return run.report(&format!("nothing to revert to revision {to}"));
+        }
+        if self.dry_run {
+            return run.report(&format!("would revert {} to revision {to}", keys(count)));
+        }
+        if !globals.yes {
+            confirm(count, to).await?;
+        }
+        run.apply(request.as_previewed(&preview), to, count).await
     }
+}
+
+impl Run<'_> {
+    /// Shows the changes. Returns the first step with its response, and the number of keys in all steps.
+    async fn preview(&self, request: &Request) -> Result<(Reverted, Response, usize), Failure> {
+        let (session, mut progress) = (Session::open(self.globals)?, Instant::now());
+        let (first, response) = self.preview_step(&session, &request.clone().dry_run()).await?;
+        let mut request = request.clone().as_previewed(&first).dry_run();
+        let (mut count, mut shown) = (first.count, self.show(&first)?);
+        request.start = first.next.clone();
+        while request.start.is_some() {
+            let (step, _) = self.preview_step(&session, &request).await?;
+            if shown == 0 {
+                shown = self.show(&step)?;
+            }
+            (count, request.start) = (count + step.count, step.next);
+            self.note_progress(&mut progress, &format!("found {} so far", keys(count)));
+        }
+        if shown < count && self.format != Format::Json {
+            let options = format!(" --from {} --to {}", first.revision, first.to);
+            let command = self.subject.command_with("diff", &options, self.globals);
+            self.globals.note(&format!("and {} more; to see all: {command}", count - shown));
+        }
+        Ok((first, response, count))
+    }
+
+    async fn preview_step(
+        &self,
+        session: &Session<'_>,
+        request: &Request,
+    ) -> Result<(Reverted, Response), Failure> {
+        let response = session.send(&request.call()).await.map_err(|it| self.failure(it))?;
+        let step: Reverted = response.json()?;
+        if self.format == Format::Json && self.options.dry_run {
+            output::document(&response.body)?;
+        }
+        step.warnings.iter().for_each(|it| output::note_line(&format!("warning: {it}")));
+        Ok((step, response))
+    }
+
+    /// Prints the changes of a step, and returns their number.
+    fn show(&self, step: &Reverted) -> Result<usize, Failure> {
+        let mut printer = Printer::new(self.globals.color);
+        for change in &step.changes {
+            match self.format {
+                Format::Json if self.globals.yes || self.options.dry_run => {}
+                Format::Json => output::note_line(&format!("{}: {}", change.key, change.summary)),
+                _ => printer.print(change)?,
+            }
+        }
+        Ok(step.changes.len())
+    }
+
+    async fn apply(&self, mut request: Request, to: u64, total: usize) -> Result<(), Failure> {
+        // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
+        let (session, mut progress) = (Session::open(self.globals)?, Instant::now());
+        let (mut count, mut revisions) = (0, None::<(u64, u64)>);
+        let result: Result<(), Failure> = async {
+            loop {
+                let response =
+                    session.send(&request.call()).await.map_err(|it| self.failure(it))?;
+                let step: Reverted = response.json()?;
+                if step.applied {
+                    revisions = Some((revisions.map_or(step.revision, |it| it.0), step.revision));
+                }
+                (count, request.start) = (count + step.count, step.next);
+                if self.format == Format::Json {
+                    output::document(&response.body)?;
+                }
+                if request.start.is_none() {
+                    return Ok(());
+                }
+                self.note_progress(&mut progress, &format!("reverted {count} of {total} keys"));
+            }
+        }
+        .await;
+        let Some((first, last)) = revisions else {
+            return result
+                .and_then(|()| self.report(&format!("nothing to revert to revision {to}")));
+        };
+        let part = if result.is_err() { format!("{count} of {total} keys") } else { keys(count) };
+        let reported =
+            self.report(&format!("reverted {part} to revision {to}; the new revision is {last}"));
+        let undo = self.revert_command(first.saturating_sub(1).into(), "");
+        self.globals.note(&format!("to undo this: {undo}"));
+        result.and(reported)
+    }
+
+    fn failure(&self, error: Error) -> Failure {
+        let Self { globals, subject, options, .. } = self;
+        let hint = if error.code == "request_too_large" && !options.steps {
+            let dry_run = if options.dry_run { " --dry-run" } else { "" };
+            let more = format!(" --steps{dry_run}{}", if globals.yes { " --yes" } else { "" });
+            format!("revert in several revisions: {}", self.revert_command(options.to, &more))
+        } else if error.is_condition_failed() {
+            format!(
+                "to see the new changes, and revert them too: {}",
+                self.revert_command(options.to, "")
+            )
+        } else if error.outcome == Outcome::Unknown {
+            format!(
+                "to see whether the revert was applied: {}",
+                subject.command("history", globals)
+            )
+        } else {
+            return error.into();
+        };
+        Failure::from(error).hint(hint)
+    }
+
+    fn revert_command(&self, to: Moment, more: &str) -> String {
+        let steps = if self.options.steps { " --steps" } else { "" };
+        self.subject.command_with("revert", &format!(" --to {to}{steps}{more}"), self.globals)
+    }
+
+    fn note_progress(&self, last: &mut Instant, text: &str) {
+        if last.elapsed() > PROGRESS_INTERVAL {
+            self.globals.note(text);
+            *last = Instant::now();
+        }
+    }
+
+    /// Prints a note if the user has probably meant other keys.
+    fn note_other_selection(&self) {
+        let command = format!("revert --to {} --prefix", self.options.to);
+        let Self { globals, subject, .. } = self;
+        if subject.is_prefix {
+            selection::note_wildcard(&subject.text, &command, globals);
+        } else if let Some(command) =
+            selection::command_for_prefix(&subject.text, &command, globals)
+        {
+            globals.note(&format!("this is the name of one key; for all keys under it: {command}"));
+        }
+    }
+
+    /// Prints the result for people.
+    fn report(&self, text: &str) -> Result<(), Failure> {
+        if self.format == Format::Json { Ok(()) } else { output::line(text) }
+    }
+}
+
+fn keys(count: usize) -> String {
+    if count == 1 { "1 key".to_owned() } else { format!("{count} keys") }
+}
+
+/// Asks for confirmation on the terminal. Returns an error without a terminal.
+async fn confirm(count: usize, to: u64) -> Result<(), Failure> {
+    let what = format!("{} to revision {to}", keys(count));
+    if !std::io::stdin().is_terminal() {
+        let message = format!("this command would revert {what}, which needs a confirmation");
+        return Err(Failure::new(Exit::Protected, message)
+            .hint("add --yes to revert the keys without confirmation"));
+    }
+    output::confirm(&format!("Revert {what}? [y/N] "), &["y", "yes"], "nothing was reverted").await
 }

@@ -3,12 +3,13 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use remex_client::{Diff, History, HistoryEnd};
+use remex_client::{Diff, History, HistoryEnd, Moment, Revert};
 
 use super::report;
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::on_a_line;
 use crate::terminal::shell;
 
 /// One key or a prefix. It may have any bytes, like the keys of etcd clients.
@@ -48,10 +49,27 @@ impl Subject {
         diff
     }
 
+    pub(super) fn revert(&self, to: Moment) -> Revert {
+        if self.is_prefix { Revert::prefix(&self.bytes, to) } else { Revert::key(&self.bytes, to) }
+    }
+
     /// Returns a `remex` command for the same keys.
     pub(super) fn command(&self, name: &str, globals: &Globals) -> String {
-        let option = if self.is_prefix { " --prefix" } else { "" };
-        globals.suggest(&format!("{name}{option} {}", shell::quoted(&self.text)))
+        self.command_with(name, "", globals)
+    }
+
+    /// Returns a `remex` command for the same keys, with options that each begin with a space.
+    pub(super) fn command_with(&self, name: &str, options: &str, globals: &Globals) -> String {
+        let word = match on_a_line(&self.text, usize::MAX).as_bytes() == self.bytes {
+            true => shell::quoted(&self.text),
+            false => format!("$'{}'", self.bytes.escape_ascii()),
+        };
+        match (self.is_prefix, self.text.starts_with('-')) {
+            (true, true) => globals.suggest(&format!("{name} --prefix={word}{options}")),
+            (true, false) => globals.suggest(&format!("{name} --prefix {word}{options}")),
+            (false, true) => format!("{} -- {word}", globals.suggest(&format!("{name}{options}"))),
+            (false, false) => globals.suggest(&format!("{name} {word}{options}")),
+        }
     }
 
     /// Returns the failure of the command `name` for a key that does not exist and has no stored change.

@@ -61,6 +61,7 @@ GET PUT DELETE  /v1/kv/{key}        one key, which may have slashes; PATCH chang
 GET DELETE      /v1/kv?prefix=      all keys with a prefix; GET with delimiter=/ lists folders, q= searches
 GET             /v1/history/{key}   earlier changes of a key, or with ?prefix= of many
 GET POST        /v1/diff?key=       how a key or a prefix differs between from= and to=
+POST            /v1/revert          give a key or a prefix its earlier state
 POST            /v1/batch           atomic batch of puts and deletes
 POST            /v1/import          write the lines of an export, which is a listing as NDJSON
 GET             /v1/watch?prefix=   stream of changes, for curl -N

@@ -21,7 +21,7 @@ use remex_ops::Call;
 use remex_server::{Connection, Handler};
 
 use super::key_read::KeyRead;
-use super::{long_poll, patch};
+use super::{long_poll, patch, revert};
 use crate::conventions::{Problem, entity_tag};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
@@ -31,7 +31,7 @@ use crate::native::{convert, idempotency, lease, media, path, precondition};
 
 const GET_PARAMETERS: [&str; 9] =
     ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path"];
-const PUT_PARAMETERS: [&str; 4] = ["prev", "ttl", "lease", "pretty"];
+const PUT_PARAMETERS: [&str; 5] = ["prev", "ttl", "lease", "pretty", "from_rev"];
 const PATCH_PARAMETERS: [&str; 6] = ["prev", "ttl", "lease", "pretty", "incr", "path"];
 
 /// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
@@ -95,14 +95,19 @@ fn put(
     let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
     let key = path::key(parts.uri.path())?;
     let media = media::of(&parts.headers);
+    let from_revision = query.revision("from_rev")?;
     let mut parsed = KeyWrite::parse(parts, &query, key);
     Ok(boxed(async move {
         let bytes_max = call.service().limits().value_bytes_max;
         let too_large = |length| Limits::value_too_large(length, bytes_max);
         let body = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
         // An error before the end of the body would close the connection.
-        let value = convert::value(media?, body)?;
         let request = parsed.as_mut().map_err(|error| error.clone())?;
+        let value = match from_revision {
+            None => convert::value(media?, body)?,
+            // The box keeps the future of other puts small.
+            Some(at) => Box::pin(revert::earlier_value(&call, &request.key, at, &body)).await?,
+        };
         let lease = request.lease.unwrap_or_default();
         request.writes.push(Write::Put { key: request.key.clone(), value, lease });
         let written = request.execute(&call).await?;

@@ -31,6 +31,7 @@ mod node;
 mod openapi;
 mod patch;
 mod quotas;
+mod revert;
 mod sessions;
 mod settings;
 mod transaction;
@@ -73,6 +74,7 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/v1/history/", only(READ, get(history::changes)))
         .route("/v1/history/{*key}", only(READ, get(history::changes)))
         .route("/v1/diff", only(READ_POST, get(history::differences).post(history::compare)))
+        .route("/v1/revert", only(POST, post(revert::execute)))
         .route("/v1/batch", only(POST, post(batch::write)))
         .route("/v1/import", only(POST, post(export::import)))
         .route("/v1/txn", only(POST, post(transaction::execute)))

@@ -1,0 +1,249 @@
+//! Gives a key or a prefix its state of an earlier moment, as one new revision.
+//!
+//! - The write has a [`Guard`] for the whole range, so it fails if any key differs from what was read.
+//! - A key whose value is already equal is not written, even if its lease differs. `leases` has the rules for other keys.
+//! - A revert above the limits of one write is refused, unless the caller asks for steps.
+
+mod leases;
+mod plan;
+
+use bytes::Bytes;
+use remex_model::{
+    Consistency, Encoder, Error, ErrorCode, ExtendedCommand, Get, Guard, HistoryPosition, Key,
+    KeyRange, List, Moment, Outcome, ReadHistory, ReadOptions, RequestKey, Retry, Revision, Value,
+    Written,
+};
+use sha2::{Digest, Sha256};
+
+use self::plan::{Plan, successor};
+use crate::Call;
+use crate::diff::{KeyDifference, describe, resolve_up_to};
+
+/// A revert without [`Revert::if_revision`] reads its keys at most this often while other clients change them.
+const ATTEMPTS_MAX: usize = 8;
+
+/// A request to give keys their earlier state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Revert {
+    /// The keys. For a further step, the range starts at [`Reverted::next`].
+    pub range: KeyRange,
+    /// The moment whose state the keys get.
+    pub to: Moment,
+    /// Whether to return the changes without writing them.
+    pub is_dry_run: bool,
+    /// Fails the revert if a key of the range was changed, created or deleted after this revision.
+    pub if_revision: Option<Revision>,
+    /// Whether to revert only as many keys as fit into one write, instead of refusing the revert.
+    pub in_steps: bool,
+}
+
+impl Revert {
+    /// Reverts one key.
+    pub fn key(key: impl Into<Key>, to: impl Into<Moment>) -> Self {
+        let range = KeyRange::single(&key.into());
+        Self { range, to: to.into(), is_dry_run: false, if_revision: None, in_steps: false }
+    }
+
+    /// Reverts all keys with a prefix. The empty prefix stands for all keys.
+    pub fn prefix(prefix: impl Into<Key>, to: impl Into<Moment>) -> Self {
+        Self { range: KeyRange::prefix(prefix.into().bytes().clone()), ..Self::key("", to) }
+    }
+
+    /// Only returns the changes.
+    #[must_use]
+    pub fn dry_run(self) -> Self {
+        Self { is_dry_run: true, ..self }
+    }
+
+    /// Writes the changes that a dry run has returned, and fails if the keys have changed since.
+    #[must_use]
+    pub fn as_previewed(self, preview: &Reverted) -> Self {
+        let (to, if_revision) = (Moment::Revision(preview.to.get()), Some(preview.revision));
+        Self { to, if_revision, is_dry_run: false, ..self }
+    }
+
+    /// Returns the bytes by which the store recognizes a retry.
+    fn identifier(&self) -> Bytes {
+        let mut out = Vec::new();
+        let mut encoder = Encoder::new(&mut out);
+        self.range.encode(&mut encoder);
+        encoder.bytes(self.to.to_string().as_bytes());
+        encoder.u64(self.if_revision.map_or(0, Revision::get));
+        encoder.bool(self.in_steps);
+        Bytes::copy_from_slice(&Sha256::digest(out))
+    }
+}
+
+/// The result of a [`Revert`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Reverted {
+    /// The revision whose state the keys get.
+    pub to: Revision,
+    /// The revision of the write. A revert to the revision before it undoes the write. Without a write, the revision that was read.
+    pub revision: Revision,
+    /// Whether keys were written. False for a dry run, and if no key differs.
+    pub is_applied: bool,
+    /// Whether this is the result of an earlier request with the same idempotency key. It has no warnings.
+    pub is_repeated: bool,
+    /// Number of restored and deleted keys.
+    pub count: usize,
+    /// The changes, from the current to the earlier values. The list ends early if it would be too large.
+    pub changes: Vec<KeyDifference>,
+    /// What happens to keys with leases.
+    pub warnings: Vec<String>,
+    /// With [`Revert::in_steps`], the start of the range of the next step. `None` after the last step.
+    pub next: Option<Key>,
+}
+
+/// Executes a revert. The caller needs the permissions to read the range, and to write the keys that differ.
+///
+/// # Errors
+/// - [`ErrorCode::RevisionMismatch`] if the range has changed.
+/// - [`ErrorCode::RequestTooLarge`] above the limits of one write.
+/// - [`ErrorCode::Compacted`] if the earlier state is no longer stored.
+/// - The errors of [`Call::write_extended`].
+pub async fn revert(
+    call: &Call,
+    revert: &Revert,
+    request_key: Option<RequestKey>,
+) -> Result<Reverted, Error> {
+    if revert.range.as_key().is_some_and(|key| key.as_bytes().is_empty()) {
+        call.service().limits().admit_key(&Key::from(""))?;
+    }
+    let request_key = request_key.filter(|_| !revert.is_dry_run);
+    let (mut first, follow_up) = (Some(call), call.clone().with_follow_up(true));
+    let (mut result, mut attempts) = (Reverted::default(), 0);
+    loop {
+        attempts += 1;
+        let plan = match prepare(first.take().unwrap_or(&follow_up), revert, &mut result).await {
+            Ok(plan) => plan,
+            Err(error) if request_key.is_some() && error.retry == Retry::Never => {
+                return earlier_attempt(&follow_up, revert, request_key, result)
+                    .await?
+                    .ok_or(error);
+            }
+            Err(error) => return Err(error),
+        };
+        let has_effect = result.count > 0 || revert.if_revision.is_some() || request_key.is_some();
+        if revert.is_dry_run || !has_effect {
+            return Ok(result);
+        }
+        match write(&follow_up, revert, &plan, request_key.clone()).await {
+            Ok(written) if written.repeated => {
+                return repeated(&follow_up, revert, &written, result.to).await;
+            }
+            Ok(Written { revision, .. }) => {
+                return Ok(Reverted { revision, is_applied: result.count > 0, ..result });
+            }
+            Err(error) if error.code != ErrorCode::RevisionMismatch => return Err(error),
+            Err(_) if revert.if_revision.is_none() && attempts < ATTEMPTS_MAX => {}
+            Err(error) => {
+                let detail = format!("nothing was reverted, because {}", error.detail);
+                return Err(Error { detail, ..error }
+                    .hint("look at the changes again, and repeat the revert"));
+            }
+        }
+    }
+}
+
+/// Plans the revert, and describes it in `result`.
+async fn prepare(call: &Call, revert: &Revert, result: &mut Reverted) -> Result<Plan, Error> {
+    let range = &revert.range;
+    let newest = List { range: range.clone(), limit: 1, keys_only: true, ..List::default() };
+    // After this read, the node has all acknowledged writes.
+    let newest = call.list(newest, Consistency::Linearizable).await?.revision;
+    let call = &call.clone().with_follow_up(true);
+    result.to = resolve_up_to(newest, call, range, revert.to).await?.min(newest);
+    let base = Moment::Revision(revert.if_revision.unwrap_or(newest).get());
+    result.revision = resolve_up_to(newest, call, range, base).await?;
+    let plan = Plan::new(call, range, (result.revision, result.to), !revert.in_steps).await?;
+    if let Some(refusal) = plan.refusal(call).filter(|_| !revert.in_steps) {
+        return Err(refusal);
+    }
+    plan.authorize(call).await?;
+    (result.count, result.warnings, result.next) =
+        (plan.changes.len(), plan.warnings(), plan.next());
+    // Nothing that can fail may follow the write.
+    result.changes = describe(plan.changes.clone()).await?;
+    Ok(plan)
+}
+
+async fn write(
+    call: &Call,
+    revert: &Revert,
+    plan: &Plan,
+    request_key: Option<RequestKey>,
+) -> Result<Written, Error> {
+    let mut guard: Guard = plan.guard.clone();
+    guard.request = revert.identifier();
+    match call.write_extended(ExtendedCommand::guarded(guard, plan.writes(), request_key)).await? {
+        Outcome::KeyReused { .. } => {
+            let detail = "the idempotency key was already used for another request";
+            Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("use a new Idempotency-Key for each write, and the same one for its retries"))
+        }
+        outcome => Call::written(outcome),
+    }
+}
+
+/// Returns the result of an earlier attempt, for a request that is no longer possible. The guard of the command never
+/// holds, so it can only get a stored outcome.
+async fn earlier_attempt(
+    call: &Call,
+    revert: &Revert,
+    request_key: Option<RequestKey>,
+    Reverted { to, .. }: Reverted,
+) -> Result<Option<Reverted>, Error> {
+    let (mut plan, start) = (Plan::default(), revert.range.start.clone());
+    (plan.guard.range, plan.guard.keys) = (KeyRange::single(&Key::new(start)), 2);
+    match write(call, revert, &plan, request_key).await {
+        Ok(written) => repeated(call, revert, &written, to).await.map(Some),
+        Err(_) => Ok(None),
+    }
+}
+
+/// Describes a stored outcome with the changes in the history.
+async fn repeated(
+    call: &Call,
+    revert: &Revert,
+    written: &Written,
+    to: Revision,
+) -> Result<Reverted, Error> {
+    let (revision, count) = (written.revision, written.results.len());
+    let mut read = ReadHistory::default();
+    (read.range, read.from, read.limit) = (revert.range.clone(), Some(revision), count);
+    read.start = (count > 0).then_some(HistoryPosition { revision, after: None });
+    let (mut first_page, mut next) = (Vec::new(), Key::new(revert.range.start.clone()));
+    while read.start.is_some() {
+        let page = call.history(read.clone(), Consistency::Stale).await;
+        let page = page.map_err(Error::effect_unknown)?;
+        // The end of the step is not stored, but no key after its last change was written.
+        next = page.changes.last().map_or(next, |change| successor(&change.key));
+        read.start = page.next;
+        if first_page.is_empty() {
+            first_page = page.changes;
+        }
+    }
+    let changes = describe(first_page).await.map_err(Error::effect_unknown)?;
+    let next = Some(next).filter(|next| revert.in_steps && revert.range.contains(next.as_bytes()));
+    let is_applied = count > 0;
+    let warnings = Vec::new();
+    Ok(Reverted { to, revision, is_applied, is_repeated: true, count, changes, warnings, next })
+}
+
+/// Returns the value that a key had at a revision, for a put that restores it.
+///
+/// # Errors
+/// [`ErrorCode::KeyNotFound`] if the key did not exist, and the errors of [`Call::get`].
+pub async fn earlier_value(call: &Call, key: &Key, revision: Revision) -> Result<Value, Error> {
+    let options = ReadOptions { min_revision: None, at: Some(revision) };
+    let found = call.get(Get { key: key.clone(), options }, Consistency::Linearizable).await?;
+    found.record.map(|record| record.value).ok_or_else(|| {
+        let key = String::from_utf8_lossy(key.as_bytes());
+        let detail = format!("the key `{key}` did not exist at revision {revision}");
+        Error::new(ErrorCode::KeyNotFound, detail)
+            .hint("to delete the key, send DELETE; GET /v1/history/{key} lists its revisions")
+    })
+}

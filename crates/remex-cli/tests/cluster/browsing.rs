@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::cluster::users::User;
 use crate::cluster::{expect_success, put, run_on, start};
 
-/// Writes a key as an etcd client does: any bytes, and never marked as JSON.
+/// Writes a key of any bytes, as an etcd client does.
 pub(crate) fn etcd_put(node: &Node, key: &[u8], value: &[u8]) {
     let body = json!({ "key": STANDARD.encode(key), "value": STANDARD.encode(value) });
     let reply = User(node, "").send(&format!("POST /v3/kv/put {body}"));

@@ -57,7 +57,8 @@ fn revert_restores_exact_values_at_one_revision_and_can_be_undone() {
         put(node, key, value);
     }
     etcd_put(node, b"app/\xff\n", b"\0\xfe");
-    etcd_put(node, b"app/flag", b"7");
+    let not_json = [("content-type", "application/octet-stream")];
+    ok(node.client().request("PUT", "/v1/kv/app/flag", &not_json, b"7").unwrap());
     let (to, good) = (revision(node), state(node));
     for (key, value) in [("app/config", "{\"n\":2}"), ("app/new", "1"), ("app/same", "1")] {
         put(node, key, value);

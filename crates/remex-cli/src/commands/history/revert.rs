@@ -17,6 +17,8 @@ use crate::terminal::output::{self, Format};
 
 /// Time between two notes about the progress of steps.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
+/// After this number of keys, the changes of further steps are only counted.
+const SHOWN_KEYS_ENOUGH: usize = 100;
 
 /// Undo the changes of a key or a prefix
 #[derive(Debug, Args)]
@@ -94,12 +96,13 @@ impl Run<'_> {
         let (session, mut progress) = (Session::open(self.globals)?, Instant::now());
         let (first, response) = self.preview_step(&session, &request.clone().dry_run()).await?;
         let mut request = request.clone().as_previewed(&first).dry_run();
-        let (mut count, mut shown) = (first.count, self.show(&first)?);
+        let mut printer = Printer::new(self.globals.color);
+        let (mut count, mut shown) = (first.count, self.show(&first, &mut printer)?);
         request.start = first.next.clone();
         while request.start.is_some() {
             let (step, _) = self.preview_step(&session, &request).await?;
-            if shown == 0 {
-                shown = self.show(&step)?;
+            if shown < SHOWN_KEYS_ENOUGH {
+                shown += self.show(&step, &mut printer)?;
             }
             (count, request.start) = (count + step.count, step.next);
             self.note_progress(&mut progress, &format!("found {} so far", keys(count)));
@@ -127,8 +130,7 @@ impl Run<'_> {
     }
 
     /// Prints the changes of a step, and returns their number.
-    fn show(&self, step: &Reverted) -> Result<usize, Failure> {
-        let mut printer = Printer::new(self.globals.color);
+    fn show(&self, step: &Reverted, printer: &mut Printer) -> Result<usize, Failure> {
         for change in &step.changes {
             match self.format {
                 Format::Json if self.globals.yes || self.options.dry_run => {}

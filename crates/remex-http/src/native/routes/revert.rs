@@ -19,31 +19,41 @@ const BODY_HINT: &str =
     r#"the body is {"key":"app/config","to":41} or {"prefix":"app/","to":"10m"}"#;
 const STEPS_HINT: &str = r#"add "steps":true to the body, and repeat the request with each `next` as "start"; or use a longer prefix"#;
 
-/// Request body of `POST /v1/revert`. Exactly one of `key` and `prefix` must be set.
+/// The keys to revert. Exactly one of `key` and `prefix` must be set.
 #[derive(Debug, Deserialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Revert))]
+#[cfg_attr(test, schema(examples(json!({"prefix": "app/", "to": "10m", "dry_run": true}))))]
 #[serde(deny_unknown_fields, expecting = "a JSON object with `key` or `prefix`, and `to`")]
-struct RevertRequestBody {
+pub(super) struct RevertRequestBody {
     key: Option<KeyField>,
     prefix: Option<KeyField>,
     to: MomentField,
+    /// Only return the changes.
     #[serde(default)]
     dry_run: bool,
+    /// The `revision` of a dry run. The request fails if a selected key has changed since.
     if_revision: Option<u64>,
+    /// Revert only the keys that fit into one write. The `next` of the response is the `start` of the next step.
     #[serde(default)]
     steps: bool,
     start: Option<KeyField>,
 }
 
-/// Response to `POST /v1/revert`.
+/// The result of a revert.
 #[derive(Debug, Serialize)]
-struct RevertBody<'a> {
+#[cfg_attr(test, derive(utoipa::ToSchema), schema(as = Reverted))]
+pub(super) struct RevertBody<'a> {
+    /// The revision whose state the keys get.
     to: u64,
+    /// The revision of the write. Without a write, the revision that was read.
     revision: u64,
     applied: bool,
+    /// Number of restored and deleted keys.
     count: usize,
     changes: Vec<DifferenceBody<'a>>,
     /// Whether `changes` has fewer than `count` keys.
     truncated: bool,
+    /// What happens to keys with leases.
     warnings: &'a [String],
     /// The `start` of the next step.
     #[serde(skip_serializing_if = "Option::is_none")]

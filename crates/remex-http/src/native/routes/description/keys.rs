@@ -82,11 +82,13 @@ fn write_key(api: &mut Api) {
     conditional(&mut api.add("PUT /v1/kv/{key}", "put_key", "Write a key"))
         .details("The body is the value. With another media type than `application/json`, such as `text/plain` or `application/octet-stream`, it can be any text or bytes.")
         .query(LEASE)
+        .query(&[Parameter("from_rev", Number(1), "Write the value that the key had at this revision. The body must be empty.")])
         .bodies(&[(JSON, json!({})), ("*/*", bytes())])
         .json::<PutBody<'_>>(200, "The value was replaced.")
         .json::<PutBody<'_>>(201, "The key was created.")
         .response_headers(&[ETAG, REVISION, REPLAYED, KEY_LEASE])
-        .errors(&[LeaseNotFound, ValueTooLarge]);
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound, LeaseNotFound, ValueTooLarge]);
     conditional(&mut api.add("DELETE /v1/kv/{key}", "delete_key", "Delete a key"))
         .json::<DeleteBody<'_>>(200, "The key was deleted, or did not exist.")
         .response_headers(&[REVISION, REPLAYED]);

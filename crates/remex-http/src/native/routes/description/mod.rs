@@ -19,6 +19,7 @@ mod keys;
 mod monitoring;
 mod operation;
 mod parameters;
+mod revert;
 mod schemas;
 mod security;
 mod tests;

@@ -117,7 +117,8 @@ pub async fn revert(
     let (mut result, mut attempts) = (Reverted::default(), 0);
     loop {
         attempts += 1;
-        let plan = match prepare(first.take().unwrap_or(&follow_up), revert, &mut result).await {
+        let plan = prepare(first.take().unwrap_or(&follow_up), revert, &mut result).await;
+        let plan = match plan.map_err(with_oldest_target) {
             Ok(plan) => plan,
             Err(error) if request_key.is_some() && error.retry == Retry::Never => {
                 return earlier_attempt(&follow_up, revert, request_key, result)
@@ -146,6 +147,17 @@ pub async fn revert(
             }
         }
     }
+}
+
+/// Replaces the advice for a read before the stored history. The part about the settings stays.
+fn with_oldest_target(error: Error) -> Error {
+    let Some(oldest) = error.revision.filter(|_| error.code == ErrorCode::Compacted) else {
+        return error;
+    };
+    let hint = error.hint.as_deref().unwrap_or_default();
+    let settings = hint.find("; ").map_or("", |start| &hint[start..]);
+    let hint = format!("revert to revision {oldest} or a later one{settings}");
+    error.hint(hint)
 }
 
 /// Plans the revert, and describes it in `result`.

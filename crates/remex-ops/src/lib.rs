@@ -29,6 +29,7 @@ pub mod diff;
 pub mod export;
 #[cfg(test)]
 mod fake;
+pub mod forget;
 pub mod history;
 pub mod import;
 pub mod json;

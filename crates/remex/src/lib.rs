@@ -93,6 +93,7 @@ pub use remex_ops::diff::{
     ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,
 };
 pub use remex_ops::export::Export;
+pub use remex_ops::forget::Forgotten;
 pub use remex_ops::import::{ImportCounts, ImportFormat, ImportOptions, ImportSummary};
 pub use remex_ops::revert::{Revert, Reverted};
 pub use remex_replica::Fatal;

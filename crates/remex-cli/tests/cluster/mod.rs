@@ -20,6 +20,7 @@ mod events;
 mod exact_values;
 mod export;
 mod first_start;
+mod forget;
 mod history;
 mod http;
 mod import;

@@ -44,6 +44,7 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
         "/v1/import" => Route::Keys,
         "/v1/batch" => Route::Batch,
         "/v1/txn" | "/v1/revert" => Route::Transaction,
+        "/v1/forget" => Route::Keys,
         "/v1/snapshot" => Route::Snapshot,
         "/v1/watch" | "/v1/cluster/events" => Route::Watch,
         "/v1/doctor" => Route::Cluster,

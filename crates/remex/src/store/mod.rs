@@ -11,6 +11,7 @@ mod changes;
 pub(crate) mod deprecated;
 mod entry;
 mod export;
+mod forget;
 mod handle;
 mod history;
 mod lease;

@@ -5,6 +5,7 @@ mod browse;
 mod cluster;
 mod data;
 mod events;
+mod forget;
 mod history;
 mod json;
 mod leases;

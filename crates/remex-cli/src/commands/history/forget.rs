@@ -1,17 +1,109 @@
-//! `remex forget`.
+//! `remex forget`: erases the earlier values of a key.
+
+use std::ffi::OsString;
+use std::io::IsTerminal;
+use std::os::unix::ffi::OsStrExt;
 
 use clap::Args;
+use remex_client::{Call, Forgotten};
+use serde_json::Value;
 
+use crate::commands::dry_run::{self, DryRun};
+use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::terminal::exit::Failure;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::output::{self, Format};
+use crate::terminal::{shell, target};
 
-/// Not available yet
+/// Erase the earlier values of a key, such as a secret that was written by mistake
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  remex forget")]
-pub(crate) struct Forget {}
+#[command(after_help = "\
+The current value stays, so replace or delete it first. Afterwards no node returns an earlier value,
+and new snapshots do not contain them. This cannot be undone. It needs the permission admin for the
+key, is recorded in the audit log, and raises the cluster version to 4.
+
+The bytes stay in the files of the nodes for some time, and in earlier backups, so also revoke the
+secret. docs/how-to/forget.md describes how to remove them at once.
+
+Without a terminal, --yes is required. Exit code 9 if the command was not confirmed.
+Output formats: value (default), json (the object of the API).
+
+Examples:
+  remex forget app/password --dry-run
+  remex forget app/password")]
+pub(crate) struct Forget {
+    /// The key, which may have been deleted
+    key: OsString,
+    #[command(flatten)]
+    dry_run: DryRun,
+}
 
 impl Forget {
-    pub(crate) async fn run(self, _: &Globals) -> Result<(), Failure> {
-        Err(Failure::usage("this command is not available yet"))
+    pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
+        let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        if self.key.is_empty() {
+            return Err(Failure::usage("the key is empty").hint("name a key: remex forget KEY"));
+        }
+        let asks = !globals.yes;
+        if self.dry_run.is_on || asks {
+            let call = Call::forget(self.key.as_bytes(), true);
+            let response = Session::open(globals)?.send(&call).await?;
+            let preview: Forgotten = response.json()?;
+            let action = format!("erase {}", self.describe(&preview));
+            self.note_current_value(&preview, globals);
+            if self.dry_run.is_on {
+                return dry_run::print_with(globals, &[action], response.json::<Value>()?);
+            }
+            confirm(&self.describe(&preview)).await?;
+        }
+        // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
+        let call = Call::forget(self.key.as_bytes(), false);
+        let response = Session::open(globals)?.send(&call).await?;
+        let forgotten: Forgotten = response.json()?;
+        match format {
+            Format::Json => output::document(&response.body)?,
+            _ => output::line(&format!("erased {}", self.describe(&forgotten)))?,
+        }
+        if !asks {
+            self.note_current_value(&forgotten, globals);
+        }
+        if forgotten.values > 0 {
+            globals
+                .note("the bytes stay on the disks for some time, so also revoke a leaked secret");
+        }
+        Ok(())
     }
+
+    fn describe(&self, forgotten: &Forgotten) -> String {
+        let bound = if forgotten.more { "at least " } else { "" };
+        let values = counted(forgotten.values, "earlier value");
+        format!("{bound}{values} of '{}'", output::on_a_line(&self.key.to_string_lossy(), 200))
+    }
+
+    /// Prints a note if the secret may still be the current value, or if the key is probably misspelled.
+    fn note_current_value(&self, forgotten: &Forgotten, globals: &Globals) {
+        if forgotten.exists {
+            let key = shell::quoted(&self.key.to_string_lossy());
+            let [delete, forget] =
+                ["del", "forget"].map(|it| globals.suggest(&format!("{it} {key}")));
+            globals
+                .note(&format!("the current value stays; to erase it too: {delete} && {forget}"));
+        } else if forgotten.values == 0 {
+            let list = globals.suggest("history --prefix ''");
+            globals.note(&format!("the key has no stored value; to check its name: {list}"));
+        }
+    }
+}
+
+/// Asks for confirmation on the terminal. Returns an error without a terminal.
+async fn confirm(what: &str) -> Result<(), Failure> {
+    if !std::io::stdin().is_terminal() {
+        let place = target::place();
+        let message = format!("this command would erase {what}{place}, which needs a confirmation");
+        return Err(Failure::new(Exit::Protected, message)
+            .hint("add --yes to erase the values without confirmation"));
+    }
+    let question = format!("Erase {what} permanently? [y/N] ");
+    output::confirm(&question, &["y", "yes"], "nothing was erased").await
 }

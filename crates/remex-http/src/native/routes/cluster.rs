@@ -65,6 +65,7 @@ POST            /v1/revert          give a key or a prefix its earlier state
 POST            /v1/batch           atomic batch of puts and deletes
 POST            /v1/import          write the lines of an export, which is a listing as NDJSON
 GET             /v1/watch?prefix=   stream of changes, for curl -N
+POST            /v1/forget          erase the earlier values of a key
 POST            /v1/txn             transaction with conditions
 GET POST        /v1/leases          leases: list, grant
 GET DELETE      /v1/leases/{id}     show a lease and its keys, revoke

@@ -18,6 +18,7 @@ mod console;
 mod description;
 mod errors;
 mod export;
+mod forget;
 mod health;
 mod history;
 mod key;
@@ -77,6 +78,7 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/v1/revert", only(POST, post(revert::execute)))
         .route("/v1/batch", only(POST, post(batch::write)))
         .route("/v1/import", only(POST, post(export::import)))
+        .route("/v1/forget", only(POST, post(forget::erase)))
         .route("/v1/txn", only(POST, post(transaction::execute)))
         .route(
             "/v1/leases",

@@ -6,6 +6,7 @@ use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
 use super::parameters::Kind::{Opaque, Switch};
 use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REVISION};
 use crate::native::history::wire::{CompareBody, DetailBody, DiffBody, HistoryBody};
+use crate::native::routes::forget::{ForgetBody, ForgottenBody};
 
 const SELECTION: &[Parameter] = &[
     Parameter("key", Opaque, "Select this key."),
@@ -40,6 +41,11 @@ pub(super) fn describe(api: &mut Api) {
             .errors(KEY_ERRORS)
             .errors(REVISION_ERRORS);
     }
+    api.add("POST /v1/forget", "forget_key", "Erase the earlier values of a key")
+        .details("The current value stays. The caller needs the permission `admin` for the key.")
+        .body::<ForgetBody>()
+        .json::<ForgottenBody<'_>>(200, "What the request has erased, or would erase.")
+        .errors(KEY_ERRORS);
     api.add("GET /v1/diff", "diff_revisions", "Compare keys at two moments")
         .details("Without `from` and `to`, the response shows the last change.")
         .query(SELECTION)

@@ -13,3 +13,4 @@ mod dialects;
 #[cfg(target_os = "linux")]
 mod fault_injection;
 mod releases;
+mod terminal;

@@ -1,14 +1,11 @@
 //! Completion: the responses of the program, and the scripts in real shells on a terminal.
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Command;
-
-use remex_testkit::cluster::Deadline;
 
 use crate::cli::node::Node;
 use crate::cli::scripted_server::{ScriptedServer, Step, reply};
-use crate::cli::{binary, run, run_with_input};
+use crate::cli::{run, run_with_input};
+use crate::terminal::Terminal;
 
 /// Returns the candidates for a line in which `|` is the cursor.
 fn complete(line: &str) -> Vec<String> {
@@ -59,66 +56,11 @@ fn silent_node_results_in_no_candidates() {
     assert!(complete(&format!("remex -e {} get |", server.url)).is_empty());
 }
 
-/// A shell in a session of tmux. Dropping the value ends the session.
-struct Terminal(PathBuf);
-
-impl Terminal {
-    fn tmux(&self) -> Command {
-        let mut command = Command::new("tmux");
-        command.args(["-f", "/dev/null", "-S"]).arg(self.0.join("tmux"));
-        command
-    }
-
-    /// Waits until the text is on the screen.
-    fn wait_for(&self, text: &str) {
-        let mut deadline = Deadline::default();
-        loop {
-            let screen = self.tmux().args(["capture-pane", "-pJ"]).output().unwrap().stdout;
-            let screen = String::from_utf8_lossy(&screen);
-            if screen.contains(text) {
-                return;
-            }
-            assert!(deadline.pause(), "no {text:?} on the screen:\n{screen}");
-        }
-    }
-
-    fn type_line(&self, text: &str) {
-        assert!(
-            self.tmux().args(["send-keys", "-l", &format!("{text}\r")]).status().unwrap().success()
-        );
-    }
-}
-
-impl Drop for Terminal {
-    fn drop(&mut self) {
-        self.tmux().arg("kill-server").output().ok();
-    }
-}
-
 /// Types the start of each key and the Tab key. The completed command must print the value of exactly this key.
 fn check_shell(shell: &str, load: &str) {
     let folder = tempfile::tempdir().unwrap();
     let (path, node) = (folder.path(), Node::start(folder.path(), &["--name", "first"], &[]));
-    let terminal = Terminal(path.to_owned());
-    let programs = format!(
-        "{}:{}",
-        Path::new(binary()).parent().unwrap().display(),
-        std::env::var("PATH").unwrap()
-    );
-    let mut start = terminal.tmux();
-    start
-        .env_clear()
-        .env("PATH", programs)
-        .env("HOME", path)
-        .env("LANG", "C.UTF-8")
-        .current_dir(path);
-    assert!(
-        start
-            .args(["new-session", "-d", "-x", "200", "-y", "100", shell])
-            .status()
-            .unwrap()
-            .success()
-    );
+    let terminal = Terminal::start(path, shell, (200, 100));
     terminal.type_line(&format!("{load}; remex context add local -e {}", node.url));
     terminal.wait_for("stored the context");
     let keys = [

@@ -53,6 +53,7 @@ mod snapshots;
 mod stuck_voters;
 mod tls;
 mod tls_tools;
+mod top;
 mod transactions;
 mod users;
 mod watch;

@@ -15,6 +15,9 @@ const SAMPLES_MAX: usize = 900;
 /// The terminal cuts a text earlier.
 const TEXT_CHARS_MAX: usize = 400;
 
+/// The name of a chart, its newest value, its figure, and the format of this figure.
+type Chart = (&'static str, String, fn(&Load) -> Option<f64>, fn(f64) -> String);
+
 #[derive(Debug, Default)]
 pub(super) struct Screen {
     /// Why no node sends events at the moment.
@@ -134,13 +137,12 @@ impl Screen {
     }
 
     fn draw_charts(&self, frame: &mut Frame<'_>, area: Rect) {
-        type Figure = fn(&Load) -> Option<f64>;
         let now = self.loads.last().copied().unwrap_or_default();
         let latencies = |median: Option<f64>, p99: Option<f64>| match median.zip(p99) {
             Some((median, p99)) => format!("{} (p50 {})", latency(p99), latency(median)),
             None => "-".to_owned(),
         };
-        let charts: [(&str, String, Figure, fn(f64) -> String); 4] = [
+        let charts: [Chart; 4] = [
             ("writes/s", rate(now.writes), |it| Some(it.writes), rate),
             ("reads/s", rate(now.reads), |it| Some(it.reads), rate),
             ("p99", latencies(now.write_p50_ms, now.write_p99_ms), |it| it.write_p99_ms, latency),

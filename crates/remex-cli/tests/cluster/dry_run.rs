@@ -111,7 +111,9 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
     let mut found = BTreeMap::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();
-        found.extend(path.is_dir().then(|| files(&path)).unwrap_or_default());
+        if path.is_dir() {
+            found.extend(files(&path));
+        }
         found.insert(path.clone(), fs::read(path).unwrap_or_default());
     }
     found

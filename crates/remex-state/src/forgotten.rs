@@ -3,7 +3,7 @@
 //! Erasing a key only adds it to this table, so the work does not depend on the number of its versions. Reads that need
 //! an erased value fail, snapshots leave the values out, and compaction removes their rows.
 //!
-//! The table is one row, which exists only from cluster version 4 on. It follows `meta`, so that a snapshot knows it
+//! The table is one row, which exists only from cluster version 5 on. It follows `meta`, so that a snapshot knows it
 //! before the first row of the history:
 //!
 //! ```text

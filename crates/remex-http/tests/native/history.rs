@@ -1,5 +1,7 @@
 //! The history of the fake store, and the cost and the pages of comparisons.
 
+#![expect(clippy::unwrap_used, reason = "a test panics at an unexpected result")]
+
 use remex_model::{
     Command, HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory, ReadOptions,
     Revision, Value, Write,

@@ -115,8 +115,7 @@ impl ExtendedCommand {
         self.import.as_deref()
     }
 
-    /// Returns whether the command needs [`ClusterVersion::MAINTENANCE`], and the role root in
-    /// [`Service::write_extended`](crate::Service::write_extended).
+    /// Returns whether the command needs the role root in [`Service::write_extended`](crate::Service::write_extended).
     pub fn is_privileged(&self) -> bool {
         self.maintenance.is_some() || self.import.is_some() || self.forget.is_some()
     }
@@ -157,14 +156,11 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
+        if self.update.is_some() || self.guard.is_some() || self.forget.is_some() {
+            return ClusterVersion::UPDATES;
+        }
         if self.is_privileged() {
             return ClusterVersion::MAINTENANCE;
-        }
-        if self.guard.is_some() {
-            return ClusterVersion::GUARDS;
-        }
-        if self.update.is_some() {
-            return ClusterVersion::UPDATES;
         }
         let settings = self.settings.iter().map(|change| ClusterVersion(change.setting.since()));
         settings.fold(self.command.cluster_version(), Ord::max)

@@ -83,7 +83,7 @@ mod tests {
             ExtendedCommand::guarded(guard.clone(), writes, Some(RequestKey::Text("key".into())))
         };
         for command in [vec![put, Write::Delete { key: "a/2".into() }], Vec::new()].map(command) {
-            assert_eq!(command.cluster_version(), ClusterVersion::GUARDS);
+            assert_eq!(command.cluster_version(), ClusterVersion::UPDATES);
             assert_eq!(command.to_released(), None);
             let bytes = command.to_bytes();
             assert_eq!(ExtendedCommand::decode(&bytes), Ok(command));

@@ -1,3 +1,5 @@
+#![expect(clippy::unwrap_used, reason = "a test panics at an unexpected result")]
+
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 

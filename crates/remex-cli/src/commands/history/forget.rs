@@ -21,7 +21,7 @@ use crate::terminal::{shell, target};
 #[command(after_help = "\
 The current value stays, so replace or delete it first. Afterwards no node returns an earlier value,
 and new snapshots do not contain them. This cannot be undone. It needs the permission admin for the
-key, is recorded in the audit log, and raises the cluster version to 4.
+key, is recorded in the audit log, and raises the cluster version to 5.
 
 The bytes stay in the files of the nodes for some time, and in earlier backups, so also revoke the
 secret. docs/how-to/forget.md describes how to remove them at once.

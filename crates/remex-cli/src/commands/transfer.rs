@@ -2,8 +2,8 @@
 
 use std::io::{self, IsTerminal};
 
-use indicatif::{ProgressBar, ProgressStyle};
-use remex_model::{Error, ErrorCode};
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use remex_model::{Error, ErrorCode, Key};
 
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
@@ -11,12 +11,14 @@ use crate::terminal::output;
 
 /// The progress of one step after another, shown only on a terminal. It disappears with its last clone.
 #[derive(Clone, Debug)]
-pub(super) struct Progress(pub(super) ProgressBar);
+pub(super) struct Progress {
+    pub(super) bar: ProgressBar,
+    is_shown: bool,
+}
 
 impl Progress {
     pub(super) fn new(globals: &Globals) -> Self {
-        let is_hidden = globals.quiet || !io::stderr().is_terminal();
-        Self(if is_hidden { ProgressBar::hidden() } else { ProgressBar::no_length() })
+        Self { bar: ProgressBar::hidden(), is_shown: !globals.quiet && io::stderr().is_terminal() }
     }
 
     /// Begins a step over `total` keys, or over an unknown number.
@@ -25,15 +27,21 @@ impl Progress {
             Some(_) => "{msg} {bar:30} {human_pos} of {human_len} keys, {eta} left",
             None => "{msg} {human_pos} keys",
         };
-        self.0.reset();
-        self.0.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
-        self.0.set_length(total.unwrap_or_default());
-        self.0.set_message(step);
+        // Each change would draw the bar, with a mix of both steps.
+        self.clear();
+        self.bar.reset();
+        self.bar.set_style(ProgressStyle::with_template(template).expect("the template is valid"));
+        self.bar.set_length(total.unwrap_or_default());
+        self.bar.set_message(step);
+        if self.is_shown {
+            self.bar.set_draw_target(ProgressDrawTarget::stderr());
+        }
     }
 
     /// Removes the bar until the next step, so that other output has the line.
     pub(super) fn clear(&self) {
-        self.0.finish_and_clear();
+        self.bar.finish_and_clear();
+        self.bar.set_draw_target(ProgressDrawTarget::hidden());
     }
 }
 
@@ -62,7 +70,7 @@ pub(super) async fn blocking<T: Send + 'static>(
 pub(super) async fn confirm_prune(
     what: &str,
     count: u64,
-    first: &[remex_model::Key],
+    first: &[Key],
     globals: &Globals,
 ) -> Result<(), Failure> {
     if count == 0 || globals.yes {

@@ -80,7 +80,9 @@ impl DirectoryExport {
                     let detail =
                         format!("the key {} cannot be a file: {reason}", quoted(&entry.key));
                     let hint = match entry.key.as_bytes().strip_prefix(self.prefix.as_bytes()) {
-                        Some([b'/', ..]) => "add a / to the end of the prefix",
+                        Some([b'/', ..]) => {
+                            "export the keys under this slash by adding it to the prefix"
+                        }
                         _ => {
                             "rename or delete such keys, choose a longer prefix, or export NDJSON, which takes any key"
                         }

@@ -101,12 +101,17 @@ impl ImportCounts {
 }
 
 impl Batch {
-    /// Reads the keys of the entries, and checks the entries that differ against the limits.
+    /// Reads the keys of the entries, and checks the entries that differ against the limits. Only with `is_described`, the
+    /// batch keeps the stored values for [`Batch::describe`].
     ///
     /// # Errors
     /// [`ErrorCode::RequestTooLarge`] if the entries do not fit into one write. If one of several entries is refused, the
     /// message names it.
-    pub async fn compare(call: &Call, entries: &[Entry]) -> Result<Self, Error> {
+    pub async fn compare(
+        call: &Call,
+        entries: &[Entry],
+        is_described: bool,
+    ) -> Result<Self, Error> {
         let limits = call.service().limits();
         let (keys, bytes) = (limits.batch_writes_max, limits.request_bytes_max);
         let report = BatchReport { limits: BatchLimits { keys, bytes }, ..BatchReport::default() };
@@ -137,7 +142,8 @@ impl Batch {
             if replaced_bytes > REPLACED_BYTES_MAX {
                 return Err(too_large("the import replaces more data than one write can"));
             }
-            batch.push(position, entry, write, found.record);
+            batch.push(position, entry, write, found.record.is_some());
+            batch.replaced.extend(is_described.then_some(found.record));
         }
         let data_bytes = batch.data_bytes();
         if data_bytes > bytes {
@@ -157,12 +163,12 @@ impl Batch {
         self.command.writes.iter().map(bytes).sum()
     }
 
-    fn push(&mut self, position: usize, entry: &Entry, write: Write, stored: Option<Record>) {
+    fn push(&mut self, position: usize, entry: &Entry, write: Write, is_stored: bool) {
         let counts = &mut self.report.counts;
-        match (&entry.content, &stored) {
+        match (&entry.content, is_stored) {
             (Content::Delete, _) => counts.removed += 1,
-            (_, Some(_)) => counts.changed += 1,
-            (_, None) => counts.added += 1,
+            (_, true) => counts.changed += 1,
+            (_, false) => counts.added += 1,
         }
         if let Content::Value { lease: lease @ 1.., ttl_ms, .. } = entry.content {
             let ttl = if ttl_ms == 0 { DEFAULT_TTL } else { Duration::from_millis(ttl_ms) };
@@ -171,7 +177,6 @@ impl Batch {
         self.report.differing.push(position);
         self.lines.push(entry.number);
         self.command.writes.push(write);
-        self.replaced.push(stored);
     }
 
     /// Returns how the writes change their keys. Omits the last keys if the differences are large.

@@ -113,6 +113,9 @@ pub async fn read_batch(
     });
     let stopped = |_| Error::new(ErrorCode::Draining, "the node is shutting down");
     let mut source = reading.await.map_err(stopped)??;
+    if source.entries.len() == 0 {
+        return Err(invalid("the request body has no keys").hint("send the lines of an export"));
+    }
     add_pruned(&mut source, Spool::in_memory(), keys_max, &mut call.clone()).await?;
     let mut unique =
         Unique { cursor: source.entries.cursor()?, origin: &source.origin, previous: None };

@@ -266,7 +266,10 @@ impl Collector {
 
 fn detect(start: &[u8]) -> Result<ImportFormat, Error> {
     let start = String::from_utf8_lossy(start).replace([' ', '\t', '\r', '\n'], "");
-    if start.starts_with(r#"{"header":"#) || start.starts_with(r#"{"kvs":"#) {
+    // A JSON tool may have moved the fields `count` and `more` to the front.
+    let mut fields = start.strip_prefix('{').unwrap_or_default().split(',');
+    let first = fields.find(|it| !it.starts_with(r#""count":"#) && !it.starts_with(r#""more":"#));
+    if first.is_some_and(|it| it.starts_with(r#""header":"#) || it.starts_with(r#""kvs":"#)) {
         Ok(ImportFormat::Etcd)
     } else if !start.starts_with('[') {
         Ok(ImportFormat::Ndjson)

@@ -69,7 +69,7 @@ impl Target for Call {
     }
 
     async fn send(&mut self, entries: &[Entry], phase: Phase) -> Result<BatchReport, Error> {
-        let batch = Batch::compare(self, entries).await?;
+        let batch = Batch::compare(self, entries, false).await?;
         match phase {
             Phase::Compare => Ok(batch.report),
             Phase::Write => batch.write(self, None).await,

@@ -138,7 +138,10 @@ async fn export_that_is_cut_anywhere_does_not_prune() {
 
 #[tokio::test]
 async fn each_format_is_detected_in_each_encoding() {
-    for (input, is_json, warnings) in [(CONSUL, true, 2), (ETCD, false, 0), (LINES, true, 0)] {
+    let sorted = ETCD.parse::<serde_json::Value>().unwrap().to_string();
+    for (input, is_json, warnings) in
+        [(CONSUL, true, 2), (ETCD, false, 0), (&sorted, false, 0), (LINES, true, 0)]
+    {
         for form in text::saved_forms(input.as_bytes()) {
             let (fake, call) = Fake::new();
             let summary = import(&call, form, &ImportOptions::default()).await.unwrap();

@@ -5,6 +5,7 @@ mod browse;
 mod cluster;
 mod data;
 mod events;
+mod export;
 mod forget;
 mod history;
 mod json;

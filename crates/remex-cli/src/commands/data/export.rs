@@ -99,7 +99,7 @@ impl Export {
             };
             let Some(lines) = lines else { break };
             write(&lines)?;
-            progress.inspect(|progress| progress.0.set_position(export.count()));
+            progress.inspect(|progress| progress.bar.set_position(export.count()));
         }
         progress.inspect(|progress| progress.clear());
         if export.count() == 0 {
@@ -132,7 +132,7 @@ impl Export {
             let what = format!("{} in {}", counted(removed, "file"), directory.display());
             confirm_prune(&what, removed, &first_stale, globals).await?;
             progress.begin("Writing", Some(added + changed));
-            let (plan, bar) = (Arc::clone(&plan), progress.0.clone());
+            let (plan, bar) = (Arc::clone(&plan), progress.bar.clone());
             blocking(move || plan.write(|| bar.inc(1))).await?;
             progress.clear();
         } else if format == Format::Table {

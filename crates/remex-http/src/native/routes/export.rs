@@ -109,7 +109,7 @@ pub(crate) async fn import(
     };
     let lines = remex_server::read(body, BODY_BYTES_MAX, call.deadline(), too_large).await?;
     let (entries, warnings) = import::read_batch(&call, lines, options).await?;
-    let batch = Batch::compare(&call, &entries).await?;
+    let batch = Batch::compare(&call, &entries, has_diff).await?;
     // A dry run reports a missing permission too.
     let need = Need::Command { command: &batch.command, wants_previous: false };
     shared.server.authorize(&call, need).await?;

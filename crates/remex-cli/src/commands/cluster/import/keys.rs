@@ -89,7 +89,7 @@ async fn run(
 }
 
 async fn read(name: &str, options: ImportOptions, progress: &Progress) -> Result<Source, Failure> {
-    let bar = progress.0.clone();
+    let bar = progress.bar.clone();
     let count = move |keys| bar.set_position(keys);
     if name == "-" {
         // The bar would disturb a user who types, or a command that asks for a password.

@@ -109,7 +109,7 @@ impl Import {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let option = globals.output.or(Some(Format::Table));
         let format = output::choose(option, &[Format::Table, Format::Json])?;
-        let source = self.source_kind()?;
+        let source = self.source_kind();
         if self.follow && source != SourceKind::Etcd {
             return Err(Failure::usage("--follow needs a running etcd")
                 .hint("use: remex import --from etcd URL --follow"));
@@ -135,7 +135,7 @@ impl Import {
     }
 
     /// Looks into regular files only, because a pipe can be read only once.
-    fn source_kind(&self) -> Result<SourceKind, Failure> {
+    fn source_kind(&self) -> SourceKind {
         let name = self.source.first().map_or("", String::as_str);
         let path = Path::new(name);
         let is_local = name == "-" || path.exists();
@@ -144,13 +144,10 @@ impl Import {
             let start = read_start(file, "").unwrap_or_default();
             EtcdSnapshot::is_start(&start) || remex::offline::is_snapshot(&start)
         };
-        Ok(match self.from {
+        match self.from {
             Some(Kind::EtcdSnapshot) => SourceKind::Snapshot,
             None | Some(Kind::Etcd) if is_snapshot() => SourceKind::Snapshot,
-            None if !is_local && name.contains("://") => {
-                return Err(Failure::usage("a URL needs --from etcd")
-                    .hint("for Consul, run: consul kv export | remex import -"));
-            }
+            None if !is_local && name.contains("://") => SourceKind::Etcd,
             None => SourceKind::Keys(None),
             // A directory can have the name of a host.
             Some(Kind::Etcd) if (is_local && !path.is_dir()) || name.ends_with(".json") => {
@@ -159,7 +156,7 @@ impl Import {
             Some(Kind::Etcd) => SourceKind::Etcd,
             Some(Kind::Consul) => SourceKind::Keys(Some(ImportFormat::Consul)),
             Some(Kind::Ndjson) => SourceKind::Keys(Some(ImportFormat::Ndjson)),
-        })
+        }
     }
 
     async fn move_etcd(

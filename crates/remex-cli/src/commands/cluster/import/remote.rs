@@ -78,7 +78,7 @@ impl Remote<'_> {
         let mut entries = Vec::from_iter(entries);
         while let Some(printer) = self.printer.as_mut().filter(|_| !imported.changes.is_empty()) {
             self.progress
-                .0
+                .bar
                 .suspend(|| imported.changes.iter().try_for_each(|it| printer.print(it)))?;
             let rest = imported.lines.iter().skip(imported.changes.len());
             entries = rest.filter_map(|line| entries.get(line.checked_sub(1)?).copied()).collect();
@@ -108,7 +108,7 @@ impl Target for Remote<'_> {
             for line in lines.split_inclusive(|byte| *byte == b'\n') {
                 visit(Entry::parse_key(line)?)?;
             }
-            self.progress.0.set_position(export.count());
+            self.progress.bar.set_position(export.count());
         }
         Ok(())
     }
@@ -144,6 +144,6 @@ impl Target for Remote<'_> {
             let step = if phase == Phase::Compare { "Checking" } else { "Writing" };
             self.progress.begin(step, Some(total));
         }
-        self.progress.0.set_position(done);
+        self.progress.bar.set_position(done);
     }
 }

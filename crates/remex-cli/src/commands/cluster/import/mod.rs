@@ -22,6 +22,7 @@ use self::report::Reporter;
 use self::source::SourceOptions;
 use super::snapshot::restore::{check_empty, check_name};
 use super::snapshot::verify::read_start;
+use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
@@ -184,7 +185,7 @@ impl Import {
             SourceKind::Snapshot | SourceKind::Keys(_) => None,
         };
         if self.dry_run {
-            return Box::pin(self.preview(etcd, format, globals)).await;
+            return Box::pin(self.preview(etcd, globals)).await;
         }
         let mut stop = Stop::listen(Input::Ignored)?;
         let (reporter, should_stop) = (Reporter::new(globals), Cell::new(!self.follow));
@@ -213,12 +214,7 @@ impl Import {
     }
 
     /// Reads all data of etcd, and prints how many keys the import would copy and delete.
-    async fn preview(
-        &self,
-        etcd: Option<Link>,
-        format: Format,
-        globals: &Globals,
-    ) -> Result<(), Failure> {
+    async fn preview(&self, etcd: Option<Link>, globals: &Globals) -> Result<(), Failure> {
         let snapshot = match etcd {
             None => source::read_file(&self.source).await?,
             Some(mut etcd) => {
@@ -230,9 +226,9 @@ impl Import {
         };
         let mut removed = 0;
         if self.data_dir.is_none() {
-            let count = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
+            let delete = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
             removed =
-                Session::open(globals)?.send(&count.call("")).await?.json::<Deleted>()?.deleted;
+                Session::open(globals)?.send(&delete.call("")).await?.json::<Deleted>()?.deleted;
         }
         if removed > 0 && !self.replace {
             return Err(Failure::new(
@@ -242,12 +238,12 @@ impl Import {
             .hint("to delete all of its keys first, add --replace"));
         }
         let keys = snapshot.keys();
-        match format {
-            Format::Json => output::json(
-                &serde_json::json!({"dry_run": true, "keys": keys, "removed": removed}),
-            ),
-            _ => output::line(&format!("would delete {} and copy {keys}", counted(removed, "key"))),
-        }
+        let action = format!("delete {} and copy {keys}", counted(removed, "key"));
+        dry_run::print_with(
+            globals,
+            &[action],
+            serde_json::json!({"keys": keys, "removed": removed}),
+        )
     }
 
     async fn import(

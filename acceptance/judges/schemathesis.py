@@ -31,9 +31,10 @@ def judge(trial: Trial) -> None:
     statuses = [line.split() for line in Path("statuses").read_text().splitlines()]
     succeeded = {name for name, status in statuses if status.startswith("2")}
     operations = {name for name, _ in statuses}
-    trial.notes.append(
-        f"{len(statuses)} requests, success in {len(succeeded)} of {len(operations)} operations"
-    )
+    summary = f"success in {len(succeeded)} of {len(operations)} operations"
+    trial.notes.append(f"{len(statuses)} requests, {summary}")
+    # Errors alone would leave the schemas of the responses untested.
+    trial.record("most operations succeed", summary if len(succeeded) < 0.8 * len(operations) else None)
 
 
 def run_schemathesis(has_users: bool, seconds: int | None) -> None:

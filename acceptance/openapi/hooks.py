@@ -36,6 +36,7 @@ PROTECTED = {
     send("GET", "/v1/auth/whoami", token=ROOT_TOKEN)["token"]["id"],
 }
 tokens = itertools.cycle([ROOT_TOKEN] * 8 + [LIMITED_TOKEN, None] if HAS_USERS else [None])
+media_types = itertools.cycle(["*/*", "*/*", "application/x-ndjson"])
 
 
 def name_of(case: Case[Any]) -> str:
@@ -43,8 +44,17 @@ def name_of(case: Case[Any]) -> str:
 
 
 @schemathesis.hook
+def before_load_schema(context: HookContext, raw_schema: dict[str, Any]) -> None:
+    """Makes a field that the document lacks a failure. Other protocols add their own fields to `Version`."""
+    for name, schema in raw_schema["components"]["schemas"].items():
+        if "properties" in schema and name != "Version":
+            schema["additionalProperties"] = False
+
+
+@schemathesis.hook
 def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -> None:
     kwargs["hooks"] = {"response": cut_stream}
+    case.headers["Accept"] = next(media_types)
     if token := next(tokens):
         case.headers["Authorization"] = f"Bearer {token}"
     for fields in [case.query, case.body]:

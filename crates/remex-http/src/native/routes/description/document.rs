@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::operation::{Api, Described};
-use super::{cluster, coordination, history, keys, revert, security};
+use super::{cluster, coordination, history, keys, security};
 use crate::conventions::ProblemBody;
 
 const INTRODUCTION: &str = "\
@@ -28,7 +28,6 @@ pub(super) fn api() -> Api {
     let mut api = Api::default();
     keys::describe(&mut api);
     history::describe(&mut api);
-    revert::describe(&mut api);
     coordination::describe(&mut api);
     cluster::describe(&mut api);
     security::describe(&mut api);

@@ -1,12 +1,13 @@
 //! The operations on the past of keys.
 
-use remex_model::ErrorCode::ValueTooLarge;
+use remex_model::ErrorCode::{LeaseNotFound, RevisionMismatch, ValueTooLarge};
 
 use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
 use super::parameters::Kind::{Opaque, Switch};
-use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REVISION};
+use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REPLAYED, REVISION};
 use crate::native::history::wire::{CompareBody, DetailBody, DiffBody, HistoryBody};
 use crate::native::routes::forget::{ForgetBody, ForgottenBody};
+use crate::native::routes::revert::{RevertBody, RevertRequestBody};
 
 const SELECTION: &[Parameter] = &[
     Parameter("key", Opaque, "Select this key."),
@@ -41,6 +42,15 @@ pub(super) fn describe(api: &mut Api) {
             .errors(KEY_ERRORS)
             .errors(REVISION_ERRORS);
     }
+    api.add("POST /v1/revert", "revert_keys", "Give a key or a prefix its earlier state")
+        .details("The request restores changed and deleted keys, and deletes newer keys, as one new revision.")
+        .idempotent()
+        .body::<RevertRequestBody>()
+        .json::<RevertBody<'_>>(200, "The changes, and whether they were written.")
+        .response_headers(&[REVISION, REPLAYED])
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[LeaseNotFound, RevisionMismatch, ValueTooLarge]);
     api.add("POST /v1/forget", "forget_key", "Erase the earlier values of a key")
         .details("The current value stays. The caller needs the permission `admin` for the key.")
         .body::<ForgetBody>()

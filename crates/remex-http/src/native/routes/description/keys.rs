@@ -84,6 +84,7 @@ fn write_key(api: &mut Api) {
         .query(LEASE)
         .query(&[Parameter("from_rev", Number(1), "Write the value that the key had at this revision. The body must be empty.")])
         .bodies(&[(JSON, json!({})), ("*/*", bytes())])
+        .or_no_body()
         .json::<PutBody<'_>>(200, "The value was replaced.")
         .json::<PutBody<'_>>(201, "The key was created.")
         .response_headers(&[ETAG, REVISION, REPLAYED, KEY_LEASE])

@@ -19,7 +19,6 @@ mod keys;
 mod monitoring;
 mod operation;
 mod parameters;
-mod revert;
 mod schemas;
 mod security;
 mod tests;

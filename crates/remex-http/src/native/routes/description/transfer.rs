@@ -3,7 +3,7 @@
 use remex_model::ErrorCode::{LeaseNotFound, ValueTooLarge};
 use serde_json::{Value, json};
 
-use super::operation::{Api, BYTES, JSON, KEY_ERRORS, NDJSON, bytes, text};
+use super::operation::{Api, BYTES, JSON, KEY_ERRORS, bytes, text};
 use super::parameters::Kind::{Opaque, Switch};
 use super::parameters::{Parameter, REVISION};
 use crate::native::routes::export::ImportBody;
@@ -47,7 +47,7 @@ pub(super) fn import(api: &mut Api) {
     });
     let line = api.schemas.add("ImportLine", line);
     api.add("POST /v1/import", "import_keys", "Write the lines of an export atomically")
-        .details("With every media type, the body has one key per line.")
+        .details("The body has one key per line (NDJSON). The node accepts every media type, also `application/x-ndjson`.")
         .query(&[
             Parameter(
                 "prefix",
@@ -58,7 +58,7 @@ pub(super) fn import(api: &mut Api) {
             Parameter("dry_run", Switch, "Check and count, but write nothing."),
             Parameter("diff", Switch, "Return the differences as `changes`."),
         ])
-        .bodies(&[(NDJSON, line.clone()), (JSON, line), (BYTES, bytes())])
+        .bodies(&[(JSON, line), (BYTES, bytes())])
         .idempotent()
         .json::<ImportBody<'_>>(200, "What the import has changed, or would change.")
         .response_headers(&[REVISION])

@@ -39,7 +39,7 @@ def run_pytest(folder: Path, arguments: Sequence[str], names: Sequence[str], **v
     report.unlink(missing_ok=True)
     start(
         "pytest",
-        *[sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider"],
+        *[sys.executable, "-B", "-m", "pytest", "-p", "no:cacheprovider", "-p", "no:schemathesis"],
         *["--verbose", "--durations=5", "--tb=short"],
         *[f"--junitxml={report}", "-k", " or ".join(name.rpartition(".")[2] for name in names), *arguments],
         cwd=folder,

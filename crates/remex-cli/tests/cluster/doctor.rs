@@ -154,6 +154,7 @@ fn leader_whose_disk_hangs_streams_the_next_leader() {
         hangs.fix.starts_with(&format!("remex cluster remove {} -e ", node.name())),
         "{hangs:?}"
     );
+    events.findings(&["disk_hangs", "no_margin"]);
     disks[first].resume();
     events.findings(&[]);
 }

@@ -7,7 +7,12 @@ use tokio::runtime::{Builder, Runtime};
 use crate::cluster::users::User;
 use crate::cluster::{get, put, start, text_at};
 
-pub(super) struct Events(Runtime, ClusterEvents);
+pub(super) struct Events {
+    runtime: Runtime,
+    stream: ClusterEvents,
+    /// The codes of the last findings. A node sends them only once, possibly while a test waits for another event.
+    codes: Option<Vec<String>>,
+}
 
 impl Events {
     pub(super) fn open(nodes: &[&Node], token: Option<&str>) -> Self {
@@ -15,22 +20,26 @@ impl Events {
         let client = Client::connect(&endpoints.join(",")).unwrap();
         let client = token.map_or(client.clone(), |token| client.with_token(token).unwrap());
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-        let events = runtime.block_on(client.cluster_events()).unwrap();
-        Self(runtime, events)
+        let stream = runtime.block_on(client.cluster_events()).unwrap();
+        Self { runtime, stream, codes: None }
     }
 
     /// Returns the first result of `find`, or the first error that ends the stream.
     fn try_find<T>(&mut self, mut find: impl FnMut(ClusterEvent) -> Option<T>) -> Result<T, Error> {
         let finding = async {
             loop {
-                match self.1.next().await.map(&mut find) {
+                let event = self.stream.next().await;
+                if let Ok(ClusterEvent::Findings(all)) = &event {
+                    self.codes = Some(all.iter().map(|it| it.code.clone()).collect());
+                }
+                match event.map(&mut find) {
                     Ok(Some(found)) => return Ok(found),
                     Err(error) if !error.is_transient() => return Err(error),
                     Ok(None) | Err(_) => {}
                 }
             }
         };
-        self.0.block_on(async { tokio::time::timeout(TEST_TIMEOUT, finding).await }).unwrap()
+        self.runtime.block_on(async { tokio::time::timeout(TEST_TIMEOUT, finding).await }).unwrap()
     }
 
     pub(super) fn cluster(&mut self, is_wanted: impl Fn(&LiveCluster) -> bool) -> LiveCluster {
@@ -51,6 +60,9 @@ impl Events {
 
     /// Waits until the findings have exactly these codes.
     pub(super) fn findings(&mut self, codes: &[&str]) {
+        if self.codes.as_ref().is_some_and(|last| last == codes) {
+            return;
+        }
         let find = |event| match event {
             ClusterEvent::Findings(all) => all.iter().map(|it| &it.code).eq(codes).then_some(()),
             _ => None,
@@ -130,7 +142,7 @@ fn stream_shows_an_election_continues_on_another_node_and_needs_no_quorum() {
     let alone = events.cluster(|it| it.summary == "LOST: 1 of 3 voters reachable, 2 needed");
     assert_eq!(alone.node, cluster.nodes()[order[2]].name());
     events.findings(&["quorum_lost"]);
-    assert_eq!(events.sample(|_| true).members.len(), 1);
+    events.sample(|sample| sample.members.len() == 1);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use remex_testkit::cluster::ports::free_address;
 use remex_testkit::cluster::{Logs, Node, Process};
 use serde_json::{Value, json};
 
+use crate::cluster::browsing::etcd_put;
 use crate::cluster::{
     CommandOutput, expect_success, get, put, run_on, start, start_small, wait_for,
     wait_for_settings,
@@ -59,6 +60,27 @@ fn export_moves_largest_values_and_leases_to_another_cluster() {
         let reply = to.client().request("POST", "/v1/import", &[], line.as_bytes()).unwrap();
         assert_eq!(reply.json().unwrap()["unchanged"], 1, "{}", reply.text());
     }
+}
+
+/// `remex-ops` writes the lines of an export, and `remex-http` writes the items of a listing.
+#[test]
+fn lines_of_an_export_are_the_items_of_a_listing() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    for (key, value) in [("a", "{ \"n\": 1.50 }"), ("b", "\"b\""), ("c?ttl=1h", "text"), ("d", "")]
+    {
+        put(node, key, value);
+    }
+    etcd_put(node, b"e", b"[1]");
+    etcd_put(node, b"\xff", b"\0\xfe");
+    let item = |line| {
+        let mut line: serde_json::Map<String, Value> = serde_json::from_str(line).unwrap();
+        line.retain(|name, _| !["more", "count", "ttl_ms"].contains(&&**name));
+        line
+    };
+    let export = expect_success(run_on(node, &["export"]));
+    let items: Value = export.lines().map(item).collect();
+    assert_eq!(items, node.get("/v1/kv").unwrap().json().unwrap()["items"]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! `remex history`, `remex diff` and reads of the past, with real processes.
 
-use remex_client::{ChangeKind, Client, Diff, History, Moment};
+use remex_client::{Browse, ChangeKind, Client, Diff, History, List, Moment, Revert};
 use serde_json::Value;
 
 use crate::cluster::users::User;
@@ -126,4 +126,30 @@ async fn client_reads_the_history_of_a_key_that_is_not_text() {
     assert_eq!(draft.items[0].summary, "1.50 → 3");
     assert_eq!(client.get_as_of("a", first).await.unwrap(), None);
     assert_eq!(client.list_as_of("", &Default::default(), first).await.unwrap().items.len(), 1);
+}
+
+#[tokio::test]
+async fn client_finds_reverts_and_erases_a_value() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let client = Client::connect(&node.address().to_string()).unwrap();
+    put(node, "app/db/url", "public");
+    let good = client.get("app/db/url").await.unwrap().unwrap().revision;
+    put(node, "app/db/url", "a secret");
+
+    let folders = client.browse("app/", &Browse::folders("/"), &List::default()).await.unwrap();
+    assert!(folders.folders.iter().map(ToString::to_string).eq(["app/db/"]), "{folders:?}");
+    let search = Browse::search("SECRET").with_values();
+    let found = client.browse("", &search, &List::default()).await.unwrap();
+    assert_eq!(found.items[0].1.as_ref().unwrap().text, "secret");
+
+    let revert = Revert::prefix("app/", good);
+    let preview = client.revert(&revert.clone().dry_run()).await.unwrap();
+    assert_eq!((preview.count, preview.applied), (1, false));
+    assert!(client.revert(&revert.as_previewed(&preview)).await.unwrap().applied);
+    assert_eq!(client.get("app/db/url").await.unwrap().unwrap().value, "public");
+
+    assert_eq!(client.preview_forget("app/db/url").await.unwrap().values, 2);
+    assert_eq!(client.forget("app/db/url").await.unwrap().values, 2);
+    assert_eq!(client.get_as_of("app/db/url", good.into()).await.unwrap_err().code, "compacted");
 }

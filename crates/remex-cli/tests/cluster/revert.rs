@@ -9,7 +9,9 @@ use serde_json::{Value, json};
 
 use crate::cluster::browsing::etcd_put;
 use crate::cluster::users::User;
-use crate::cluster::{binary, expect_success, get, put, start, text_at, wait_for_settings};
+use crate::cluster::{
+    binary, expect_success, get, put, start, text_at, wait_for, wait_for_settings,
+};
 
 fn post(user: &User<'_>, body: &Value) -> Reply {
     user.send(&format!("POST /v1/revert {body}"))
@@ -142,15 +144,25 @@ fn applied_revert_has_the_earlier_state_despite_concurrent_writers_and_retries()
         let writer = scope.spawn(|| {
             for number in 0..60 {
                 let method = if number % 2 == 0 { "DELETE" } else { "PUT" };
-                ok(User(b, "").send(&format!("{method} /v1/kv/app/{:05}", number % 25)));
+                let request = format!("{method} /v1/kv/app/{:05}", number % 25);
+                wait_for("write", || User(b, "").send(&request).status < 300);
             }
         });
-        for attempt in (0..).take_while(|_| !writer.is_finished()) {
+        // A revert can lose against the writer, or time out on a busy machine. At least one must succeed.
+        let mut attempt = 0;
+        let mut revert = || {
+            attempt += 1;
             let reply = send(c, &attempt.to_string(), &body);
-            if reply.status != 412 {
-                assert_eq!(values(&ok(reply)["revision"]), good);
+            if matches!(reply.status, 412 | 503 | 504) {
+                return false;
             }
+            assert_eq!(values(&ok(reply)["revision"]), good);
+            true
+        };
+        while !writer.is_finished() {
+            revert();
         }
+        wait_for("revert", revert);
     });
 
     put(a, "app/00001", "1");

@@ -1,4 +1,4 @@
-//! What `remex export` and `remex import` share.
+//! What `remex export` and `remex import` share, and [`counted`] for the messages of all commands.
 
 use std::io::{self, IsTerminal};
 

@@ -180,6 +180,18 @@ pub(crate) async fn ask(question: &str) -> Result<String, Failure> {
     Ok(reply)
 }
 
+/// Fails if there is no terminal on which the user could confirm an action. `action` continues the word "would", and `short`
+/// is its form in the hint.
+pub(crate) fn require_terminal(action: &str, short: &str) -> Result<(), Failure> {
+    if io::stdin().is_terminal() {
+        return Ok(());
+    }
+    let place = target::place();
+    let message = format!("this command would {action}{place}, which needs a confirmation");
+    Err(Failure::new(Exit::Protected, message)
+        .hint(format!("add --yes to {short} without confirmation")))
+}
+
 /// Asks a question. Returns an error with the message `consequence` unless the reply is one of `words`, in upper or lower case.
 pub(crate) async fn confirm(
     question: &str,

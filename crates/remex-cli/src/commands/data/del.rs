@@ -1,6 +1,5 @@
 //! `remex del`: deletes a key, or all keys under a prefix.
 
-use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
@@ -14,9 +13,8 @@ use crate::commands::selection::{self, Selection};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
-use crate::terminal::target;
 
 /// Time limit for deleting a prefix or revoking a lease, if `--timeout` is not given. A million keys take many seconds.
 const PREFIX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -166,13 +164,6 @@ pub(super) async fn send_large_delete(globals: &Globals, call: &Call) -> Result<
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.
 async fn confirm(what: &str) -> Result<(), Failure> {
-    if !std::io::stdin().is_terminal() {
-        let place = target::place();
-        return Err(Failure::new(
-            Exit::Protected,
-            format!("this command would delete {what}{place}, which needs a confirmation"),
-        )
-        .hint("add --yes to delete the keys without confirmation"));
-    }
+    output::require_terminal(&format!("delete {what}"), "delete the keys")?;
     output::confirm(&format!("Delete {what}? [y/N] "), &["y", "yes"], "nothing was deleted").await
 }

@@ -1,7 +1,6 @@
 //! `remex forget`: erases the earlier values of a key.
 
 use std::ffi::OsString;
-use std::io::IsTerminal;
 use std::os::unix::ffi::OsStrExt;
 
 use clap::Args;
@@ -12,9 +11,9 @@ use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
-use crate::terminal::{shell, target};
+use crate::terminal::shell;
 
 /// Erase the earlier values of a key, such as a secret that was written by mistake
 #[derive(Debug, Args)]
@@ -98,12 +97,7 @@ impl Forget {
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.
 async fn confirm(what: &str) -> Result<(), Failure> {
-    if !std::io::stdin().is_terminal() {
-        let place = target::place();
-        let message = format!("this command would erase {what}{place}, which needs a confirmation");
-        return Err(Failure::new(Exit::Protected, message)
-            .hint("add --yes to erase the values without confirmation"));
-    }
+    output::require_terminal(&format!("erase {what}"), "erase the values")?;
     let question = format!("Erase {what} permanently? [y/N] ");
     output::confirm(&question, &["y", "yes"], "nothing was erased").await
 }

@@ -1,7 +1,6 @@
 //! `remex revert`: gives a key or a prefix its earlier state.
 
 use std::ffi::OsString;
-use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use clap::Args;
@@ -9,10 +8,11 @@ use remex_client::{Error, Moment, Outcome, Response, Revert as Request, Reverted
 
 use super::subject::Subject;
 use crate::commands::selection;
+use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::diff::Printer;
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 /// Time between two notes about the progress of steps.
@@ -230,16 +230,12 @@ impl Run<'_> {
 }
 
 fn keys(count: usize) -> String {
-    if count == 1 { "1 key".to_owned() } else { format!("{count} keys") }
+    counted(count as u64, "key")
 }
 
 /// Asks for confirmation on the terminal. Returns an error without a terminal.
 async fn confirm(count: usize, to: u64) -> Result<(), Failure> {
     let what = format!("{} to revision {to}", keys(count));
-    if !std::io::stdin().is_terminal() {
-        let message = format!("this command would revert {what}, which needs a confirmation");
-        return Err(Failure::new(Exit::Protected, message)
-            .hint("add --yes to revert the keys without confirmation"));
-    }
+    output::require_terminal(&format!("revert {what}"), "revert the keys")?;
     output::confirm(&format!("Revert {what}? [y/N] "), &["y", "yes"], "nothing was reverted").await
 }

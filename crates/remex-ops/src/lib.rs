@@ -7,7 +7,7 @@
 //! - [`json`]: JSON that keeps its text, with pointers and patches.
 //! - [`patch`]: applies patches and increments to a key.
 //! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
-//! - [`revert`]: gives a key or a prefix its earlier state.
+//! - [`revert`]: gives a key or a prefix its earlier state. [`forget`]: erases the earlier values of a key.
 //! - [`browse`]: lists keys as folders, and searches keys and values.
 //! - [`export`] and [`import`]: keys as lines of JSON or as files.
 //! - [`lock`]: locks and elections.

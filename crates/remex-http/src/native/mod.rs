@@ -1,4 +1,5 @@
-//! The native API: the paths under `/v1`, and `/livez`, `/readyz`, `/metrics`, `/version` and `/docs/errors`.
+//! The native API: the paths under `/v1`, and `/livez`, `/readyz`, `/metrics`, `/version`, `/docs/errors`,
+//! `/openapi.json` and `/console/`.
 //!
 //! The response to a read of a key is the value alone. The metadata is in headers, or in JSON with `?meta`. All other
 //! responses are JSON. `docs/reference/http-api.md` describes the API.

@@ -30,7 +30,7 @@ impl QuorumView {
         self.reachable < self.needed
     }
 
-    /// Describes how many voters work. `has_stuck_voter` tells whether a voter runs, but takes no log entries.
+    /// Describes how many voters work. `has_stuck_voter` is true if a voter runs, but takes no log entries.
     pub fn describe_voters(&self, has_stuck_voter: bool) -> String {
         let state = if has_stuck_voter { "can take writes" } else { "reachable" };
         format!("{} of {} voters {state}", self.reachable, self.voters)

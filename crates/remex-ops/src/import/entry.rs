@@ -76,7 +76,7 @@ struct Line<'a> {
     _time: Option<IgnoredAny>,
 }
 
-/// Tells the value `null` from a missing value.
+/// Distinguishes the value `null` from a missing value.
 fn present<'de, D: Deserializer<'de>>(input: D) -> Result<Option<&'de RawValue>, D::Error> {
     Deserialize::deserialize(input).map(Some)
 }

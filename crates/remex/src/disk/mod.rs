@@ -2,7 +2,7 @@
 //!
 //! The [`data_directory`] holds the [`identity`] of the node, its [`protections`], its [`peer_marks`] and its
 //! [`applied_file`]. The [`placement`] decides which directories hold the log, the engine and the snapshots, and
-//! [`replica_storage`] opens them for the replica.
+//! [`replica_storage`] opens them for the replica. The [`probe`] tests their disks for `remex doctor`.
 
 pub(crate) mod applied_file;
 pub(crate) mod data_directory;

@@ -129,7 +129,7 @@ fn visible(examination: &Examination, is_root: bool) -> Diagnosis {
     let reported = examination.reported.iter().filter(|it| is_root || Check::is_public(&it.check));
     let mut seen = BTreeSet::new();
     let findings = reported.chain(&examination.public).filter(|finding| {
-        // Only the titles tell the histories of several prefixes apart.
+        // Only the titles distinguish the histories of several prefixes.
         seen.insert((finding.member.clone(), finding.title.clone()))
     });
     let mut diagnosis = Diagnosis::default();

@@ -255,10 +255,9 @@ fn compare(root: &Path, entry: &Entry, prune: bool) -> Result<Option<FileChange>
         None => Ok(Some(FileChange::Added)),
         Some(found) if found.is_symlink() => link(&path),
         Some(found) if found.is_file() => {
-            let is_equal = found.len() <= FILE_BYTES_MAX && {
-                let file = text::read_bytes(&path, FILE_BYTES_MAX).map_err(files::unreadable)?;
-                files::is_saved_form(&file, entry.content.bytes())
-            };
+            let is_equal = found.len() <= FILE_BYTES_MAX
+                && text::read_bytes(&path, FILE_BYTES_MAX).map_err(files::unreadable)?
+                    == entry.content.bytes();
             Ok((!is_equal).then_some(FileChange::Changed))
         }
         Some(found) if found.is_dir() => {

@@ -63,9 +63,19 @@ pub(crate) fn check_prefix(prefix: &Key) -> Result<(), Error> {
     }
 }
 
+/// Returns a warning if the prefix and a name that begins with `start` join in a way that is usually a mistake.
+pub(super) fn doubt_prefix(prefix: &Key, start: &[u8]) -> Option<String> {
+    let mistake = match (prefix.as_bytes(), start) {
+        ([.., b'/', b'/'], _) | ([.., b'/'], [b'/', ..]) => "two slashes in a row",
+        ([.., b'\\'], _) => "a backslash, which does not separate folders",
+        _ => return None,
+    };
+    Some(format!("with the prefix {}, the keys get {mistake}", quoted(prefix)))
+}
+
 /// Returns whether a file has a value, apart from what editors and Git add to a text: a byte-order mark, the line ends of
 /// Windows, and a final line break.
-pub(crate) fn is_saved_form(file: &[u8], value: &[u8]) -> bool {
+pub(super) fn is_saved_form(file: &[u8], value: &[u8]) -> bool {
     if file == value {
         return true;
     }

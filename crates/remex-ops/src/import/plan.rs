@@ -4,7 +4,7 @@ use bytes::Bytes;
 use remex_model::{Error, ErrorCode, Key, Revision};
 
 use super::batch::{BODY_BYTES_MAX, BatchLimits, BatchReport, ImportCounts, too_large};
-use super::entry::{Content, Entry, invalid, located};
+use super::entry::{Content, Entry, invalid, located, quoted};
 use super::files::is_hidden;
 use super::source::{ImportFormat, ImportOptions, Origin, Source};
 use super::spool::{Cursor, Sorted, Spool};
@@ -143,7 +143,15 @@ async fn add_pruned<T: Target>(
     let (mut kept, kept_keys) = (source.entries.cursor()?, source.entries.len());
     let (is_directory, start) =
         (matches!(source.origin, Origin::Directory { .. }), prefix.as_bytes().len());
+    let lacks_slash = source.lacks_slash;
     let mut visit = |key: Key| {
+        if lacks_slash && key.as_bytes().get(start).is_some_and(|next| *next != b'/') {
+            let [prefix, key] = [&prefix, &key].map(quoted);
+            let detail =
+                format!("the prefix {prefix} ends without a slash, so pruning would delete {key}");
+            return Err(Error::new(ErrorCode::Conflict, detail)
+                .hint("add the slash to the prefix; to delete such keys too, use: remex del"));
+        }
         // The directory may have a file for this key, which the import has skipped.
         let is_skipped = is_directory && is_hidden(key.as_bytes().get(start..).unwrap_or_default());
         if is_skipped || kept.skip_to(&key)? {

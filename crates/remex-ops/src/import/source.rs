@@ -47,6 +47,8 @@ pub struct Source {
     pub(super) origin: Origin,
     /// The prefix under which to delete the other keys.
     pub(super) pruned: Option<Key>,
+    /// Whether the prefix is a name such as `app`, although all keys begin with `app/`.
+    pub(super) lacks_slash: bool,
     pub(super) warnings: Vec<String>,
 }
 
@@ -88,6 +90,7 @@ struct Collector {
     /// The first key with the prefix, and the first key without it.
     examples: [Option<Key>; 2],
     has_unknown_ttl: bool,
+    lacks_slash: bool,
 }
 
 impl Source {
@@ -119,7 +122,9 @@ impl Source {
         let (start, input) = utf8::open(input).map_err(|it| files::unreadable(it.of(name)))?;
         let prefix = options.prefix.clone().unwrap_or_else(|| Key::from(""));
         let (limits, examples) = (Limits::default(), [None, None]);
-        let mut collector = Collector { spool, limits, prefix, examples, has_unknown_ttl: false };
+        let lacks_slash = files::check_prefix(&prefix).is_err();
+        let mut collector =
+            Collector { spool, limits, prefix, examples, has_unknown_ttl: false, lacks_slash };
         let add =
             &mut |entry: Entry| collector.add(&entry).and_then(|()| check(collector.spool.len()));
         let input = BufReader::with_capacity(64 * 1024, input);
@@ -148,15 +153,10 @@ impl Source {
             }
             warnings.push(detail);
         }
-        if collector.has_unknown_ttl {
-            warnings.push(
-                "some keys have a lease without a time to live; unless this lease exists, they \
-                 expire one hour after the import"
-                    .to_owned(),
-            );
-        }
+        warnings.extend(collector.warnings());
         let origin = Origin::Stream { name: name.to_owned(), unit };
-        Self { entries: collector.finish(name)?, origin, pruned, warnings }.unless_empty(name)
+        let (lacks_slash, entries) = (collector.lacks_slash, collector.finish(name)?);
+        Self { entries, origin, pruned, lacks_slash, warnings }.unless_empty(name)
     }
 
     /// Reads all files below a directory. Blocks, and calls `progress` with the number of files so far.
@@ -187,10 +187,11 @@ impl Source {
         let skipped = |path: PathBuf| {
             format!("names that begin with a dot are not imported, such as {}", path.display())
         };
-        let warnings = Vec::from_iter(walk.skipped.map(skipped));
+        let mut warnings = Vec::from_iter(walk.skipped.map(skipped));
+        warnings.extend(files::doubt_prefix(&prefix, b""));
         let origin =
             Origin::Directory { root: root.to_owned(), prefix_bytes: prefix.as_bytes().len() };
-        Self { entries, origin, pruned, warnings }.unless_empty(&name)
+        Self { entries, origin, pruned, lacks_slash: false, warnings }.unless_empty(&name)
     }
 
     /// Returns what the user should know about the input.
@@ -239,7 +240,16 @@ impl Collector {
         }
         let lacks_prefix = !entry.key.as_bytes().starts_with(self.prefix.as_bytes());
         self.examples[usize::from(lacks_prefix)].get_or_insert_with(|| entry.key.clone());
+        self.lacks_slash &= entry.key.as_bytes().get(self.prefix.as_bytes().len()) == Some(&b'/');
         self.spool.push(entry)
+    }
+
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let lease = "some keys have a lease without a time to live; unless this lease exists, they \
+                     expire one hour after the import";
+        let prefixed = self.examples[1].as_ref();
+        let doubt = prefixed.and_then(|key| files::doubt_prefix(&self.prefix, key.as_bytes()));
+        self.has_unknown_ttl.then(|| lease.to_owned()).into_iter().chain(doubt)
     }
 
     fn finish(self, name: &str) -> Result<Sorted, Error> {
@@ -278,7 +288,7 @@ fn detect(start: &[u8]) -> Result<ImportFormat, Error> {
     } else {
         // Another list could have values that happen to be valid Base64.
         Err(invalid("the input is a list, but does not look like an export of Consul").hint(
-            "put each object on a line of its own with jq -c '.[]', or name the format consul",
+            "use the output of consul kv export, or put each object on a line of its own with jq -c '.[]'",
         ))
     }
 }
@@ -303,7 +313,14 @@ fn read_lines(mut input: impl BufRead, add: Add<'_>) -> Result<Findings, Error> 
         if line.trim_ascii().is_empty() {
             continue;
         }
-        let (entry, mark) = Entry::parse(line, number).map_err(at_line)?;
+        let parsed = Entry::parse(line, number).map_err(|mut error| {
+            if number == 1 && !String::from_utf8_lossy(line).contains("key") {
+                let put = "to store a file as one value, use: remex put KEY @FILE";
+                error.hint = error.hint.take().map(|hint| format!("{hint}; {put}"));
+            }
+            error
+        });
+        let (entry, mark) = parsed.map_err(at_line)?;
         add(entry).map_err(at_line)?;
         if let Mark::Last { count } = mark {
             counted = counted.saturating_add(count);

@@ -192,6 +192,43 @@ async fn prefix_is_added_only_to_keys_that_all_lack_it() {
 }
 
 #[tokio::test]
+async fn forgotten_slash_does_not_prune_the_neighbors() {
+    let (fake, call) = Fake::new();
+    import(&call, LINES, &pruning("app")).await.unwrap();
+    put(&call, "app-prod/a", Value::default()).await;
+    let error = import(&call, LINES, &pruning("app")).await.unwrap_err();
+    assert!(error.detail.ends_with("would delete `app-prod/a`"), "{error}");
+    assert_eq!(keys(&fake), ["app-prod/a", "app/a", "app/b"]);
+
+    let both = export(&call).await;
+    put(&call, "apple", Value::default()).await;
+    assert_eq!(import(&call, both, &pruning("app")).await.unwrap().counts.removed, 1);
+}
+
+#[test]
+fn usual_mistakes_are_explained() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("a"), "").unwrap();
+    for (prefix, warnings) in [("app/", 0), ("app//", 1), ("app\\", 1)] {
+        let source = Source::directory(folder.path(), &pruning(prefix), |_| ()).unwrap();
+        assert_eq!(source.warnings().len(), warnings, "{prefix}");
+    }
+    let read = |input: &str| Source::read("in", input.as_bytes(), &pruning("app/"), |_| ());
+    assert!(read(r#"{"key":"/a","value":1}"#).unwrap().warnings()[0].contains("two slashes"));
+    assert!(read(r#"{"replicas":3}"#).unwrap_err().hint.unwrap().contains("remex put"));
+}
+
+#[tokio::test]
+async fn export_over_an_earlier_export_is_exact() {
+    let ((_fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    for value in ["\u{feff}secret\r\n", "secret\r\n", "secret\n", "secret"] {
+        put(&call, "app/a", Value::raw(value)).await;
+        export_directory(&call, folder.path(), false).await.unwrap();
+        assert_eq!(fs::read_to_string(folder.path().join("a")).unwrap(), value);
+    }
+}
+
+#[tokio::test]
 async fn repeated_import_writes_the_rest_and_few_changes_are_one_revision() {
     let ((fake, call), options) = (Fake::new(), pruning("k/"));
     let line = |number: u32| format!("{{\"key\":\"k/{number:04}\",\"value\":{number}}}\n");

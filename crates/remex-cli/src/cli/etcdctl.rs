@@ -69,9 +69,15 @@ const OPTIONS: &[(&str, &[&str], &str)] = &[
     ("put", &["--ignore-value"], "change only the lease of a key: remex touch --help"),
 ];
 
-/// Commands that have one more argument in `etcdctl`, and what to do in Remex.
+/// Commands that have one more argument in `etcdctl` or a similar program, and what to do in Remex.
 const ARGUMENTS: &[(&str, &str)] = &[
     ("lock", "write -- before the command: remex lock NAME -- COMMAND"),
+    ("run", "write -- before the command: remex run --prefix P -- COMMAND"),
+    ("export", "name the directory with an option: remex export PREFIX --dir DIR"),
+    (
+        "search",
+        "quote a text with spaces, and name a prefix with an option: remex search TEXT --prefix P",
+    ),
     ("elect", "name the value of the leader: remex elect NAME --value VALUE"),
     ("get", "name one key, or read all keys with a prefix: remex get --prefix P"),
     ("del", "name one key, or delete all keys with a prefix: remex del --prefix P"),

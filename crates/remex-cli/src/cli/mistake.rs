@@ -88,6 +88,9 @@ pub(crate) fn lines(error: &Error, args: &[OsString]) -> [String; 2] {
     };
     let hint = match (habit, meant) {
         (Some(hint), _) => hint.to_owned(),
+        (None, Some(meant)) if text(error, ContextKind::InvalidArg) == Some(&*meant) => {
+            format!("write the option after the command: {} {meant}", words.join(" "))
+        }
         (None, Some(meant)) => format!("did you mean '{meant}'?"),
         (None, None) => format!("run: {} --help", words.join(" ")),
     };
@@ -149,6 +152,16 @@ mod tests {
     fn usage_error_is_one_line_and_a_hint() {
         for (line, message, hint) in [
             ("remex stats", "error: unrecognized subcommand 'stats'", "did you mean 'status'?"),
+            (
+                "remex --dry-run del a",
+                "'--dry-run'",
+                "write the option after the command: remex del --dry-run",
+            ),
+            (
+                "remex export a/ conf",
+                "'conf'",
+                "name the directory with an option: remex export PREFIX --dir DIR",
+            ),
             ("remex put a", "<VALUE>", "run: remex put --help"),
             ("remex cluster remove", "<NAME>", "run: remex cluster remove --help"),
             (

@@ -24,6 +24,14 @@ fn expect_problem(folder: &Path, options: &str, part: &str) {
 }
 
 #[test]
+fn check_takes_the_file_as_an_argument_and_says_if_it_has_none() {
+    let folder = tempfile::tempdir().unwrap();
+    fs::write(folder.path().join("remex.toml"), "lisen = 'a'").unwrap();
+    expect_problem(folder.path(), "remex.toml", "did you mean 'listen'?");
+    assert!(run_in(folder.path(), "config check").stderr.contains("to check a file"));
+}
+
+#[test]
 fn show_prints_sources_and_no_secret() {
     let folder = tempfile::tempdir().unwrap();
     fs::write(

@@ -10,13 +10,13 @@ use remex_testkit::cluster::{Cluster, Node};
 use crate::cluster::users::User;
 use crate::cluster::{binary, expect_success, run, start, wait_for, wait_for_settings};
 
-/// The commands that destroy nothing. The last three change a part of one value, and `remex revert` undoes that.
+/// The commands that destroy nothing. The last two change a part of one value, and `remex revert` undoes that.
 const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect history diff status top \
     doctor health audit completions man version lease-grant lease-renew lease-ls cluster-members cluster-add \
     cluster-join-token cluster-compare snapshot-verify auth-status auth-login auth-whoami auth-check \
     auth-recover auth-user-add auth-user-ls auth-user-grant auth-role-add auth-role-ls auth-role-grant \
     auth-token-create auth-token-ls quota-ls cert-show context-use context-ls config-check config-show \
-    edit patch incr";
+    edit incr";
 
 /// The commands whose dry run is tested with their other options.
 const TESTED_ELSEWHERE: [&str; 5] = ["dev", "export", "import", "revert", "forget"];
@@ -28,6 +28,11 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
     ("put app/a 1 --if-absent", 4, "the condition does not hold"),
     ("put app/a {\"a\"", 1, "is not JSON"),
     ("put app/a 1 --lease 99", 3, "lease"),
+    (r#"patch app/a {"b":2}"#, 0, "would patch 'app/a'"),
+    (r#"patch app/a {"op":"remove","path":"/b"}"#, 0, "for a JSON patch, put it in [ ]"),
+    (r#"patch app/a [{"op":"test","path":"","value":7}]"#, 4, "the test failed"),
+    ("patch app/a {} --if-rev 999", 4, "the condition does not hold"),
+    ("patch app/new {}", 3, "does not exist"),
     ("del app/a", 0, "would delete 1 key: 'app/a'"),
     ("del app/a --if-rev 999", 4, "the condition does not hold"),
     ("del --prefix app/ --yes", 0, "would delete 2 keys under 'app/'"),

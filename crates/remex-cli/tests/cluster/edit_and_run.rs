@@ -129,6 +129,7 @@ fn run_passes_values_exit_code_and_signals() {
 fn run_refuses_keys_that_cannot_be_variables() {
     let cluster = start(1);
     let large = "x".repeat(128 * 1024);
+    put(&cluster.nodes()[0], "e/host", "db1\n");
     for (key, value) in
         [("a/b-c", "1"), ("a/b.c", "2"), ("b/b", "\0"), ("c/b", &large), ("d/ld/preload", "")]
     {
@@ -139,6 +140,7 @@ fn run_refuses_keys_that_cannot_be_variables() {
         ("b/", 1, "zero byte"),
         ("c/", 1, "131072 bytes"),
         ("d/", 9, "would set LD_PRELOAD"),
+        ("e/", 0, "HOST ends with a line break"),
         ("d/ --allow LD_PRELOAD", 0, ""),
         ("d/ --name-prefix APP_", 0, ""),
     ] {

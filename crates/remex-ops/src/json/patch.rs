@@ -34,6 +34,14 @@ pub(crate) struct NewValue {
 }
 
 impl Patch {
+    /// Returns the value that the patch makes of `stored`.
+    ///
+    /// # Errors
+    /// Fails if the patch is invalid or does not fit, or if the result has more than `bytes_max` bytes.
+    pub fn preview(&self, stored: &[u8], bytes_max: usize) -> Result<Bytes, ExtendedError> {
+        Ok(self.apply(Some(stored), bytes_max)?.map(|new| new.bytes).unwrap_or_default())
+    }
+
     /// Returns the patched value, or `None` if the patch needs a value and `stored` is `None`.
     pub(crate) fn apply(
         &self,

@@ -3,15 +3,19 @@
 use std::path::Path;
 
 use clap::Args;
-use remex_client::{Patch as PatchOptions, PatchResult};
+use remex_client::{Get, Patch as PatchOptions, PatchResult};
 use remex_input::path::expand_home;
 use remex_input::text;
-use remex_model::Limits;
+use remex_model::{Limits, Reason, Value, Write};
+use remex_ops::{diff, json};
 use serde::de::IgnoredAny;
 
+use crate::commands::dry_run::keys::{self, Expected};
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::Failure;
+use crate::terminal::diff::Printer;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
@@ -43,12 +47,23 @@ pub(crate) struct Patch {
     /// Write only if the last write of the key has this revision
     #[arg(long, value_name = "R", value_parser = crate::options::revision)]
     if_rev: Option<u64>,
+    #[command(flatten)]
+    dry_run: DryRun,
 }
 
 impl Patch {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
-        let mut patch = parse(read(&self.patch).await?)?;
+        let text = read(&self.patch).await?;
+        let mut patch = parse(text.clone())?;
+        if is_operation(&text) {
+            globals.note(
+                "an object is a merge patch, so this one sets the fields `op` and `path`; for a JSON patch, put it in [ ]",
+            );
+        }
+        if self.dry_run.is_on {
+            return self.preview(text, format, globals).await;
+        }
         if let Some(revision) = self.if_rev {
             patch = patch.if_revision(revision);
         }
@@ -58,6 +73,40 @@ impl Patch {
         }
         Ok(())
     }
+
+    async fn preview(
+        &self,
+        text: String,
+        format: Format,
+        globals: &Globals,
+    ) -> Result<(), Failure> {
+        let (session, key) = (Session::open(globals)?, &self.key);
+        let old = session.send(&Get::default().call(key)?).await?.body;
+        let patch = match text.trim_start().starts_with('[') {
+            true => json::Patch::Operations(text.into()),
+            false => json::Patch::Merge(text.into()),
+        };
+        let new = patch.preview(&old, Limits::VALUE_BYTES_CEILING).map_err(|it| {
+            let is_unfit = it.reason == Some(Reason::PatchFailed);
+            let exit = if is_unfit { Exit::ConditionFailed } else { Exit::Failure };
+            Failure { exit, ..dry_run::refused(it.error) }
+        })?;
+        let (old, new) = (Value::json(old), Value::json(new));
+        let difference = diff::between(Some(&old), Some(&new));
+        let write = Write::Put { key: key.into(), value: new, lease: 0 };
+        let expected = Expected { revision: self.if_rev, is_absent: false };
+        keys::check_key(&session, key, write, expected).await?;
+        if format == Format::Value {
+            Printer::new(globals.color).print_local(key, &difference)?;
+        }
+        dry_run::print(globals, &[format!("patch '{key}': {}", difference.summary)])
+    }
+}
+
+/// Returns whether a patch is one operation of a JSON patch without its list.
+fn is_operation(patch: &str) -> bool {
+    let patch: serde_json::Value = serde_json::from_str(patch).unwrap_or_default();
+    patch["op"].is_string() && patch["path"].as_str().is_some_and(|path| path.starts_with('/'))
 }
 
 /// Sends a patch or an increment. In the format `json`, also prints the response.

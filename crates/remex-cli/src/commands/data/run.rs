@@ -73,6 +73,11 @@ impl Run {
             }
             variables.extend(found);
         }
+        if let Some((name, (key, _))) =
+            variables.iter().find(|(_, (_, it))| is_word_with_break(it.bytes()))
+        {
+            globals.note(&format!("{name} ends with a line break, like the value of `{key}`"));
+        }
         let (program, arguments) = self.command.split_first().expect("clap requires a command");
         let pairs = variables.iter().map(|(name, (_, it))| (name, OsStr::from_bytes(it.bytes())));
         let error = Command::new(program).args(arguments).envs(pairs).exec();
@@ -161,6 +166,11 @@ impl Run {
         }
         Ok(Some(name))
     }
+}
+
+/// Returns whether a value is a word with the line break that `echo` and editors add to a file.
+fn is_word_with_break(value: &[u8]) -> bool {
+    value.strip_suffix(b"\n").is_some_and(|line| !line.iter().any(|byte| b"\n {[".contains(byte)))
 }
 
 fn is_protected(name: &str) -> bool {

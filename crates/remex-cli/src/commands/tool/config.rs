@@ -66,6 +66,9 @@ struct Sources {
     /// Settings file (TOML) [env: REMEX_CONFIG]
     #[arg(long, value_name = "FILE", env = "REMEX_CONFIG", hide_env = true, help_heading = "Node")]
     config: Option<PathBuf>,
+    /// The same as --config
+    #[arg(value_name = "FILE")]
+    file: Option<PathBuf>,
 }
 
 impl Config {
@@ -83,7 +86,11 @@ impl Sources {
         let level = if globals.quiet { "error" } else { "warn" };
         let level = level.parse().map_err(Failure::usage)?;
         let logs = Logs::start(&level, LogFormat::Text, output::is_colored(globals.color));
-        let problems = match Layers::read(self.flags, self.config.as_deref()) {
+        let file = self.file.or(self.config);
+        if file.is_none() {
+            globals.note("checking options and variables only; to check a file, name it");
+        }
+        let problems = match Layers::read(self.flags, file.as_deref()) {
             Ok(layers) => {
                 let problems = check::problems(&layers);
                 problems.iter().map(|it| shown::redacted(&layers, &it.message)).collect()
@@ -109,7 +116,7 @@ impl Sources {
 
     fn show(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let layers = Layers::read(self.flags, self.config.as_deref())?;
+        let layers = Layers::read(self.flags, self.file.or(self.config).as_deref())?;
         let server = Server::from_layers(&layers);
         let settings = shown::all(&layers, server.as_ref().ok());
         if format == Format::Json {

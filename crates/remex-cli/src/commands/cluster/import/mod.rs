@@ -126,7 +126,7 @@ impl Import {
         }
         let [name] = &self.source[..] else {
             return Err(Failure::usage("the command takes one file or directory").hint(
-                "name the directory instead of its files, or run one command for each file",
+                "name the directory instead of its files, and write --prefix before a prefix",
             ));
         };
         let mut options = ImportOptions::default();

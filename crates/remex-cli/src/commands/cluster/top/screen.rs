@@ -14,6 +14,8 @@ use crate::terminal::output;
 const SAMPLES_MAX: usize = 900;
 /// The terminal cuts a text earlier.
 const TEXT_CHARS_MAX: usize = 400;
+/// Width of the table of the nodes without their names.
+const FIGURES_COLUMNS: u16 = 66;
 
 /// The name of a chart, its newest value, its figure, and the format of this figure.
 type Chart = (&'static str, String, fn(&Load) -> Option<f64>, fn(f64) -> String);
@@ -69,7 +71,7 @@ impl Screen {
         frame.render_widget(self.title(live), title);
         frame.render_widget(Line::from("q quits").dim().right_aligned(), help);
         frame.render_widget(self.alert(), alert);
-        frame.render_widget(self.nodes(live), nodes);
+        frame.render_widget(self.nodes(live, nodes.width), nodes);
         self.draw_charts(frame, charts);
         frame.render_widget(self.prefixes(), prefixes);
     }
@@ -109,7 +111,9 @@ impl Screen {
         Line::styled(text(&message), self.color(color).bold())
     }
 
-    fn nodes(&self, live: &LiveCluster) -> Table<'static> {
+    fn nodes(&self, live: &LiveCluster, width: u16) -> Table<'static> {
+        let names: Vec<&str> = live.members.iter().map(|it| &*it.name).collect();
+        let name_chars = usize::from(width.saturating_sub(FIGURES_COLUMNS).max(8));
         let rows = live.members.iter().zip(&live.cluster.members).map(|(now, member)| {
             let load = self.newest.members.iter().find(|it| it.name == now.name).map(|it| it.load);
             let color = match &*now.state {
@@ -128,7 +132,8 @@ impl Screen {
             ];
             let state = Cell::from(text(&now.state)).style(self.color(color));
             let figures = figures.map(|figure| right(figure.unwrap_or_else(|| "-".to_owned())));
-            Row::new([Cell::from(text(&now.name)), state].into_iter().chain(figures))
+            let name = short_name(&now.name, &names, name_chars);
+            Row::new([Cell::from(name), state].into_iter().chain(figures))
         });
         let widths =
             [Min(8), Length(9), Length(8), Length(8), Length(8), Length(9), Length(7), Length(10)];
@@ -192,6 +197,17 @@ fn text(text: &str) -> String {
     output::on_a_line(text, TEXT_CHARS_MAX)
 }
 
+/// Drops the domain and then the beginning of a long name, because members usually differ at the end of their host names.
+fn short_name(name: &str, all: &[&str], chars_max: usize) -> String {
+    let host = |name: &str| text(name.split('.').next().unwrap_or(name));
+    let is_unique = all.iter().filter(|other| host(other) == host(name)).count() == 1;
+    let name = if is_unique && name.chars().count() > chars_max { host(name) } else { text(name) };
+    match name.chars().count().saturating_sub(chars_max) {
+        0 => name,
+        excess => format!("…{}", name.chars().skip(excess + 1).collect::<String>()),
+    }
+}
+
 fn right(text: String) -> Cell<'static> {
     Line::from(text).right_aligned().into()
 }
@@ -214,5 +230,17 @@ fn latency(ms: f64) -> String {
         ..99.95 => format!("{ms:.1} ms"),
         ..999.5 => format!("{ms:.0} ms"),
         _ => format!("{:.1} s", ms / 1000.0),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_names_keep_the_part_that_differs() {
+        let names = ["n1.local", "store-production-2.example.com", "store.production.3", "store.4"];
+        let short = names.map(|name| short_name(name, &names, 10));
+        assert_eq!(short, ["n1.local", "…duction-2", "…duction.3", "store.4"]);
     }
 }

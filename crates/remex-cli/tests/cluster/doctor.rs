@@ -67,7 +67,7 @@ fn restart(node: &mut Node, variables: Vec<(String, String)>) {
 }
 
 #[test]
-fn commands_replace_a_lost_member() {
+fn stopped_member_is_awaited_and_a_removed_one_is_replaced() {
     let mut cluster = start(3);
     let doctor = Doctor::of(&cluster.nodes()[0]);
     let healthy = doctor.wait(&[]);
@@ -75,8 +75,18 @@ fn commands_replace_a_lost_member() {
     cluster.node(2).kill().unwrap();
     let diagnosis = doctor.wait(&["unreachable", "no_margin"]);
     assert_eq!(diagnosis.checks[1].skipped, ["n3 is down"]);
+    cluster.node(2).start().unwrap();
+    for finding in &diagnosis.findings {
+        assert!(finding.fix.starts_with("remex health --wait -e "), "{finding:?}");
+        run_fix(finding, &cluster);
+    }
+    doctor.wait(&[]);
+
+    cluster.node(2).kill().unwrap();
+    let down = doctor.wait(&["unreachable", "no_margin"]).findings.remove(0);
     cluster.wait_leader().unwrap();
-    run_fix(&diagnosis.findings[0], &cluster);
+    expect_success(run_on(&cluster.nodes()[0], &["cluster", "remove", "n3"]));
+    assert!(down.detail.contains("`remex cluster remove n3`"), "{down:?}");
     let add = shell(&doctor.find("no_margin").fix, &cluster);
     let _added = Process::launch(add, &Logs::new(cluster.directory(), "added")).unwrap();
     doctor.wait(&[]);
@@ -89,16 +99,18 @@ fn doctor_explains_a_lost_quorum_and_a_node_that_does_not_respond() {
     let doctor = Doctor::of(&cluster.nodes()[0]);
     let lost = doctor.find("quorum_lost");
     assert!(lost.severity == "critical" && lost.detail.contains("Start n2 or n3"), "{lost:?}");
-    run_fix(&lost, &cluster);
+    assert!(lost.detail.contains("`remex cluster recover --help`"), "{lost:?}");
     let table = run_on(&cluster.nodes()[0], &["doctor", "-o", "table"]).stdout;
     for part in ["partly ok", "n2 is down (", "\ncritical: The cluster has lost", "1 problem found"]
     {
         assert!(table.contains(part), "no {part:?} in {table}");
     }
+    assert!(table.contains("remex cluster recover --help`"), "{table}");
     let stopped = Doctor::of(&cluster.nodes()[1]);
     let silent = stopped.find("no_response");
     Doctor(format!("{},{}", stopped.0, cluster.nodes()[0].address())).find("quorum_lost");
     (1..3).for_each(|node| cluster.node(node).start().unwrap());
+    run_fix(&lost, &cluster);
     run_fix(&silent, &cluster);
     stopped.wait(&[]);
 }
@@ -113,6 +125,7 @@ fn slow_disk_and_shifted_clock_of_an_idle_member_are_found() {
     let findings = Doctor::of(&cluster.nodes()[2]).wait(&["disk_slow", "clock_differs"]).findings;
     let titles = findings.iter().map(|finding| &finding.title);
     assert!(titles.eq(["The disk of n2 is slow", "The clock of n3 is 90s behind"]), "{findings:?}");
+    assert!(!findings[0].fix.contains("remove"), "{findings:?}");
     (1..3).for_each(|node| restart(cluster.node(node), Vec::new()));
     Doctor::of(&cluster.nodes()[0]).wait(&[]);
 }
@@ -198,6 +211,25 @@ fn history_is_short_only_while_another_limit_than_its_age_ends_it() {
         run_fix(&short, &cluster);
         doctor.wait(&[]);
     }
+}
+
+#[test]
+fn fix_names_the_context_and_the_token_file() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    expect_success(run_on(node, &["settings", "history-revisions", "2"]));
+    (0..10).for_each(|_| put(node, "a", "1"));
+    Doctor::of(node).find("history_short");
+    std::fs::write(cluster.directory().join("token"), User(node, "").auth("enable")).unwrap();
+    let run = |line: &str| {
+        shell(line, &cluster).env("XDG_CONFIG_HOME", cluster.directory()).output().unwrap()
+    };
+    assert!(run(&format!("remex context add prod {}", Doctor::of(node).0)).status.success());
+    let output = run("remex doctor --context prod --token-file token");
+    let fix = serde_json::from_slice::<Diagnosis>(&output.stdout).unwrap().findings.remove(0).fix;
+    assert!(fix.ends_with("--context prod --token-file token"), "{fix}");
+    assert!(run(&fix).status.success(), "{fix}");
 }
 
 #[test]

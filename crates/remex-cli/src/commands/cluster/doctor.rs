@@ -10,7 +10,7 @@ use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
-use crate::terminal::shell;
+use crate::terminal::{shell, target};
 
 /// Time in which an endpoint must show that it runs.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(3);
@@ -118,7 +118,7 @@ fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
     finding
 }
 
-/// Adds the endpoints and the TLS files of this command line to a command that contacts the cluster.
+/// Adds the context, the endpoints and the files of this command line to a command that contacts the cluster.
 fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     let contacts_cluster = |command: &&str| {
         let name = command.split(' ').next().unwrap_or_default();
@@ -128,7 +128,14 @@ fn for_this_cluster(fix: &str, globals: &Globals) -> String {
         Some(command) if command.starts_with("health --wait -e ") => {
             format!("{fix}{}", globals.tls_arguments())
         }
-        Some(command) => globals.suggest(command),
+        Some(command) => {
+            let options =
+                [("context", target::context()), ("token-file", globals.token_file.as_deref())];
+            let option = |(name, value): (&str, Option<&str>)| {
+                Some(format!(" --{name} {}", shell::quoted(value?)))
+            };
+            globals.suggest(command) + &options.into_iter().filter_map(option).collect::<String>()
+        }
         None => fix.to_owned(),
     }
 }
@@ -168,10 +175,15 @@ fn describe(Diagnosis { findings, checks, .. }: &Diagnosis) -> String {
     }
 }
 
-/// Breaks a text into indented lines.
+/// Breaks a text into indented lines. A command in backticks stays on one line.
 fn wrap(text: &str) -> String {
     let mut lines: Vec<String> = Vec::new();
-    for word in text.split(' ') {
+    let mut is_quoted = false;
+    let is_break = |character: char| {
+        is_quoted ^= character == '`';
+        character == ' ' && !is_quoted
+    };
+    for word in text.split(is_break) {
         match lines.last_mut() {
             Some(last) if last.chars().count() + word.chars().count() < LINE_CHARS => {
                 last.extend([" ", word]);

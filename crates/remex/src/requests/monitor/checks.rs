@@ -1,8 +1,12 @@
 //! The checks of `remex doctor`, and the commands that several findings share.
 
+use std::net::SocketAddr;
+
 use remex_input::shell::quoted;
 use remex_model::monitor::Finding;
 use remex_model::{ClusterView, MemberView};
+
+use crate::requests::context::NodeContext;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Check {
@@ -90,6 +94,39 @@ pub(super) fn wait_command(member: &MemberView) -> String {
         "" => "remex health --wait".to_owned(),
         url => format!("remex health --wait -e {}", quoted(url)),
     }
+}
+
+/// Returns a sentence and the command for a new node that joins through a member.
+pub(super) fn add_voter(
+    node: &NodeContext,
+    member: &MemberView,
+    view: &ClusterView,
+) -> (&'static str, String) {
+    if node.config.security.tls.is_some() {
+        let step = "To add a voter, create a token for its options --join and --token-file:";
+        return (step, "remex cluster join-token".to_owned());
+    }
+    let is_free = |name: &String| view.members.iter().all(|member| member.name != *name);
+    let name = (view.members.len() + 1..).map(|number| format!("n{number}")).find(is_free);
+    let (name, address) = (name.unwrap_or_default(), &member.peer_address);
+    let is_local = address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
+    let (step, listen) = match is_local {
+        true => (
+            "To add a voter, run this on the same machine:",
+            "--listen 127.0.0.1:0 --peer-listen 127.0.0.1:0",
+        ),
+        false => (
+            "To add a voter, run this on a new machine:",
+            r#"--listen "$(hostname -I | cut -d' ' -f1):7480" --peer-listen "$(hostname -I | cut -d' ' -f1):7481""#,
+        ),
+    };
+    let has_secret = node.config.security.peer_secret.is_some();
+    let secret = if has_secret { " --peer-secret-file peer-secret" } else { "" };
+    let join = quoted(address);
+    (
+        step,
+        format!("remex serve --name {name} --data-dir remex-{name} {listen} --join {join}{secret}"),
+    )
 }
 
 /// Returns the finding for a disk that does not respond. `cause` is a sentence.

@@ -1,12 +1,11 @@
 //! The findings about the whole cluster: its quorum, its clocks and its versions.
 
-use std::net::SocketAddr;
-
-use remex_input::shell::quoted;
 use remex_model::monitor::{CheckResult, Finding, LiveCluster, MemberState};
 use remex_model::{ClusterProblem, ClusterView, MemberRole, MemberView, NodeId, SupportedVersions};
 
-use super::checks::{Check, critical_if, disk_hangs, member_command, rough_time, wait_command};
+use super::checks::{
+    Check, add_voter, critical_if, disk_hangs, member_command, rough_time, wait_command,
+};
 use super::members::{Sources, is_absent};
 use crate::peers::no_leader::has_no_leader_for_long;
 use crate::peers::protocol::handshake::VERSION;
@@ -83,7 +82,12 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
         None => (problem.hint.as_str(), None),
     };
     let hint = sentence(hint, view);
+    // An operator in a hurry pastes the fix, so a command that cannot be undone is only named.
     let (step, fix) = match (command, member) {
+        (Some(command), _) if code == "quorum_lost" => (
+            format!("{} `{command}`. To wait for the quorum:", hint.trim_end_matches('.')),
+            "remex health --wait".to_owned(),
+        ),
         (Some(command), _) => (format!("{}:", hint.trim_end_matches('.')), command),
         (None, Some(member)) if code == "disk_hangs" => {
             return Some(disk_hangs(member, &cause, view));
@@ -91,8 +95,11 @@ fn of_problem(problem: &ClusterProblem, view: &ClusterView) -> Option<Finding> {
         // The finding about the quorum names these members.
         (None, Some(_)) if code == "unreachable" && view.quorum.is_lost() => return None,
         (None, Some(member)) if matches!(code, "unreachable" | "no_data") => (
-            format!("{hint} Only if it is lost permanently, remove it:"),
-            member_command("remove", member, view),
+            format!(
+                "{hint} Only if it is lost permanently, run `{}`. To wait until it is ready:",
+                member_command("remove", member, view)
+            ),
+            wait_command(member),
         ),
         (None, member) => (
             format!("{hint} Then wait until the node is ready:"),
@@ -140,52 +147,28 @@ fn without_margin(node: &NodeContext, cluster: &LiveCluster) -> Option<Finding> 
     let (voters, learners): (Vec<_>, Vec<_>) =
         view.members.iter().partition(|member| member.role == MemberRole::Voter);
     let failed: Vec<&str> = voters.iter().filter(|it| !works(it)).map(|it| &*it.name).collect();
-    let repair = match failed.is_empty() {
-        true => String::new(),
-        false => {
-            format!(" Repair {}, or else remove and replace what is lost.", failed.join(" and "))
+    let learner = learners.into_iter().filter(works).find(|it| !it.pending);
+    let (step, fix) = match (voters.iter().find(|it| !works(it)), learner) {
+        // A further voter would also raise the quorum, so it would add no margin.
+        (Some(first), _) => {
+            let step = format!(
+                "Repair {}, or else remove and replace what is lost. To wait until {} is ready:",
+                failed.join(" and "),
+                first.name
+            );
+            (step, wait_command(first))
+        }
+        (None, Some(learner)) => {
+            ("To make a learner a voter:".to_owned(), member_command("promote", learner, view))
+        }
+        (None, None) => {
+            let (step, fix) = add_voter(node, voters.first()?, view);
+            (step.to_owned(), fix)
         }
     };
-    let (step, fix) = match learners.into_iter().filter(works).find(|it| !it.pending) {
-        Some(learner) => ("To make a learner a voter:", member_command("promote", learner, view)),
-        None => add_voter(node, voters.into_iter().find(works)?, view),
-    };
-    let detail = format!("{summary}. One more failure stops all writes.{repair} {step}");
+    let detail = format!("{summary}. One more failure stops all writes. {step}");
     let title = "The cluster cannot lose another voter";
     Some(Check::Quorum.finding("no_margin", None, title, detail, fix))
-}
-
-/// Returns a sentence and the command for a new node that joins through a member.
-fn add_voter(
-    node: &NodeContext,
-    member: &MemberView,
-    view: &ClusterView,
-) -> (&'static str, String) {
-    if node.config.security.tls.is_some() {
-        let step = "To add a voter, create a token for its options --join and --token-file:";
-        return (step, "remex cluster join-token".to_owned());
-    }
-    let is_free = |name: &String| view.members.iter().all(|member| member.name != *name);
-    let name = (view.members.len() + 1..).map(|number| format!("n{number}")).find(is_free);
-    let (name, address) = (name.unwrap_or_default(), &member.peer_address);
-    let is_local = address.parse::<SocketAddr>().is_ok_and(|address| address.ip().is_loopback());
-    let (step, listen) = match is_local {
-        true => (
-            "To add a voter, run this on the same machine:",
-            "--listen 127.0.0.1:0 --peer-listen 127.0.0.1:0",
-        ),
-        false => (
-            "To add a voter, run this on a new machine:",
-            r#"--listen "$(hostname -I | cut -d' ' -f1):7480" --peer-listen "$(hostname -I | cut -d' ' -f1):7481""#,
-        ),
-    };
-    let has_secret = node.config.security.peer_secret.is_some();
-    let secret = if has_secret { " --peer-secret-file peer-secret" } else { "" };
-    let join = quoted(address);
-    (
-        step,
-        format!("remex serve --name {name} --data-dir remex-{name} {listen} --join {join}{secret}"),
-    )
 }
 
 /// Compares each clock with the median. The items are a member, the offset of its clock, and the largest error of the offset.

@@ -11,11 +11,11 @@ use remex_model::monitor::{Finding, MemberState};
 use remex_model::{Admin, ClusterView, MemberRole, MemberView, Unit};
 use remex_state::{HistoryLimit, ShortHistory};
 
-use super::checks::{Check, critical_if, disk_hangs, member_command, rough_time};
+use super::checks::{Check, add_voter, critical_if, disk_hangs, rough_time};
 use super::report::NodeReport;
 use super::security;
 use crate::config::timeouts::{STUCK, millis};
-use crate::disk::probe::{ProbeState, SLOW_SYNC, TestedDisk};
+use crate::disk::probe::{SLOW_SYNC, TestedDisk};
 use crate::membership::service::ReportSource;
 use crate::peers::protocol::handshake::Handshake;
 use crate::requests::context::NodeContext;
@@ -60,7 +60,7 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
     };
     let id = node.id();
     if let Some(own) = view.members.iter().find(|member| member.id == id) {
-        check_disks(&node.disk_probe.poll(&node.directory), own, view, &mut report);
+        check_disks(node, own, view, &mut report);
         let histories = short_histories(node);
         let histories = histories.iter().take(SHORT_HISTORIES_MAX);
         report.findings.extend(histories.map(|short| short_history(short, own)));
@@ -80,10 +80,11 @@ fn short_histories(node: &NodeContext) -> Vec<ShortHistory> {
     known.clone()
 }
 
-fn check_disks(probe: &ProbeState, own: &MemberView, view: &ClusterView, report: &mut NodeReport) {
+fn check_disks(node: &NodeContext, own: &MemberView, view: &ClusterView, report: &mut NodeReport) {
+    let probe = node.disk_probe.poll(&node.directory);
     let waited = probe.waiting_since.map(|since| since.elapsed()).unwrap_or_default();
     let disks = probe.last.as_ref().map_or(&[][..], |(_, disks)| disks);
-    let slow = disks.iter().find_map(|disk| slow_disk(disk, own, view));
+    let slow = disks.iter().find_map(|disk| slow_disk(node, disk, own, view));
     if waited >= STUCK {
         let cause = format!("A test write has waited {} s.", waited.as_secs());
         report.findings.push(disk_hangs(own, &cause, view));
@@ -100,16 +101,21 @@ fn check_disks(probe: &ProbeState, own: &MemberView, view: &ClusterView, report:
     report.findings.extend(disks.iter().find_map(|disk| little_space(disk, own)));
 }
 
-fn slow_disk(disk: &TestedDisk, own: &MemberView, view: &ClusterView) -> Option<Finding> {
+fn slow_disk(
+    node: &NodeContext,
+    disk: &TestedDisk,
+    own: &MemberView,
+    view: &ClusterView,
+) -> Option<Finding> {
     let sync = disk.fastest_sync.filter(|sync| *sync >= SLOW_SYNC)?;
     let name = &own.name;
     let has_successor = view.members.iter().any(|it| !it.leader && it.role == MemberRole::Voter);
     let (step, fix) = match own.leader && has_successor {
-        true => ("Meanwhile, let another voter lead:", "remex cluster transfer".to_owned()),
-        false => (
-            "Or add a node with a faster disk, and then remove this one:",
-            member_command("remove", own, view),
-        ),
+        true => ("Meanwhile, let another voter lead:".into(), "remex cluster transfer".to_owned()),
+        false => {
+            let (step, fix) = add_voter(node, own, view);
+            (format!("Or add a voter with a faster disk, and then remove {name}. {step}"), fix)
+        }
     };
     // The time is rounded, so that the finding does not change each second.
     let (part, ms) = (disk.part, millis(sync) / 10 * 10);

@@ -1,6 +1,7 @@
 // The live state of the cluster, from one stream of events that all pages share.
 
-import { follow, repeat } from './api.js';
+import { ENDPOINT, follow, repeat } from './api.js';
+import { quote } from './format.js';
 
 /** @import {Cluster, Finding, Sample} from './wire.js' */
 
@@ -9,6 +10,8 @@ import { follow, repeat } from './api.js';
 
 export const WINDOW_MS = 15 * 60_000;
 const HAPPENINGS_MAX = 5;
+/** During this time, a new member is out of reach for moments. */
+const JOIN_MS = 5000;
 
 export const live = {
   /** @type {Cluster | null} */
@@ -25,6 +28,8 @@ export const live = {
 
 const updates = new EventTarget();
 let connection = new AbortController();
+/** The newest member. */
+let joined = { id: '', time: 0 };
 
 /**
  * Calls a function now and after each event.
@@ -87,8 +92,12 @@ function compare(before, after) {
   }
   for (const { id, name, state } of after.members) {
     const old = before.members.find((it) => it.id === id)?.state;
-    if (old === undefined) add('good', `${name} joined the cluster`);
-    else if (state === 'down' && old !== 'down') add('bad', `${name} is down`);
+    if (old === undefined) {
+      add('good', `${name} joined the cluster`);
+      joined = { id, time: Date.now() };
+    }
+    if (id === joined.id && Date.now() - joined.time < JOIN_MS) continue;
+    if (state === 'down' && old !== 'down') add('bad', `${name} is down`);
     else if (state !== 'down' && old === 'down') add('good', `${name} is up again`);
   }
   const leader = after.members.find((it) => it.id === after.leader);
@@ -98,6 +107,17 @@ function compare(before, after) {
     add('warn', 'The cluster lost its leader, and holds an election');
   }
   return found;
+}
+
+/**
+ * Adds this node to a command of `remex`, which would otherwise go to the default cluster of the terminal.
+ * @param {string} command
+ * @returns {string}
+ */
+export function forThisNode(command) {
+  // The command line accepts no prefix of a proxy.
+  const direct = ENDPOINT !== location.origin && live.cluster?.members.find((it) => it.name === live.cluster?.node)?.client_url;
+  return `${command} -e ${quote(direct || ENDPOINT)}`;
 }
 
 /** @returns {boolean} false only if the quorum is known to be lost */

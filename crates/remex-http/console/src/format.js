@@ -44,6 +44,14 @@ export function duration(ms) {
 }
 
 /**
+ * @param {Date} date
+ * @returns {string} such as `2026-12-24 18:00:00`, in the zone of the browser
+ */
+export function localTime(date) {
+  return new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString().slice(0, 19).replace('T', ' ');
+}
+
+/**
  * Shows a time in the zone of the browser, with its date unless that is today.
  * @param {string | number | null | undefined} when
  * @returns {HTMLElement}
@@ -52,8 +60,7 @@ export function time(when) {
   const date = new Date(when ?? NaN);
   if (Number.isNaN(date.getTime())) return h('span', { class: 'muted' }, 'time unknown');
   const isToday = date.toDateString() === new Date().toDateString();
-  const local = new Date(date.getTime() - date.getTimezoneOffset() * 60_000).toISOString();
-  const text = local.slice(isToday ? 11 : 0, 19).replace('T', ' ');
+  const text = localTime(date).slice(isToday ? 11 : 0);
   return h('time', { datetime: date.toISOString(), title: date.toISOString() }, text);
 }
 

@@ -63,7 +63,12 @@ export function form({ body, label, action, tone = 'primary', others, isInline =
  * @returns {HTMLDialogElement}
  */
 export function dialog(title, content) {
-  const element = h('dialog', { 'aria-label': title, onclose: () => element.remove() });
+  const onclose = () => {
+    element.remove();
+    // The action may have replaced the button that has opened the dialog.
+    if (document.activeElement === document.body) document.querySelector('main')?.focus({ preventScroll: true });
+  };
+  const element = h('dialog', { 'aria-label': title, onclose });
   fill(element, h('h2', {}, title), content(() => element.close()));
   document.body.append(element);
   element.showModal();

@@ -7,6 +7,10 @@ import { fromText } from './bytes.js';
 /** @import {Identity, Permission} from './wire.js' */
 
 /** @typedef {{key: Bytes} | {prefix: Bytes}} Subject */
+/** @typedef {'read' | 'write' | 'admin'} Verb */
+
+/** Compares as greater than every key. */
+const NO_END = '\uffff';
 
 /** @type {{identity: Identity | null, hasUsers: boolean, isKnown: boolean}} */
 export const session = { identity: null, hasUsers: false, isKnown: false };
@@ -49,19 +53,23 @@ export function isRoot() {
 
 /**
  * @param {Subject} subject
- * @returns {[Bytes, string]} the first key, and a string after the last key
+ * @returns {[Bytes, Bytes]} the first key, and the first key after the last one or `NO_END`
  */
 function bounds(subject) {
-  return 'key' in subject ? [subject.key, `${subject.key}\0`] : [subject.prefix, `${subject.prefix}\uffff`];
+  if ('key' in subject) return [subject.key, `${subject.key}\0`];
+  const stem = subject.prefix.replace(/\xff+$/, '');
+  return [subject.prefix, stem ? stem.slice(0, -1) + String.fromCharCode(stem.charCodeAt(stem.length - 1) + 1) : NO_END];
 }
 
+/** @type {(permission: Permission) => Subject} */
+const keyOrPrefix = ({ key, prefix }) => (key === undefined ? { prefix: fromText(prefix ?? '') } : { key: fromText(key) });
+
 /**
- * @param {Permission} permission
- * @returns {[Bytes, string]}
+ * @param {Permission} it
+ * @returns {[Bytes, Bytes]}
  */
-function range({ key, prefix, start, end }) {
-  if (start !== undefined) return [fromText(start), typeof end === 'string' ? fromText(end) : '\uffff'];
-  return bounds(key === undefined ? { prefix: fromText(prefix ?? '') } : { key: fromText(key) });
+function range(it) {
+  return it.start === undefined ? bounds(keyOrPrefix(it)) : [fromText(it.start), it.end ? fromText(it.end) : NO_END];
 }
 
 /**
@@ -73,13 +81,33 @@ function permissions(verb) {
 }
 
 /**
- * @param {'read' | 'write' | 'admin'} verb
+ * Returns the parts of a key or a prefix that the permissions cover, in order and without overlaps.
+ * @param {Verb} verb
+ * @param {Subject} subject
+ * @returns {{start: Bytes, end: Bytes | null}[]}
+ */
+export function permitted(verb, subject) {
+  const [start, end] = bounds(subject);
+  /** @type {[Bytes, Bytes][]} */
+  const granted = isRoot() ? [[start, end]] : permissions(verb).map(range).sort(([a], [b]) => (a < b ? -1 : 1));
+  /** @type {[Bytes, Bytes][]} */
+  const parts = [];
+  for (const [first, limit] of granted) {
+    const [from, to, last] = [first > start ? first : start, limit < end ? limit : end, parts.at(-1)];
+    if (last && from <= last[1]) last[1] = to > last[1] ? to : last[1];
+    else if (from < to) parts.push([from, to]);
+  }
+  return parts.map(([from, to]) => ({ start: from, end: to === NO_END ? null : to }));
+}
+
+/**
+ * @param {Verb} verb
  * @param {Subject} subject
  * @returns {boolean}
  */
 export function may(verb, subject) {
-  const [start, end] = bounds(subject);
-  return isRoot() || permissions(verb).map(range).some(([first, limit]) => first <= start && end <= limit);
+  const [[start, end], [part]] = [bounds(subject), permitted(verb, subject)];
+  return part?.start === start && (part.end ?? NO_END) === end;
 }
 
 /**
@@ -88,10 +116,7 @@ export function may(verb, subject) {
  */
 export function readable() {
   if (may('read', { prefix: '' })) return [{ prefix: '' }];
-  /** @type {Subject[]} */
-  const subjects = permissions('read')
-    .filter((it) => it.start === undefined)
-    .map(({ key, prefix }) => (key === undefined ? { prefix: fromText(prefix ?? '') } : { key: fromText(key) }));
+  const subjects = permissions('read').filter((it) => it.start === undefined).map(keyOrPrefix);
   const order = (/** @type {Subject} */ subject) => bounds(subject)[0] + ('key' in subject ? '\0' : '');
   subjects.sort((a, b) => (order(a) < order(b) ? -1 : 1));
   return subjects.filter((it, index) => !subjects.slice(0, index).some((other) => bounds(it)[1] <= bounds(other)[1]));

@@ -1,9 +1,11 @@
 import assert from 'node:assert/strict';
+import { execSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
 import { after, before, test } from 'node:test';
 
 import { assertAccessible, click, launch, openFor, sees, visit } from './browser.js';
-import { Cluster, until } from './cluster.js';
+import { Cluster, PROGRAM, until } from './cluster.js';
 import { addHuge, addNormal, POD } from './data.js';
 
 let [browser, cluster] = [];
@@ -107,6 +109,7 @@ test('a key can be created and deleted', async (t) => {
   await click(page, 'Delete');
   await click(page.getByRole('dialog'), 'Delete');
   await sees(page.locator('.detail'), 'This key does not exist');
+  await page.locator('main:focus').waitFor();
 });
 
 test('a Kubernetes object shows its kind and size, and downloads exactly', async (t) => {
@@ -140,6 +143,49 @@ test('history compares any two revisions, and a revert applies only what its pre
   await click(dialog, 'Revert 3 keys');
   await sees(page.locator('.timeline li:first-child'), `Revision ${first + 4}`);
   assert.deepEqual((await cluster.call('GET', '/v1/kv?prefix=undo/')).items.map((it) => [it.key, it.value]), [['undo/a', { n: 1 }]]);
+});
+
+test('a revert above the limits shows a command that does it in steps', async (t) => {
+  const first = await cluster.put("it's many/a", '1');
+  for (const batch of [0, 1]) {
+    await cluster.call('POST', '/v1/batch', Array.from({ length: 600 }, (_, index) => ({ put: { key: `it's many/${batch}/${index}`, value: 0 } })));
+  }
+  const { page } = await openView(t, `history?prefix=it's%20many/&from=${first}`);
+  await click(page, `Revert to ${first}`);
+  const command = await page.getByRole('dialog').locator('.command code').textContent();
+  execSync(`${command} --yes`, { stdio: 'pipe', env: { ...process.env, PATH: `${dirname(PROGRAM)}:${process.env.PATH}` } });
+  assert.equal((await cluster.call('GET', "/v1/kv?prefix=it's%20many/")).count, 1);
+});
+
+test('a typed time is in the zone of the browser, also after the comparison', async (t) => {
+  const { page } = await openFor(t, browser, cluster.url, { view: 'history?key=shop/config', timezoneId: 'Asia/Kolkata' });
+  await page.getByLabel('From').fill('9:05');
+  await click(page, 'Compare');
+  await page.waitForURL(/from=.*T03:35:00/);
+  await until('the local time', async () => (await page.getByLabel('From').inputValue()).endsWith(' 09:05:00'));
+});
+
+test('a repeated save finds no conflict with its own first attempt', async (t) => {
+  await cluster.put('edit/twice', '1');
+  const { page } = await openView(t, 'keys?key=edit/twice&edit');
+  await page.getByLabel('Value', { exact: true }).fill('2');
+  await page.route('**/v1/kv/edit*', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await click(page, 'Save');
+  await sees(page.locator('.form-error'), 'may have been applied');
+  await click(page, 'Save');
+  await sees(page.locator('.toast'), 'Saved');
+});
+
+test('a key whose lease ends during an edit can be created again', async (t) => {
+  const { lease } = await cluster.call('PUT', '/v1/kv/edit/leased?ttl=10m', '1');
+  const { page } = await openView(t, 'keys?key=edit/leased&edit');
+  await page.getByLabel('Value', { exact: true }).fill('2');
+  await cluster.call('DELETE', `/v1/leases/${lease}`);
+  await click(page, 'Save');
+  await sees(page.locator('.detail .notice'), /was deleted.*no lease/);
+  await click(page, 'Create the key again');
+  await sees(page.locator('.toast'), 'Saved');
+  assert.equal(await cluster.get('edit/leased'), '2');
 });
 
 test('the live list filters, pauses, and stays short under a flood of writes', async (t) => {

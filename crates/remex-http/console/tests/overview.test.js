@@ -40,7 +40,7 @@ test('a killed leader shows as an election, and a lost quorum names the members 
     const report = await cluster.call('GET', '/v1/doctor');
     return report.findings.some((it) => it.severity === 'critical') && report;
   });
-  await sees(page.locator('.notice .command'), findings.find((it) => it.severity === 'critical').fix);
+  await sees(page.locator('.notice .command'), `${findings.find((it) => it.severity === 'critical').fix} -e ${followers[0].url}`);
   await assertAccessible(page);
   await click(page, 'Keys');
   await click(page, `Read what ${followers[0].name} has`);
@@ -78,6 +78,7 @@ test('the shown command adds a member, and a removal states its consequence', as
   const { page } = await openFor(t, browser, leader.url, { view: 'members' });
   await click(page, 'Add a member');
   await page.getByLabel('Port for clients').fill(`${await freePorts()}`);
+  await page.getByLabel('Name').fill('n4.example.com');
   const command = await page.locator('.command code').textContent();
   cluster.spawn('sh', ['-c', `exec ${command}`], { PATH: `${dirname(PROGRAM)}:${process.env.PATH}` });
   await sees(page.getByRole('row', { name: /^n4/ }), 'follower');
@@ -85,9 +86,12 @@ test('the shown command adds a member, and a removal states its consequence', as
     const { changing, quorum } = await cluster.call('GET', '/v1/cluster');
     return !changing && quorum.reachable === 4;
   });
+  await click(page, 'Overview');
+  await sees(page.locator('.picture .name'), /^n4$/m);
+  await click(page, 'Members');
   await page.reload();
 
-  await click(page, 'Remove: n4');
+  await click(page, 'Remove: n4.example.com');
   await sees(page.getByRole('dialog'), /3 voters, and 3 of them work. It can lose 1 more/);
   await assertAccessible(page);
   await click(page.getByRole('dialog'), 'Remove');

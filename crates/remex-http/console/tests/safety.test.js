@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
-import { createServer } from 'node:http';
+import { createServer, request } from 'node:http';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 
@@ -65,6 +65,20 @@ test('a user logs in, and sees only what the permissions allow', async (t) => {
   assert.equal(await logins(), before - 1);
 });
 
+test('a user with ranges sees their keys and changes', async (t) => {
+  await secured.call('POST', '/v1/auth/roles', { name: 'ranges' });
+  for (const [start, end] of [['part/b', 'part/d'], ['part/c', 'part/e']]) {
+    await secured.call('POST', '/v1/auth/roles/ranges/grant', { verb: 'read', start, end });
+  }
+  await secured.call('POST', '/v1/auth/users', { name: 'ranges', roles: ['ranges'] });
+  for (const name of 'abcde') await secured.put(`part/${name}`, '1');
+  const { token } = await secured.call('POST', '/v1/auth/tokens', { user: 'ranges' });
+  const { page } = await openFor(t, browser, secured.url, { view: 'keys', token });
+  await sees(page.locator('.detail tbody a'), /^part\/b\npart\/c\npart\/d$/);
+  await visit(page, 'live');
+  await until('the watch', () => secured.put('part/d', '2').then(() => page.locator('tbody tr').count()));
+});
+
 test('an ended login keeps the edited text', async (t) => {
   const { page } = await openFor(t, browser, secured.url, { view: 'keys?key=shop/regions/eu-west&edit' });
   await logIn(page);
@@ -106,6 +120,20 @@ test('the console works on every host name of the node', async (t) => {
     await sees(page.locator('.value'), 'true');
     await page.locator('.health:not(.idle, .bad)').waitFor();
   }
+});
+
+test('the console works behind a proxy with a prefix, and its commands name the node', async (t) => {
+  const proxy = createServer((incoming, response) => {
+    const forwarded = request(open.url + incoming.url.slice('/store'.length), { method: incoming.method, headers: incoming.headers },
+      (it) => it.pipe(response.writeHead(it.statusCode, it.headers)));
+    response.on('close', () => forwarded.destroy());
+    incoming.pipe(forwarded.on('error', () => response.destroy()));
+  }).listen(0, '127.0.0.1');
+  await once(proxy, 'listening');
+  const page = await browser.newPage();
+  t.after(() => page.close().then(() => proxy.close().closeAllConnections()));
+  await page.goto(`http://127.0.0.1:${proxy.address().port}/store/console/#/snapshot`);
+  await sees(page.locator('.command'), `backup.snapshot -e ${open.url}`);
 });
 
 test('a name that another party could point at loopback gets no data, but the remedy', async (t) => {

@@ -7,7 +7,7 @@ import { fill, h, refresh } from '../dom.js';
 import { count, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
-import { readable } from '../session.js';
+import { permitted, readable } from '../session.js';
 import { badge, button, card, empty, heading, problem, row, table } from '../ui.js';
 import { preview } from '../value.js';
 
@@ -49,7 +49,10 @@ function matches({ key, value }, filter) {
 export function changes(main, params, signal) {
   const [prefix, text] = [params.get('prefix') ?? '', toText(params.get('filter') ?? '') ?? ''];
   const filter = text.toLowerCase();
-  const ranges = (prefix ? [{ prefix }] : readable()).map((it) => encodeQuery(it).slice(1));
+  // A watch can have many keys and prefixes, but only one range.
+  const [parts, subjects] = [permitted('read', { prefix }), readable()];
+  const watched = parts.length === 1 ? parts : prefix ? [{ prefix }] : subjects.length > 0 ? subjects : parts.slice(0, 1);
+  const ranges = watched.map((it) => encodeQuery(it).slice(1));
   const [list, rate, state] = [table(COLUMNS), h('span', { class: 'muted' }), h('div')];
   const rows = list.tBodies[0] ?? list;
   const waiting = empty('Waiting for changes', 'Each write appears here at once.');

@@ -165,17 +165,24 @@ export function editor({ key, item, isNew }) {
       'Content-Type': isJson ? 'application/json' : 'application/octet-stream',
       ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }),
     };
-    try {
-      const written = /** @type {{revision: number}} */ (await call('PUT', keyPath(target), { body, headers, query: { lease: base?.lease } }));
+    const finish = (/** @type {{revision: number}} */ written) => {
       storeDraft(slot, null);
       announce(target, `Saved ${display(target)} as revision ${written.revision}.`);
+    };
+    try {
+      finish(await call('PUT', keyPath(target), { body, headers, query: { lease: base?.lease } }));
     } catch (reason) {
       if (!hasStatus(reason, 412)) throw reason;
       const theirs = await readKey(target);
-      const title = revision ? 'The key has changed while you edited it.' : 'A key with this name exists.';
-      const message = notice('warn', h('strong', {}, title), ' Nothing was saved, and your text is still below. Add their change to it if you want to keep both.');
+      // An earlier attempt without a response may have been applied.
+      const current = theirs && valueOf(theirs);
+      if (current && current.kind !== 'binary' && current.text === body) return finish(theirs);
+      const title = revision ? `The key ${theirs ? 'has changed' : 'was deleted'} while you edited it.` : 'A key with this name exists.';
+      const advice = theirs ? ' Add their change to it if you want to keep both.' : base?.lease && ' If you create the key again, it has no lease.';
+      const message = notice('warn', h('strong', {}, title), ' Nothing was saved, and your text is still below.', advice);
       fill(conflict, set(message, { tabindex: -1, role: 'alert' }), showConflict(target, revision, theirs, body));
-      fill(overwrite, button('Replace their value with my text', () => save(theirs, theirs?.revision ?? 0), { class: 'danger' }));
+      const label = theirs ? 'Replace their value with my text' : 'Create the key again';
+      fill(overwrite, button(label, () => save(theirs, theirs?.revision ?? 0), { class: 'danger' }));
       message.focus();
     }
   };

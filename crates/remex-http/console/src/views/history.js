@@ -1,14 +1,15 @@
 // The timeline of a key or a prefix, the difference of two revisions, and the revert to an earlier one.
 
-import { call, getPage } from '../api.js';
+import { call, getPage, hasStatus } from '../api.js';
 import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
+import { forThisNode } from '../cluster.js';
 import { showDifference, TONES } from '../difference.js';
 import { append, fill, h, set } from '../dom.js';
-import { clip, count, time } from '../format.js';
+import { clip, count, localTime, quote, time } from '../format.js';
 import { ask, field, form, inform, input, select } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
 import { may, readable } from '../session.js';
-import { badge, button, card, empty, heading, loading, notice, pager, prose, reveal, sentence, toast } from '../ui.js';
+import { badge, button, card, command, empty, heading, loading, notice, pager, prose, reveal, sentence, toast } from '../ui.js';
 import { nameOf } from './tree.js';
 
 /** @import {Params, View} from '../route.js' */
@@ -120,9 +121,18 @@ function timeline(subject, signal) {
  * @returns {string | null}
  */
 function moment(text) {
-  const local = text.trim().replace(/^(\d\d:\d\d)/, `${new Date().toLocaleDateString('sv')}T$1`).replace(/^[\d-]{10}$/, '$&T00:00');
+  const local = text.trim().replace(/^\d:/, '0$&').replace(/^\d\d:\d\d/, `${localTime(new Date()).slice(0, 10)}T$&`).replace(/^[\d-]{10}$/, '$&T00:00');
   const date = new Date(/^\d{4}-\d\d-\d\d[T ]\d/.test(local) ? local.replace(' ', 'T') : NaN);
   return Number.isNaN(date.getTime()) ? fromText(text.trim()) || null : date.toISOString();
+}
+
+/**
+ * Shows a result of `moment` in the zone of the browser again.
+ * @param {string} text
+ * @returns {string | null}
+ */
+function typed(text) {
+  return /^\d{4}-.*\.000Z$/.test(text) && Date.parse(text) ? localTime(new Date(text)) : toText(text);
 }
 
 /**
@@ -133,8 +143,8 @@ function moment(text) {
  */
 function comparison(subject, params, signal) {
   const [from, to] = ['from', 'to'].map((name) => params.get(name) || null);
-  const fromInput = input({ value: toText(from ?? ''), placeholder: '41, 10m or 14:05', required: true });
-  const toInput = input({ value: toText(to ?? ''), placeholder: 'now' });
+  const fromInput = input({ value: typed(from ?? ''), placeholder: '41, 10m or 14:05', required: true });
+  const toInput = input({ value: typed(to ?? ''), placeholder: 'now' });
   const [title, actions] = [h('span', {}, 'Difference'), h('span', { class: 'actions' })];
   const choice = form({
     body: [field('From', fromInput), field('To', toInput)],
@@ -158,7 +168,7 @@ function comparison(subject, params, signal) {
     }).catch((error) => {
       if (from || error.status !== 404) throw error;
     });
-    return list.hasChildNodes() ? [list, more ?? null] : empty('No difference');
+    return list.hasChildNodes() ? [list, more ?? null] : from ? empty('No difference') : empty('No earlier value is stored');
   });
   return card(title, h('div', { class: 'stack' }, choice, differences), actions);
 }
@@ -171,8 +181,15 @@ function comparison(subject, params, signal) {
  */
 async function previewRevert(subject, to) {
   const target = { ['key' in subject ? 'key' : 'prefix']: toWire(nameOf(subject)), to };
-  const plan = /** @type {Reverted} */ (await call('POST', '/v1/revert', { json: { ...target, dry_run: true } }));
   const title = `Revert ${clip(display(nameOf(subject)), 60) || 'all keys'} to revision ${to}`;
+  /** @type {Reverted | void} */
+  const plan = await call('POST', '/v1/revert', { json: { ...target, dry_run: true } }).catch((error) => {
+    if (!hasStatus(error, 413) || typeof target.prefix !== 'string') throw error;
+    inform(title, notice('warn', prose(sentence(error.message))),
+      h('p', {}, 'Choose a longer prefix, or revert in several revisions with this command. It shows the changes and asks first.'),
+      command(forThisNode(`remex revert --prefix=${quote(target.prefix)} --to ${to} --steps`)));
+  });
+  if (!plan) return;
   if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change, because the values are those of this revision.'));
   ask(`${title}?`, {
     body: [

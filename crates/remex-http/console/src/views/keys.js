@@ -6,17 +6,16 @@ import { append, fill, h } from '../dom.js';
 import { count, quote, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
-import { may, readable } from '../session.js';
+import { may, permitted } from '../session.js';
 import { card, command, empty, heading, loading, pager, reveal, row, table } from '../ui.js';
 import { preview } from '../value.js';
 import { editor } from './editor.js';
 import { breadcrumbs, showKey } from './key.js';
-import { nameOf, tree } from './tree.js';
+import { tree } from './tree.js';
 
 /** @import {Bytes} from '../bytes.js' */
 /** @import {Child} from '../dom.js' */
 /** @import {Params, View} from '../route.js' */
-/** @import {Subject} from '../session.js' */
 /** @import {Item, Listing} from '../wire.js' */
 
 const PAGE = 50;
@@ -73,15 +72,6 @@ function searchForm(params) {
 }
 
 /**
- * Returns the parts of a prefix that the user may read.
- * @param {Bytes} prefix
- * @returns {Subject[]}
- */
-function readableIn(prefix) {
-  return may('read', { prefix }) ? [{ prefix }] : readable().filter((it) => nameOf(it).startsWith(prefix));
-}
-
-/**
  * Lists the keys of several ranges, one range after the other.
  * @param {Bytes} prefix
  * @param {import('../bytes.js').Query} filter
@@ -89,7 +79,7 @@ function readableIn(prefix) {
  * @returns {Promise<Child | null>} null if there are no keys
  */
 async function listKeys(prefix, filter, signal) {
-  const [ranges, element] = [readableIn(prefix), table(COLUMNS)];
+  const [ranges, element] = [permitted('read', { prefix }), table(COLUMNS)];
   const showItem = (/** @type {Item} */ item) => {
     const key = fromWire(item.key);
     return row(COLUMNS, [
@@ -99,8 +89,7 @@ async function listKeys(prefix, filter, signal) {
     ]);
   };
   const more = await pager('Show more', async (cursor) => {
-    for (let subject; (subject = ranges[0]); cursor = null) {
-      const range = 'key' in subject ? { start: subject.key, end: `${subject.key}\0` } : subject;
+    for (let range; (range = ranges[0]); cursor = null) {
       const page = /** @type {Listing} */ (await getPage('/v1/kv', { ...range, ...filter, count: 'false', limit: PAGE, cursor: cursor || null }, signal));
       append(element.tBodies[0] ?? element, page.items.map(showItem));
       if (page.next) return page.next;
@@ -141,6 +130,5 @@ function showFolder(prefix, signal) {
   return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),
     total,
     may('read', { prefix }) && h('a', { class: 'button', href: link('history', { prefix }) }, 'History'),
-    (may('write', { prefix }) || readableIn(prefix).some((it) => may('write', it)))
-      && h('a', { class: 'button primary', href: link('keys', { prefix, new: true }) }, 'New key'));
+    permitted('write', { prefix }).length > 0 && h('a', { class: 'button primary', href: link('keys', { prefix, new: true }) }, 'New key'));
 }

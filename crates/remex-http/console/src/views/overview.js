@@ -1,10 +1,9 @@
 // The first page: is the cluster healthy, what does it do, and what must be fixed?
 
-import { ENDPOINT } from '../api.js';
 import { display, fromWire } from '../bytes.js';
-import { health, live, subscribe } from '../cluster.js';
+import { forThisNode, health, live, subscribe } from '../cluster.js';
 import { fill, h, icon, refresh, set } from '../dom.js';
-import { count, duration, quote, short, size, time } from '../format.js';
+import { count, duration, short, size, time } from '../format.js';
 import { link } from '../route.js';
 import { badge, card, command, heading, notice, prose, sentence, table } from '../ui.js';
 import { chart } from './chart.js';
@@ -54,7 +53,9 @@ export function overview(main, _params, signal) {
  * @returns {HTMLElement}
  */
 function showFinding({ severity, title, detail, fix }) {
-  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, prose(detail)), command(fix));
+  const needsEndpoint = /^remex (auth|cluster|health|settings) /.test(fix) && !fix.startsWith('remex health --wait -e ');
+  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, prose(detail)),
+    command(needsEndpoint ? forThisNode(fix) : fix));
 }
 
 /**
@@ -88,7 +89,7 @@ function busiestPrefixes() {
   if (prefixes.length === 0 && live.cluster?.members.every((it) => it.revision === 1)) {
     return h('div', { class: 'stack' },
       h('p', {}, 'The store is empty. ', h('a', { href: link('keys', { new: true }) }, 'Create a key'), ', or watch the cluster under load:'),
-      command(`remex bench mixed --rate 2000 --duration 1m -e ${quote(ENDPOINT)}`));
+      command(forThisNode('remex bench mixed --rate 2000 --duration 1m')));
   }
   if (prefixes.length === 0) return h('p', { class: 'muted' }, 'No requests at the moment.');
   const max = Math.max(...prefixes.map((it) => it.reads + it.writes));

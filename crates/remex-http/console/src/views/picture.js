@@ -31,6 +31,18 @@ function caption({ state, lag }) {
   return lag && (state === 'follower' || state === 'learner') ? `${state}, lag ${short(lag)}` : state;
 }
 
+/**
+ * Drops the domain and then the beginning of a long name, because members usually differ at the end of their host names.
+ * @param {string} name
+ * @param {Member[]} members
+ * @returns {string}
+ */
+function shortName(name, members) {
+  const host = name.split('.')[0] ?? name;
+  const text = name.length > 7 && members.filter((it) => it.name.split('.')[0] === host).length === 1 ? host : name;
+  return text.length > 8 ? `…${text.slice(-7)}` : text;
+}
+
 /** @returns {{element: SVGElement, draw: (cluster: Cluster, isWriting: boolean) => void}} */
 export function picture() {
   const [links, nodes, labels] = [svg('g'), svg('g'), svg('g')];
@@ -54,7 +66,7 @@ export function picture() {
       svg('title', {}, name),
       svg('circle', { class: 'halo', r: radius + 6 }),
       svg('circle', { class: 'body', r: radius }),
-      svg('text', { class: name.length > 5 ? 'name long' : 'name', dy: '0.35em' }, name.length > 9 ? `…${name.slice(-8)}` : name))));
+      svg('text', { class: name.length > 5 ? 'name long' : 'name', dy: '0.35em' }, shortName(name, members)))));
     refresh(labels,
       placed.map((it) => svg('text', { class: 'caption', x: it.x, y: it.y + radius + 20 }, clip(caption(it), 24))),
       svg('text', { class: 'term', x: 2, y: 14 }, from ? `term ${term}` : `term ${term}, no leader`));

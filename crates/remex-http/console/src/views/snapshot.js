@@ -1,7 +1,8 @@
 // The download of a snapshot.
 
-import { ENDPOINT, send } from '../api.js';
-import { fill, h } from '../dom.js';
+import { send } from '../api.js';
+import { forThisNode, subscribe } from '../cluster.js';
+import { fill, h, refresh } from '../dom.js';
 import { quote, size } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { card, command, heading, notice, saveFile } from '../ui.js';
@@ -11,6 +12,8 @@ import { card, command, heading, notice, saveFile } from '../ui.js';
 /** @type {View} */
 export function snapshot(main, _params, signal) {
   const [state, stale] = [h('div', { class: 'stack', role: 'status' }), input({ type: 'checkbox' })];
+  const saving = h('div');
+  subscribe(signal, () => refresh(saving, command(forThisNode('remex snapshot save backup.snapshot'))));
 
   const download = async () => {
     const progress = h('progress', { 'aria-label': 'Download' });
@@ -46,7 +49,7 @@ export function snapshot(main, _params, signal) {
     }), state)),
     card('In a terminal', h('div', { class: 'stack' },
       h('p', {}, 'For large stores and regular backups:'),
-      command(`remex snapshot save backup.snapshot -e ${quote(ENDPOINT)}`),
+      saving,
       h('p', {}, 'To create a new cluster from the file:'),
       command('remex snapshot restore backup.snapshot --data-dir ./remex-data'))));
 }

@@ -84,13 +84,22 @@ fn user_browses_and_searches_exactly_the_readable_keys() {
     let ann = User(node, &token);
     assert_eq!(page(&ann, "delimiter=/").0, json!(["x", "app/", "team/"]));
     assert_eq!(page(&ann, "delimiter=/&prefix=team/").0, json!(["team/public/"]));
+    assert_eq!(page(&ann, "delimiter=/&at=0s").0, json!(["x", "app/", "team/"]));
+    assert_eq!(expect_success(ann.run("search needle --values --keys --at 2", "")), "app/a\n");
+    assert_eq!(expect_success(ann.run("tree --at 1000d", "")), "");
     let (first, cursor) = page(&ann, "q=needle&values&limit=1");
     assert_eq!(first, json!(["app/a"]));
     let rest = format!("cursor={}", cursor.unwrap());
     assert_eq!(page(&ann, &rest), (json!(["team/public/a", "x"]), None));
     root.auth("role revoke ann read x");
     assert_eq!(page(&ann, &rest).0, json!(["team/public/a"]));
-    for query in ["prefix=", "prefix=secret/&delimiter=/", "prefix=inbox/&q=a"] {
+    for query in [
+        "prefix=",
+        "at=0s",
+        "prefix=secret/&q=a&at=0s",
+        "prefix=secret/&delimiter=/",
+        "prefix=inbox/&q=a",
+    ] {
         assert_eq!(ann.send(&format!("GET /v1/kv?{query}")).status, 403, "{query}");
     }
     assert_eq!(User(node, "").send("GET /v1/kv?delimiter=/").status, 401);

@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, Item, Key, KeyRange, List, Order, ReadOptions, Revision,
+    Consistency, Error, ErrorCode, Item, Key, KeyRange, List, Moment, Order, ReadOptions, Revision,
 };
 
 pub use text::Excerpt;
@@ -88,6 +88,25 @@ pub struct Page {
     pub folders: Vec<Key>,
     /// The [`List::after`] of the next page, which must be read at [`Page::revision`]. `None` on the last page.
     pub after: Option<Key>,
+}
+
+/// Returns the revision of a moment, also for a caller that may read only a part of the range.
+///
+/// # Errors
+/// See [`Call::resolve`].
+pub async fn resolve(
+    call: &Call,
+    range: &KeyRange,
+    moment: Moment,
+    consistency: Consistency,
+) -> Result<Revision, Error> {
+    let (call, mut range) = (call.clone().with_follow_up(true), range.clone());
+    if !range.is_empty() {
+        let parts = call.permitted(Verb::Read, range.clone(), consistency).await?;
+        // All parts give the same revision, and the read of each part checks that its history has this revision.
+        range = parts.into_iter().next().unwrap_or(range);
+    }
+    call.resolve(&range, moment, consistency).await
 }
 
 /// Reads one page. [`List::limit`] counts keys and folders, and [`List::count_max`] has no effect.

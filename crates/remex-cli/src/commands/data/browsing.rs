@@ -1,6 +1,6 @@
 //! Reads the pages of `remex tree` and `remex search`.
 
-use remex_client::{Browse, BrowsePage, List, Response};
+use remex_client::{Browse, BrowsePage, List, Moment, Response};
 
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -13,6 +13,7 @@ const PAGE_KEYS_MAX: u64 = 1000;
 pub(super) struct Browsing<'a> {
     prefix: &'a str,
     browse: Browse,
+    at: Option<Moment>,
     /// The options of the next page. `None` after the last page.
     list: Option<List>,
     limit: u64,
@@ -24,11 +25,12 @@ impl<'a> Browsing<'a> {
     pub(super) fn new(
         prefix: &'a str,
         browse: Browse,
+        at: Option<Moment>,
         keys_only: bool,
         limit: Option<u64>,
     ) -> Self {
         let list = Some(List { keys_only, ..List::default() });
-        Self { prefix, browse, list, limit: limit.unwrap_or(u64::MAX), count: 0 }
+        Self { prefix, browse, at, list, limit: limit.unwrap_or(u64::MAX), count: 0 }
     }
 
     pub(super) async fn next(
@@ -39,7 +41,7 @@ impl<'a> Browsing<'a> {
         let Some(mut list) = self.list.take_if(|_| left > 0) else { return Ok(None) };
         list.limit = usize::try_from(left.min(PAGE_KEYS_MAX)).ok();
         list.consistency = session.globals.consistency;
-        let response = session.send(&self.browse.call(self.prefix, &list)).await?;
+        let response = session.send(&self.browse.call(self.prefix, &list).as_of(self.at)).await?;
         let page: BrowsePage = response.json()?;
         self.count += (page.items.len() + page.folders.len()) as u64;
         self.list = page.next.clone().map(|next| List { cursor: Some(next), ..list });

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use clap::builder::NonEmptyStringValueParser;
-use remex_client::{Browse, ExactItem, Excerpt};
+use remex_client::{Browse, ExactItem, Excerpt, Moment};
 use serde_json::json;
 
 use super::browsing::Browsing;
@@ -37,6 +37,9 @@ pub(crate) struct Search {
     /// Search only keys that start with P
     #[arg(long, value_name = "P")]
     prefix: Option<String>,
+    /// Search the keys at a revision, an age such as 10m, or a time
+    #[arg(long, alias = "rev", value_name = "TIME", value_parser = crate::options::moment)]
+    at: Option<Moment>,
     /// Search the values too
     #[arg(long)]
     values: bool,
@@ -55,7 +58,7 @@ impl Search {
         let (session, prefix) = (Session::open(globals)?, self.prefix.as_deref().unwrap_or(""));
         let mut browse = Browse::search(&self.text);
         browse.in_values = self.values;
-        let mut pages = Browsing::new(prefix, browse, true, self.limit);
+        let mut pages = Browsing::new(prefix, browse, self.at, true, self.limit);
         let mut quiet_since = Instant::now();
         while let Some((page, response)) = pages.next(&session).await? {
             let lines = page.items.iter().flat_map(|(item, excerpt)| {

@@ -3,7 +3,7 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use clap::Args;
-use remex_client::{Browse, BrowsePage, ExactItem, Key};
+use remex_client::{Browse, BrowsePage, ExactItem, Key, Moment};
 use serde_json::json;
 
 use super::browsing::Browsing;
@@ -39,6 +39,9 @@ pub(crate) struct Tree {
     /// Show only N levels
     #[arg(long, short = 'L', value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
     depth: Option<u64>,
+    /// Show the keys at a revision, an age such as 10m, or a time
+    #[arg(long, alias = "rev", value_name = "TIME", value_parser = crate::options::moment)]
+    at: Option<Moment>,
     /// Do not show the values
     #[arg(long, alias = "keys-only")]
     keys: bool,
@@ -56,7 +59,7 @@ impl Tree {
         let mut browse = Browse::folders(if self.depth.is_some() { "/" } else { "" });
         browse.depth = self.depth;
         let session = Session::open(globals)?;
-        let mut pages = Browsing::new(&prefix, browse, self.keys, self.limit);
+        let mut pages = Browsing::new(&prefix, browse, self.at, self.keys, self.limit);
         let mut drawing = Drawing::new(&prefix);
         while let Some((page, response)) = pages.next(&session).await? {
             let mut text = String::new();

@@ -1,7 +1,7 @@
 //! The keys and moments that a request about the past names.
 
 use remex_model::{Consistency, Error, ErrorCode, Get, Key, KeyRange, Moment};
-use remex_ops::{Call, history};
+use remex_ops::{Call, browse, history};
 
 use crate::native::convert::Listing;
 use crate::native::query::Query;
@@ -70,10 +70,14 @@ pub(crate) async fn list_as_of(
     call: &Call,
     query: &Query<'_>,
     mut listing: Listing,
+    is_browse: bool,
 ) -> Result<Listing, Error> {
     let Listing { list, consistency, .. } = &mut listing;
     if let Some(moment) = at(query)?.filter(|_| list.options.at.is_none()) {
-        list.options.at = Some(history::resolve(call, &list.range, moment, *consistency).await?);
+        list.options.at = Some(match is_browse {
+            true => browse::resolve(call, &list.range, moment, *consistency).await?,
+            false => history::resolve(call, &list.range, moment, *consistency).await?,
+        });
     }
     Ok(listing)
 }

@@ -47,8 +47,9 @@ pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> Hand
     let query = Query::parse_binary(parts.uri.query(), &LIST_PARAMETERS, &BINARY_PARAMETERS)?;
     let is_pretty = query.flag("pretty")?;
     let listing = convert::listing(&query, &call.service().limits())?;
-    let listing = list_as_of(&call, &query, listing).await?;
-    if let Some(browse) = browse::parse(&query)? {
+    let browse = browse::parse(&query)?;
+    let listing = list_as_of(&call, &query, listing, browse.is_some()).await?;
+    if let Some(browse) = browse {
         return browse::respond(&call, listing, &browse, is_pretty).await;
     }
     let Listing { list, consistency, counted } = listing;

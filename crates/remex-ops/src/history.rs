@@ -3,6 +3,8 @@
 //! The service bounds the work for a page, so its pages can be short or empty. [`read`] joins them for as long as a request
 //! may take. Where the history has ended, [`advise`] names the command that keeps more of it.
 
+use std::time::{Duration, UNIX_EPOCH};
+
 use remex_model::{
     Consistency, Error, ErrorCode, HistoryEnd, HistoryPage, HistoryPosition, KeyRange, Moment,
     PastChange, ReadHistory, Revision, SettingId,
@@ -114,8 +116,14 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
     let prefix = end.prefix.as_ref().map(|prefix| prefix.bytes().clone()).unwrap_or_default();
     let context = call.context().with(Consistency::Stale);
     let settings = call.service().cluster_settings(&context).await.ok();
-    let value = settings.map(|all| all.stored(setting, &prefix).unwrap_or(all.value(setting)));
+    let unset = |all| if prefix.is_empty() { all } else { u64::MAX };
+    let value =
+        settings.map(|all| all.stored(setting, &prefix).unwrap_or(unset(all.value(setting))));
     let (name, unit) = (setting.name(), setting.unit());
+    if value.is_some_and(|value| was_raised(setting, value, end)) {
+        let detail = format!("{start}, because of an earlier value of the setting {name}");
+        return Advice { detail, hint: None };
+    }
     let limit = value.map_or(String::new(), |value| format!(" = {}", unit.format(value)));
     let more = match value {
         Some(0) => unit.format(setting.default_value()),
@@ -131,4 +139,14 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
         detail: format!("{start}, because of the setting {name}{limit}{scope}"),
         hint: Some(format!("to keep more from now on: remex settings {name} {more}{option}")),
     }
+}
+
+/// Returns whether the current value of a setting would have kept more than this history.
+fn was_raised(setting: SettingId, value: u64, end: &HistoryEnd) -> bool {
+    let age = end
+        .time_ms
+        .and_then(|time_ms| UNIX_EPOCH.checked_add(Duration::from_millis(time_ms))?.elapsed().ok());
+    // The margin allows for the clock of the leader.
+    let is_younger = age.is_some_and(|age| age < Duration::from_millis(value - value / 10));
+    value == u64::MAX || (setting == SettingId::HISTORY_AGE && is_younger)
 }

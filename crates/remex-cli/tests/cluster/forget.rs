@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::Path;
+use std::process::Command;
 
 use remex_testkit::cluster::Node;
 use serde_json::json;
@@ -9,7 +10,7 @@ use serde_json::json;
 use crate::cluster::browsing::etcd_put;
 use crate::cluster::users::User;
 use crate::cluster::{
-    expect_success, get, put, restart_all, run_on, start, start_small, wait_for_settings,
+    binary, expect_success, get, put, restart_all, run_on, start, start_small, wait_for_settings,
     wait_voters,
 };
 
@@ -118,5 +119,21 @@ fn forget_needs_an_admin_and_works_on_deleted_keys_of_any_bytes() {
             400,
             "{body}"
         );
+    }
+}
+
+#[test]
+fn forget_ends_with_a_warning_while_the_key_has_a_value() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    put(node, "-key", LEAK);
+    for options in [&["--yes"][..], &["--yes", "--quiet"]] {
+        let mut forget = Command::new(binary());
+        forget.env("REMEX_ENDPOINTS", node.address().to_string());
+        let output = forget.arg("forget").args(options).args(["--", "-key"]).output().unwrap();
+        let notes = String::from_utf8(output.stderr).unwrap();
+        let last = notes.lines().last().unwrap();
+        assert!(last.starts_with("warning: the current value stays readable"), "{notes}");
+        assert!(last.ends_with(" forget -- -key"), "{notes}");
     }
 }

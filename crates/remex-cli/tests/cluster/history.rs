@@ -73,6 +73,8 @@ fn commands_compare_read_the_past_and_report_the_end_of_the_history() {
 
     assert_eq!(expect_success(run(&format!("get app/text --at {time}"))), "one\ntwo\n");
     assert_eq!(expect_success(run(&format!("ls app/ --keys --at {time}"))), "app/text\n");
+    let early = run(&format!("get app/new --at {time}"));
+    assert!(early.code == Some(3) && early.stderr.contains(" history app/new"), "{early:?}");
     let diff = expect_success(run(&format!("diff --prefix app/ {time}")));
     assert!(diff.starts_with("app/new (added)\n+ [1]\n\napp/text (changed, revision "), "{diff}");
     assert!(diff.ends_with("@@ -1,2 +1,2 @@\n one\n-two\n+\\u{1b}[2J\n"), "{diff}");
@@ -152,4 +154,27 @@ async fn client_finds_reverts_and_erases_a_value() {
     assert_eq!(client.preview_forget("app/db/url").await.unwrap().values, 2);
     assert_eq!(client.forget("app/db/url").await.unwrap().values, 2);
     assert_eq!(client.get_as_of("app/db/url", good.into()).await.unwrap_err().code, "compacted");
+}
+
+#[test]
+fn end_of_the_history_does_not_blame_a_limit_that_was_raised_or_removed() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    let run = |line: &str| run_on(node, &line.split(' ').collect::<Vec<_>>());
+    for (prefix, limit, change) in [
+        ("a/", "history-revisions 1", "history-revisions --unset"),
+        ("b/", "history-age 0", "history-age 1h"),
+    ] {
+        let history = format!("history {prefix}key");
+        expect_success(run(&format!("settings {limit} --prefix {prefix}")));
+        wait_for("end of the history", || {
+            put(node, &format!("{prefix}key"), "1");
+            run(&history).stderr.contains("to keep more")
+        });
+        expect_success(run(&format!("settings {change} --prefix {prefix}")));
+        let notes = run(&history).stderr;
+        assert!(notes.contains("an earlier value of the setting"), "{notes}");
+        assert!(!notes.contains("to keep more"), "{notes}");
+    }
 }

@@ -92,6 +92,10 @@ fn revert_restores_exact_values_at_one_revision_and_can_be_undone() {
     assert_eq!(user.send(&format!("PUT /v1/kv/app/new?from_rev={to}")).status, 404);
     assert_eq!(user.send(&format!("PUT /v1/kv/app/gone?from_rev={to} b")).status, 400);
     assert_eq!(ok(post(&user, &json!({ "prefix": "", "to": "0s" })))["applied"], false);
+    let typo = user.run("revert app/confg --to 2 --yes", "");
+    assert!(typo.code == Some(3) && typo.stderr.contains("has no history"), "{typo:?}");
+    let early = user.run("revert app/config --to 1000d --dry-run", "");
+    assert!(early.stderr.contains("the store was still empty"), "{early:?}");
     let future = user.run("revert app/config --to 99999", "");
     assert!(future.code == Some(3) && future.stderr.contains("99999"), "{future:?}");
     for body in [json!({ "to": 1 }), json!({ "key": "", "to": 1 }), json!({ "key": "a", "to": 0 })]

@@ -9,6 +9,7 @@ use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
+use crate::terminal::shell;
 
 /// Read a key
 #[derive(Debug, Args)]
@@ -92,11 +93,16 @@ impl Get {
         if let Some(path) = &self.path {
             call = call.query("path", path);
         }
+        let is_past = self.at.is_some() || self.rev.is_some();
         let response = session.send(&call).await.map_err(|error| {
             let command = selection::command_for_prefix(key, "ls", globals);
             match command.filter(|_| error.code == "key_not_found") {
                 Some(command) => {
                     Failure::from(error).hint(format!("list the keys under it: {command}"))
+                }
+                None if error.code == "key_not_found" && is_past && self.path.is_none() => {
+                    let command = globals.suggest(&format!("history {}", shell::quoted(key)));
+                    Failure::from(error).hint(format!("to see when it existed: {command}"))
                 }
                 None => error.into(),
             }

@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 
 use clap::Args;
-use remex_client::{DiffPage, HistoryPage, Moment};
+use remex_client::{DiffPage, Moment};
 
 use super::report::{self, JsonPages};
 use super::subject::Subject;
@@ -114,17 +114,7 @@ async fn explain_empty(
     is_last_change: bool,
 ) -> Result<(), Failure> {
     let (globals, from, to) = (session.globals, page.from, newer_side(page));
-    let mut history = subject.history(globals);
-    (history.limit, history.keys_only) = (Some(1), true);
-    let mut is_known = subject.is_prefix;
-    while !is_known {
-        let changes: HistoryPage = session.send(&history.call()).await?.json()?;
-        is_known = !changes.items.is_empty();
-        if !is_known && changes.next.is_none() {
-            return Err(subject.unknown("diff", changes.end.as_ref(), globals));
-        }
-        history.cursor = changes.next;
-    }
+    subject.check_known("diff", session).await?;
     let command = subject.command("history", globals);
     globals.note(&match (is_last_change, from == to) {
         (true, true) if page.end.is_some() => "the history has no change to compare".to_owned(),

@@ -7,13 +7,13 @@ use clap::Args;
 use remex_client::{Call, Forgotten};
 use serde_json::Value;
 
+use super::subject::Subject;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
-use crate::terminal::shell;
 
 /// Erase the earlier values of a key, such as a secret that was written by mistake
 #[derive(Debug, Args)]
@@ -44,13 +44,13 @@ impl Forget {
         if self.key.is_empty() {
             return Err(Failure::usage("the key is empty").hint("name a key: remex forget KEY"));
         }
-        let asks = !globals.yes;
+        let (subject, asks) = (Subject::new(Some(self.key.clone()), None)?, !globals.yes);
         if self.dry_run.is_on || asks {
             let call = Call::forget(self.key.as_bytes(), true);
             let response = Session::open(globals)?.send(&call).await?;
             let preview: Forgotten = response.json()?;
             let action = format!("erase {}", self.describe(&preview));
-            self.note_current_value(&preview, globals);
+            note_current_value(&subject, &preview, globals);
             if self.dry_run.is_on {
                 return dry_run::print_with(globals, &[action], response.json::<Value>()?);
             }
@@ -64,12 +64,10 @@ impl Forget {
             Format::Json => output::document(&response.body)?,
             _ => output::line(&format!("erased {}", self.describe(&forgotten)))?,
         }
-        if !asks {
-            self.note_current_value(&forgotten, globals);
-        }
-        if forgotten.values > 0 {
-            globals
-                .note("the bytes stay on the disks for some time, so also revoke a leaked secret");
+        // The disks can also have values that have already left the history.
+        globals.note("the bytes stay on the disks for some time, so also revoke a leaked secret");
+        if !asks || forgotten.exists {
+            note_current_value(&subject, &forgotten, globals);
         }
         Ok(())
     }
@@ -79,19 +77,18 @@ impl Forget {
         let values = counted(forgotten.values, "earlier value");
         format!("{bound}{values} of '{}'", output::on_a_line(&self.key.to_string_lossy(), 200))
     }
+}
 
-    /// Prints a note if the secret may still be the current value, or if the key is probably misspelled.
-    fn note_current_value(&self, forgotten: &Forgotten, globals: &Globals) {
-        if forgotten.exists {
-            let key = shell::quoted(&self.key.to_string_lossy());
-            let [delete, forget] =
-                ["del", "forget"].map(|it| globals.suggest(&format!("{it} {key}")));
-            globals
-                .note(&format!("the current value stays; to erase it too: {delete} && {forget}"));
-        } else if forgotten.values == 0 {
-            let list = globals.suggest("history --prefix ''");
-            globals.note(&format!("the key has no stored value; to check its name: {list}"));
-        }
+/// Prints a note if the secret may still be the current value, or if the key is probably misspelled.
+fn note_current_value(subject: &Subject, forgotten: &Forgotten, globals: &Globals) {
+    if forgotten.exists {
+        let [delete, forget] = ["del", "forget"].map(|name| subject.command(name, globals));
+        output::note_line(&format!(
+            "warning: the current value stays readable; if it is the secret: {delete} && {forget}"
+        ));
+    } else if forgotten.values == 0 {
+        let list = globals.suggest("history --prefix ''");
+        globals.note(&format!("the key has no stored value; to check its name: {list}"));
     }
 }
 

@@ -30,7 +30,8 @@ terminal, --yes is required. If a key changes in the meantime, nothing is writte
 A restored key gets its earlier lease if that still exists. Under a prefix, a deleted key whose
 lease has ended is not restored. Locks never change. A warning names each such decision.
 
-Exit code 3 if the history does not go back so far, 4 if a key has changed, 9 if not confirmed.
+Exit code 3 if the key is unknown or the history does not go back so far, 4 if a key has changed,
+9 if not confirmed.
 Output formats: value (default), json (the object of the API).
 
 Examples:
@@ -74,11 +75,22 @@ impl Revert {
         let (preview, response, count) = run.preview(&request).await?;
         let to = preview.to;
         if count == 0 {
+            let command = format!("revert --to {}", self.to);
+            run.subject.check_known(&command, &Session::open(globals)?).await?;
+            if run.subject.is_prefix {
+                selection::note_wildcard(
+                    &run.subject.text,
+                    &format!("{command} --prefix"),
+                    globals,
+                );
+            }
             if format == Format::Json && !self.dry_run {
                 output::document(&response.body)?;
             }
-            run.note_other_selection();
             return run.report(&format!("nothing to revert to revision {to}"));
+        }
+        if to == 1 && !matches!(self.to, Moment::Revision(_)) {
+            output::note_line("warning: the store was still empty at this time");
         }
         if self.dry_run {
             return run.report(&format!("would revert {} to revision {to}", keys(count)));
@@ -207,19 +219,6 @@ impl Run<'_> {
         if last.elapsed() > PROGRESS_INTERVAL {
             self.globals.note(text);
             *last = Instant::now();
-        }
-    }
-
-    /// Prints a note if the user has probably meant other keys.
-    fn note_other_selection(&self) {
-        let command = format!("revert --to {} --prefix", self.options.to);
-        let Self { globals, subject, .. } = self;
-        if subject.is_prefix {
-            selection::note_wildcard(&subject.text, &command, globals);
-        } else if let Some(command) =
-            selection::command_for_prefix(&subject.text, &command, globals)
-        {
-            globals.note(&format!("this is the name of one key; for all keys under it: {command}"));
         }
     }
 

@@ -3,11 +3,12 @@
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt;
 
-use remex_client::{Diff, History, HistoryEnd, Moment, Revert};
+use remex_client::{Diff, History, HistoryEnd, HistoryPage, Moment, Revert};
 
 use super::report;
 use crate::commands::selection::{self, Selection};
 use crate::options::Globals;
+use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::on_a_line;
 use crate::terminal::shell;
@@ -70,6 +71,26 @@ impl Subject {
             (false, true) => format!("{} -- {word}", globals.suggest(&format!("{name}{options}"))),
             (false, false) => globals.suggest(&format!("{name} {word}{options}")),
         }
+    }
+
+    /// Fails the command `name` if the key does not exist and has no stored change, because it is probably misspelled.
+    pub(super) async fn check_known(
+        &self,
+        name: &str,
+        session: &Session<'_>,
+    ) -> Result<(), Failure> {
+        let mut history = self.history(session.globals);
+        (history.limit, history.keys_only) = (Some(1), true);
+        let mut is_known = self.is_prefix;
+        while !is_known {
+            let changes: HistoryPage = session.send(&history.call()).await?.json()?;
+            is_known = !changes.items.is_empty();
+            if !is_known && changes.next.is_none() {
+                return Err(self.unknown(name, changes.end.as_ref(), session.globals));
+            }
+            history.cursor = changes.next;
+        }
+        Ok(())
     }
 
     /// Returns the failure of the command `name` for a key that does not exist and has no stored change.

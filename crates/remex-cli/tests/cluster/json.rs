@@ -159,6 +159,8 @@ fn commands_patch_and_increment_with_permissions() {
         let output = User(node, token).run("patch app/a -", "\u{feff}{\"b\": 1}\r\n");
         assert_eq!(output.code, Some(code), "{output:?}");
     }
+    // A patch that fails is denied too, because its failure can be stored.
+    assert_eq!(failure(&User(node, &tokens[0]).send("PATCH /v1/kv/app/a?incr")), "403 denied");
     for (line, code, printed) in [
         ("incr app/a 0.5 --path /b", 0, "1.5\n"),
         (r#"patch app/a [{"op":"copy","from":"/b","path":"/c"}]"#, 0, ""),

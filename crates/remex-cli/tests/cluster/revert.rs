@@ -251,6 +251,9 @@ fn revert_obeys_permissions_quotas_and_the_end_of_the_history() {
             [403; 2]
         );
     }
+    // Even without changes, this revert would need an entry in the log.
+    let unchanged = json!({ "key": "app/b", "to": to, "if_revision": to });
+    assert_eq!([&reader, &editor].map(|user| post(user, &unchanged).status), [403, 200]);
     assert_eq!(writer.send(&format!("PUT /v1/kv/app/a?from_rev={to}")).status, 403);
     expect_success(root.run("quota set small --prefix app/ --keys 1", ""));
     assert_eq!(text_at(&post(&editor, &body("app/", false)), "/code"), "quota_exceeded");

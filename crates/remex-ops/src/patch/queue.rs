@@ -4,7 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use remex_model::{Consistency, Error, ErrorCode, ExtendedError, Key, Outcome, Revision, Written};
+use remex_model::auth::Verb;
+use remex_model::{
+    Consistency, Error, ErrorCode, ExtendedError, Key, KeyRange, Outcome, Revision, Written,
+};
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
 
@@ -48,8 +51,9 @@ impl PatchQueues {
     ) -> Result<PatchOutcome, ExtendedError> {
         call.check_writable()?;
         let (deadline, key) = (call.deadline(), request.key.clone());
-        // This read keeps callers without a permission out of the queue, and makes the local reads of the rounds linearizable.
+        // These checks keep callers without a permission out of the queue. The read makes the local reads of the rounds linearizable.
         call.get(get(&key, None), Consistency::Linearizable).await?;
+        call.permitted(Verb::Write, KeyRange::single(&key), Consistency::Stale).await?;
         let (call, request) = (call.clone().with_follow_up(true), Arc::new(request));
         let (reply, replied) = oneshot::channel();
         self.enqueue(Waiter {

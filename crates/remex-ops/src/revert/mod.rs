@@ -8,6 +8,7 @@ mod leases;
 mod plan;
 
 use bytes::Bytes;
+use remex_model::auth::Verb;
 use remex_model::{
     Consistency, Encoder, Error, ErrorCode, ExtendedCommand, Get, Guard, HistoryPosition, Key,
     KeyRange, List, Moment, Outcome, ReadHistory, ReadOptions, RequestKey, Retry, Revision, Value,
@@ -188,6 +189,10 @@ async fn write(
     plan: &Plan,
     request_key: Option<RequestKey>,
 ) -> Result<Written, Error> {
+    if plan.changes.is_empty() {
+        // Every node checks the guard and stores the idempotency key, so a caller that may only read must not send the command.
+        call.permitted(Verb::Write, revert.range.clone(), Consistency::Stale).await?;
+    }
     let mut guard: Guard = plan.guard.clone();
     guard.request = revert.identifier();
     match call.write_extended(ExtendedCommand::guarded(guard, plan.writes(), request_key)).await? {

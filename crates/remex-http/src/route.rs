@@ -95,7 +95,7 @@ impl Route {
             // The bodies are short, and the number of waiting requests is limited.
             Self::Lock => None,
             Self::Keys | Self::Transaction => Some(Memory::new(request, PAGE_BYTES_MAX)),
-            Self::Key if head.method != Method::GET && !asks_for_previous_value(head) => {
+            Self::Key if head.method != Method::GET && !may_have(head, &["prev", "from_rev"]) => {
                 Some(Memory::new(value, WRITTEN_BYTES_MAX))
             }
             Self::Key => Some(Memory::new(value, value)),
@@ -106,7 +106,8 @@ impl Route {
     }
 }
 
-/// Returns whether the query of a write may have the parameter `prev`, also with escaped letters.
-fn asks_for_previous_value(head: &Parts) -> bool {
-    head.uri.query().is_some_and(|query| query.contains("prev") || query.contains('%'))
+/// Returns whether the query may have one of these parameters, also with escaped letters.
+pub(crate) fn may_have(head: &Parts, names: &[&str]) -> bool {
+    let has = |query: &str| query.contains('%') || names.iter().any(|name| query.contains(name));
+    head.uri.query().is_some_and(has)
 }

@@ -336,7 +336,8 @@ impl Call {
         Error::new(ErrorCode::Timeout, detail)
     }
 
-    pub(crate) fn late_read(&self) -> Error {
+    /// Returns the error for a read that has missed its deadline.
+    pub fn late_read(&self) -> Error {
         self.late().retry_after(1_000)
     }
 

@@ -24,6 +24,7 @@
 pub mod auth;
 pub mod browse;
 mod call;
+mod compute;
 mod deadline;
 pub mod diff;
 pub mod export;

@@ -13,7 +13,7 @@ use super::state::NativeState;
 use super::watch::Reconnect;
 use super::{path, routes};
 use crate::conventions::NativeConventions;
-use crate::route::Route;
+use crate::route::{Route, may_have};
 
 /// The native API.
 #[derive(Debug)]
@@ -47,8 +47,7 @@ impl Protocol for Native {
             let mut class = route.class(head, limits);
             class.has_fast_path = !is_long_poll;
             class.waits_for_capacity = true;
-            // Most values are far shorter than the limit, so a read reserves its memory when it knows the size.
-            class.memory = class.memory.filter(|_| head.method != Method::GET);
+            class.memory = class.memory.filter(|_| !reserves_late(head));
             return Some(class);
         }
         let (is_public, is_keepalive) = (path::is_public(path), path::is_keepalive(path));
@@ -76,7 +75,35 @@ impl Protocol for Native {
     }
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
-        let connection = (head.method == Method::GET).then(|| body.connection());
+        let connection = reserves_late(&head).then(|| body.connection());
         routes::handle_key(&self.state, call, head, body, connection)
+    }
+}
+
+/// Most values are far shorter than the limit, so a read of a key reserves its memory when it knows the size. A read of a part
+/// cannot, because it keeps the whole value while it waits for a thread.
+fn reserves_late(head: &Parts) -> bool {
+    head.method == Method::GET && (!may_have(head, &["path"]) || path::is_long_poll(&head.uri))
+}
+
+#[cfg(test)]
+mod tests {
+    use remex_server::Memory;
+
+    use super::*;
+
+    #[test]
+    fn short_request_that_keeps_a_stored_value_reserves_its_memory() {
+        let head = |method, query| {
+            let request = http::Request::builder().method(method).uri(format!("/v1/kv/a?{query}"));
+            request.body(()).unwrap().into_parts().0
+        };
+        let reads = ["meta", "path=/a", "p%61th=/a"];
+        assert_eq!(reads.map(|query| reserves_late(&head("GET", query))), [true, false, false]);
+        let limits = Limits::default();
+        let value = Memory::new(limits.value_bytes_max, limits.value_bytes_max);
+        for head in [head("GET", "path=/a"), head("PUT", "from_rev=2")] {
+            assert_eq!(Route::Key.class(&head, &limits).memory, Some(value));
+        }
     }
 }

@@ -19,6 +19,7 @@ pub use text::Excerpt;
 use walk::Walk;
 
 use crate::Call;
+use crate::compute::compute;
 use crate::deadline::now;
 
 /// Maximum length of a delimiter and of the text of a search, in bytes.
@@ -164,8 +165,7 @@ async fn visit(mut walk: Walk, items: Vec<Item>) -> Result<Walk, Error> {
     if !is_search {
         return Ok(visit());
     }
-    let stopped = |error| Error::new(ErrorCode::Internal, format!("the search failed: {error}"));
-    tokio::task::spawn_blocking(visit).await.map_err(stopped)
+    compute(visit).await
 }
 
 #[cfg(test)]

@@ -2,11 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use remex_model::{
-    Error, ErrorCode, HistoryPage, HistoryPosition, Key, PastChange, Record, Revision, Value,
-};
+use remex_model::{Error, HistoryPage, HistoryPosition, Key, PastChange, Record, Revision, Value};
 
 use super::{Detail, Difference, between};
+use crate::compute::compute;
 
 /// [`describe`] begins no further key after this time, or after this size of its result.
 const DESCRIBE_MAX: Duration = Duration::from_secs(1);
@@ -129,12 +128,12 @@ impl From<PastChange> for KeyDifference {
 /// omits the remaining keys. It never omits the first key.
 ///
 /// # Errors
-/// [`ErrorCode::Draining`] if the runtime is shutting down.
+/// [`ErrorCode::Draining`](remex_model::ErrorCode::Draining) if the runtime is shutting down.
 pub async fn describe<T>(keys: Vec<T>) -> Result<Vec<KeyDifference>, Error>
 where
     T: Into<KeyDifference> + Send + 'static,
 {
-    let work = tokio::task::spawn_blocking(move || {
+    compute(move || {
         let (end, mut differences, mut bytes) = (Instant::now() + DESCRIBE_MAX, Vec::new(), 0);
         for key in keys {
             let difference: KeyDifference = key.into();
@@ -145,10 +144,8 @@ where
             }
         }
         differences
-    });
-    work.await.map_err(|error| {
-        Error::new(ErrorCode::Draining, format!("the comparison was stopped: {error}"))
     })
+    .await
 }
 
 /// Returns the difference for each change of a page. Shortens the page if the differences are large.

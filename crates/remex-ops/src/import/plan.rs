@@ -10,6 +10,7 @@ use super::source::{ImportFormat, ImportOptions, Origin, Source};
 use super::spool::{Cursor, Sorted, Spool};
 use super::target::{Phase, Target};
 use crate::Call;
+use crate::compute::compute;
 
 /// The errors that an entry or the size of a batch can cause.
 const REFUSALS: [ErrorCode; 7] = [
@@ -107,12 +108,11 @@ pub async fn read_batch(
 ) -> Result<(Vec<Entry>, Vec<String>), Error> {
     options.format = Some(ImportFormat::Ndjson);
     let keys_max = call.service().limits().batch_writes_max as u64;
-    let reading = tokio::task::spawn_blocking(move || {
+    let reading = compute(move || {
         let check = &mut |keys| check_count(keys, keys_max);
         Source::collect("the request body", &*lines, &options, Spool::in_memory(), check)
     });
-    let stopped = |_| Error::new(ErrorCode::Draining, "the node is shutting down");
-    let mut source = reading.await.map_err(stopped)??;
+    let mut source = reading.await??;
     if source.entries.len() == 0 {
         return Err(invalid("the request body has no keys").hint("send the lines of an export"));
     }

@@ -7,6 +7,7 @@ use remex_model::{Error, ErrorCode, ExtendedError, Reason, Value};
 use super::scan::{children, split_head, split_space};
 use super::value::unquote;
 use super::{DEPTH_MAX, Json};
+use crate::compute::compute;
 
 /// A longer value is searched on a thread for blocking work.
 const INLINE_BYTES_MAX: usize = 16 * 1024;
@@ -58,8 +59,7 @@ impl Pointer {
             return self.select_now(&value.bytes);
         }
         let pointer = self.clone();
-        let selected = tokio::task::spawn_blocking(move || pointer.select_now(&value.bytes)).await;
-        selected.map_err(|error| Error::new(ErrorCode::Internal, error.to_string()))?
+        compute(move || pointer.select_now(&value.bytes)).await?
     }
 
     fn select_now(&self, bytes: &[u8]) -> Result<Value, ExtendedError> {

@@ -1,11 +1,12 @@
 //! [`KeyRead`]: the read of one key, with or without a wait before it.
 
+use futures_util::FutureExt;
 use http::header::IF_NONE_MATCH;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
 use remex_model::{Consistency, Error, ErrorCode, Get, Key, Moment, Revision};
-use remex_ops::Call;
 use remex_ops::json::Pointer;
+use remex_ops::{Call, within};
 
 use crate::conventions::Problem;
 use crate::native::history::request;
@@ -46,7 +47,9 @@ impl KeyRead {
         };
         if let Some(path) = &self.path {
             let missing = |error| Problem::from(error).store_revision(found.revision);
-            record.value = Box::pin(path.select(record.value)).await.map_err(missing)?;
+            let selected = Box::pin(path.select(record.value).map(Ok));
+            let selected = within(call.deadline(), selected, || call.late_read()).await?;
+            record.value = selected.map_err(missing)?;
         }
         let mut response = if precondition::client_has(&self.if_none_match, record.mod_revision) {
             response::empty(StatusCode::NOT_MODIFIED)

@@ -189,6 +189,12 @@ coverage! {
     compactions,
     /// Compactions whose revision was not after the mark, or did not exist.
     compactions_refused,
+    /// Updates that were applied.
+    updates,
+    /// Guarded commands that were applied.
+    guarded_writes,
+    /// Updates and guarded commands that were refused.
+    outdated_writes,
     /// Requests that were refused because their session had ended.
     sessions_ended,
     /// Requests of a session that received the stored outcome.

@@ -61,6 +61,8 @@ settings! {
         changes_settings: bool = leases && rng.chance(5_000),
         /// Whether clients set the compaction mark. The choice takes no random number, so known seeds keep their runs.
         compacts: bool = leases && seed % 4 == 1,
+        /// Whether clients send some conditional writes as updates or with a guard, like patches and reverts.
+        updates: bool = compacts && !sessions,
         watchers: usize = rng.pick(&[0, 1, 2, 4]),
         watch: watch::Options = watch::Options {
             queue_bytes_max: rng.pick(&[1_000, 16 << 20]),

@@ -6,7 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use remex_model::{
-    Batch, Command, Failure, Index, Outcome, ProposalId, RequestKey, Write, WriteResult, Written,
+    Batch, ErrorCode, ExtendedCommand, Failure, Index, Outcome, ProposalId, RequestKey, Write,
+    WriteResult, Written,
 };
 
 use super::compaction;
@@ -50,9 +51,17 @@ impl ExactlyOnce {
             if compaction(&proposed.command).is_some() {
                 continue;
             }
-            let command = Command::decode(proposed.command)
+            let command = ExtendedCommand::decode(&proposed.command)
                 .map_err(|error| (NAME, format!("entry {index}: {error}")))?;
-            if let Some(key) = command.request_key {
+            let (is_update, is_guarded) =
+                (command.as_update().is_some(), command.guard().is_some());
+            let command = command.to_released().unwrap_or_else(|| command.command().clone());
+            // The refusal of these commands leaves their request key unused.
+            let is_unstored = (is_update || is_guarded) && is_outdated(outcome);
+            coverage.outdated_writes += u64::from(is_unstored);
+            if let Some(key) = command.request_key
+                && (!is_unstored || self.requests.contains_key(&key))
+            {
                 self.check_request(key, outcome, coverage)?;
             }
             let Outcome::Written(written @ Written { repeated: false, .. }) = outcome else {
@@ -63,6 +72,8 @@ impl ExactlyOnce {
                 let is_new = self.values.insert(value.bytes.clone());
                 ensure!(is_new, NAME, "{value:?} was written twice, again at {index}");
             }
+            coverage.updates += u64::from(is_update);
+            coverage.guarded_writes += u64::from(is_guarded);
             executed.push((command.writes, written));
         }
         Ok(executed)
@@ -104,6 +115,16 @@ impl ExactlyOnce {
         ensure!(is_right, NAME, "{key:?} had the outcome {first:?}, and now has {outcome:?}");
         self.requests.entry(key).or_insert_with(|| outcome.clone());
         Ok(())
+    }
+}
+
+/// Returns whether a condition or a guard has refused a command.
+pub(crate) fn is_outdated(outcome: &Outcome) -> bool {
+    match outcome {
+        Outcome::Failed { failure: Failure::Rejected(error), .. } => {
+            error.code == ErrorCode::RevisionMismatch
+        }
+        _ => matches!(outcome, Outcome::Refused(_)),
     }
 }
 

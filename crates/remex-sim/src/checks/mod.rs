@@ -35,6 +35,7 @@ pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
 pub(crate) use self::batches::check as check_batch;
 pub(crate) use self::committed_log::CommittedLog;
 pub(crate) use self::compaction_mark::compaction;
+pub(crate) use self::exactly_once::is_outdated;
 pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
 pub(crate) use self::lost_disks::LostDisks;
 pub(crate) use self::memberships::Memberships;

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use remex_model::{
-    Command, ExtendedCommand, Key, MaintenanceWrite, Predicate, Revision, Setting, Value, Write,
+    Base, Command, ExtendedCommand, Guard, Key, KeyRange, MaintenanceWrite, Predicate, Revision,
+    Setting, Value, Write,
 };
 use remex_testkit::linearizability::Op;
 
@@ -60,15 +61,7 @@ impl Client {
         let revision =
             (env.checks.replay.revision().get() + 3).saturating_sub(self.rng.between(0, 12));
         let command = ExtendedCommand::from(MaintenanceWrite::Compact(Revision(revision)));
-        let (call_at, request) = (env.now_us, ClientRequest::Write(command.to_bytes()));
-        Operation {
-            call_at,
-            ops: Vec::new(),
-            request,
-            attempts: 0,
-            may_be_applied: false,
-            has_request_key: false,
-        }
+        Self::operation_of(Vec::new(), command.to_bytes(), false, env)
     }
 
     /// Sets or removes a limit of the history, for all keys or for a prefix.
@@ -115,15 +108,41 @@ impl Client {
             Some((value, revision)) => (Some(value), Predicate::Revision(revision)),
             None => (None, Predicate::Absent),
         };
-        let (value, mut command) = if self.rng.chance(2_000) {
+        let (value, command) = if self.rng.chance(2_000) {
             (None, Command::delete(Key::from(key.as_str())))
         } else {
             let value = self.value(env);
             let writes = vec![put(&key, &value)];
             (Some(value), Command { writes, ..Command::default() })
         };
-        command = command.only_if(Key::from(key.as_str()), test);
-        self.write(vec![(key, Op::CompareAndSet { expect, value })], command, env)
+        let (name, ops) =
+            (Key::from(key.as_str()), vec![(key, Op::CompareAndSet { expect, value })]);
+        match test {
+            // The cluster does not store the refusal of these commands. A late copy is refused too, because a key never gets
+            // an earlier revision again.
+            Predicate::Revision(revision) if env.settings.updates && self.rng.chance(7_000) => {
+                let request_key = self.next_request_key(env);
+                let command = match &command.writes[..] {
+                    [Write::Put { value, .. }] if self.rng.chance(5_000) => {
+                        let base = Base::Revision(revision);
+                        ExtendedCommand::update(request_key, self.values, name, value.clone(), base)
+                    }
+                    _ => {
+                        let mut guard = Guard::default();
+                        (guard.range, guard.revision, guard.keys) =
+                            (KeyRange::single(&name), revision, 1);
+                        ExtendedCommand::guarded(guard, command.writes, request_key)
+                    }
+                };
+                Self::operation_of(
+                    ops,
+                    command.to_bytes(),
+                    command.command().request_key.is_some(),
+                    env,
+                )
+            }
+            _ => self.write(ops, command.only_if(name, test), env),
+        }
     }
 
     pub(super) fn write(
@@ -136,9 +155,16 @@ impl Client {
             command = to_transaction(command);
         }
         command.request_key = self.next_request_key(env);
-        let has_request_key = command.request_key.is_some();
-        let request = ClientRequest::Write(command.to_bytes());
-        let call_at = env.now_us;
+        Self::operation_of(ops, command.to_bytes(), command.request_key.is_some(), env)
+    }
+
+    fn operation_of(
+        ops: Vec<(String, Op)>,
+        command: Bytes,
+        has_request_key: bool,
+        env: &Environment,
+    ) -> Operation {
+        let (call_at, request) = (env.now_us, ClientRequest::Write(command));
         Operation { call_at, ops, request, attempts: 0, may_be_applied: false, has_request_key }
     }
 

@@ -6,7 +6,7 @@ use remex_model::{
 use remex_testkit::linearizability::{Op, Outcome};
 
 use super::{Client, ClientKind, ClientRequest, Operation};
-use crate::checks::compaction;
+use crate::checks::{compaction, is_outdated};
 use crate::environment::Environment;
 use crate::violation::CheckResult;
 
@@ -35,6 +35,7 @@ impl Client {
         let written = match response {
             Applied::Written(written) => flatten(written, env),
             Applied::Refused(_) => None,
+            _ if is_outdated(response) => None,
             Applied::KeyReused { .. } | Applied::Failed { .. } => {
                 return Err((
                     NAME,

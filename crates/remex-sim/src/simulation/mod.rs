@@ -122,6 +122,9 @@ impl Simulation {
         if settings.compacts {
             initial_membership.raise_version(ClusterVersion::MAINTENANCE);
         }
+        if settings.updates {
+            initial_membership.raise_version(ClusterVersion::UPDATES);
+        }
         let mut clients: Vec<Client> =
             (0..settings.clients).map(|client| Client::load(client, rng.fork())).collect();
         if settings.leases {

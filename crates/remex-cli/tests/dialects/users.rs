@@ -44,8 +44,16 @@ fn cve_2026_33413_every_route_refuses_a_request_without_credentials() {
     .map(|path| format!("/tailfeather/{path}"));
     paths.extend(tailfeather.iter().map(String::as_str));
     enable(node.native);
-    let public =
-        ["/livez", "/readyz", "/version", "/v1/node", "/v1/auth/login", "/docs/errors/code"];
+    let public = [
+        "/livez",
+        "/readyz",
+        "/version",
+        "/v1/node",
+        "/v1/auth/login",
+        "/docs/errors/code",
+        "/console/",
+        "/openapi.json",
+    ];
     for address in [node.native, node.hraftd, node.raft_example, node.raftexample] {
         for path in &paths {
             for method in ["GET", "PUT", "POST", "PATCH", "DELETE"] {

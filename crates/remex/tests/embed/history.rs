@@ -30,6 +30,13 @@ async fn history_has_changes_with_their_differences_and_times() {
     let last = store.diff("app/a").next().await.unwrap().unwrap();
     assert_eq!(last.difference.summary, summaries[0]);
 
+    let mut differences = store.diff_prefix("").from(first.get());
+    assert_eq!(
+        differences.next().await.unwrap().unwrap().difference.summary,
+        r#"removed: {"n":1}"#
+    );
+    assert_eq!(differences.next().await.unwrap().unwrap().key, Key::from("other"));
+
     let old = store.get_as_of("app/a", Moment::Revision(first.get())).await.unwrap();
     assert_eq!(text(old).unwrap(), r#"{"n":1}"#);
     let hour = Duration::from_secs(3600);

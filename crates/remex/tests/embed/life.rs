@@ -244,3 +244,15 @@ async fn calls_to_node_without_cluster_end_at_deadline() {
     store.close().await.unwrap();
     inviting.close().await.unwrap();
 }
+
+#[tokio::test]
+async fn doctor_checks_an_embedded_node() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = alone(folder.path()).await;
+    let checks = store.doctor().await.unwrap().checks;
+    assert!(
+        checks.iter().any(|check| check.name == "quorum" && check.ok == Some(true)),
+        "{checks:?}"
+    );
+    store.close().await.unwrap();
+}

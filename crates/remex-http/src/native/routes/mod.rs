@@ -60,8 +60,13 @@ const LOCK: &str = "GET, HEAD, POST, DELETE, OPTIONS";
 
 /// Returns the routes of the native API, and the response to unknown paths.
 pub(crate) fn routes() -> Router<Arc<NativeState>> {
+    data_routes()
+        .merge(administration_routes())
+        .fallback(async |method: Method, uri: Uri| unknown_path(&method, &uri))
+}
+
+fn data_routes() -> Router<Arc<NativeState>> {
     Router::new()
-        .route("/", only(READ, get(cluster::front)))
         .route(
             "/v1/kv",
             only(
@@ -95,6 +100,12 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         )
         .route("/v1/sessions", only(POST, post(sessions::open)))
         .route("/v1/sessions/{session}", only("DELETE, OPTIONS", delete(sessions::close)))
+        .route("/v1/watch", only(READ, get(watch::watch)))
+}
+
+fn administration_routes() -> Router<Arc<NativeState>> {
+    Router::new()
+        .route("/", only(READ, get(cluster::front)))
         .route("/v1/auth/{*path}", any(auth::handle))
         .route("/v1/node", only(READ, get(cluster::node)))
         .route("/v1/status", only(READ, get(cluster::status)))
@@ -128,7 +139,6 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
             ),
         )
         .route("/v1/snapshot", only(READ, get(node::snapshot)))
-        .route("/v1/watch", only(READ, get(watch::watch)))
         .route("/v1/log-level", any(node::log_level))
         .route("/metrics", only(READ, get(node::metrics)))
         .route("/version", only(READ, get(cluster::version)))
@@ -142,7 +152,6 @@ pub(crate) fn routes() -> Router<Arc<NativeState>> {
         .route("/docs/errors", only(READ, get(errors::page)))
         .route("/docs/errors/", only(READ, get(errors::page)))
         .route("/docs/errors/{code}", only(READ, get(errors::page)))
-        .fallback(async |method: Method, uri: Uri| unknown_path(&method, &uri))
 }
 
 /// Adds the response to methods that the path does not support. `allow` are the supported methods.

@@ -221,7 +221,7 @@ impl Layers {
         Ok(self.optional(setting)?.expect("the setting is given or has a default"))
     }
 
-    /// Returns the failures of all settings, also of one that the other settings make unnecessary.
+    /// Returns the failures of all settings, also of a setting that the other settings make unnecessary.
     pub(crate) fn invalid(&self) -> impl Iterator<Item = Failure> {
         ALL.iter().filter_map(|it| self.parse_with(it, |text| it.parser.check(text)).err())
     }

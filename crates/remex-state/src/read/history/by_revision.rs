@@ -23,7 +23,7 @@ pub(super) struct RevisionSearch {
     rows: Option<Rows>,
     /// Changes at or before the oldest readable revision of their key.
     doubtful: Vec<(Revision, Bytes)>,
-    /// For the keys of such changes: the revision of the only one that is still stored.
+    /// For the keys of such changes: the revision of the only change that is still stored.
     first_writes: BTreeMap<Bytes, Option<Revision>>,
 }
 

@@ -113,7 +113,6 @@ impl Generation {
             state.membership()
         };
         cluster.update(&membership);
-        cluster.add_claims(&membership_service.claims());
         Ok(Self::start(node_context, parts, Arc::new(cluster))?)
     }
 

@@ -296,7 +296,13 @@ impl MembershipService {
         let deadline = Instant::now() + Duration::from_millis(ttl_ms).min(TTL_MAX);
         let replica = self.require_replica()?;
         let membership = replica.cluster.membership();
-        let known = membership.get(from.node.id).map(|(member, _)| member.incarnation);
+        // A voter that has just joined under its reserved id is still pending in the membership.
+        let known = match membership.get(from.node.id) {
+            Some((member, _)) if member.is_pending() => {
+                self.claims().iter().find(|claim| claim.id == member.id).map(|it| it.incarnation)
+            }
+            found => found.map(|(member, _)| member.incarnation),
+        };
         if from.cluster != Some(replica.cluster.id) || known != Some(from.node.incarnation) {
             let text = format!("{from} is not a member of cluster {}", replica.cluster.id);
             return Err(Error::new(ErrorCode::Conflict, text).into());

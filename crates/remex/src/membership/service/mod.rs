@@ -200,6 +200,9 @@ impl MembershipService {
 
     /// Lets peers connect to a replica that has started.
     pub(crate) fn set_running(&self, replica: RunningReplica) {
+        // A claim is stored under this lock, so it is either in the list or finds the running replica.
+        let identity = lock(&self.identity);
+        replica.cluster.add_claims(&identity.claims);
         self.replica.store(Some(Arc::new(replica)));
     }
 

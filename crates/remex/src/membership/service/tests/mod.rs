@@ -1,6 +1,7 @@
 //! Tests how a node responds to an invitation to a cluster, for each relation that it can have to another
 //! cluster.
 
+mod claims;
 mod create;
 
 use std::collections::BTreeMap;

@@ -274,10 +274,11 @@ mod tests {
     #[test]
     fn lost_response_differs_from_unsent_request() {
         let (address, server) = serve(&["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhel"]);
-        let mut client = client(address);
-        assert!(matches!(client.get("/"), Err(Failure::Lost(_))));
+        assert!(matches!(client(address).get("/"), Err(Failure::Lost(_))));
         server.join().unwrap();
-        assert!(matches!(client.get("/"), Err(Failure::NotSent(_))));
+        // The port of the server can stay open for a moment in a process that another test starts. Port 0 is never open.
+        let closed = SocketAddr::new(address.ip(), 0);
+        assert!(matches!(client(closed).get("/"), Err(Failure::NotSent(_))));
     }
 
     #[test]

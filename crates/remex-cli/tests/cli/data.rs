@@ -1,8 +1,9 @@
 //! Commands for keys, status and benchmarks, with a scripted server.
 
 use std::io::Read;
-use std::net::TcpListener;
 use std::process::{Command, Stdio};
+
+use remex_testkit::cluster::ports::free_address;
 
 use crate::cli::scripted_server::{ScriptedServer, Step, reply};
 use crate::cli::{binary, remex_command, run, run_with_input};
@@ -165,9 +166,7 @@ fn put_with_failed_condition_exits_with_4() {
 
 #[test]
 fn unavailable_exits_with_6_and_unknown_outcome_with_7() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let unused_address = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let unused_address = free_address().unwrap().to_string();
     let output = run(&["put", "a", "1", "--retries", "0", "-e", &unused_address]);
     output.expect(6, "");
     assert!(output.stderr.starts_with(&format!("error: cannot reach http://{unused_address}: ")));
@@ -370,9 +369,7 @@ fn status_without_quorum_exits_with_8_and_prints_json() {
 
 #[test]
 fn bench_without_reachable_node_exits_with_6() {
-    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-    let unused_address = listener.local_addr().unwrap().to_string();
-    drop(listener);
+    let unused_address = free_address().unwrap().to_string();
     let arguments = ["bench", "get", "--duration", "100ms", "--warmup", "0", "-e", &unused_address];
     let output = run(&arguments);
     assert_eq!(output.code, Some(6), "{output:?}");

@@ -42,6 +42,18 @@ impl Client {
         Ok(response)
     }
 
+    /// Sends a call whose response is a stream, and returns its head like [`Client::check_head`].
+    pub(crate) async fn begin_stream(
+        &self,
+        pool: &Pool,
+        call: &Call,
+        deadline: Instant,
+    ) -> Result<ResponseHead, Error> {
+        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
+        let head = self.until(deadline, pool, call, begin).await?;
+        self.check_head(head, pool, call, deadline).await
+    }
+
     /// Returns the head of a response with status 200. Reads the whole response if it has another status, and converts it to
     /// an [`Error`].
     pub(crate) async fn check_head(

@@ -10,7 +10,6 @@ use serde::Deserialize;
 use tokio::io::{AsyncWrite, AsyncWriteExt};
 use tokio::time::{Instant, timeout};
 
-use crate::attempt::request;
 use crate::error::ProblemBody;
 use crate::pool::Pool;
 use crate::{Call, Client, Code, Consistency, Error, KeyDifference, Moment, Outcome};
@@ -148,9 +147,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<ExportStream, Error> {
-        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
-        let head = self.until(deadline, pool, call, begin).await?;
-        let (head, body) = self.check_head(head, pool, call, deadline).await?.response.into_parts();
+        let (head, body) = self.begin_stream(pool, call, deadline).await?.response.into_parts();
         let text = |name: &str| head.headers.get(name).and_then(|value| value.to_str().ok());
         let is_export = text("content-type").is_some_and(|media| media.starts_with(NDJSON));
         let revision = text("remex-revision").and_then(|text| text.parse().ok());

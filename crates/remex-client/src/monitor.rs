@@ -8,7 +8,6 @@ use hyper::body::Incoming;
 use serde::{Deserialize, Serialize};
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::attempt::request;
 use crate::pool::Pool;
 use crate::watch::invalid;
 use crate::{Call, Client, Cluster, Error, Key, retry};
@@ -234,9 +233,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<Connection, Error> {
-        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
-        let head = self.until(deadline, pool, call, begin).await?;
-        let body = self.check_head(head, pool, call, deadline).await?.response.into_body();
+        let body = self.begin_stream(pool, call, deadline).await?.response.into_body();
         let endpoint = pool.endpoint.to_string();
         Ok(Connection { endpoint, body, unread: BytesMut::new(), waiting_since: None })
     }

@@ -12,7 +12,6 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::attempt::request;
 use crate::list::present;
 use crate::pool::Pool;
 use crate::{Call, Client, Code, Error, Item, Key, Outcome, retry};
@@ -222,9 +221,7 @@ impl Client {
         call: &Call,
         deadline: Instant,
     ) -> Result<Connection, Error> {
-        let begin = pool.begin(request(&pool.endpoint, call, deadline)?);
-        let head = self.until(deadline, pool, call, begin).await?;
-        let response = self.check_head(head, pool, call, deadline).await?.response;
+        let response = self.begin_stream(pool, call, deadline).await?.response;
         let endpoint = pool.endpoint.to_string();
         let start = response.headers().get("remex-revision");
         let start = start.and_then(|revision| revision.to_str().ok()?.parse().ok());

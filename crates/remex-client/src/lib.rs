@@ -134,7 +134,7 @@ pub use transaction::{
 pub use typed::json;
 pub use watch::{Change, ChangeKind, Watch, WatchEvent, WatchStream};
 
-/// Compiles the programs in the manual as documentation tests.
+/// Compiles the programs in the manual as documentation tests. `cargo package` copies the page into the crate.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/how-to/rust-client.md")]
+#[doc = include_str!(concat!("../", env!("CARGO_PKG_README")))]
 struct Manual;

@@ -109,7 +109,7 @@ pub use store::{
 };
 pub use store::{Patch, PatchReceipt};
 
-/// Compiles the programs in the manual as documentation tests.
+/// Compiles the programs in the manual as documentation tests. `cargo package` copies the page into the crate.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/how-to/embedding.md")]
+#[doc = include_str!(concat!("../", env!("CARGO_PKG_README")))]
 struct Manual;

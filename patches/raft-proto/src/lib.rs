@@ -14,6 +14,7 @@
 //! `docs/explanation/decisions/001-raft-library.md` has the reasons.
 
 mod change;
+#[cfg(feature = "protobuf-codec")]
 mod encoding;
 pub mod eraftpb;
 

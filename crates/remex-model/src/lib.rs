@@ -11,6 +11,7 @@
 //! nodes with different settings would apply different results.
 
 pub mod auth;
+pub mod backup;
 mod codec;
 mod command;
 mod deprecated;

@@ -92,6 +92,12 @@ impl Digest {
         self.bytes(key);
     }
 
+    /// Adds the row with the schedule and the jobs of backups, after a change.
+    pub(crate) fn backups(&mut self, row: &[u8]) {
+        self.numbers([15, 0, 0, 0, 0, 0, 0, 0]);
+        self.bytes(row);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

@@ -55,6 +55,7 @@ struct SmallTables {
     quotas: Option<Vec<u8>>,
     audit: AuditIndex,
     maintenance: Option<Vec<u8>>,
+    backups: Option<Vec<u8>>,
     prefix_limits: PrefixLimits,
     forgotten: Arc<Forgotten>,
     has_erasure: bool,
@@ -153,6 +154,7 @@ impl<E: Engine> State<E> {
             quotas: self.usage.to_row(&self.settings().quotas),
             audit: self.audit,
             maintenance: self.maintenance.unwritten.take(),
+            backups: self.backups.unwritten.take(),
             prefix_limits: self.settings.limits(),
             forgotten: Arc::clone(&self.forgotten.current),
             has_erasure: std::mem::take(&mut self.forgotten.is_unwritten),
@@ -302,7 +304,8 @@ impl<E: Engine> FrozenBuffer<E> {
             sink.put(&[rows::QUOTAS], row)?;
         }
         self.tables.audit.fill(&self.buffer, sink)?;
-        self.tables.maintenance.iter().try_for_each(|row| sink.put(&[rows::MAINTENANCE], row))
+        self.tables.maintenance.iter().try_for_each(|row| sink.put(&[rows::MAINTENANCE], row))?;
+        self.tables.backups.iter().try_for_each(|row| sink.put(&[rows::BACKUPS], row))
     }
 
     fn fill_settings(&self, sink: &mut dyn RowSink) -> Result<(), EngineError> {

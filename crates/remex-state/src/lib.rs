@@ -40,6 +40,7 @@
 
 mod apply;
 mod audit;
+mod backups;
 mod buffer;
 mod deleted_keys;
 mod digest;
@@ -68,7 +69,8 @@ mod state;
 mod usage;
 pub mod work;
 
-pub use apply::{Applied, AppliedMembership, Change};
+pub use apply::{Applied, AppliedMembership, Change, REVIVED_LEASE_MS, Rewound};
+pub use backups::BackupsView;
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use forgotten::ForgottenView;

@@ -22,6 +22,7 @@
 //! 0c                                   audit: the numbers of the kept records, see `audit`
 //! 0c u8 class, u64 sequence            audit: a record
 //! 0d                                   maintenance: the compaction mark and the alarms
+//! 0e                                   backups: the schedule and the recent jobs
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -55,6 +56,7 @@ pub(crate) const RULES: u8 = 10;
 pub(crate) const QUOTAS: u8 = 11;
 pub(crate) const AUDIT: u8 = 12;
 pub(crate) const MAINTENANCE: u8 = 13;
+pub(crate) const BACKUPS: u8 = 14;
 
 /// The key of the row `forgotten`.
 pub(crate) const FORGOTTEN: [u8; 2] = [META, 0];

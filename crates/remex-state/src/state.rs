@@ -9,6 +9,7 @@ use remex_engine::{Direction, Engine};
 use remex_model::{ClusterSettings, Index, KeyRange, Membership, Revision, Term};
 
 use crate::audit::AuditIndex;
+use crate::backups::StoredBackups;
 use crate::buffer::Buffer;
 use crate::error::Fatal;
 use crate::flush::SpareBuffer;
@@ -131,6 +132,7 @@ pub struct State<E> {
     pub(crate) usage: Usage,
     pub(crate) audit: AuditIndex,
     pub(crate) maintenance: StoredMaintenance,
+    pub(crate) backups: StoredBackups,
     pub(crate) forgotten: StoredForgotten,
     pub(crate) last_stamp: Option<Stamp>,
     /// The last entry that has created a revision since the state was opened, or 0.
@@ -182,6 +184,7 @@ impl<E: Engine> State<E> {
         let durable = meta.applied;
         let rules = StoredRules::read(&*engine)?;
         let maintenance = StoredMaintenance::read(&*engine)?;
+        let backups = StoredBackups::read(&*engine)?;
         Ok(Self {
             options,
             active: Buffer::new(options.buffer_bytes_max),
@@ -204,6 +207,7 @@ impl<E: Engine> State<E> {
             usage,
             audit,
             maintenance,
+            backups,
             forgotten,
             last_stamp,
             stamped_entry: Index(0),

@@ -39,6 +39,7 @@ pub use join_token::JoinToken;
 pub use keepalive::set_keepalive;
 pub use node::{Expiry, NodeTls, Verified};
 pub use peer_failure::explain_peer_failure;
+pub use provider::install_default_provider;
 pub use secret::{NONCE_BYTES, PeerSecret, Side, nonce};
 pub use stream::{Encryptor, Stream};
 pub use tcp::connect_tcp;

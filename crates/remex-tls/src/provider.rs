@@ -12,3 +12,8 @@ pub(crate) fn provider() -> Arc<crypto::CryptoProvider> {
     provider.kx_groups.sort_by_key(|group| group.name() == rustls::NamedGroup::secp384r1);
     Arc::new(provider)
 }
+
+/// Makes this cryptography the default of the process, unless it has one. Libraries with their own TLS connections need a default.
+pub fn install_default_provider() {
+    drop(Arc::unwrap_or_clone(provider()).install_default());
+}

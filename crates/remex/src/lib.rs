@@ -61,6 +61,7 @@
 //! called. A write passes through these stages: request handler, queue of the driver, Raft, log and peers,
 //! state machine, response.
 
+pub mod backup;
 mod config;
 mod disk;
 mod error;

@@ -2,11 +2,12 @@
 //!
 //! A [`MaintenanceWrite`] is encoded as `[origin], u8 version = 4, the write`. An [`Import`], an [`Update`] or a [`Guard`] is
 //! encoded as the only write of a command. The command that forgets a key has `u8 3, bytes key` instead of a
-//! [`MaintenanceWrite`].
+//! [`MaintenanceWrite`], and a [`BackupWrite`] starts with `u8 4`.
 
 use bytes::Bytes;
 
 use super::{Command, RequestKey};
+use crate::backup::BackupWrite;
 use crate::{
     Base, ClusterVersion, DecodeError, Decoder, Encoder, Guard, Import, Key, MaintenanceWrite,
     Origin, Setting, SettingChange, Update, Value, Write,
@@ -18,6 +19,8 @@ const VERSION: u8 = 3;
 const MAINTENANCE_VERSION: u8 = 4;
 /// The kind of the command that forgets a key. It follows the kinds of [`MaintenanceWrite`].
 const FORGET_KIND: u8 = 3;
+/// The kind of a [`BackupWrite`].
+const BACKUP_KIND: u8 = 4;
 
 /// Everything that a proposal can contain: a [`Command`], a [`MaintenanceWrite`], or changes of settings, also of those
 /// that [`Write::Set`] cannot name. Changes of settings have the encoding of a command.
@@ -36,6 +39,8 @@ pub struct ExtendedCommand {
     forget: Option<Box<Key>>,
     /// The condition for the writes of `command`.
     guard: Option<Box<Guard>>,
+    /// If this is set, the other fields have only an origin.
+    backup: Option<Box<BackupWrite>>,
 }
 
 impl ExtendedCommand {
@@ -53,6 +58,7 @@ impl ExtendedCommand {
             update: None,
             forget: None,
             guard: None,
+            backup: None,
         }
     }
 
@@ -80,6 +86,16 @@ impl ExtendedCommand {
     /// Returns the key whose earlier values the command erases. Such a command has no other writes.
     pub fn as_forget(&self) -> Option<&Key> {
         self.forget.as_deref()
+    }
+
+    /// Creates a command that changes the schedule or a job of the backups.
+    pub fn backup(write: BackupWrite) -> Self {
+        Self { backup: Some(Box::new(write)), ..Self::plain(Command::default()) }
+    }
+
+    /// Returns the change of the backups. Such a command has no other writes.
+    pub fn as_backup(&self) -> Option<&BackupWrite> {
+        self.backup.as_deref()
     }
 
     /// Creates a command that applies one step of an import.
@@ -117,7 +133,10 @@ impl ExtendedCommand {
 
     /// Returns whether the command needs the role root in [`Service::write_extended`](crate::Service::write_extended).
     pub fn is_privileged(&self) -> bool {
-        self.maintenance.is_some() || self.import.is_some() || self.forget.is_some()
+        self.maintenance.is_some()
+            || self.import.is_some()
+            || self.forget.is_some()
+            || self.backup.is_some()
     }
 
     /// Returns the command without its changes of settings.
@@ -156,7 +175,11 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        if self.update.is_some() || self.guard.is_some() || self.forget.is_some() {
+        if self.update.is_some()
+            || self.guard.is_some()
+            || self.forget.is_some()
+            || self.backup.is_some()
+        {
             return ClusterVersion::UPDATES;
         }
         if self.is_privileged() {
@@ -181,6 +204,10 @@ impl ExtendedCommand {
             self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
             encoder.raw(&[MAINTENANCE_VERSION, FORGET_KIND]);
             encoder.bytes(key.as_bytes());
+        } else if let Some(write) = &self.backup {
+            self.command.origin.iter().for_each(|origin| origin.encode(&mut encoder));
+            encoder.raw(&[MAINTENANCE_VERSION, BACKUP_KIND]);
+            write.encode(&mut encoder);
         } else if let Some(guard) = &self.guard {
             self.command.encode_head(VERSION, &mut encoder);
             encoder.count(1);
@@ -267,12 +294,15 @@ impl ExtendedCommand {
     #[cold]
     fn decode_maintenance(input: Bytes) -> Result<Self, DecodeError> {
         let (origin, input) = Origin::split(input)?;
-        let is_forget = input.get(1) == Some(&FORGET_KIND);
+        let kind = input.get(1).copied();
         let mut decoder = Decoder::new(input);
         decoder.version("command version", &[MAINTENANCE_VERSION])?;
-        let mut command = if is_forget {
+        let mut command = if kind == Some(FORGET_KIND) {
             decoder.u8("kind of maintenance")?;
             Self::forget(Key::new(decoder.bytes("key")?))
+        } else if kind == Some(BACKUP_KIND) {
+            decoder.u8("kind of maintenance")?;
+            Self::backup(BackupWrite::decode(&mut decoder)?)
         } else {
             Self::from(MaintenanceWrite::decode(&mut decoder)?)
         };

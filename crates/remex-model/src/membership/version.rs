@@ -6,7 +6,7 @@
 //! | 2 | the cluster version in the membership; conditions on the value of a key |
 //! | 3 | leases, transactions, sessions, settings, users, quotas and the audit log; the leader's monotonic clock in log entries |
 //! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports |
-//! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key |
+//! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key; backup schedules |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -37,7 +37,8 @@ impl ClusterVersion {
     /// The first version with sliding tokens, and with password hashes of bcrypt.
     pub const SLIDING_TOKENS: Self = Self(4);
 
-    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard) and [`Service::forget`](crate::Service::forget).
+    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard), [`Service::forget`](crate::Service::forget) and
+    /// [backups](crate::backup).
     pub const UPDATES: Self = Self(5);
 
     const fn or_newer(self, other: u32) -> Self {

@@ -4,6 +4,7 @@ use std::{fmt, io};
 
 use crate::audit::AuditPage;
 use crate::auth::Users;
+use crate::backup::BackupAdmin;
 use crate::monitor::{Diagnosis, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
@@ -58,6 +59,10 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     }
     /// Returns the users of the cluster. `None` if the implementation has no users.
     fn users(&self) -> Option<&dyn Users> {
+        None
+    }
+    /// Returns the backups of the cluster. `None` if the implementation makes no backups.
+    fn backups(&self) -> Option<&dyn BackupAdmin> {
         None
     }
     /// Returns the cluster as this node sees it.

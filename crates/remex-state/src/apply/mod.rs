@@ -10,6 +10,7 @@
 
 mod audit;
 mod auth;
+mod backup;
 mod condition;
 mod forget;
 mod guard;
@@ -18,6 +19,7 @@ mod lease;
 mod maintenance;
 mod membership;
 mod quota;
+mod rewind;
 mod transaction;
 mod update;
 mod write;
@@ -42,6 +44,7 @@ use condition::Fetched;
 use transaction::Reads;
 
 pub use membership::AppliedMembership;
+pub use rewind::{REVIVED_LEASE_MS, Rewound};
 pub(crate) use transaction::holds;
 
 /// If the clock of a new leader is late by at most this many milliseconds, the store keeps its
@@ -208,6 +211,9 @@ impl<E: Engine> State<E> {
         }
         if let Some(key) = command.as_forget() {
             return self.apply_forget(key, command.command().origin.as_deref());
+        }
+        if let Some(write) = command.as_backup() {
+            return Ok(self.apply_backup(write, command.command().origin.as_deref()));
         }
         if let Some(import) = command.as_import() {
             return self.apply_import(command.command(), import, bytes, changes);

@@ -11,7 +11,7 @@ use crate::history::History;
 use crate::meta::Meta;
 use crate::requests::StoredRequest;
 use crate::usage::Usage;
-use crate::{audit, maintenance, rows, rules};
+use crate::{audit, backups, maintenance, rows, rules};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -157,6 +157,9 @@ fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, D
         Some(&rows::MAINTENANCE) if key.len() == 1 => {
             let mark = maintenance::decode(value.clone()).map_err(undecodable)?.compaction_mark;
             known("maintenance", mark.unwrap_or_default())?;
+        }
+        Some(&rows::BACKUPS) if key.len() == 1 => {
+            drop(backups::decode(value.clone()).map_err(undecodable)?);
         }
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }

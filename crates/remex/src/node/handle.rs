@@ -9,6 +9,7 @@ use remex_replica::Step;
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
+use crate::backup::OpenObjectStorage;
 use crate::config::security::{SecurityOptions, watch_certificates};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::holds_anything;
@@ -29,7 +30,7 @@ use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::requests::lease_cleanup::clean_up_leases;
-use crate::requests::monitor;
+use crate::requests::{backups, monitor};
 use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
@@ -116,6 +117,7 @@ impl Node {
             security_options: options.clone(),
             observations: Default::default(),
             disk_probe: Default::default(),
+            backup_access: Default::default(),
             short_histories: Default::default(),
             config,
         });
@@ -193,6 +195,11 @@ impl Node {
             let address = address.await;
             lock(&list).extend(address);
         });
+    }
+
+    /// Lets the node store backups in S3. Without this call, it can use only directories. Only the first call has an effect.
+    pub fn set_object_storage(&self, open: OpenObjectStorage) {
+        self.node_context.backup_access.open_objects.get_or_init(|| open);
     }
 
     /// Waits until the node fails, and returns the reason. Reasons are a failing disk, damaged data that no
@@ -328,6 +335,8 @@ async fn send_own_requests(node_context: Arc<NodeContext>) {
     let users = monitor::security::warn_without_users(Arc::clone(&node_context));
     tokio::select! {
         ((), (), (), ()) = async { tokio::join!(settings, audit, leases, users) } => {}
+        () = backups::runner::run(&node_context) => {}
+        () = backups::access::test_regularly(&node_context) => {}
         () = node_context.requests.drained() => {}
     }
 }

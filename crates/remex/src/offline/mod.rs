@@ -4,6 +4,7 @@
 //! The identity file determines the cluster of a data directory. A restore or a recovery deletes this file
 //! first and writes it last, so a node never starts with incomplete data.
 
+mod backup;
 mod contact;
 mod foreign;
 mod recover;
@@ -21,8 +22,10 @@ use remex_replica::empty_log;
 use remex_state::snapshot::Damage;
 pub use remex_state::snapshot::{SnapshotError, Summary, is_snapshot};
 use remex_state::{Options, State};
+pub use remex_state::{REVIVED_LEASE_MS, Rewound};
 use sha2::{Digest, Sha256};
 
+pub use self::backup::{Coverage, TestedRestore, restore_at, test_restore};
 pub use self::contact::{RespondingMember, contact_members};
 pub use self::foreign::foreign_files;
 pub use self::recover::recover;
@@ -131,6 +134,16 @@ pub fn restore(
     data_dir: &Path,
     name: Option<String>,
 ) -> Result<NewCluster, OpenError> {
+    restore_with(snapshot, data_dir, name, |state| Ok(skip_used_revisions(state)?))
+}
+
+/// Restores a snapshot. `prepare` must skip the used revisions, and can change the keys after that.
+fn restore_with(
+    snapshot: &Path,
+    data_dir: &Path,
+    name: Option<String>,
+    prepare: impl FnOnce(&mut State<LsmEngine>) -> Result<(), CreateError>,
+) -> Result<NewCluster, OpenError> {
     let unusable = |error: SnapshotError| {
         OpenError::Recovery(format!(
             "cannot restore {}: {error}. Check it with: remex snapshot verify {}",
@@ -150,7 +163,7 @@ pub fn restore(
     let name = name.unwrap_or_else(crate::config::settings::default_name);
     let create = |directory: &Directory| {
         directory.mark_restored()?;
-        create_cluster(directory, snapshot, name)
+        create_cluster(directory, snapshot, name, prepare)
     };
     fill_empty_dir(data_dir, create).map_err(|error| match error {
         error if error.is_full() => OpenError::Full(format!(
@@ -212,6 +225,7 @@ fn create_cluster(
     directory: &Directory,
     snapshot: &Path,
     name: String,
+    prepare: impl FnOnce(&mut State<LsmEngine>) -> Result<(), CreateError>,
 ) -> Result<NewCluster, CreateError> {
     let cluster = ClusterId(random::id()?);
     let phase = Phase::Member { cluster, initial_members: Vec::new() };
@@ -226,7 +240,7 @@ fn create_cluster(
     let engine = LsmEngine::open(&path, LsmOptions::default()).map_err(SnapshotError::from)?;
     let mut state =
         State::open(engine.into(), Options::default(), None).map_err(SnapshotError::State)?;
-    skip_used_revisions(&mut state)?;
+    prepare(&mut state)?;
     let (index, term, revision) = (state.applied(), state.applied_term(), state.revision());
     begin_log(directory, cluster, identity.id, index, term)?;
     directory.write_identity(&identity)?;

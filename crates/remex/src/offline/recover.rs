@@ -53,11 +53,13 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
     // files of the old cluster are deleted before.
     SnapshotDir::open(directory.snapshots())?.discard_pending().map_err(|error| failed(&error))?;
     remove_file(&data_dir.join("members")).map_err(|error| failed(&error))?;
-    let founded =
-        create_cluster(&directory, &snapshot, survivor.name).map_err(|error| match error {
-            CreateError::Open(error) => error,
-            CreateError::Snapshot(error) => failed(&error),
-        })?;
+    let founded = create_cluster(&directory, &snapshot, survivor.name, |state| {
+        Ok(skip_used_revisions(state)?)
+    })
+    .map_err(|error| match error {
+        CreateError::Open(error) => error,
+        CreateError::Snapshot(error) => failed(&error),
+    })?;
     for path in [snapshot, recovering] {
         remove_file(&path).map_err(|error| failed(&error))?;
     }

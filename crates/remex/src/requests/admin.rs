@@ -8,6 +8,7 @@ use remex_consensus::Role;
 use remex_engine::Engine;
 use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
+use remex_model::backup::BackupAdmin;
 use remex_model::monitor::{Diagnosis, Observer};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
@@ -70,6 +71,16 @@ impl NodeContext {
     }
 
     async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
+        let snapshot = self.open_snapshot(context).await?;
+        let detail = format!("download a snapshot at revision {}", snapshot.revision);
+        self.audit(context, "snapshot.save", &detail).await;
+        Ok(snapshot)
+    }
+
+    pub(super) async fn open_snapshot(
+        &self,
+        context: &Context<'_>,
+    ) -> Result<SnapshotSource, Error> {
         // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
         // leader.
         let deadline = context.deadline.min(Instant::now() + CONFIRM_MAX);
@@ -96,8 +107,6 @@ impl NodeContext {
         let file = built.open().map_err(|error| {
             Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))
         })?;
-        let detail = format!("download a snapshot at revision {}", built.summary.header.revision);
-        self.audit(context, "snapshot.save", &detail).await;
         Ok(SnapshotSource {
             cluster_id: replica.cluster.id,
             index: built.index(),
@@ -175,6 +184,10 @@ impl Admin for NodeContext {
     }
 
     fn users(&self) -> Option<&dyn Users> {
+        Some(self)
+    }
+
+    fn backups(&self) -> Option<&dyn BackupAdmin> {
         Some(self)
     }
 

@@ -11,6 +11,7 @@ use crate::disk::probe::DiskProbe;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::membership::service::MembershipService;
 use crate::peers::connections::SearchList;
+use crate::requests::backups::access::BackupAccess;
 use crate::requests::handler::RequestHandler;
 use crate::requests::watcher::{Sources, Watcher};
 use crate::shared::measurements::Measurements;
@@ -34,6 +35,7 @@ pub(crate) struct NodeContext {
     pub(crate) security_options: SecurityOptions,
     pub(crate) observations: Observations,
     pub(crate) disk_probe: DiskProbe,
+    pub(crate) backup_access: BackupAccess,
     /// The last result of [`remex_state::State::short_histories`].
     pub(crate) short_histories: Mutex<Vec<ShortHistory>>,
 }

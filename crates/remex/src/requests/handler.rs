@@ -11,7 +11,7 @@ use remex_model::{
     Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
     ExtendedCommand, Failure, Origin, Outcome, Revision, Write,
 };
-use remex_state::{ForgottenView, MaintenanceView, State};
+use remex_state::{BackupsView, ForgottenView, MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
 use crate::Config;
@@ -73,6 +73,7 @@ pub(crate) struct RequestHandler {
     /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
     pub(crate) maintenance: ArcSwap<MaintenanceView>,
     pub(crate) forgotten: ArcSwap<ForgottenView>,
+    pub(crate) backups: ArcSwap<BackupsView>,
     pub(crate) passwords: Arc<Passwords>,
     /// The recovery of root does not wait for password checks, which strangers can request.
     pub(crate) recovery_thread: Arc<Semaphore>,
@@ -102,6 +103,7 @@ impl RequestHandler {
             pacer: Pacer::default(),
             maintenance: ArcSwap::default(),
             forgotten: ArcSwap::default(),
+            backups: ArcSwap::default(),
             passwords: Arc::new(Passwords::new()),
             recovery_thread: Arc::new(Semaphore::new(1)),
             catch_ups: Semaphore::new(CATCH_UPS_MAX),
@@ -118,6 +120,7 @@ impl RequestHandler {
             self.rules.replace(state.rules());
             self.maintenance.store(Arc::new(state.maintenance().clone()));
             self.forgotten.store(Arc::new(state.forgotten().clone()));
+            self.backups.store(Arc::new(state.backups().clone()));
         }
     }
 
@@ -283,8 +286,7 @@ impl RequestHandler {
     fn needs_origin(&self, context: &Context<'_>, command: &ExtendedCommand) -> bool {
         command.command().writes.iter().any(Write::is_administrative)
             || !command.settings().is_empty()
-            || command.maintenance().is_some()
-            || command.as_forget().is_some()
+            || (command.is_privileged() && command.as_import().is_none())
             || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }

@@ -8,12 +8,14 @@ use std::time::SystemTime;
 
 use remex_consensus::Role;
 use remex_engine::Engine;
+use remex_model::backup::{BackupAdmin, Backups, Job};
 use remex_model::{Metric, MetricKind, MetricValue, NodeId, Series};
 
 use crate::peers::protocol::handshake::VERSION;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
 use crate::shared::measurements::{Measurements, REPAIRS};
+use crate::shared::rules::wall_ms;
 use crate::shared::status::StatusValues;
 use crate::unpoisoned::{lock, read};
 
@@ -64,8 +66,39 @@ pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
             series.into(),
         ));
     }
+    push_backups(&node_context.known(), &mut metrics);
     process(node_context, &mut metrics);
     metrics
+}
+
+fn push_backups(backups: &Backups, metrics: &mut Vec<Metric>) {
+    let success = match backups.schedule {
+        Some(_) => backups.last_success.as_ref(),
+        None => backups.jobs.iter().rfind(|job| job.file().is_some()),
+    };
+    let gauges = [
+        (
+            "remex_backup_interval_seconds",
+            "Time between two scheduled backups; 0 without a schedule.",
+            backups.schedule.as_ref().map_or(0, |schedule| schedule.every_ms / 1000),
+        ),
+        (
+            "remex_backup_last_success_timestamp_seconds",
+            "End of the last successful backup, in seconds since 1970; 0 before the first one.",
+            success.map_or(0, Job::last_ms) / 1000,
+        ),
+        (
+            "remex_backup_failing",
+            "1 if the last backup of the schedule has failed.",
+            backups.is_failing().into(),
+        ),
+        (
+            "remex_backup_late",
+            "1 if no scheduled backup has succeeded in time, or a restore has paused the schedule.",
+            backups.is_late(wall_ms()).into(),
+        ),
+    ];
+    metrics.extend(gauges.map(|(name, help, value)| Metric::gauge(name, help, number(value))));
 }
 
 fn push_counters(measurements: &Measurements, metrics: &mut Vec<Metric>) {

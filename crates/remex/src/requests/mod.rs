@@ -3,10 +3,11 @@
 //! The [`context`] of a node implements these traits in [`service`], [`admin`] and [`users`]. Reads and writes
 //! go through the [`handler`], which checks limits and waits in the [`queue`] while the replica is busy. Each
 //! open watch is a [`watcher`]. Writes that replace much data follow the limits in [`bulk`].
-//! [`monitor`] observes the whole cluster for clients.
+//! [`monitor`] observes the whole cluster for clients, and the leader runs the [`backups`].
 
 mod admin;
 pub(crate) mod audit;
+pub(crate) mod backups;
 mod bulk;
 pub(crate) mod cluster_settings;
 pub(crate) mod context;

@@ -18,10 +18,11 @@ pub(super) enum Check {
     Versions,
     History,
     Exposure,
+    Backups,
 }
 
 impl Check {
-    pub(super) const ALL: [Self; 8] = [
+    pub(super) const ALL: [Self; 9] = [
         Self::Quorum,
         Self::DiskSpeed,
         Self::DiskSpace,
@@ -30,6 +31,7 @@ impl Check {
         Self::Versions,
         Self::History,
         Self::Exposure,
+        Self::Backups,
     ];
 
     /// Returns the name in the API, and what the check expects.
@@ -43,6 +45,7 @@ impl Check {
             Self::Versions => ("versions", "all members run the same release"),
             Self::History => ("history", "no other limit ends the history before history-age"),
             Self::Exposure => ("exposure", "ports beyond loopback need TLS and credentials"),
+            Self::Backups => ("backups", "the backups of the schedule succeed in time"),
         }
     }
 

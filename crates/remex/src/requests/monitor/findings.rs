@@ -1,8 +1,10 @@
 //! The findings about the whole cluster: its quorum, its clocks and its versions.
 
+use remex_model::backup::BackupAdmin;
 use remex_model::monitor::{CheckResult, Finding, LiveCluster, MemberState};
 use remex_model::{ClusterProblem, ClusterView, MemberRole, MemberView, NodeId, SupportedVersions};
 
+use super::backups;
 use super::checks::{
     Check, add_voter, critical_if, disk_hangs, member_command, rough_time, wait_command,
 };
@@ -53,6 +55,10 @@ pub(super) fn examine(
                 None => result.ok = Some(true),
             }
         }
+    }
+    examination.reported.extend(backups::of_cluster(node));
+    if node.known().schedule.is_none() {
+        examination.checks.retain(|check| check.name != Check::Backups.name());
     }
     let public = &mut examination.public;
     public.extend(problems.iter().filter_map(|problem| of_problem(problem, view)));

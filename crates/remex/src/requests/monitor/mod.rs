@@ -10,6 +10,7 @@
 //! - Without an observer in the cluster, nothing here runs.
 //! - A member that sends no report, for example because it runs an earlier release, is missing only in the results.
 
+mod backups;
 mod checks;
 pub(crate) mod collector;
 mod fetch;

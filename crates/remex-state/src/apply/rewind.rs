@@ -1,0 +1,121 @@
+//! Gives all keys of a restored store their values of an earlier revision.
+//!
+//! The keys are written again, at new revisions. So no revision gets a second meaning, and the history still has the
+//! changes that were undone.
+
+use std::ops::Bound;
+
+use bytes::Bytes;
+use remex_engine::{Direction, Engine};
+use remex_model::{HistoryEnd, Key, KeyRange, Record, Revision, Write};
+
+use super::condition::Fetched;
+use crate::error::{Fatal, ReadError};
+use crate::rows;
+use crate::state::State;
+
+/// The time to live of a lease that has ended since the revision. The history does not contain its original time.
+pub const REVIVED_LEASE_MS: u64 = 60_000;
+
+/// The result of [`State::rewind`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rewound {
+    /// The revision whose values the keys have.
+    pub to: Revision,
+    /// Number of keys that were written or deleted.
+    pub keys: u64,
+    /// Number of leases that had ended, and exist again for [`REVIVED_LEASE_MS`].
+    pub revived_leases: u64,
+    /// The keys that keep their later state, because an admin has erased their value of the revision.
+    pub forgotten: Vec<Key>,
+}
+
+impl<E: Engine> State<E> {
+    /// Returns the oldest revision to which all keys can be rewound, with its time. The empty store has no time, so the
+    /// result for a complete history is the first write.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn rewind_limit(&self) -> Result<HistoryEnd, Fatal> {
+        let mut end = self.history_end(&KeyRange::all());
+        let first = end.revision.max(Revision(2));
+        let first = self.meta.history.end_of_gap(first).unwrap_or(first);
+        end.time_ms = self.time_of(first)?.or(self.meta.history.marked_time(end.revision));
+        Ok(end)
+    }
+
+    /// Returns whether the history has all keys at a past revision.
+    pub fn can_rewind(&self, to: Revision) -> bool {
+        to >= self.oldest_in(&KeyRange::all()) && self.check_not_skipped(to).is_ok()
+    }
+
+    /// Gives each key its value and its lease of the revision `to`, and writes the state to the engine. No log entry describes
+    /// this change, so the state must not have other replicas.
+    ///
+    /// # Errors
+    /// Returns an error if the history does not contain the revision, or if the engine fails.
+    ///
+    /// # Panics
+    /// Panics if a flush is running.
+    pub fn rewind(&mut self, to: Revision) -> Result<Rewound, ReadError> {
+        self.check_changes_in(&[KeyRange::all()], to)?;
+        self.check_not_skipped(to)?;
+        self.flush()?;
+        let mut rewound = Rewound { to, ..Rewound::default() };
+        let [start, end] =
+            [to, self.revision()].map(|it| rows::numbered_key(rows::CHANGES, it.get()));
+        let (start, end) = (Bound::Excluded(&start[..]), Bound::Included(&end[..]));
+        for row in self.lower.engine.scan(start, end, Direction::Forward) {
+            for (key, _) in rows::decode_changes(row.map_err(Fatal::from)?.1)? {
+                self.rewind_key(key, &mut rewound)?;
+                if self.should_flush() {
+                    self.flush()?;
+                }
+            }
+        }
+        self.flush()?;
+        Ok(rewound)
+    }
+
+    fn rewind_key(&mut self, key: Bytes, rewound: &mut Rewound) -> Result<(), Fatal> {
+        let (earlier, current) =
+            (self.record_at(&key, Some(rewound.to))?, self.record_at(&key, None)?);
+        let key = Key::new(key);
+        if self.forgotten.current.check(&KeyRange::single(&key), rewound.to).is_err() {
+            if !rewound.forgotten.contains(&key) {
+                rewound.forgotten.push(key);
+            }
+            return Ok(());
+        }
+        let content = |record: &Record| (record.value.clone(), record.lease);
+        if earlier.as_ref().map(content) == current.as_ref().map(content) {
+            return Ok(());
+        }
+        let is_user = |id: &u64| self.rules().users.values().any(|user| user.id == *id);
+        let owner = earlier.as_ref().map(|record| record.owner).filter(is_user).unwrap_or(0);
+        let write = match earlier {
+            None => Write::Delete { key },
+            Some(Record { value, lease, .. }) => {
+                if lease != 0 && self.leases.live(lease).is_none() {
+                    self.leases.grant(lease, REVIVED_LEASE_MS, false, owner);
+                    rewound.revived_leases += 1;
+                }
+                Write::Put { key, value, lease }
+            }
+        };
+        // The write buffer counts the memory of keys and values with their log entry.
+        if let Write::Put { key, value, .. } = &write {
+            self.active.bytes += key.as_bytes().len() + value.bytes.len();
+        }
+        let mut changes = Vec::new();
+        let mut writer = self.writer(Fetched::new(), &mut changes);
+        writer.user_id = owner;
+        writer.run(vec![write], Vec::new())?;
+        // The key counts for the quota of its owner, but this user has not made the change.
+        writer.user_id = 0;
+        writer.finish();
+        rewound.keys += 1;
+        Ok(())
+    }
+}

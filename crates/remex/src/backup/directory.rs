@@ -1,0 +1,63 @@
+//! Backups in a directory of this machine.
+
+use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::io::{self, Read};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::path::{Path, PathBuf};
+
+use super::{Storage, partial_name};
+use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_file};
+
+/// A file is synced after this many bytes. One large sync would delay the syncs of the log on the same disk.
+const SYNC_BYTES: u64 = 4 << 20;
+
+pub(super) struct DirectoryStorage(pub(super) PathBuf);
+
+impl Storage for DirectoryStorage {
+    fn list(&self) -> io::Result<Vec<(String, u64)>> {
+        let mut files = Vec::new();
+        for entry in if_exists(fs::read_dir(&self.0))?.into_iter().flatten() {
+            let entry = entry?;
+            if let (Ok(name), Ok(found)) =
+                (entry.file_name().into_string(), entry.path().metadata())
+                && found.is_file()
+            {
+                files.push((name, found.len()));
+            }
+        }
+        Ok(files)
+    }
+
+    fn write(&self, name: &str, content: &mut dyn Read, bytes: u64) -> io::Result<()> {
+        if !self.0.is_dir() {
+            DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
+            create_durably(&self.0)?;
+        }
+        let partial = self.0.join(partial_name(name));
+        let stored = fill(&partial, content, bytes)
+            .and_then(|()| fs::rename(&partial, self.0.join(name)))
+            .and_then(|()| File::open(&self.0)?.sync_all());
+        // If the file cannot be deleted, the next backup deletes it.
+        stored.inspect_err(|_| drop(remove_file(&partial)))
+    }
+
+    fn read(&self, name: &str) -> io::Result<Box<dyn Read + '_>> {
+        Ok(Box::new(open_file(&self.0.join(name))?))
+    }
+
+    fn remove(&self, name: &str) -> io::Result<()> {
+        remove_file(&self.0.join(name))
+    }
+}
+
+/// Creates a file that only this user can read, because a backup contains all secrets of the store.
+fn fill(path: &Path, content: &mut dyn Read, bytes: u64) -> io::Result<()> {
+    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut content = io::BufReader::with_capacity(1 << 18, content);
+    let mut written = 0;
+    while let count @ 1.. = io::copy(&mut content.by_ref().take(SYNC_BYTES), &mut file)? {
+        file.sync_data()?;
+        written += count;
+    }
+    if written == bytes { Ok(()) } else { Err(io::ErrorKind::UnexpectedEof.into()) }
+}

@@ -8,6 +8,8 @@
 //! - `exhaustive`: new public types can grow without breaking programs
 //! - `documents`: links and paths in documents exist
 //! - `dialects`: tests that the dialect pages name exist
+//! - `limits`: the table of limits has the numbers of the code
+//! - `symptoms`: the program has the messages that the page of symptoms quotes
 //! - `sources`: modules start with a description; no forgotten markers and unused files
 //! - `machine_paths`: no file contains a path of one machine
 //! - `packaging`: the files in `deploy` use existing settings and the current version
@@ -23,11 +25,13 @@ mod exhaustive;
 mod imports;
 mod layers;
 mod libraries;
+mod limits;
 mod machine_paths;
 mod manifests;
 mod packaging;
 mod sizes;
 mod sources;
+mod symptoms;
 mod tree;
 
 pub use exhaustive::{PUBLIC_CRATES, RELEASES};
@@ -47,6 +51,8 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
         exhaustive::check,
         documents::check,
         dialects::check,
+        limits::check,
+        symptoms::check,
         sources::check,
         machine_paths::check,
         packaging::check,

@@ -1,6 +1,28 @@
 //! The example from the documentation of huffleraft (a Go package with a replicated store), written with Remex. Five
 //! nodes run in one program, each with an HTTP server. `cargo run -p remex-cli --example huffleraft` runs it. The
 //! program checks each response.
+//!
+//! | huffleraft | Remex |
+//! |---|---|
+//! | `NewRaftKV(raftDir, raftAddr, kv, true)`, `rs.Start()` | `Store::builder(dir).listen(addr).open()` |
+//! | `NewRaftKV(raftDir, raftAddr, kv, false)` | `Store::builder(dir).listen(addr).wait().open()` |
+//! | `rs.Join(addr)` | `store.join(addr)`, on any member |
+//! | `rs.Set(k, v)`, `rs.Get(k)`, `rs.Delete(k)` | `store.put(k, v)`, `store.get(k)`, `store.delete(k)` |
+//! | `rs.Close()` | `store.close()` |
+//!
+//! | behavior | in Remex |
+//! |---|---|
+//! | H1: six calls, no HTTP | same |
+//! | H2: the HTTP port is the Raft port + 1 | one port |
+//! | H3: every node accepts every call | same, with linearizable reads |
+//! | H5: a missing key is an empty value | `None` |
+//! | H6: a write without a leader is lost or panics | an error |
+//! | H7: every member can add a node | same |
+//! | H8: snapshots keep deleted keys | deleted keys stay deleted |
+//! | H9: the log shows keys and values | keys at level `debug`, never values |
+//! | T16 (TailFeather): an event after each operation | `changes` |
+//!
+//! To run the tests of one behavior, such as H3, use `cargo test --workspace h3_`.
 #![expect(clippy::print_stdout, reason = "an example says what it does")]
 
 use std::error::Error;

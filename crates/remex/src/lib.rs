@@ -41,6 +41,59 @@
 //! writes. Every node accepts every request and forwards writes to the leader. `docs/how-to/embedding.md` is the
 //! manual.
 //!
+//! # More examples
+//!
+//! A transaction that returns the owner of a key:
+//!
+//! ```no_run
+//! use remex::{Error, Operations, Store, Transaction};
+//!
+//! async fn leader(store: &Store, me: &str) -> Result<String, Error> {
+//!     let transaction = Transaction::new()
+//!         .if_absent("leader")
+//!         .then(Operations::new().put("leader", me))
+//!         .otherwise(Operations::new().get("leader"));
+//!     let result = store.transaction(transaction).await?;
+//!     let owner = result.results[0].entries().first().and_then(|entry| entry.text());
+//!     Ok(owner.unwrap_or(me).to_owned())
+//! }
+//! ```
+//!
+//! Atomic changes to a part of a JSON value. `?` converts their [`ExtendedError`] into an [`Error`]:
+//!
+//! ```no_run
+//! use remex::{Error, Patch, Store};
+//!
+//! async fn scale_up(store: &Store) -> Result<(), Error> {
+//!     store.patch("app/config", Patch::merge(r#"{"debug": null}"#)).await?;
+//!     let replicas = store.increment("app/config", "/replicas", 1).await?;
+//!     let port = store.get_path("app/config", "/servers/0/port").await?;
+//!     println!("{replicas} replicas on the port {port:?}");
+//!     Ok(())
+//! }
+//! ```
+//!
+//! The history of the last hour:
+//!
+//! ```no_run
+//! use std::time::Duration;
+//!
+//! use remex::{Error, Moment, Store};
+//!
+//! async fn print_last_hour(store: &Store) -> Result<(), Error> {
+//!     let start = Moment::Ago(Duration::from_secs(3600));
+//!     let mut history = store.history("app/config").from(start);
+//!     while let Some(change) = history.next().await? {
+//!         println!("revision {} by {:?}", change.revision, change.user);
+//!     }
+//!     let mut differences = store.diff_prefix("app/").from(start);
+//!     while let Some(key) = differences.next().await? {
+//!         println!("{:?}: {}", key.key, key.difference.summary);
+//!     }
+//!     Ok(())
+//! }
+//! ```
+//!
 //! # Rules
 //!
 //! - A [`Store`] is a handle. Clones are cheap and use the same node. The first [`Store::close`] stops the node

@@ -5,6 +5,7 @@
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
+//! - [`dist`]: builds the Debian package and the tar archive
 //! - [`freeze`]: records the API, the programs and the data of a release
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
 //!
@@ -12,6 +13,7 @@
 //! `golden` rewrites the expected output of tests, and `freeze` adds the files of a release.
 
 pub mod commands;
+pub mod dist;
 pub mod freeze;
 pub mod long_tests;
 pub mod mutations;

@@ -3,7 +3,7 @@
 use std::env;
 
 use anyhow::bail;
-use xtask::{commands, freeze, long_tests, packages};
+use xtask::{commands, dist, freeze, long_tests, packages};
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
@@ -19,6 +19,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   acceptance [NAME...]  run outside programs as judges (--store remex|etcd, --program PATH, --timed, --fuzz S, --jobs N),
                         and the tests that need root or other programs (--seed N, --operations N)
   upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
+  dist [--program PATH] [--output DIR]  build a Debian package and a tar archive in target/packages
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
@@ -39,6 +40,7 @@ fn main() -> anyhow::Result<()> {
         ["crash", rest @ ..] => long_tests::crash(rest),
         ["acceptance", rest @ ..] => long_tests::acceptance(rest),
         ["upgrade", commit] => long_tests::upgrade(commit),
+        ["dist", rest @ ..] => dist::run(rest),
         ["nightly"] => long_tests::nightly(),
         ["freeze", part, release] => freeze::run(part, release, None),
         ["freeze", part, release, from] => freeze::run(part, release, Some(from)),

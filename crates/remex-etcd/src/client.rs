@@ -95,6 +95,26 @@ impl Client {
             .ok_or(Status::fixed(Code::Internal, "the server did not send exactly one response"))
     }
 
+    /// Like [`Client::call`], but returns only the size of the response, which it neither keeps nor decodes.
+    ///
+    /// # Errors
+    /// See [`Client::call`].
+    pub async fn call_and_discard<Q: Message, R: Message>(
+        &self,
+        method: Method<Q, R>,
+        request: &Q,
+    ) -> Result<usize, Status> {
+        let (mut sender, mut receiver) = self.open(method).await?;
+        sender.write(request, true).ok();
+        let mut bytes = 0;
+        loop {
+            if let State::Ended(result) = receiver.state {
+                return result.map(|()| bytes);
+            }
+            bytes += receiver.receive().await.map_err(unavailable)?.len();
+        }
+    }
+
     /// Opens a stream. Drop both parts to cancel it.
     ///
     /// # Errors
@@ -189,13 +209,15 @@ impl<R: Message> Receiver<R> {
             if let State::Ended(result) = &self.state {
                 return result.clone().map(|()| None);
             }
-            if let Err(error) = self.receive().await {
-                self.state = State::Ended(Err(unavailable(error)));
+            match self.receive().await {
+                Ok(data) => self.buffer.extend_from_slice(&data),
+                Err(error) => self.state = State::Ended(Err(unavailable(error))),
             }
         }
     }
 
-    async fn receive(&mut self) -> Result<(), h2::Error> {
+    /// Waits for the next part of the stream, and returns its data. Headers and trailers have none.
+    async fn receive(&mut self) -> Result<Bytes, h2::Error> {
         match &mut self.state {
             State::Head(head) => {
                 let response = head.await?;
@@ -210,8 +232,8 @@ impl<R: Message> Receiver<R> {
             }
             State::Body(body) => match body.data().await.transpose()? {
                 Some(data) => {
-                    self.buffer.extend_from_slice(&data);
                     body.flow_control().release_capacity(data.len())?;
+                    return Ok(data);
                 }
                 None => {
                     let result = body.trailers().await?.as_ref().and_then(status);
@@ -223,7 +245,7 @@ impl<R: Message> Receiver<R> {
             },
             State::Ended(_) => {}
         }
-        Ok(())
+        Ok(Bytes::new())
     }
 }
 

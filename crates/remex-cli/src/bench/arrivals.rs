@@ -14,6 +14,9 @@ use tokio::sync::Semaphore;
 /// more wake-ups would only cost processor time.
 const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 
+/// The shortest sleep of the thread. At a high rate, a wake-up for each request would cost more than the request.
+const PAUSE_MIN: Duration = Duration::from_micros(200);
+
 /// The times at which a benchmark must send its requests, at a constant rate.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -46,12 +49,14 @@ impl Arrivals {
                 due += 1;
             }
             let is_overloaded = self.backlog() as f64 > self.rate * BACKLOG_PAUSE.as_secs_f64();
-            let pause_min = if is_overloaded { BACKLOG_PAUSE } else { Duration::ZERO };
+            let pause_min = if is_overloaded { BACKLOG_PAUSE } else { PAUSE_MIN };
             self.due.add_permits(due - released);
             released = due;
             let next = self.moment(released as u64).max(now + pause_min).min(end);
             thread::sleep(next.saturating_duration_since(Instant::now()));
         }
+        // Without this time, the last requests would count as a backlog.
+        thread::sleep(BACKLOG_PAUSE);
         self.due.close();
     }
 
@@ -67,8 +72,15 @@ impl Arrivals {
     }
 
     /// Returns the number of due requests that no client has started. Above 0, the rate was too high.
-    pub(crate) fn backlog(&self) -> usize {
+    fn backlog(&self) -> usize {
         self.due.available_permits()
+    }
+
+    /// Returns the due times of the requests that no client has started.
+    pub(crate) fn unsent(&self) -> impl Iterator<Item = Instant> {
+        (self.taken.load(Ordering::Relaxed)..)
+            .take(self.backlog())
+            .map(|number| self.moment(number))
     }
 
     fn moment(&self, number: u64) -> Instant {

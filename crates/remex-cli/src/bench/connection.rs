@@ -1,7 +1,6 @@
 //! A connection with one request at a time, and the parser for its responses.
 //!
-//! The parser supports only HTTP/1.1 responses with a `Content-Length`. A Remex node sends such a response to every
-//! read and write of a key.
+//! The parser supports only HTTP/1.1 responses that have a `Content-Length` or chunks.
 
 use std::io;
 
@@ -14,44 +13,111 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 /// Maximum number of headers of a response.
 const HEADERS_MAX: usize = 64;
+/// Size to which the buffer grows for long responses.
+const READ_BYTES_MAX: usize = 256 * 1024;
+/// Maximum size of a body that the caller gets.
+const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// A persistent connection, with a buffer for one response.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: Stream,
     buffer: Vec<u8>,
+    /// Number of bytes of `buffer` that are parsed.
+    parsed: usize,
+    body: Vec<u8>,
 }
 
 impl Connection {
     pub(crate) async fn open(endpoint: &Endpoint) -> io::Result<Self> {
         let stream = remex_tls::connect_tcp((endpoint.host(), endpoint.port())).await?;
         let stream = endpoint.start(stream).await?;
-        Ok(Self { stream, buffer: Vec::with_capacity(4096) })
+        Ok(Self { stream, buffer: Vec::with_capacity(4096), parsed: 0, body: Vec::new() })
     }
 
-    /// Sends a request and reads the whole response. Returns its head and its body.
-    pub(crate) async fn exchange(&mut self, request: &[u8]) -> io::Result<(Head, &[u8])> {
+    /// Sends a request and reads the whole response. Returns its head, which has the length of the body.
+    /// [`Connection::body`] has the body if `keep_body` is set, or if the status is an error.
+    pub(crate) async fn exchange(&mut self, request: &[u8], keep_body: bool) -> io::Result<Head> {
         self.stream.write_all(request).await?;
         self.stream.flush().await?;
-        self.buffer.clear();
-        let mut head = None;
-        let head = loop {
-            if self.stream.read_buf(&mut self.buffer).await? == 0 {
-                return Err(io::ErrorKind::UnexpectedEof.into());
-            }
-            if head.is_none() {
-                head = parse(&self.buffer)?;
-            }
-            let Some(head) = head else { continue };
-            let end = head.head_bytes.saturating_add(head.body_bytes);
-            if self.buffer.len() > end {
-                return Err(invalid("the server sent more than one response to a single request"));
-            }
-            if self.buffer.len() == end {
+        self.body.clear();
+        let mut head = loop {
+            self.receive().await?;
+            if let Some(head) = parse(&self.buffer)? {
                 break head;
             }
         };
-        Ok((head, &self.buffer[head.head_bytes..]))
+        self.parsed = head.head_bytes;
+        let keep_body = keep_body || head.status >= 300;
+        if head.is_chunked {
+            head.body_bytes = self.read_chunks(keep_body).await?;
+        } else {
+            self.read_body(head.body_bytes, keep_body).await?;
+        }
+        if self.parsed < self.buffer.len() {
+            return Err(invalid("the server sent more than one response to a single request"));
+        }
+        Ok(head)
+    }
+
+    /// Returns the body of the last response.
+    pub(crate) fn body(&self) -> &[u8] {
+        &self.body
+    }
+
+    /// Replaces the parsed part of the buffer by new bytes.
+    async fn receive(&mut self) -> io::Result<()> {
+        let capacity = self.buffer.capacity();
+        let is_too_small = self.buffer.len() == capacity && capacity < READ_BYTES_MAX;
+        self.buffer.drain(..std::mem::take(&mut self.parsed));
+        if is_too_small {
+            self.buffer.reserve(2 * capacity);
+        }
+        match self.stream.read_buf(&mut self.buffer).await? {
+            0 => Err(io::ErrorKind::UnexpectedEof.into()),
+            _ => Ok(()),
+        }
+    }
+
+    async fn read_body(&mut self, mut bytes: usize, keep: bool) -> io::Result<()> {
+        if keep && bytes > BODY_BYTES_MAX - self.body.len() {
+            return Err(invalid("the response is longer than 64 MiB"));
+        }
+        loop {
+            let part = bytes.min(self.buffer.len() - self.parsed);
+            if keep {
+                self.body.extend_from_slice(&self.buffer[self.parsed..][..part]);
+            }
+            (self.parsed, bytes) = (self.parsed + part, bytes - part);
+            if bytes == 0 {
+                return Ok(());
+            }
+            self.receive().await?;
+        }
+    }
+
+    /// Reads a chunked body without trailers, and returns its length.
+    async fn read_chunks(&mut self, keep: bool) -> io::Result<usize> {
+        let mut total: usize = 0;
+        loop {
+            let rest = &self.buffer[self.parsed..];
+            let (line_bytes, bytes) = match httparse::parse_chunk_size(rest) {
+                Ok(Status::Complete(chunk)) => chunk,
+                Ok(Status::Partial) if rest.len() <= HEAD_BYTES_MAX => {
+                    self.receive().await?;
+                    continue;
+                }
+                _ => return Err(invalid("the response has an invalid chunk")),
+            };
+            let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
+            self.parsed += line_bytes;
+            self.read_body(bytes, keep).await?;
+            self.read_body("\r\n".len(), false).await?;
+            if bytes == 0 {
+                return Ok(total);
+            }
+            total = total.saturating_add(bytes);
+        }
     }
 }
 
@@ -62,6 +128,7 @@ pub(crate) struct Head {
     /// Length of the status line and the headers.
     pub(crate) head_bytes: usize,
     pub(crate) body_bytes: usize,
+    is_chunked: bool,
     /// Whether the server closes the connection after this response.
     pub(crate) closes: bool,
     /// Value of the header `Retry-After`. 0 without the header.
@@ -84,7 +151,7 @@ pub(crate) fn parse(buffer: &[u8]) -> io::Result<Option<Head>> {
     if response.version != Some(1) || status < 200 {
         return Err(invalid("the response is not a final response in HTTP/1.1"));
     }
-    let (mut length, mut closes, mut retry_after_s) = (None, false, 0);
+    let (mut length, mut closes, mut retry_after_s, mut is_chunked) = (None, false, 0, false);
     for header in response.headers.iter() {
         let value = str::from_utf8(header.value).unwrap_or_default();
         if header.name.eq_ignore_ascii_case("content-length") {
@@ -93,9 +160,7 @@ pub(crate) fn parse(buffer: &[u8]) -> io::Result<Option<Head>> {
                 return Err(invalid("the response has an invalid Content-Length"));
             }
         } else if header.name.eq_ignore_ascii_case("transfer-encoding") {
-            return Err(invalid(
-                "the response has a chunked body, which the benchmark does not support",
-            ));
+            is_chunked = true;
         } else if header.name.eq_ignore_ascii_case("connection") {
             closes |= value.eq_ignore_ascii_case("close");
         } else if header.name.eq_ignore_ascii_case("retry-after") {
@@ -103,11 +168,11 @@ pub(crate) fn parse(buffer: &[u8]) -> io::Result<Option<Head>> {
         }
     }
     let body_bytes = match length.flatten() {
-        _ if matches!(status, 204 | 304) => 0,
+        _ if is_chunked || matches!(status, 204 | 304) => 0,
         Some(length) => length,
         None => return Err(invalid("the response has no Content-Length")),
     };
-    Ok(Some(Head { status, head_bytes, body_bytes, closes, retry_after_s }))
+    Ok(Some(Head { status, head_bytes, body_bytes, is_chunked, closes, retry_after_s }))
 }
 
 fn invalid(why: &str) -> io::Error {
@@ -131,8 +196,14 @@ mod tests {
         for end in 0..head {
             assert_eq!(parse(&response[..end]).unwrap(), None, "{end}");
         }
-        let want =
-            Head { status: 200, head_bytes: head, body_bytes: 3, closes: false, retry_after_s: 0 };
+        let want = Head {
+            status: 200,
+            head_bytes: head,
+            body_bytes: 3,
+            is_chunked: false,
+            closes: false,
+            retry_after_s: 0,
+        };
         assert_eq!(parse(&response[..head]).unwrap(), Some(want));
         assert_eq!(parse(response).unwrap(), Some(want));
     }
@@ -150,8 +221,7 @@ mod tests {
     #[test]
     fn parse_rejects_unsupported_responses() {
         for (response, want) in [
-            (&b"HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n"[..], "chunked"),
-            (b"HTTP/1.1 200 OK\r\n\r\n", "no Content-Length"),
+            (&b"HTTP/1.1 200 OK\r\n\r\n"[..], "no Content-Length"),
             (b"HTTP/1.1 200 OK\r\ncontent-length: -1\r\n\r\n", "invalid Content-Length"),
             (b"HTTP/1.1 200 OK\r\ncontent-length:\r\n\r\n", "invalid Content-Length"),
             (

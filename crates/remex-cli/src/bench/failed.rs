@@ -35,17 +35,17 @@ impl Failed {
     }
 }
 
-/// Returns whether the key exists, or the error in the response.
-pub(super) fn check_response(head: Head, body: &[u8]) -> Result<bool, Failed> {
+/// Returns the error in the response. A missing key is no error.
+pub(super) fn check_response(head: Head, body: &[u8]) -> Result<(), Failed> {
     let status = head.status;
     if (200..300).contains(&status) {
-        return Ok(true);
+        return Ok(());
     }
     let problem: serde_json::Value = serde_json::from_slice(body).unwrap_or_default();
     let field = |name: &str, default: &str| problem[name].as_str().unwrap_or(default).to_owned();
     let code = field("code", &format!("http_{status}"));
     if code == "key_not_found" {
-        return Ok(false);
+        return Ok(());
     }
     // 408 and 429 mean that the server is overloaded, not that the request is invalid.
     let is_rejected = (400..500).contains(&status) && !matches!(status, 408 | 429);

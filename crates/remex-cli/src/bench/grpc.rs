@@ -1,6 +1,7 @@
 //! The requests of a benchmark in etcd's gRPC API. The server can be Remex or etcd.
 
 use std::io;
+use std::ops::Range;
 use std::sync::Arc;
 
 use remex_client::Endpoint;
@@ -14,10 +15,8 @@ use remex_model::KeyRange;
 use tokio::sync::Mutex;
 
 use super::failed::Failed;
-use super::plan::{Operation, Plan, Values};
-
-/// The most operations that etcd accepts in a transaction by default.
-const OPERATIONS_MAX: usize = 128;
+use super::plan::{Plan, Swap, Values};
+use super::watchers::Event;
 
 /// The connections that the clients and the watchers of a benchmark share.
 #[derive(Debug)]
@@ -36,7 +35,8 @@ impl Connections {
         if let Some(client) = &*slot {
             return Ok(Arc::clone(client));
         }
-        let client = connect(&plan.endpoints[position % plan.endpoints.len()]).await?;
+        // Without the box, the future of every request would have the size of a TLS handshake.
+        let client = Box::pin(connect(&plan.endpoints[position % plan.endpoints.len()])).await?;
         Ok(Arc::clone(slot.insert(Arc::new(client))))
     }
 
@@ -67,67 +67,85 @@ async fn connect(endpoint: &Endpoint) -> Result<Client, Failed> {
 pub(super) struct GrpcClient<'a> {
     plan: &'a Plan,
     connections: &'a Connections,
-    number: usize,
     /// Selects the connection. It grows after each failure, so that the client uses another node.
     position: usize,
-    /// The revision that the key of this client had after its last compare-and-swap.
-    revision: i64,
 }
 
 impl<'a> GrpcClient<'a> {
-    pub(super) fn new(plan: &'a Plan, connections: &'a Connections, number: usize) -> Self {
-        Self { plan, connections, number, position: number, revision: 0 }
-    }
-
-    /// Sends a request. Returns whether the key exists. Without a value, the request is a read.
-    pub(super) async fn request(&mut self, key: u64, value: Option<&str>) -> Result<bool, Failed> {
-        let client = self.connections.get(self.plan, self.position).await?;
-        let result = match value {
-            None => {
-                let get = RangeRequest { serializable: self.plan.stale, ..get(self.plan, key) };
-                client.call(method::RANGE, &get).await.map(|response| response.count > 0)
-            }
-            Some(value) if self.plan.operation == Operation::Cas => {
-                self.swap(&client, value).await.map(|()| true)
-            }
-            Some(value) => {
-                client.call(method::PUT, &put(self.plan, key, value)).await.map(|_| true)
-            }
-        };
-        if result.as_ref().is_err_and(|status| status.code() == Code::Unavailable) {
-            self.connections.close(self.position, &client).await;
-        }
-        result.map_err(failed)
+    pub(super) fn new(plan: &'a Plan, connections: &'a Connections, position: usize) -> Self {
+        Self { plan, connections, position }
     }
 
     pub(super) fn use_next_node(&mut self) {
         self.position += 1;
     }
 
-    /// Replaces the key of this client as Kubernetes does: the transaction reads the key if it has changed.
-    async fn swap(&mut self, client: &Client, value: &str) -> Result<(), Status> {
-        let key = self.number as u64;
-        let put = put(self.plan, key, value);
-        let compare = Compare {
-            target: compare_target::MOD,
-            key: put.key.clone(),
-            mod_revision: self.revision,
-            ..Compare::default()
+    pub(super) async fn get(&self, key: u64) -> Result<bool, Failed> {
+        let request = RangeRequest { serializable: self.plan.stale, ..get(self.plan, key) };
+        let client = self.connect().await?;
+        let result = client.call(method::RANGE, &request).await;
+        Ok(self.check(&client, result).await?.count > 0)
+    }
+
+    pub(super) async fn put(&self, key: u64, value: &str) -> Result<(), Failed> {
+        let client = self.connect().await?;
+        let result = client.call_and_discard(method::PUT, &put(self.plan, key, value)).await;
+        self.check(&client, result).await.map(drop)
+    }
+
+    pub(super) async fn put_all(&self, keys: Range<u64>, values: &Values) -> Result<u64, Failed> {
+        let success = keys.map(|key| put_operation(self.plan, key, values.draw())).collect();
+        Ok(self.transact(TxnRequest { success, ..TxnRequest::default() }).await?.revision)
+    }
+
+    pub(super) async fn list(&self, keys: Range<u64>) -> Result<usize, Failed> {
+        let request = RangeRequest {
+            range_end: (self.plan.key(keys.end - 1) + "\0").into(),
+            serializable: self.plan.stale,
+            ..get(self.plan, keys.start)
         };
+        let client = self.connect().await?;
+        let result = client.call_and_discard(method::RANGE, &request).await;
+        self.check(&client, result).await
+    }
+
+    pub(super) async fn swap(&self, key: u64, revision: u64, value: &str) -> Result<Swap, Failed> {
+        let read = get(self.plan, key);
         let request = TxnRequest {
-            compare: vec![compare],
-            success: vec![RequestOp { request_put: Some(put), ..RequestOp::default() }],
-            failure: vec![RequestOp {
-                request_range: Some(get(self.plan, key)),
-                ..RequestOp::default()
+            compare: vec![Compare {
+                target: compare_target::MOD,
+                key: read.key.clone(),
+                mod_revision: revision.cast_signed(),
+                ..Compare::default()
             }],
+            success: vec![put_operation(self.plan, key, value)],
+            failure: vec![RequestOp { request_range: Some(read), ..RequestOp::default() }],
         };
-        let response = client.call(method::TXN, &request).await?;
-        self.revision = match response.responses.first().and_then(|it| it.response_range.as_ref()) {
+        self.transact(request).await
+    }
+
+    /// Returns the revision of the key that the transaction has read, or else the revision of its writes.
+    async fn transact(&self, request: TxnRequest) -> Result<Swap, Failed> {
+        let client = self.connect().await?;
+        let result = client.call(method::TXN, &request).await;
+        let response = self.check(&client, result).await?;
+        let revision = match response.responses.first().and_then(|it| it.response_range.as_ref()) {
             Some(read) => read.kvs.first().map_or(0, |kv| kv.mod_revision),
             None => response.header.map_or(0, |header| header.revision),
         };
-        Ok(())
+        Ok(Swap { succeeded: response.succeeded, revision: revision.cast_unsigned() })
+    }
+
+    async fn connect(&self) -> Result<Arc<Client>, Failed> {
+        self.connections.get(self.plan, self.position).await
+    }
+
+    /// Closes the connection if it has failed.
+    async fn check<T>(&self, client: &Arc<Client>, result: Result<T, Status>) -> Result<T, Failed> {
+        if result.as_ref().is_err_and(|status| status.code() == Code::Unavailable) {
+            self.connections.close(self.position, client).await;
+        }
+        result.map_err(failed)
     }
 }
 
@@ -143,22 +161,8 @@ fn put(plan: &Plan, key: u64, value: &str) -> PutRequest {
     }
 }
 
-/// Writes every key once, in transactions of at most `batch_keys` keys.
-pub(crate) async fn fill(plan: &Plan, batch_keys: usize) -> Result<(), Failed> {
-    let (client, values) = (connect(&plan.endpoints[0]).await?, Values::new(plan.value_bytes));
-    let operation = |key| RequestOp {
-        request_put: Some(put(plan, key, values.draw())),
-        ..RequestOp::default()
-    };
-    let batch_keys = batch_keys.min(OPERATIONS_MAX);
-    for first in (0..plan.keys).step_by(batch_keys) {
-        let success = (first..plan.keys).take(batch_keys).map(operation).collect();
-        client
-            .call(method::TXN, &TxnRequest { success, ..TxnRequest::default() })
-            .await
-            .map_err(failed)?;
-    }
-    Ok(())
+fn put_operation(plan: &Plan, key: u64, value: &str) -> RequestOp {
+    RequestOp { request_put: Some(put(plan, key, value)), ..RequestOp::default() }
 }
 
 /// Returns the failure with the code that the native API has for it.
@@ -185,10 +189,12 @@ pub(super) struct GrpcWatcher {
 }
 
 impl GrpcWatcher {
+    /// With `from`, it opens the watch of the API server, which begins at this revision and has the replaced records.
     pub(super) async fn open(
         plan: &Plan,
         connections: &Connections,
         number: usize,
+        from: Option<u64>,
     ) -> io::Result<Self> {
         let client = connections
             .get(plan, number)
@@ -200,6 +206,9 @@ impl GrpcWatcher {
         let create = WatchCreateRequest {
             key,
             range_end: end.unwrap_or_else(|| "\0".into()),
+            start_revision: from.unwrap_or(0).cast_signed(),
+            prev_kv: from.is_some(),
+            progress_notify: from.is_some(),
             ..WatchCreateRequest::default()
         };
         let request = WatchRequest { create_request: Some(create), ..WatchRequest::default() };
@@ -207,11 +216,18 @@ impl GrpcWatcher {
         Ok(Self { _requests: requests, responses })
     }
 
-    /// Waits for the next response, and returns the number of its events.
-    pub(super) async fn next_events(&mut self) -> io::Result<u64> {
-        match self.responses.next().await.map_err(io::Error::other)? {
-            Some(response) if !response.canceled => Ok(response.events.len() as u64),
-            _ => Err(io::Error::other("the server ended the watch")),
+    /// Waits for the next response, calls `on_event` for each of its events, and returns their number.
+    pub(super) async fn next_events(&mut self, on_event: impl Fn(Event<'_>)) -> io::Result<u64> {
+        let response = self.responses.next().await.map_err(io::Error::other)?;
+        let Some(WatchResponse { events, canceled: false, .. }) = response else {
+            return Err(io::Error::other("the server ended the watch"));
+        };
+        for event in &events {
+            let Some(record) = &event.kv else { continue };
+            let previous = event.prev_kv.as_ref().map(|it| it.mod_revision.cast_unsigned());
+            let revision = record.mod_revision.cast_unsigned();
+            on_event(Event { revision, previous, value: &record.value });
         }
+        Ok(events.len() as u64)
     }
 }

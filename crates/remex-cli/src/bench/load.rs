@@ -3,22 +3,28 @@
 use std::convert::Infallible;
 use std::io;
 use std::ops::Range;
+use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, sleep_until, timeout};
+use tokio::time::{sleep, sleep_until};
 
 use super::arrivals::Arrivals;
+use super::client::{Client, in_time};
 use super::failed::Failed;
-use super::grpc::{Connections, GrpcClient, GrpcWatcher};
-use super::native::NativeClient;
-use super::plan::{Plan, Protocol, Values};
-use super::recorder::Recorder;
+use super::fill::fill;
+use super::grpc::{Connections, GrpcWatcher};
+use super::heartbeat::Heartbeats;
+use super::plan::{Operation, Plan, Protocol, Values};
+use super::recorder::{Recorder, record};
 use super::report::Report;
 use super::servers::ServerUsage;
-use super::watchers::Watcher;
+use super::watchers::{Event, Watcher, parse_put};
+
+/// Interval of the checks whether the watchers have received the last heartbeats.
+const DELIVERY_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Interval of updates of the progress bar.
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
@@ -29,6 +35,7 @@ struct Run {
     plan: Plan,
     values: Values,
     connections: Connections,
+    heartbeats: Option<Heartbeats>,
     /// Begin and end of the measured part of the benchmark.
     measured: Range<Instant>,
     /// The due times of requests, for an open loop.
@@ -38,9 +45,19 @@ struct Run {
     rejected: OnceLock<Failed>,
 }
 
-/// Runs a benchmark.
-pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
+/// Runs a benchmark. Fails if the keys cannot be written first, or if the server rejects a request.
+pub(crate) async fn run(plan: Plan, show_progress: bool) -> Result<Report, Failed> {
     let (values, connections) = (Values::new(plan.value_bytes), Connections::new(&plan));
+    let heartbeats =
+        (plan.operation == Operation::Heartbeat).then(|| Heartbeats::new(plan.keys, plan.watchers));
+    if plan.fill {
+        let on_written = |keys, revision| {
+            if let Some(heartbeats) = &heartbeats {
+                heartbeats.note_created(keys, revision);
+            }
+        };
+        fill(&plan, &connections, &values, show_progress, on_written).await?;
+    }
     let (start, warmup) = (Instant::now(), plan.warmup);
     let begin = start + plan.warmup;
     let end = begin + plan.duration;
@@ -52,6 +69,7 @@ pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
         rejected: OnceLock::new(),
         values,
         connections,
+        heartbeats,
         plan,
     });
     let mut clients = JoinSet::new();
@@ -73,22 +91,22 @@ pub(crate) async fn run(plan: Plan, show_progress: bool) -> Report {
     while let Some(ended) = clients.join_next().await {
         ended.expect("a client does not panic");
     }
-    // A rejected request can end the benchmark before the measurement has begun.
+    if let Some(rejected) = run.rejected.get() {
+        return Err(rejected.clone());
+    }
     let usage = match usage_before.is_finished() {
         true => usage_before.await.ok().flatten().zip(ServerUsage::read(&run.plan.endpoints).await),
         false => None,
     };
+    run.wait_for_deliveries().await;
     background.shutdown().await;
-    let rejected = run.rejected.get().cloned();
-    let backlog = clock.map(|(arrivals, thread)| {
-        // If a request was rejected, the benchmark ends early and does not wait for the thread that sets the due times.
-        if rejected.is_none() {
-            thread.join().expect("the thread does not panic");
-        }
-        arrivals.backlog()
-    });
-    run.recorder().end_gap(end);
-    Report::new(&run.plan, &run.recorder(), usage, backlog, rejected)
+    let mut recorder = run.recorder();
+    if let Some((arrivals, thread)) = clock {
+        thread.join().expect("the thread does not panic");
+        arrivals.unsent().for_each(|due| record(&mut recorder.unsent, end - due));
+    }
+    recorder.end_gap(end);
+    Ok(Report::new(&run.plan, &recorder, usage, run.heartbeats.as_ref()))
 }
 
 impl Run {
@@ -113,46 +131,61 @@ impl Run {
     fn is_measured(&self, begin: Instant, end: Instant) -> bool {
         self.measured.contains(&end) || self.arrivals.is_some() && self.measured.contains(&begin)
     }
+
+    /// Sends the next request of a client. Returns whether the keys of a read exist.
+    async fn send(
+        &self,
+        sender: &mut Sender<'_>,
+        is_read: bool,
+        due: Instant,
+    ) -> Result<bool, Failed> {
+        let (Self { plan, values, .. }, Sender { client, random, .. }) = (self, &mut *sender);
+        if let Some(heartbeats) = &self.heartbeats {
+            heartbeats.update(client, due, values.draw()).await?;
+        } else if plan.operation == Operation::List {
+            let first = random.u64(0..=plan.keys - plan.list_keys);
+            let bytes = client.list(first..first + plan.list_keys).await?;
+            return Ok(bytes as u64 >= plan.listing_bytes());
+        } else if plan.operation == Operation::Cas {
+            let swap = sender.client.swap(sender.number as u64, sender.revision, values.draw());
+            sender.revision = swap.await?.revision;
+        } else if is_read {
+            return client.get(random.u64(0..plan.keys)).await;
+        } else {
+            client.put(random.u64(0..plan.keys), values.draw()).await?;
+        }
+        Ok(true)
+    }
+
+    /// Gives the watchers the time limit of a request to receive the last heartbeats.
+    async fn wait_for_deliveries(&self) {
+        let begin = Instant::now();
+        let is_missing = || self.heartbeats.as_ref().is_some_and(|it| it.missing() > 0);
+        while is_missing() && begin.elapsed() < self.plan.timeout {
+            sleep(DELIVERY_INTERVAL).await;
+        }
+    }
 }
 
+/// The state of one client.
 #[derive(Debug)]
-enum Client<'a> {
-    Native(NativeClient<'a>),
-    Grpc(GrpcClient<'a>),
-}
-
-impl Client<'_> {
-    async fn request(&mut self, key: u64, value: Option<&str>) -> Result<bool, Failed> {
-        match self {
-            Self::Native(client) => client.request(key, value).await,
-            Self::Grpc(client) => client.request(key, value).await,
-        }
-    }
-
-    fn use_next_node(&mut self) {
-        match self {
-            Self::Native(client) => client.use_next_node(),
-            Self::Grpc(client) => client.use_next_node(),
-        }
-    }
+struct Sender<'a> {
+    client: Client<'a>,
+    number: usize,
+    random: fastrand::Rng,
+    /// The revision that the key of this client had after its last compare-and-swap.
+    revision: u64,
 }
 
 async fn client(run: Arc<Run>, number: usize) {
     let plan = &run.plan;
-    let mut random = fastrand::Rng::new();
-    let mut client = match plan.protocol {
-        Protocol::Http => Client::Native(NativeClient::new(plan, number)),
-        Protocol::Grpc => Client::Grpc(GrpcClient::new(plan, &run.connections, number)),
-    };
+    let client = Client::new(plan, &run.connections, number);
+    let mut sender = Sender { client, number, random: fastrand::Rng::new(), revision: 0 };
     while let Some(begin) = run.next().await {
-        let is_read = plan.draw_read(&mut random);
+        let is_read = plan.draw_read(&mut sender.random);
         let sent = Instant::now();
-        let exchange =
-            client.request(random.u64(0..plan.keys), (!is_read).then(|| run.values.draw()));
-        let result = timeout(plan.timeout, exchange).await.unwrap_or_else(|_elapsed| {
-            let detail = format!("no response within {:?}", plan.timeout);
-            Err(Failed::without_response("timeout", detail))
-        });
+        // Pinned here, so that `in_time` does not copy the future.
+        let result = in_time(plan, pin!(run.send(&mut sender, is_read, begin))).await;
         let end = Instant::now();
         let is_measured = run.is_measured(begin, end);
         match result {
@@ -169,7 +202,7 @@ async fn client(run: Arc<Run>, number: usize) {
                     run.recorder().failed(failed.code, failed.detail, end - sent);
                 }
                 if !failed.has_response {
-                    client.use_next_node();
+                    sender.client.use_next_node();
                 }
                 if end + failed.pause >= run.measured.end {
                     // The server would delay an earlier retry, and the delay would count as latency.
@@ -190,16 +223,26 @@ async fn watcher(run: Arc<Run>, number: usize) {
             run.recorder().events += events;
         }
     };
+    let from = run.heartbeats.as_ref().map(Heartbeats::first_revision);
+    let receive = |event: Event<'_>| {
+        let due = run.heartbeats.as_ref().and_then(|it| it.receive(number, event));
+        if let Some(due) = due.filter(|due| run.measured.contains(due)) {
+            record(&mut run.recorder().deliveries, due.elapsed());
+        }
+    };
     let count_events = async || -> io::Result<Infallible> {
         if run.plan.protocol == Protocol::Grpc {
-            let mut watcher = GrpcWatcher::open(&run.plan, &run.connections, number).await?;
+            let mut watcher = GrpcWatcher::open(&run.plan, &run.connections, number, from).await?;
             loop {
-                count(watcher.next_events().await?);
+                count(watcher.next_events(receive).await?);
             }
         }
-        let mut watcher = Watcher::open(endpoint, &run.plan.prefix).await?;
+        let mut watcher = Watcher::open(endpoint, &run.plan, from).await?;
         loop {
-            watcher.next_put().await?;
+            let line = watcher.next_put().await?;
+            if let Some(event) = from.and_then(|_| parse_put(line)) {
+                receive(event);
+            }
             count(1);
         }
     };

@@ -10,9 +10,12 @@
 //!   was due, so it includes the time during which a slow server kept it waiting.
 
 mod arrivals;
+mod client;
 mod connection;
 mod failed;
+mod fill;
 mod grpc;
+mod heartbeat;
 mod load;
 mod native;
 mod plan;
@@ -22,6 +25,5 @@ mod servers;
 mod watchers;
 
 pub(crate) use failed::Failed;
-pub(crate) use grpc::fill as fill_with_grpc;
 pub(crate) use load::run;
-pub(crate) use plan::{Operation, Plan, Protocol, Values};
+pub(crate) use plan::{Operation, Plan, Protocol};

@@ -18,6 +18,10 @@ pub(crate) struct Recorder {
     /// Times from sending a failed request until its end. They do not include the time that the request waited for a
     /// client.
     pub(crate) failures: Histogram<u64>,
+    /// Times for which the requests of an open loop have waited that were not sent until the end.
+    pub(crate) unsent: Histogram<u64>,
+    /// Times from when a heartbeat was due until a watcher received it.
+    pub(crate) deliveries: Histogram<u64>,
     /// Number of reads whose key did not exist.
     pub(crate) not_found: u64,
     /// Number of events that all watchers have received.
@@ -39,6 +43,8 @@ impl Recorder {
         Self {
             reads: latencies.clone(),
             writes: latencies.clone(),
+            unsent: latencies.clone(),
+            deliveries: latencies.clone(),
             failures: latencies,
             not_found: 0,
             events: 0,
@@ -73,6 +79,6 @@ impl Recorder {
     }
 }
 
-fn record(latencies: &mut Histogram<u64>, latency: Duration) {
+pub(super) fn record(latencies: &mut Histogram<u64>, latency: Duration) {
     latencies.saturating_record(u64::try_from(latency.as_nanos()).unwrap_or(u64::MAX));
 }

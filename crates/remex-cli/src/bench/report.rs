@@ -6,7 +6,7 @@ use clap::ValueEnum;
 use hdrhistogram::Histogram;
 use serde::Serialize;
 
-use super::failed::Failed;
+use super::heartbeat::Heartbeats;
 use super::plan::{Operation, Plan, Protocol};
 use super::recorder::Recorder;
 use super::servers::ServerUsage;
@@ -24,6 +24,8 @@ pub(crate) struct Report {
     seconds: f64,
     keys: u64,
     value_bytes: usize,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    list_keys: Option<u64>,
     consistency: &'static str,
     /// Successful requests during the measurement.
     pub(crate) ops: u64,
@@ -31,7 +33,7 @@ pub(crate) struct Report {
     /// Events that all watchers together have received per second. `None` without watchers.
     #[serde(skip_serializing_if = "Option::is_none")]
     events_per_s: Option<f64>,
-    /// Number of reads whose key did not exist.
+    /// Number of reads whose key did not exist, or of listings that were too short.
     not_found: u64,
     /// Number of failed requests by error code.
     errors: BTreeMap<String, u64>,
@@ -40,8 +42,11 @@ pub(crate) struct Report {
     errors_latency_ms: Option<Latency>,
     /// Requests of an open loop that were due but not sent.
     #[serde(skip_serializing_if = "Option::is_none")]
-    backlog: Option<usize>,
+    backlog: Option<u64>,
+    /// Includes the times for which the requests of the backlog have waited.
     latency_ms: Latency,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) heartbeats: Option<HeartbeatPart>,
     /// Longest time without a successful response.
     gap_max_ms: f64,
     /// `None` if a node did not send its metrics.
@@ -53,9 +58,19 @@ pub(crate) struct Report {
     writes: Option<Part>,
     #[serde(skip)]
     pub(crate) last_error: Option<String>,
-    /// The invalid request that ended the benchmark early, if there was one.
-    #[serde(skip)]
-    pub(crate) rejected: Option<Failed>,
+}
+
+/// The results that only heartbeats have.
+#[derive(Debug, Serialize)]
+pub(crate) struct HeartbeatPart {
+    /// Transactions that found another revision, and were repeated.
+    conflicts: u64,
+    /// Acknowledged updates that a watcher did not receive in order and with the replaced record.
+    pub(crate) missing_events: u64,
+    /// Events of the measured updates, to all watchers together.
+    deliveries: u64,
+    /// Times from when an update was due until a watcher received it.
+    delivery_ms: Latency,
 }
 
 /// What all tested nodes together use for one request, on average.
@@ -104,18 +119,18 @@ fn milliseconds(ns: u64) -> f64 {
 }
 
 impl Report {
-    pub(crate) fn new(
+    pub(super) fn new(
         plan: &Plan,
         recorder: &Recorder,
         usage: Option<(ServerUsage, ServerUsage)>,
-        backlog: Option<usize>,
-        rejected: Option<Failed>,
+        heartbeats: Option<&Heartbeats>,
     ) -> Self {
         let operation = plan.operation.to_possible_value().expect("no operation is hidden");
         let seconds = plan.duration.as_secs_f64();
         let ops = recorder.count();
         let mut all = recorder.reads.clone();
         all += &recorder.writes;
+        all += &recorder.unsent;
         let part = |histogram: &Histogram<u64>| {
             let mixed = plan.operation == Operation::Mixed;
             mixed.then(|| Part { ops: histogram.len(), latency_ms: Latency::of(histogram) })
@@ -132,6 +147,7 @@ impl Report {
             seconds,
             keys: plan.keys,
             value_bytes: plan.value_bytes,
+            list_keys: (plan.operation == Operation::List).then_some(plan.list_keys),
             consistency: if plan.stale { "stale" } else { "linearizable" },
             ops,
             ops_per_s,
@@ -140,8 +156,14 @@ impl Report {
             errors: recorder.errors.clone(),
             errors_latency_ms: (!recorder.failures.is_empty())
                 .then(|| Latency::of(&recorder.failures)),
-            backlog,
+            backlog: plan.rate.map(|_| recorder.unsent.len()),
             latency_ms: Latency::of(&all),
+            heartbeats: heartbeats.map(|heartbeats| HeartbeatPart {
+                conflicts: heartbeats.conflicts(),
+                missing_events: heartbeats.missing(),
+                deliveries: recorder.deliveries.len(),
+                delivery_ms: Latency::of(&recorder.deliveries),
+            }),
             gap_max_ms: (recorder.gap_max.as_secs_f64() * 1e4).round() / 10.0,
             servers: usage.filter(|_| ops > 0).map(|(before, after)| {
                 let per_op = |used: f64, digits: f64| (used / ops_count * digits).round() / digits;
@@ -156,7 +178,6 @@ impl Report {
             reads: part(&recorder.reads),
             writes: part(&recorder.writes),
             last_error: recorder.last_error.clone(),
-            rejected,
         }
     }
 
@@ -174,10 +195,15 @@ impl Report {
         for (name, part) in [("  reads", &self.reads), ("  writes", &self.writes)] {
             rows.extend(part.iter().map(|part| row(name, part.ops, &part.latency_ms)));
         }
+        let watched = self.heartbeats.as_ref().filter(|_| self.events_per_s.is_some());
+        rows.extend(watched.map(|it| row("delivery", it.deliveries, &it.delivery_ms)));
         let heading = ["", "OPS/S", "P50 MS", "P90 MS", "P99 MS", "P99.9 MS", "MAX MS"];
         let mut text = output::table(&heading, rows);
         if let Some(rate) = self.events_per_s {
             text.push_str(&format!("events per second, to all watchers together: {rate}\n"));
+        }
+        if let Some(HeartbeatPart { conflicts, missing_events, .. }) = &self.heartbeats {
+            text.push_str(&format!("missing events: {missing_events}, conflicts: {conflicts}\n"));
         }
         text.push_str(&format!("longest time without a response: {} ms\n", self.gap_max_ms));
         if let Some(ServerCost { cpu_us_per_op, thread_switches_per_op }) = &self.servers {

@@ -33,8 +33,8 @@ async fn metrics(endpoint: &Endpoint) -> Option<String> {
     let request =
         format!("GET /metrics HTTP/1.1\r\n{}\r\n", super::connection::common_headers(endpoint));
     let mut connection = Connection::open(endpoint).await.ok()?;
-    let (head, body) = connection.exchange(request.as_bytes()).await.ok()?;
-    (head.status == 200).then(|| String::from_utf8_lossy(body).into_owned())
+    let head = connection.exchange(request.as_bytes(), true).await.ok()?;
+    (head.status == 200).then(|| String::from_utf8_lossy(connection.body()).into_owned())
 }
 
 /// Returns the value of a metric without labels.

@@ -4,12 +4,12 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Batch, Call, Consistency};
+use remex_client::{Call, Consistency};
 use remex_model::KeyRange;
 use remex_model::auth::{Need, Verb};
 
 use super::cluster::status::{self, Cause};
-use crate::bench::{self, Failed, Operation, Plan, Protocol, Values};
+use crate::bench::{self, Failed, Operation, Plan, Protocol};
 use crate::commands::dry_run::rules::Access;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
@@ -18,11 +18,6 @@ use crate::runtime;
 use crate::session::{REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
-
-/// Maximum total size of the values in a batch, when `--fill` writes all keys.
-const FILL_BYTES_MAX: usize = 512 * 1024;
-/// Maximum number of keys in a batch, when `--fill` writes all keys.
-const FILL_KEYS_MAX: usize = 500;
 
 /// Time limit for requesting the state of the cluster after a benchmark without results.
 const STATE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -37,13 +32,20 @@ Without --rate, each client sends its next request after the last response (clos
 --rate, requests are due at that rate, and their latency includes the time that they wait for a
 client (open loop). The keys are chosen at random, and remain in the store afterwards.
 
-Exit code 6 if no request succeeded, 1 if the server rejected the requests.
+heartbeat first writes its keys under bench/registry/leases/kube-node-lease/. Its defaults are
+gRPC, 512 clients, one watcher and values of 500 bytes. With --prefix / it writes among the
+leases of a real Kubernetes, so use that only on a test store.
+
+Exit code 6 if no request succeeded, 1 if the server rejected the requests or a watcher missed
+a heartbeat.
 Output formats: table (default on a terminal), json (default otherwise).
 
 Examples:
   remex bench put
   remex bench get --fill --clients 128
   remex bench put --clients 1 --watchers 1000
+  remex bench list --fill --list-keys 500 --value-bytes 4KiB --keys 10000
+  remex bench heartbeat --rate 10000
   remex bench cas --protocol grpc -e http://127.0.0.1:2379
   remex bench mixed --rate 5000 --read-ratio 0.8 --duration 1m
   remex bench put -e http://127.0.0.1:7480,http://127.0.0.1:7490,http://127.0.0.1:7500
@@ -51,9 +53,6 @@ Examples:
 pub(crate) struct Bench {
     #[command(flatten)]
     plan: Plan,
-    /// Write every key before the measurement
-    #[arg(long)]
-    fill: bool,
     #[command(flatten)]
     dry_run: DryRun,
 }
@@ -67,31 +66,16 @@ impl Bench {
             timeout: globals.timeout.unwrap_or(REQUEST_TIMEOUT),
             ..self.plan
         };
-        if plan.protocol == Protocol::Http
-            && (plan.operation == Operation::Cas || plan.connections.is_some())
-        {
-            return Err(Failure::new(Exit::Usage, "`cas` and --connections need gRPC")
-                .hint("add --protocol grpc"));
-        }
-        let session = Session::open(globals)?;
+        let plan = plan
+            .complete()
+            .map_err(|(problem, hint)| Failure::new(Exit::Usage, problem).hint(hint))?;
         if self.dry_run.is_on {
-            return preview(&session, &plan, self.fill).await;
-        }
-        let batch_keys = (FILL_BYTES_MAX / plan.value_bytes.max(1)).clamp(1, FILL_KEYS_MAX);
-        if self.fill && plan.protocol == Protocol::Grpc {
-            bench::fill_with_grpc(&plan, batch_keys).await.map_err(failure)?;
-        } else if self.fill {
-            let filled = fill(&session, &plan, batch_keys).await;
-            session.client.close_sessions().await;
-            filled?;
+            return preview(&Session::open(globals)?, &plan).await;
         }
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let protocol = plan.protocol;
-        let report = bench::run(plan, show_progress).await;
-        if let Some(rejected) = report.rejected {
-            return Err(failure(rejected));
-        }
+        let report = bench::run(plan, show_progress).await.map_err(failure)?;
         if format == Format::Json {
             output::json(&report)?;
         } else {
@@ -106,13 +90,21 @@ impl Bench {
         if report.ops == 0 {
             return Err(no_result(globals, report.last_error.as_deref()).await);
         }
+        if let Some(missing) = report.heartbeats.map(|it| it.missing_events).filter(|it| *it > 0) {
+            let cause = report.last_error.map(|error| format!(": {error}")).unwrap_or_default();
+            let message =
+                format!("the watchers did not receive {}{cause}", counted(missing, "update"));
+            return Err(Failure::new(Exit::Failure, message).hint(
+                "if the cluster is overloaded, lower --rate, or wait longer with --timeout",
+            ));
+        }
         Ok(())
     }
 }
 
-async fn preview(session: &Session<'_>, plan: &Plan, is_filled: bool) -> Result<(), Failure> {
+async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
     let (verb, word) = match plan.operation {
-        Operation::Get if !is_filled => (Verb::Read, "read"),
+        Operation::Get | Operation::List if !plan.fill => (Verb::Read, "read"),
         _ => (Verb::Write, "create or replace"),
     };
     Access::read(session)
@@ -152,17 +144,4 @@ async fn no_result(globals: &Globals, last_error: Option<&str>) -> Failure {
         Ok(Err(state)) => Failure { hint: state.hint, ..failed(&state.message) },
         Err(error) => failed(&error.problem.detail),
     }
-}
-
-/// Writes every key once, in batches.
-async fn fill(session: &Session<'_>, plan: &Plan, size: usize) -> Result<(), Failure> {
-    let values = Values::new(plan.value_bytes);
-    let mut batch = Batch::new();
-    for number in 0..plan.keys {
-        batch = batch.put_text(&plan.key(number), values.draw());
-        if batch.len() == size || number + 1 == plan.keys {
-            session.client.batch(&std::mem::take(&mut batch)).await?;
-        }
-    }
-    Ok(())
 }

@@ -71,24 +71,32 @@ pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
     cargo("simulator", &[run.as_slice(), arguments].concat(), &variables)
 }
 
-/// Builds `remex` and runs a benchmark that is an example of `remex-testkit`.
+/// Runs a benchmark that is an example of `remex-testkit`. Builds `remex` with full optimization, unless the arguments
+/// have `--program`.
 ///
 /// # Errors
 /// Fails if the build or the benchmark fails.
 pub fn example(name: &str, arguments: &[&str]) -> anyhow::Result<()> {
-    let program = build()?.display().to_string();
     let example = ["--package", "remex-testkit", "--example", name];
-    let run = [&["run", "--release", "--locked"], &example[..], &["--"], arguments];
-    cargo(name, &[run.concat().as_slice(), &["--remex", &program]].concat(), &[])
+    let run = [&["run", "--release", "--locked"], &example[..], &["--"], arguments].concat();
+    if arguments.contains(&"--program") || arguments.contains(&"--help") {
+        return cargo(name, &run, &[]);
+    }
+    let program = build_profile("dist")?.display().to_string();
+    cargo(name, &[run.as_slice(), &["--program", &program]].concat(), &[])
 }
 
 /// Builds `remex` and returns the path of the program.
 pub(crate) fn build() -> anyhow::Result<PathBuf> {
-    let build = ["build", "--release", "--locked", "--package", "remex-cli"];
+    build_profile("release")
+}
+
+pub(crate) fn build_profile(profile: &str) -> anyhow::Result<PathBuf> {
+    let build = ["build", "--profile", profile, "--locked", "--package", "remex-cli"];
     cargo("the program", &build, &[])?;
     let target =
         env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    Ok(target.join("release").join("remex"))
+    Ok(target.join(profile).join("remex"))
 }
 
 /// Tests the files in `deploy/kubernetes`. Builds `remex` unless `program` is set.

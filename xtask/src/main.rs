@@ -11,8 +11,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   golden [ARGS]         rewrite the expected output of golden tests; review the diff
   sim SEED              replay one seed in the simulator
   sim --seeds N         run N seeds in the simulator; accepts all its options
-  throughput [ARGS]     measure rates, latencies, gaps and thread switches, also of etcd if it is installed (--etcd PATH)
-  failover [ARGS]       measure failover and restart times, also of etcd if it is installed (--etcd PATH)
+  throughput [ARGS]     measure Remex beside etcd, and write the figures of docs/performance.md; --help lists the options
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
   nightly               run all long repetitions: simulator, fault injection, comparison with etcd, upgrade
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
@@ -35,7 +34,7 @@ fn main() -> anyhow::Result<()> {
         ["fix-all"] => commands::fix_all(),
         ["golden", rest @ ..] => commands::golden(rest),
         ["sim", rest @ ..] if !rest.is_empty() => commands::sim(rest),
-        ["throughput" | "failover", ..] => commands::example("comparison", &arguments),
+        ["throughput", rest @ ..] => commands::example("comparison", rest),
         ["range-delete", rest @ ..] => commands::example("range_delete", rest),
         ["crash", rest @ ..] => long_tests::crash(rest),
         ["acceptance", rest @ ..] => long_tests::acceptance(rest),

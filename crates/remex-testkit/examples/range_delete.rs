@@ -38,12 +38,12 @@ fn main() -> anyhow::Result<()> {
     while let Some(flag) = arguments.next() {
         let value = arguments.next().with_context(|| format!("{flag} needs a value"))?;
         match flag.as_str() {
-            "--remex" => remex = Some(PathBuf::from(value)),
+            "--program" => remex = Some(PathBuf::from(value)),
             "--keys" => keys = value.parse().context("--keys")?,
             _ => bail!("unknown option {flag}"),
         }
     }
-    let binary = remex.context("--remex PATH is missing: cargo xtask range-delete sets it")?;
+    let binary = remex.context("--program PATH is missing: cargo xtask range-delete sets it")?;
     let cluster = Cluster::start(&Plan { binary, nodes: 3, arguments: Vec::new() })?;
     let addresses: Vec<SocketAddr> = cluster.nodes().iter().map(|node| node.address()).collect();
     let leader = cluster.wait_leader()?;

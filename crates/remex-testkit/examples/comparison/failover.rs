@@ -1,167 +1,100 @@
-//! Removes the leader in several rounds, and measures how long clients cannot write.
+//! Removes the leader in several rounds, and measures the longest time without an acknowledged write.
 
 use std::net::SocketAddr;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use anyhow::Context;
+use remex_testkit::cluster::Signal;
 use remex_testkit::http::HttpClient;
 
-use crate::systems::{Dialect, System};
-use crate::{TIMEOUT, ms, summary, wait_leader};
+use crate::cluster::{Cluster, NODES, Store};
+use crate::process::{milliseconds, quantile};
+use crate::run::Run;
+use crate::wait;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LeaderFailure {
-    /// The process of the leader is killed, which closes its connections.
-    Killed,
-    /// The process of the leader is paused, so that other nodes notice it only by a timeout.
-    Silent,
-}
+const ROUNDS: usize = 3;
+const CLIENTS: usize = 2 * NODES;
 
-impl LeaderFailure {
-    fn as_str(self) -> &'static str {
-        match self {
-            Self::Killed => "killed",
-            Self::Silent => "silent",
-        }
-    }
-}
+/// Duration of the load before the leader is lost.
+const BEFORE: Duration = Duration::from_millis(500);
 
-pub(crate) const HEADING: &str = "\
-| system, leader | round | longest request, ms | longest request of other clients, ms | time without a write, ms | writes/s before |
-|---|---|---|---|---|---|";
-
-/// Number of clients for each node.
-const CLIENTS_PER_NODE: usize = 2;
-
-/// Duration of the load before the leader is lost, and after writes succeed again.
-const BEFORE: Duration = Duration::from_secs(2);
-const AFTER: Duration = Duration::from_secs(3);
-
-/// Pause between two requests of a client. The load should show the interruption and not use all
-/// processors.
+/// Pause between two requests of a client. The load should show the interruption and not use all processors.
 const THINK_TIME: Duration = Duration::from_millis(5);
 
-/// An acknowledged request.
-struct Done {
-    begin: Instant,
-    end: Instant,
-    node: usize,
-}
+/// After this time, a client tries the next node. etcd itself would end a request to a lost leader only after 7 s.
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 
-/// Removes the leader several times, and prints the measurements of each round.
-pub(crate) fn measure(
-    name: &str,
-    system: &mut dyn System,
-    rounds: usize,
-    failure: LeaderFailure,
-) -> anyhow::Result<()> {
-    let name = format!("{name}, {}", failure.as_str());
-    let (mut longest, mut living, mut gaps) = (Vec::new(), Vec::new(), Vec::new());
-    for number in 1..=rounds {
-        let round = run_round(system, number, failure)?;
-        println!(
-            "| {name} | {number} | {} | {} | {} | {:.0} |",
-            round.longest.map_or("-".to_owned(), ms),
-            ms(round.living),
-            ms(round.gap),
-            round.rate
-        );
-        longest.extend(round.longest);
-        living.push(round.living);
-        gaps.push(round.gap);
-    }
-    let cells = [longest, living, gaps].map(|durations| match summary(durations) {
-        Some((median, most)) => format!("{} (at most {})", ms(median), ms(most)),
-        None => "-".to_owned(),
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(crate) fn measure(run: &mut Run) {
+    run.on_each_store(None, |run, cluster| {
+        // A killed process closes its connections. The other nodes notice a paused process only by a timeout.
+        for (figure, signal) in
+            [("failover.killed", Signal::KILL), ("failover.paused", Signal::STOP)]
+        {
+            let rounds =
+                (0..if run.is_quick { 1 } else { ROUNDS }).map(|_| run_round(cluster, signal));
+            let mut gaps = rounds.collect::<anyhow::Result<Vec<_>>>()?;
+            let median = quantile(&mut gaps, 50).context("there is no round")?;
+            run.record(figure, cluster.store.grpc(), milliseconds(median));
+        }
+        Ok(())
     });
-    println!("| **{name}** | median | {} | |", cells.join(" | "));
-    Ok(())
 }
 
-struct Round {
-    /// The longest request of all clients. `None` if the leader was paused, because some clients then waited for it.
-    longest: Option<Duration>,
-    living: Duration,
-    gap: Duration,
-    rate: f64,
-}
-
-fn run_round(
-    system: &mut dyn System,
-    number: usize,
-    failure: LeaderFailure,
-) -> anyhow::Result<Round> {
-    system.wait_ready()?;
-    let (dialect, addresses) = (system.dialect(), system.addresses());
-    let leader = wait_leader(system)?;
-    let stop = AtomicBool::new(false);
-    let (done, killed) = thread::scope(|scope| {
-        let (addresses, stop) = (&addresses, &stop);
-        let clients: Vec<_> = (0..addresses.len() * CLIENTS_PER_NODE)
-            .map(|id| scope.spawn(move || run_client(dialect, addresses, number * 10 + id, stop)))
-            .collect();
-        thread::sleep(BEFORE);
-        let killed = Instant::now();
-        let outcome = match failure {
-            LeaderFailure::Killed => system.kill(leader),
-            LeaderFailure::Silent => system.pause(leader),
-        };
-        // The cluster has recovered when another node acknowledges a write.
-        let through = addresses[(leader + 1) % addresses.len()];
-        let mut client = HttpClient::new(through, TIMEOUT);
-        while !matches!(dialect.put(&mut client, "AAAAAAAA"), Ok(true)) {
-            thread::sleep(THINK_TIME);
+fn run_round(cluster: &mut Cluster, signal: Signal) -> anyhow::Result<Duration> {
+    let (store, addresses, leader) = (cluster.store, cluster.addresses(), cluster.wait_leader()?);
+    let (has_ended, writes) = (AtomicBool::new(false), Mutex::new(Vec::new()));
+    let lock = || writes.lock().expect("no client panics");
+    let fail_leader = || {
+        wait::sleep(BEFORE)?;
+        cluster.process(leader)?.signal(signal)?;
+        // Until the signal takes effect, the leader can still commit a write.
+        let lost = Instant::now() + THINK_TIME;
+        wait::until("a write after the loss of the leader", RECOVERY_TIMEOUT, || {
+            Ok(lock().iter().any(|&(begin, _)| begin > lost).then_some(()))
+        })
+    };
+    thread::scope(|scope| {
+        for number in 0..CLIENTS {
+            let (addresses, has_ended) = (&addresses, &has_ended);
+            let on_written = move |begin| lock().push((begin, Instant::now()));
+            scope.spawn(move || run_client(store, addresses, number, has_ended, on_written));
         }
-        thread::sleep(AFTER);
-        stop.store(true, Ordering::Relaxed);
-        // The paused leader continues, so that requests which wait for its response can end.
-        let outcome = match failure {
-            LeaderFailure::Killed => outcome,
-            LeaderFailure::Silent => outcome.and_then(|()| system.resume(leader)),
-        };
-        let done: Vec<Done> =
-            clients.into_iter().flat_map(|client| client.join().expect("a client")).collect();
-        outcome.map(|()| (done, killed))
+        let result = fail_leader();
+        has_ended.store(true, Ordering::Relaxed);
+        result
     })?;
-    if failure == LeaderFailure::Killed {
-        system.start(leader)?;
-    }
-    Ok(evaluate(done, killed, leader, failure))
+    cluster.kill(leader);
+    cluster.start_node(leader)?;
+    cluster.wait_ready()?;
+    let gap = lock().windows(2).map(|pair| pair[1].1 - pair[0].1).max();
+    gap.context("the clients have written too few keys")
 }
 
-/// Runs a client that prefers one node, and uses the next node if a request fails.
+/// Runs a client that uses the next node if a request fails. `on_written` gets the begin of each successful request.
 fn run_client(
-    dialect: Dialect,
+    store: Store,
     addresses: &[SocketAddr],
-    id: usize,
-    stop: &AtomicBool,
-) -> Vec<Done> {
-    let preferred = id % addresses.len();
-    let mut clients: Vec<HttpClient> =
-        addresses.iter().map(|address| HttpClient::new(*address, TIMEOUT)).collect();
-    let mut done = Vec::new();
-    let mut node = preferred;
-    while !stop.load(Ordering::Relaxed) {
-        let key = format!("{:04}{:04}", id % 10_000, done.len() % 10_000);
-        let begin = Instant::now();
-        while !matches!(dialect.put(&mut clients[node], &key), Ok(true)) {
-            node = (node + 1) % addresses.len();
-            thread::sleep(Duration::from_millis(1));
+    number: usize,
+    has_ended: &AtomicBool,
+    on_written: impl Fn(Instant),
+) {
+    for &address in addresses.iter().cycle().skip(number) {
+        let mut client = HttpClient::new(address, REQUEST_TIMEOUT);
+        loop {
+            thread::sleep(THINK_TIME);
+            let begin = Instant::now();
+            if has_ended.load(Ordering::Relaxed) {
+                return;
+            }
+            if !store.put(&mut client, &format!("client/{number}")) {
+                break;
+            }
+            on_written(begin);
         }
-        done.push(Done { begin, end: Instant::now(), node: preferred });
-        thread::sleep(THINK_TIME);
     }
-    done
-}
-
-fn evaluate(mut done: Vec<Done>, killed: Instant, leader: usize, failure: LeaderFailure) -> Round {
-    done.sort_unstable_by_key(|done| done.end);
-    let before = done.iter().filter(|done| done.end < killed).count();
-    let took = |done: &Done| done.end - done.begin;
-    let longest = done.iter().map(took).max().filter(|_| failure == LeaderFailure::Killed);
-    let living = done.iter().filter(|done| done.node != leader).map(took).max();
-    let gap = done.windows(2).map(|pair| pair[1].end - pair[0].end).max().unwrap_or_default();
-    let rate = before as f64 / BEFORE.as_secs_f64();
-    Round { longest, living: living.unwrap_or_default(), gap, rate }
 }

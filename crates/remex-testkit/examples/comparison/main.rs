@@ -1,125 +1,200 @@
-//! Measures Remex, and also etcd if it is installed.
+//! `cargo xtask throughput`: measures Remex beside etcd, and writes the tables and the chart of docs/performance.md.
 //!
-//! ```text
-//! cargo xtask throughput [--etcd PATH] [--rounds N] [--keys N]
-//! cargo xtask failover [--etcd PATH] [--rounds N] [--keys N]
-//! ```
-//!
-//! **Throughput**: Clients write or read random keys on three nodes. The table shows rates, latencies, the longest
-//! time without a response, and the processor time and thread switches of a request.
-//!
-//! **Failover**: Clients write keys to a cluster of three nodes. If a request fails, the client
-//! retries it through the next node. Then the leader is killed with `kill -9` or paused with
-//! SIGSTOP, which other nodes can detect only by a timeout. The table shows the longest request of
-//! all clients, the longest request of clients that prefer another node, and the longest time
-//! without an acknowledged write.
-//!
-//! **Restart**: A node with many keys of 256 bytes is killed and started again. The table shows the
-//! time until the first acknowledged write, and the memory usage.
+//! Each part starts new clusters of three nodes on this machine, and `remex bench` sends the loads to both stores. If a
+//! step fails, the run continues without its figures, and the page names the failure. The program needs Linux.
 
-#![expect(clippy::print_stdout, reason = "the tables are the purpose of this program")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "it shows its progress and results")]
 
+mod chart;
+mod cluster;
 mod failover;
+mod heartbeats;
+mod kubernetes;
+mod listing;
+mod loads;
 mod process;
-mod restart;
-mod systems;
-mod throughput;
+mod results;
+mod run;
+mod slow_disk;
+mod tables;
+mod wait;
 
-use std::path::PathBuf;
-use std::time::Duration;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+use std::{env, fs};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, bail, ensure};
 
-use failover::LeaderFailure;
-use systems::{Etcd, System, remex};
+use process::{field, output, size_mb};
+use results::Results;
+use run::Run;
 
-/// Time limit for one request.
-const TIMEOUT: Duration = Duration::from_secs(30);
+const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
+  --etcd PATH        etcd [default: the one in PATH; without it, only Remex is measured]
+  --program PATH     remex [default: build it with the profile dist]
+  --api-server PATH  kube-apiserver [default: that of `acceptance/install kubernetes`]
+  --only PART,...    run these parts, and keep the other results if the programs are the same
+  --quick            test the command with few keys; its figures mean nothing
+  --page FILE        where to write the tables, and the chart beside them
+                     [default: docs/performance.md; with --quick or without etcd, in target/comparison]
+The data is in TMPDIR [default: /var/tmp], and needs 25 GB. The parts are:";
 
-struct Arguments {
-    remex: PathBuf,
+/// Has the results as JSON, and the page of a run that is not for the documentation.
+const SCRATCH: &str = "target/comparison";
+
+type Part = (&'static str, fn(&mut Run));
+
+const PARTS: [Part; 11] = [
+    ("kubernetes", kubernetes::measure),
+    ("memory", loads::memory),
+    ("small-values", loads::small_values),
+    ("large-values", loads::large_values),
+    ("slow-disk", loads::slow_disk),
+    ("heartbeats", heartbeats::measure),
+    ("failover", failover::measure),
+    ("listing", listing::measure),
+    ("100k", loads::keys_100k),
+    ("1m", loads::keys_1m),
+    ("10m", loads::keys_10m),
+];
+
+#[derive(Debug, Default)]
+struct Options {
+    program: Option<PathBuf>,
     etcd: Option<PathBuf>,
-    rounds: Option<usize>,
-    keys: Option<usize>,
+    api_server: Option<PathBuf>,
+    page: Option<PathBuf>,
+    only: Option<Vec<String>>,
+    is_quick: bool,
 }
 
-impl Arguments {
+impl Options {
     fn read(mut arguments: impl Iterator<Item = String>) -> anyhow::Result<Self> {
-        let (mut remex, mut etcd, mut rounds, mut keys) = (None, None, None, None);
+        let mut options = Self::default();
         while let Some(flag) = arguments.next() {
-            let value = arguments.next().with_context(|| format!("{flag} needs a value"))?;
+            let mut value = || arguments.next().with_context(|| format!("{flag} needs a value"));
             match flag.as_str() {
-                "--remex" => remex = Some(PathBuf::from(value)),
-                "--etcd" => etcd = Some(PathBuf::from(value)),
-                "--rounds" => rounds = Some(value.parse().context("--rounds")?),
-                "--keys" => keys = Some(value.parse().context("--keys")?),
-                _ => bail!("unknown option {flag}"),
+                "--program" => options.program = Some(value()?.into()),
+                "--etcd" => options.etcd = Some(value()?.into()),
+                "--api-server" => options.api_server = Some(value()?.into()),
+                "--page" => options.page = Some(value()?.into()),
+                "--only" => options.only = Some(value()?.split(',').map(str::to_owned).collect()),
+                "--quick" => options.is_quick = true,
+                _ => bail!("unknown option {flag}\n{}", usage()),
             }
         }
-        let remex = remex.context("--remex PATH is missing: cargo xtask sets it")?;
-        Ok(Self { remex, etcd: etcd.or_else(find_etcd), rounds, keys })
+        for name in options.only.iter().flatten() {
+            ensure!(PARTS.iter().any(|part| part.0 == name), "unknown part {name}\n{}", usage());
+        }
+        Ok(options)
     }
 }
 
-/// Returns the path of `etcd` if it is in `PATH`.
-fn find_etcd() -> Option<PathBuf> {
-    let path = std::env::var_os("PATH")?;
-    std::env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
+fn usage() -> String {
+    format!("{USAGE}\n  {}", PARTS.map(|(name, _)| name).join(", "))
 }
 
 fn main() -> anyhow::Result<()> {
-    let mut arguments = std::env::args().skip(1);
-    let measure = match arguments.next().as_deref() {
-        Some("throughput") => throughput::measure,
-        Some("failover") => measure_failures,
-        _ => bail!("the first argument must be `throughput` or `failover`"),
-    };
-    let arguments = Arguments::read(arguments)?;
-    if arguments.etcd.is_none() {
-        println!("etcd is not in PATH; use --etcd PATH to measure it too\n");
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    match &arguments[..] {
+        [first, directory] if first == slow_disk::PROBE => {
+            return slow_disk::print_sync_times(Path::new(directory));
+        }
+        [first, ..] if first == "--help" => {
+            println!("{}", usage());
+            return Ok(());
+        }
+        _ => {}
     }
-    measure(arguments)
-}
+    let options = Options::read(arguments.into_iter())?;
+    wait::catch_signals()?;
+    let mut run = prepare(&options)?;
+    let is_for_docs = !run.is_quick && run.etcd.is_some();
+    let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
+    let page = options.page.unwrap_or_else(|| folder.join("performance.md"));
+    let file = Path::new(SCRATCH).join(if run.is_quick { "quick.json" } else { "results.json" });
+    fs::create_dir_all(SCRATCH)?;
+    let opened = fs::OpenOptions::new().create(true).append(true).open(&page);
+    opened.with_context(|| format!("opening {}", page.display()))?;
+    if options.only.is_some() {
+        run.results.resume(&file);
+    }
+    run.show(&run.results.setup);
+    let is_chosen =
+        |part: &&Part| options.only.iter().all(|only| only.iter().any(|it| it == part.0));
+    let parts: Vec<&Part> = PARTS.iter().filter(is_chosen).collect();
+    for (number, (name, measure)) in parts.iter().enumerate() {
+        run.show(&format!("part {} of {}: {name}", number + 1, parts.len()));
+        run.results.begin_part(name);
+        measure(&mut run);
+        wait::check_interrupt()?;
 
-fn measure_failures(arguments: Arguments) -> anyhow::Result<()> {
-    let Arguments { remex: binary, etcd, rounds, keys } = arguments;
-    let (rounds, keys) = (rounds.unwrap_or(10), keys.unwrap_or(1_000_000));
-    if rounds > 0 {
-        println!("{}", failover::HEADING);
-        for failure in [LeaderFailure::Killed, LeaderFailure::Silent] {
-            failover::measure("remex", &mut remex(&binary, 3)?, rounds, failure)?;
-            if let Some(etcd) = &etcd {
-                failover::measure("etcd", &mut Etcd::start(etcd, 3)?, rounds, failure)?;
-            }
-        }
+        run.attempt("writing the results", |run| save(&run.results, &file, &page));
     }
-    if keys > 0 {
-        println!("\n{}", restart::HEADING);
-        restart::measure("remex", &mut remex(&binary, 1)?, keys)?;
-        if let Some(etcd) = &etcd {
-            restart::measure("etcd", &mut Etcd::start(etcd, 1)?, keys)?;
-        }
-    }
+    tables::blocks(&run.results).iter().for_each(|(_, text)| println!("\n{text}"));
+    run.show(&format!("wrote {} with its chart, and {}", page.display(), file.display()));
+    let failures = run.results.failures().join(", ");
+    ensure!(failures.is_empty(), "these parts have failed; repeat them with --only: {failures}");
     Ok(())
 }
 
-fn ms(duration: Duration) -> String {
-    format!("{:.0}", duration.as_secs_f64() * 1000.0)
+fn prepare(options: &Options) -> anyhow::Result<Run> {
+    let remex =
+        options.program.clone().context("--program PATH is missing: cargo xtask sets it")?;
+    let in_path = || {
+        let path = env::var_os("PATH")?;
+        env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
+    };
+    let etcd = options.etcd.clone().or_else(in_path);
+    let api_server = options.api_server.clone().unwrap_or_else(|| {
+        let home = || env::home_dir().unwrap_or_default().join(".cache");
+        let cache = env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
+        cache.join("remex-acceptance/kubernetes/conda/bin/kube-apiserver")
+    });
+    // `/tmp` is often in memory, where a sync takes no time.
+    let parent = env::var_os("TMPDIR").unwrap_or_else(|| "/var/tmp".into());
+    let directory = tempfile::Builder::new().prefix("remex-comparison-").tempdir_in(parent)?;
+    let setup = describe(&remex, etcd.as_deref(), directory.path(), options.is_quick)?;
+    let results = Results::new(setup, format!("{:?}", fs::metadata(&remex)?.modified()?));
+    let (is_quick, begin) = (options.is_quick, Instant::now());
+    Ok(Run { remex, etcd, api_server, is_quick, directory, begin, results })
 }
 
-/// Returns the median and the maximum.
-fn summary(mut durations: Vec<Duration>) -> Option<(Duration, Duration)> {
-    durations.sort_unstable();
-    Some((*durations.get(durations.len() / 2)?, *durations.last()?))
+/// Names the programs and the machine.
+fn describe(
+    remex: &Path,
+    etcd: Option<&Path>,
+    data: &Path,
+    is_quick: bool,
+) -> anyhow::Result<String> {
+    let version = |program: &Path| {
+        let text = output(Command::new(program).arg("--version"))?;
+        let mut words = text.split_whitespace();
+        let version = words.find(|word| word.starts_with(|first: char| first.is_ascii_digit()));
+        anyhow::Ok(version.unwrap_or("of an unknown version").to_owned())
+    };
+    let etcd = etcd.map(version).transpose()?.map(|it| format!(" and etcd {it}"));
+    let file_system = output(Command::new("df").arg("--output=fstype").arg(data))?;
+    Ok(format!(
+        "{}Remex {}{} on {} cores ({}) with {:.0} GB of memory, {} and Linux {}.",
+        if is_quick { "**Quick run: the figures mean nothing.** " } else { "" },
+        version(remex)?,
+        etcd.unwrap_or_default(),
+        std::thread::available_parallelism()?,
+        field("/proc/cpuinfo", "model name").unwrap_or_else(|_| env::consts::ARCH.to_owned()),
+        size_mb("/proc/meminfo", "MemTotal")? / 1e3,
+        file_system.lines().last().unwrap_or_default(),
+        output(Command::new("uname").arg("-r"))?.split('-').next().unwrap_or_default(),
+    ))
 }
 
-/// Waits until the cluster has a leader.
-fn wait_leader(system: &dyn System) -> anyhow::Result<usize> {
-    let mut deadline = remex_testkit::cluster::Deadline::default();
-    loop {
-        if let Some(leader) = system.leader() {
-            return Ok(leader);
-        }
-        anyhow::ensure!(deadline.pause(), "the cluster has no leader");
+fn save(results: &Results, file: &Path, page: &Path) -> anyhow::Result<()> {
+    fs::write(file, serde_json::to_vec_pretty(results)?)?;
+    let mut text = fs::read_to_string(page)?;
+    for (name, block) in tables::blocks(results) {
+        text = tables::insert(&text, name, &block);
     }
+    fs::write(page, text)?;
+    Ok(fs::write(page.with_extension("svg"), chart::draw(results))?)
 }

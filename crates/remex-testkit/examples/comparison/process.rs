@@ -1,26 +1,36 @@
-//! What a process has used, from the directory `/proc` of Linux.
+//! Runs short commands, and reads what a process has used from the directory `/proc` of Linux.
 
 use std::fs;
+use std::os::unix::fs::MetadataExt;
+use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
-use anyhow::Context;
+use anyhow::{Context, ensure};
 
-/// Returns a field of the process status in megabytes.
-pub(crate) fn memory_mb(process: u32, field: &str) -> anyhow::Result<u64> {
-    let status = fs::read_to_string(format!("/proc/{process}/status"))?;
-    Ok(status_field(&status, field)? * 1024 / 1_000_000)
+/// Returns the standard output of a command that must succeed.
+pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
+    let program = command.get_program().display().to_string();
+    let output = command.output().with_context(|| format!("starting {program}"))?;
+    let errors = String::from_utf8_lossy(&output.stderr);
+    ensure!(output.status.success(), "{program}: {}: {}", output.status, errors.trim());
+    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
-/// Returns the voluntary thread switches of all running threads.
-pub(crate) fn thread_switches(process: u32) -> anyhow::Result<u64> {
-    let mut switches = 0;
-    for thread in fs::read_dir(format!("/proc/{process}/task"))? {
-        // The thread may have just ended.
-        if let Ok(status) = fs::read_to_string(thread?.path().join("status")) {
-            switches += status_field(&status, "voluntary_ctxt_switches")?;
-        }
-    }
-    Ok(switches)
+pub(crate) fn sync_file_system(path: &Path) -> anyhow::Result<()> {
+    output(Command::new("sync").arg("--file-system").arg(path)).map(drop)
+}
+
+/// Returns the text after `NAME:` in a file of `/proc`.
+pub(crate) fn field(path: &str, name: &str) -> anyhow::Result<String> {
+    let text = fs::read_to_string(path).with_context(|| format!("reading {path}"))?;
+    let value = text.lines().find_map(|line| line.strip_prefix(name)?.trim().strip_prefix(':'));
+    Ok(value.with_context(|| format!("{path} has no {name}"))?.trim().to_owned())
+}
+
+/// Returns a size in a file of `/proc`, in megabytes.
+pub(crate) fn size_mb(path: &str, name: &str) -> anyhow::Result<f64> {
+    Ok(field(path, name)?.trim_end_matches(" kB").parse::<f64>()? * 1024.0 / 1e6)
 }
 
 /// Returns the processor time in user mode and in the kernel.
@@ -31,8 +41,19 @@ pub(crate) fn processor_time(process: u32) -> anyhow::Result<Duration> {
     Ok(Duration::from_millis(ticks? * 1000 / rustix::param::clock_ticks_per_second()))
 }
 
-fn status_field(status: &str, field: &str) -> anyhow::Result<u64> {
-    let line = status.lines().find_map(|line| line.strip_prefix(field));
-    let value = line.and_then(|line| line.split_whitespace().nth(1));
-    Ok(value.with_context(|| format!("the status of a process has no {field}"))?.parse()?)
+/// Returns the disk space of a directory, like `du`. It skips the files that disappear meanwhile.
+pub(crate) fn allocated_bytes(path: &Path) -> u64 {
+    let entries = fs::read_dir(path).into_iter().flatten().flatten();
+    let own = path.symlink_metadata().map_or(0, |metadata| metadata.blocks() * 512);
+    own + entries.map(|entry| allocated_bytes(&entry.path())).sum::<u64>()
+}
+
+/// Returns the time that this percentage of the times does not exceed.
+pub(crate) fn quantile(times: &mut [Duration], percent: usize) -> Option<Duration> {
+    times.sort_unstable();
+    times.get((times.len() * percent).div_ceil(100).saturating_sub(1)).copied()
+}
+
+pub(crate) fn milliseconds(time: Duration) -> f64 {
+    time.as_secs_f64() * 1e3
 }

@@ -1,0 +1,82 @@
+//! A bar chart of the rates of Remex as multiples of etcd's rates. The axis is linear, and begins at zero.
+
+use crate::cluster::Target;
+use crate::results::Results;
+use crate::tables::RATES;
+
+const WIDTH: f64 = 720.0;
+/// The edges of the area that has the bars.
+const LEFT: f64 = 180.0;
+const RIGHT: f64 = WIDTH - 56.0;
+const TOP: f64 = 84.0;
+const ROW_HEIGHT: f64 = 36.0;
+const BAR_HEIGHT: f64 = 13.0;
+
+/// The chart has its own background, so it stays readable if a page has another theme than the system.
+const STYLE: &str = "\
+svg{--back:#fff;--text:#1f2328;--grid:#d8dee4;--grpc:#0b62c4;--http:#e08a1e}
+@media(prefers-color-scheme:dark){svg{--back:#0d1117;--text:#e6edf3;--grid:#30363d;--grpc:#4493f8;--http:#f0b35a}}
+text{font:13px system-ui,sans-serif;fill:var(--text)}
+.title{font-size:16px;font-weight:600}.value{font-size:12px}.end{text-anchor:end}.middle{text-anchor:middle}
+.back{fill:var(--back)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}
+.grid{stroke:var(--grid)}.etcd{stroke:var(--text);stroke-width:1.5;stroke-dasharray:4 3}";
+
+const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "http")];
+
+const TITLE: &str = "Rate of Remex as a multiple of etcd's rate (higher is better)";
+
+pub(crate) fn draw(results: &Results) -> String {
+    let ratios =
+        RATES.map(|(load, _)| SERIES.map(|(it, _)| results.ratio(&format!("{load}.rate"), it)));
+    let highest = ratios.as_flattened().iter().flatten().copied().fold(2.0, f64::max);
+    let step = (highest / 10.0).ceil();
+    let end = (highest / step).ceil() * step;
+    let x = |ratio: f64| LEFT + (RIGHT - LEFT) * ratio / end;
+    let bottom = TOP + ROW_HEIGHT * RATES.len() as f64;
+    let line = |class: &str, x: f64| {
+        format!(r#"<line class="{class}" x1="{x:.1}" x2="{x:.1}" y1="{TOP}" y2="{bottom}"/>"#)
+    };
+
+    let height = bottom + 54.0;
+    let mut parts = vec![
+        format!(
+            r#"<svg xmlns="http://www.w3.org/2000/svg" role="img" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}">"#
+        ),
+        format!("<title>{TITLE}</title>\n<style>\n{STYLE}\n</style>"),
+        rectangle("back", 0.0, 0.0, WIDTH, height),
+        text("title", 16.0, 28.0, TITLE),
+        text("middle", x(1.0), TOP - 6.0, "etcd"),
+        text("middle", x(end / 2.0), bottom + 40.0, "times etcd's rate through gRPC"),
+    ];
+    for (left, (target, class)) in [16.0, 140.0].into_iter().zip(SERIES) {
+        parts.push(rectangle(class, left, 43.0, BAR_HEIGHT, BAR_HEIGHT));
+        parts.push(text("", left + 19.0, 54.0, target.name()));
+    }
+    for tick in (0..).map(|number| f64::from(number) * step).take_while(|tick| *tick <= end) {
+        parts.push(line("grid", x(tick)));
+        parts.push(text("middle", x(tick), bottom + 18.0, &format!("{tick}×")));
+    }
+    for (row, ((_, label), ratios)) in RATES.into_iter().zip(ratios).enumerate() {
+        let middle = TOP + ROW_HEIGHT * (row as f64 + 0.5);
+        parts.push(text("end", LEFT - 10.0, middle + 4.0, label));
+        for (top, ((_, class), ratio)) in
+            [middle - BAR_HEIGHT, middle + 1.0].into_iter().zip(SERIES.into_iter().zip(ratios))
+        {
+            let right = x(ratio.unwrap_or(0.0));
+            let value = ratio.map_or("not measured".to_owned(), |ratio| format!("{ratio:.1}×"));
+            parts.push(rectangle(class, LEFT, top, right - LEFT, BAR_HEIGHT));
+            // The text must not cross the line of etcd.
+            parts.push(text("value", right.max(x(1.0)) + 5.0, top + 11.0, &value));
+        }
+    }
+    parts.extend([line("etcd", x(1.0)), "</svg>\n".to_owned()]);
+    parts.join("\n")
+}
+
+fn text(class: &str, x: f64, y: f64, content: &str) -> String {
+    format!(r#"<text class="{class}" x="{x:.1}" y="{y}">{content}</text>"#)
+}
+
+fn rectangle(class: &str, x: f64, y: f64, width: f64, height: f64) -> String {
+    format!(r#"<rect class="{class}" x="{x}" y="{y}" width="{width:.1}" height="{height}"/>"#)
+}

@@ -1,0 +1,246 @@
+//! Three nodes of Remex or of etcd with default settings. Dropping the cluster kills them, and removes their data.
+
+use std::fs;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, bail};
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use remex_testkit::cluster::{Logs, Process, ports};
+use remex_testkit::http::HttpClient;
+use serde_json::json;
+use tempfile::TempDir;
+
+use crate::process::{allocated_bytes, processor_time, size_mb, sync_file_system};
+use crate::slow_disk::SlowDisk;
+use crate::wait;
+
+pub(crate) const NODES: usize = 3;
+
+const START_TIMEOUT: Duration = Duration::from_secs(90);
+const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The nodes are quiet if they use less than a fifth of a core in this time.
+const QUIET_INTERVAL: Duration = Duration::from_millis(400);
+const SETTLE_TIME_MAX: Duration = Duration::from_secs(15);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Store {
+    Remex,
+    Etcd,
+}
+
+/// A store and one of its APIs. Each one has a column in the tables.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Target {
+    Etcd,
+    Grpc,
+    Http,
+}
+
+impl Store {
+    /// Returns the APIs of the store, beginning with gRPC.
+    pub(crate) fn targets(self) -> &'static [Target] {
+        match self {
+            Self::Remex => &[Target::Grpc, Target::Http],
+            Self::Etcd => &[Target::Etcd],
+        }
+    }
+
+    pub(crate) fn grpc(self) -> Target {
+        self.targets()[0]
+    }
+
+    /// Writes a small key, and returns whether the write was acknowledged. For etcd, it uses the JSON gateway.
+    pub(crate) fn put(self, client: &mut HttpClient, key: &str) -> bool {
+        let reply = match self {
+            Self::Remex => client.request("PUT", &format!("/v1/kv/{key}"), &[], key.as_bytes()),
+            Self::Etcd => {
+                let body = json!({"key": STANDARD.encode(key), "value": STANDARD.encode(key)});
+                client.request("POST", "/v3/kv/put", &[], body.to_string().as_bytes())
+            }
+        };
+        reply.is_ok_and(|reply| matches!(reply.status, 200 | 201))
+    }
+}
+
+impl Target {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Etcd => "etcd",
+            Self::Grpc => "Remex, gRPC",
+            Self::Http => "Remex, HTTP",
+        }
+    }
+}
+
+#[derive(Debug)]
+struct Node {
+    client: SocketAddr,
+    peer: SocketAddr,
+    process: Option<Process>,
+}
+
+#[derive(Debug)]
+pub(crate) struct Cluster {
+    pub(crate) store: Store,
+    program: PathBuf,
+    disk: Option<SlowDisk>,
+    nodes: Vec<Node>,
+    pub(crate) directory: TempDir,
+}
+
+impl Cluster {
+    pub(crate) fn start(
+        store: Store,
+        program: PathBuf,
+        disk: Option<SlowDisk>,
+        directory: TempDir,
+    ) -> anyhow::Result<Self> {
+        let mut cluster = Self { store, program, disk, nodes: Vec::new(), directory };
+        for _ in 0..NODES {
+            let (client, peer) = (ports::free_address()?, ports::free_address()?);
+            cluster.nodes.push(Node { client, peer, process: None });
+        }
+        (0..NODES).try_for_each(|node| cluster.start_node(node))?;
+        cluster.wait_ready()?;
+        Ok(cluster)
+    }
+
+    pub(crate) fn start_node(&mut self, node: usize) -> anyhow::Result<()> {
+        let Node { client, peer, .. } = self.nodes[node];
+        let peers = |format: fn(usize, SocketAddr) -> String| {
+            let peers = self.nodes.iter().enumerate().map(|(number, it)| format(number, it.peer));
+            peers.collect::<Vec<_>>().join(",")
+        };
+        let options = match self.store {
+            Store::Remex => format!(
+                "serve --listen {client} --peer-listen {peer} --expect {NODES} --join {}",
+                peers(|_, peer| peer.to_string())
+            ),
+            // The default quota of 2 GB is too small for some parts.
+            Store::Etcd => format!(
+                "--listen-client-urls http://{client} --advertise-client-urls http://{client} \
+                 --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} \
+                 --quota-backend-bytes 8589934592 --log-level error --initial-cluster {}",
+                peers(|number, peer| format!("n{number}=http://{peer}"))
+            ),
+        };
+        let mut command = match &self.disk {
+            Some(disk) => disk.command(&self.program),
+            None => Command::new(&self.program),
+        };
+        command.args(options.split(' ')).args(["--name", &format!("n{node}"), "--data-dir"]);
+        // Nodes of tests get small log segments, but these nodes must have the default.
+        command.arg(self.data(node)).env_remove("REMEX_SEGMENT_BYTES").stdin(Stdio::null());
+        let logs = Logs::new(self.directory.path(), &format!("log{node}"));
+        self.nodes[node].process = Some(Process::launch(command, &logs)?);
+        Ok(())
+    }
+
+    fn data(&self, node: usize) -> PathBuf {
+        self.directory.path().join(format!("n{node}"))
+    }
+
+    pub(crate) fn kill(&mut self, node: usize) {
+        self.nodes[node].process = None;
+    }
+
+    pub(crate) fn process(&self, node: usize) -> anyhow::Result<&Process> {
+        self.nodes[node].process.as_ref().context("the node does not run")
+    }
+
+    /// Fails with the log of a node that has exited.
+    pub(crate) fn check_running(&mut self) -> anyhow::Result<()> {
+        for process in self.nodes.iter_mut().filter_map(|node| node.process.as_mut()) {
+            if let Some(status) = process.exit_status()? {
+                bail!("a node has exited ({status})\n{}", process.logs().tail());
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until a write through each node succeeds.
+    pub(crate) fn wait_ready(&mut self) -> anyhow::Result<()> {
+        for address in self.addresses() {
+            wait::until("the first write", START_TIMEOUT, || {
+                self.check_running()?;
+                let mut client = HttpClient::new(address, STATUS_TIMEOUT);
+                Ok(self.store.put(&mut client, "ready").then_some(()))
+            })?;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn addresses(&self) -> Vec<SocketAddr> {
+        self.nodes.iter().map(|node| node.client).collect()
+    }
+
+    pub(crate) fn wait_leader(&self) -> anyhow::Result<usize> {
+        // Remex has the JSON gateway of etcd too.
+        let leads = |node: &Node| {
+            let mut client = HttpClient::new(node.client, STATUS_TIMEOUT);
+            let reply = client.request("POST", "/v3/maintenance/status", &[], b"{}");
+            reply.ok().and_then(|reply| reply.json().ok()).is_some_and(|status| {
+                status["leader"].is_string() && status["leader"] == status["header"]["member_id"]
+            })
+        };
+        wait::until("a leader", START_TIMEOUT, || Ok(self.nodes.iter().position(leads)))
+    }
+
+    /// Lets the work that earlier loads have caused end, so that it does not count for the next load.
+    pub(crate) fn settle(&self) -> anyhow::Result<()> {
+        let begin = Instant::now();
+        while begin.elapsed() < SETTLE_TIME_MAX {
+            let before = self.processor_time()?;
+            wait::sleep(QUIET_INTERVAL)?;
+            if self.processor_time()? - before < QUIET_INTERVAL / 5 {
+                break;
+            }
+        }
+        sync_file_system(self.directory.path())
+    }
+
+    /// Returns the processor time of all nodes together.
+    pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
+        (0..NODES).map(|node| processor_time(self.process(node)?.id())).sum()
+    }
+
+    /// Returns the highest `VmRSS` (resident memory) or `VmHWM` (its peak) of a node.
+    pub(crate) fn memory_mb(&self, name: &str) -> anyhow::Result<f64> {
+        (0..NODES).try_fold(0.0, |most: f64, node| {
+            Ok(most.max(size_mb(&format!("/proc/{}/status", self.process(node)?.id()), name)?))
+        })
+    }
+
+    pub(crate) fn reset_peak_memory(&self) -> anyhow::Result<()> {
+        for node in 0..NODES {
+            fs::write(format!("/proc/{}/clear_refs", self.process(node)?.id()), "5")?;
+        }
+        Ok(())
+    }
+
+    /// Returns the highest disk space of a node.
+    pub(crate) fn disk_mb(&self) -> f64 {
+        (0..NODES).map(|node| allocated_bytes(&self.data(node))).fold(0, u64::max) as f64 / 1e6
+    }
+
+    /// Returns the mean time of the syncs of the log, as the leader has measured them since its start.
+    pub(crate) fn sync_ms(&self) -> anyhow::Result<f64> {
+        let name = match self.store {
+            Store::Remex => "remex_log_sync_seconds",
+            Store::Etcd => "etcd_disk_wal_fsync_duration_seconds",
+        };
+        let leader = self.nodes[self.wait_leader()?].client;
+        let metrics = HttpClient::new(leader, START_TIMEOUT).get("/metrics")?.text();
+        let value = |suffix| {
+            let mut values = metrics.lines().filter_map(|line| line.strip_prefix(name));
+            let value = values.find_map(|rest| rest.strip_prefix(suffix)?.parse::<f64>().ok());
+            value.with_context(|| format!("the node has no metric {name}"))
+        };
+        Ok(value("_sum ")? / value("_count ")? * 1e3)
+    }
+}

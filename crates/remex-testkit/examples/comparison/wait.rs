@@ -1,0 +1,56 @@
+//! Waits that end after Ctrl-C, so that the run stops its processes and removes its data.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use anyhow::{bail, ensure};
+use tokio::runtime::Builder;
+use tokio::signal::unix::{SignalKind, signal};
+
+const POLL_PAUSE: Duration = Duration::from_millis(20);
+
+static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
+
+pub(crate) fn catch_signals() -> anyhow::Result<()> {
+    let runtime = Builder::new_current_thread().enable_io().build()?;
+    for kind in [SignalKind::interrupt(), SignalKind::terminate()] {
+        let mut signals = runtime.block_on(async { signal(kind) })?;
+        runtime.spawn(async move {
+            signals.recv().await;
+            IS_INTERRUPTED.store(true, Ordering::Relaxed);
+        });
+    }
+    thread::spawn(move || runtime.block_on(std::future::pending::<()>()));
+    Ok(())
+}
+
+pub(crate) fn check_interrupt() -> anyhow::Result<()> {
+    ensure!(!IS_INTERRUPTED.load(Ordering::Relaxed), "interrupted");
+    Ok(())
+}
+
+pub(crate) fn sleep(time: Duration) -> anyhow::Result<()> {
+    let end = Instant::now() + time;
+    while let Some(left) = end.checked_duration_since(Instant::now()) {
+        check_interrupt()?;
+        thread::sleep(left.min(5 * POLL_PAUSE));
+    }
+    Ok(())
+}
+
+/// Calls `probe` until it returns a value.
+pub(crate) fn until<T>(
+    what: &str,
+    limit: Duration,
+    mut probe: impl FnMut() -> anyhow::Result<Option<T>>,
+) -> anyhow::Result<T> {
+    let begin = Instant::now();
+    while begin.elapsed() < limit {
+        if let Some(value) = probe()? {
+            return Ok(value);
+        }
+        sleep(POLL_PAUSE)?;
+    }
+    bail!("waited {limit:?} for {what}")
+}

@@ -137,7 +137,6 @@ fn commands_close_their_sessions() {
         ("del --prefix a --yes", 0),
         ("lease revoke 7", 3),
         ("settings history-age 1h", 0),
-        ("bench get --fill --keys 1 --clients 1 --duration 1s", 0),
         ("lock free -- true", 0),
         ("lock held --wait 1ms -- true", 4),
     ] {

@@ -3,10 +3,9 @@
 
 use std::io;
 
-use rustls::client::verify_server_name;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::server::ParsedCertificate;
+use rustls::pki_types::CertificateDer;
 
+use crate::rules::is_valid_for;
 use crate::{Kind, Subject};
 
 /// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of
@@ -29,13 +28,9 @@ pub struct ForeignRules {
 impl ForeignRules {
     /// Checks a certificate of a trusted CA, and returns its owner.
     pub(crate) fn admit(&self, der: &CertificateDer<'_>, subject: Subject) -> io::Result<Subject> {
-        let parsed = ParsedCertificate::try_from(der).map_err(io::Error::other)?;
-        let is_for = |host: &String| {
-            ServerName::try_from(&**host).is_ok_and(|it| verify_server_name(&parsed, &it).is_ok())
-        };
         let Self { allowed_names: names, allowed_hosts: hosts, .. } = self;
         if !(names.is_empty() || names.contains(&subject.name))
-            || !(hosts.is_empty() || hosts.iter().any(is_for))
+            || !(hosts.is_empty() || hosts.iter().any(|host| is_valid_for(der, host)))
         {
             let name = subject.name;
             return Err(io::Error::other(format!(

@@ -2,7 +2,8 @@
 //!
 //! Invariants:
 //! - A certificate belongs to a node if its subject has `OU=remex-node`. Its common name is then the name of the node.
-//!   Every other certificate belongs to a client, and its common name is the name of a user. Only [`ForeignRules`] differ.
+//!   Every other certificate belongs to a client, and its common name is the name of a user. Only [`ForeignRules`] and
+//!   [shared certificates](NodeTls::load_shared) differ.
 //! - A node replaces its certificates only by files that are complete and valid together.
 //! - A new certificate is verified against its CA before it is written.
 //! - No error and no `Debug` output contains a key, a token or the peer secret.
@@ -21,6 +22,7 @@ mod node;
 mod peer_failure;
 mod pem;
 mod provider;
+mod rules;
 mod secret;
 mod signing;
 mod stream;

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use crate::certificate::parse_x509;
 use crate::files::Chain;
 use crate::provider::provider;
+use crate::rules::Rules;
 use crate::verifier::{self, NodeVerifier, client_builder};
 use crate::{
     Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, failed,
@@ -52,7 +53,7 @@ struct Loaded {
 /// The certificate, the key and the trusted CAs of a node.
 pub struct NodeTls {
     files: Files,
-    foreign: Option<ForeignRules>,
+    rules: Rules,
     loaded: watch::Sender<Arc<Loaded>>,
     /// Held during a reload, so that older files never replace newer ones.
     reloading: Mutex<()>,
@@ -70,7 +71,16 @@ impl NodeTls {
     /// # Errors
     /// Fails unless the files contain a valid node certificate of a trusted CA, and its key.
     pub fn load(files: Files) -> Result<Arc<Self>, Error> {
-        Self::read(files, None)
+        Self::read(files, Rules::Own)
+    }
+
+    /// Reads a certificate that all nodes share. `host` is the host under which the other nodes reach this node. Every
+    /// certificate of a trusted CA that is valid for this host belongs to a node, whatever its subject is.
+    ///
+    /// # Errors
+    /// Fails unless the files contain a certificate of a trusted CA that is valid for `host`, and its key.
+    pub fn load_shared(files: Files, host: &str) -> Result<Arc<Self>, Error> {
+        Self::read(files, Rules::Shared { host: host.to_owned() })
     }
 
     /// Reads the files for one port. The certificate can have any subject and any issuer. Every certificate that the rules
@@ -79,22 +89,27 @@ impl NodeTls {
     /// # Errors
     /// Fails unless the files contain a certificate, its key, and a CA.
     pub fn load_foreign(files: Files, rules: ForeignRules) -> Result<Arc<Self>, Error> {
-        Self::read(files, Some(rules))
+        Self::read(files, Rules::Foreign(rules))
     }
 
-    fn read(files: Files, foreign: Option<ForeignRules>) -> Result<Arc<Self>, Error> {
-        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files, foreign.as_ref())?));
-        Ok(Arc::new(Self { files, foreign, loaded, reloading: Mutex::default() }))
+    fn read(files: Files, rules: Rules) -> Result<Arc<Self>, Error> {
+        let loaded = watch::Sender::new(Arc::new(Loaded::read(&files, &rules)?));
+        Ok(Arc::new(Self { files, rules, loaded, reloading: Mutex::default() }))
     }
 
     /// Returns whether the files were read with [`NodeTls::load_foreign`].
     pub fn is_foreign(&self) -> bool {
-        self.foreign.is_some()
+        self.rules.foreign().is_some()
+    }
+
+    /// Returns the name of this node in its certificate. A shared or foreign certificate names no node.
+    pub fn node_name(&self) -> Option<String> {
+        matches!(self.rules, Rules::Own).then(|| self.subject().name)
     }
 
     /// Returns whether connections are only encrypted: see [`ForeignRules::accepts_anyone`].
     pub fn accepts_anyone(&self) -> bool {
-        self.foreign.as_ref().is_some_and(|rules| rules.accepts_anyone)
+        self.rules.foreign().is_some_and(|rules| rules.accepts_anyone)
     }
 
     /// Reads the files again. New connections use the new certificates.
@@ -107,9 +122,9 @@ impl NodeTls {
         if pem::read_chain(cert)? == old.chain && pem::read_chain(cacert)? == old.trusted {
             return Ok(());
         }
-        let new = Loaded::read(&self.files, self.foreign.as_ref())?;
+        let new = Loaded::read(&self.files, &self.rules)?;
         let (name, own) = (&new.subject.name, &old.subject.name);
-        if name != own && !self.is_foreign() {
+        if name != own && matches!(self.rules, Rules::Own) {
             return Err(Error::new(format!("{} belongs to {name}, not to {own}", cert.display())));
         }
         let (days_left, trusted_cas) = (crate::days_until(new.expiry.node_s), new.trusted.len());
@@ -211,24 +226,19 @@ impl NodeTls {
     fn verified(&self, stream: &Stream, changes: Changes) -> io::Result<Option<Verified>> {
         let Some(chain @ [first, ..]) = stream.remote_chain() else { return Ok(None) };
         let mut subject = Certificate::parse(first).map_err(io::Error::other)?.subject;
-        if let Some(rules) = &self.foreign {
+        let is_shared = self.rules.is_shared(first);
+        if let Some(rules) = self.rules.foreign() {
             subject = rules.admit(first, subject)?;
+        } else if is_shared {
+            subject.kind = Kind::Node;
         }
-        Ok(Some(Verified {
-            subject,
-            chain: chain.to_vec(),
-            changes,
-            is_foreign: self.is_foreign(),
-        }))
+        Ok(Some(Verified { subject, chain: chain.to_vec(), changes, is_shared }))
     }
 
     fn require_node(&self, stream: Stream, changes: Changes) -> io::Result<(Stream, Verified)> {
         if self.accepts_anyone() {
             let subject = Subject::node("", []);
-            return Ok((
-                stream,
-                Verified { subject, chain: Vec::new(), changes, is_foreign: true },
-            ));
+            return Ok((stream, Verified { subject, chain: Vec::new(), changes, is_shared: true }));
         }
         match self.verified(&stream, changes)? {
             Some(verified) if verified.subject.kind == Kind::Node => Ok((stream, verified)),
@@ -246,7 +256,7 @@ pub struct Verified {
     /// Empty if the port accepts anyone.
     chain: Chain,
     changes: Changes,
-    is_foreign: bool,
+    is_shared: bool,
 }
 
 impl fmt::Debug for Verified {
@@ -256,9 +266,9 @@ impl fmt::Debug for Verified {
 }
 
 impl Verified {
-    /// Returns whether the node with this name may use the certificate. Nodes can share a foreign certificate.
+    /// Returns whether the node with this name may use the certificate. Every node may use a shared or foreign one.
     pub fn permits(&self, node: &str) -> bool {
-        self.is_foreign || self.subject.name == node
+        self.is_shared || self.subject.name == node
     }
 
     /// Returns once the certificate has expired or its CA is no longer trusted. The caller then closes the
@@ -278,17 +288,13 @@ impl Verified {
 }
 
 impl Loaded {
-    fn read(files: &Files, foreign: Option<&ForeignRules>) -> Result<Self, Error> {
+    fn read(files: &Files, rules: &Rules) -> Result<Self, Error> {
+        let foreign = rules.foreign();
         let (chain, trusted) = (pem::read_chain(&files.cert)?, pem::read_chain(&files.cacert)?);
         let (cert, cacert) = (files.cert.display(), files.cacert.display());
         let Certificate { subject, expires_s, .. } =
             Certificate::parse(&chain[0]).map_err(failed(&cert))?;
-        if subject.kind != Kind::Node && foreign.is_none() {
-            return Err(Error::new(format!(
-                "{cert} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA; \
-                 in a file with several certificates, it must be the first one"
-            )));
-        }
+        rules.check_own(&files.cert, &chain[0], &subject)?;
         let key = validation::certified_key(chain.clone(), &files.cert, &files.key)?;
         if foreign.is_none() {
             validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
@@ -297,7 +303,7 @@ impl Loaded {
                 tracing::warn!(file = %cacert, %reason, "some clients cannot verify this node");
             }
         }
-        let nodes = NodeVerifier::with(&trusted, foreign.cloned());
+        let nodes = NodeVerifier::with(&trusted, rules.clone());
         let clients =
             WebPkiClientVerifier::builder_with_provider(Arc::clone(&nodes.roots), provider());
         let optional = clients.clone().allow_unauthenticated().build().map_err(failed(&cacert))?;

@@ -17,14 +17,15 @@ use rustls::{
 use tokio::net::TcpStream;
 
 use crate::provider::provider;
-use crate::{Certificate, ForeignRules, Kind, Stream};
+use crate::rules::Rules;
+use crate::{Certificate, Kind, Stream};
 
 /// Accepts the node certificates of the trusted CAs.
 #[derive(Debug)]
 pub(crate) struct NodeVerifier {
     pub(crate) roots: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
-    foreign: Option<ForeignRules>,
+    rules: Rules,
 }
 
 pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
@@ -45,15 +46,12 @@ pub(crate) async fn connect(config: Arc<ClientConfig>, socket: TcpStream) -> io:
 
 impl NodeVerifier {
     pub(crate) fn new(trusted: &[CertificateDer<'static>]) -> Arc<Self> {
-        Self::with(trusted, None)
+        Self::with(trusted, Rules::Own)
     }
 
-    pub(crate) fn with(
-        trusted: &[CertificateDer<'static>],
-        foreign: Option<ForeignRules>,
-    ) -> Arc<Self> {
+    pub(crate) fn with(trusted: &[CertificateDer<'static>], rules: Rules) -> Arc<Self> {
         let algorithms = provider().signature_verification_algorithms;
-        Arc::new(Self { roots: roots(trusted), algorithms, foreign })
+        Arc::new(Self { roots: roots(trusted), algorithms, rules })
     }
 
     pub(crate) fn builder(self: Arc<Self>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
@@ -65,13 +63,13 @@ impl NodeVerifier {
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
     ) -> Result<(), rustls::Error> {
-        if self.foreign.as_ref().is_some_and(|rules| rules.accepts_anyone) {
+        if self.rules.foreign().is_some_and(|rules| rules.accepts_anyone) {
             return Ok(());
         }
         let (parsed, now) = (ParsedCertificate::try_from(certificate)?, UnixTime::now());
         let all = self.algorithms.all;
         verify_server_cert_signed_by_trust_anchor(&parsed, &self.roots, intermediates, now, all)?;
-        match self.foreign.is_some()
+        match self.rules.is_shared(certificate)
             || Certificate::parse(certificate).is_ok_and(|it| it.subject.kind == Kind::Node)
         {
             true => Ok(()),

@@ -87,7 +87,11 @@ fn peer_secret(server: &Server) -> Result<Option<PeerSecret>, Failure> {
 
 fn load(files: Option<Files>, server: &Server) -> Result<Security, Failure> {
     let settings = &server.security;
-    let tls = files.map(NodeTls::load).transpose().map_err(|error| {
+    let read = |files| match settings.shares_certificate {
+        true => NodeTls::load_shared(files, &peer_host(&server.node)),
+        false => NodeTls::load(files),
+    };
+    let tls = files.map(read).transpose().map_err(|error| {
         Failure::new(exit_of(&error), error)
             .remedy("to create or renew certificates, see: remex cert --help")
     })?;
@@ -110,6 +114,13 @@ fn load(files: Option<Files>, server: &Server) -> Result<Security, Failure> {
         (None, None) if settings.transition => needs_tls("--security-transition"),
         _ => Ok(Security { tls, peer_secret, transition: settings.transition }),
     }
+}
+
+/// Returns the host under which the other nodes reach this node.
+fn peer_host(config: &Config) -> String {
+    let Some(address) = &config.peer_advertise else { return config.peer_listen.ip().to_string() };
+    let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host);
+    host.trim_matches(['[', ']']).to_owned()
 }
 
 /// A service manager does not restart a node after a usage error, but a wrong clock can become right.

@@ -93,6 +93,11 @@ fn check_finds_what_stops_a_start_and_creates_nothing() {
         ("--name n1 --cacert tls/ca.crt --cert tls/n2.crt --key tls/n2.key", "common name"),
         ("--name n1 --cacert nowhere --cert tls/n1.crt --key tls/n1.key", "nowhere"),
         ("--require-client-cert", "without TLS"),
+        ("--shared-cert", "needs --cert"),
+        (
+            "--shared-cert --peer-advertise n1.test:1 --cacert tls/ca.crt --cert tls/n1.crt --key tls/n1.key",
+            "not valid for n1.test",
+        ),
         ("--peer-secret-file rmx_secret", "create a secret"),
         ("--join 127.0.0.1:1 --token-file bad.toml", "join-token"),
     ] {

@@ -136,7 +136,7 @@ impl Config {
 
     /// Returns the name that a new node gets: `name`, the name in its certificate, the host name, or `node`.
     pub fn node_name(&self) -> String {
-        let certified = || Some(self.security.tls.as_ref()?.subject().name);
+        let certified = || self.security.tls.as_ref()?.node_name();
         self.name.clone().or_else(certified).unwrap_or_else(default_name)
     }
 

@@ -56,10 +56,9 @@ pub(super) fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> 
 
 /// Checks that other nodes will accept the certificate of this node.
 pub(super) fn check_certificate(config: &Config, name: &str) -> Result<(), OpenError> {
-    let Some(tls) = config.security.tls.as_ref().filter(|tls| !tls.is_foreign()) else {
-        return Ok(());
-    };
-    let (file, owner) = (tls.files().cert.display(), tls.subject().name);
+    let Some(tls) = &config.security.tls else { return Ok(()) };
+    let Some(owner) = tls.node_name() else { return Ok(()) };
+    let file = tls.files().cert.display();
     let invalid =
         |reason| OpenError::Config(format!("{file} has the common name {owner:?}, but {reason}"));
     remex_model::check_node_name(&owner).map_err(invalid)?;

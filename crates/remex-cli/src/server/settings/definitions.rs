@@ -179,6 +179,12 @@ settings! {
         "With --cert: certificates of the trusted CAs",
     );
 
+    SHARED_CERT: Switch = Setting::new(
+        Group::Security, "shared-cert", Switch,
+        "With --cert: all nodes have this certificate; it needs no special subject, but the hosts \
+         in --peer-advertise of all nodes",
+    );
+
     TOKEN_FILE: Text<PathBuf> = Setting::new(
         Group::Security, "token-file", FILE,
         "With --join: get the certificate of this node with the token in this file (remex cluster \

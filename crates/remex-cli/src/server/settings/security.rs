@@ -8,7 +8,7 @@ use remex_tls::Files;
 
 use super::definitions::{
     CACERT, CERT, DROP_SECURITY, KEY, PEER_SECRET_FILE, REQUIRE_CLIENT_CERT, SECURITY_TRANSITION,
-    TLS, TOKEN_FILE,
+    SHARED_CERT, TLS, TOKEN_FILE,
 };
 use super::layers::{JOIN_TOKEN_VARIABLE, Layers};
 use super::setting::Setting;
@@ -32,6 +32,8 @@ pub(crate) enum TokenSource {
 #[derive(Debug)]
 pub(crate) struct SecuritySettings {
     pub(crate) certificates: Option<Certificates>,
+    /// Whether all nodes have the same certificate.
+    pub(crate) shares_certificate: bool,
     pub(crate) peer_secret_file: Option<PathBuf>,
     pub(crate) join_token: Option<TokenSource>,
     pub(crate) transition: bool,
@@ -68,8 +70,15 @@ impl SecuritySettings {
         options.dropped = layers.optional(&DROP_SECURITY)?.unwrap_or_default();
         let protections: [&Setting; 4] = [&TLS, &CERT, &PEER_SECRET_FILE, &REQUIRE_CLIENT_CERT];
         let empty_variables = protections.iter().filter_map(|it| layers.empty_variable(it));
+        let certificates = certificates(layers, join_token.is_some())?;
+        let shares_certificate = layers.is_on(&SHARED_CERT)?;
+        if shares_certificate && !matches!(certificates, Some(Certificates::Files(_))) {
+            return Err(Failure::usage("--shared-cert needs --cert, --key and --cacert")
+                .remedy("add these options, and leave --tls and the join token out"));
+        }
         Ok(Self {
-            certificates: certificates(layers, join_token.is_some())?,
+            certificates,
+            shares_certificate,
             peer_secret_file: layers.optional(&PEER_SECRET_FILE)?,
             join_token,
             transition,

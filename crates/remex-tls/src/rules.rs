@@ -1,0 +1,70 @@
+//! Decides which certificates of a trusted CA belong to nodes.
+
+use std::path::Path;
+
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName};
+use rustls::server::ParsedCertificate;
+
+use crate::{Error, ForeignRules, Kind, Subject};
+
+/// How a node recognizes the certificates of nodes.
+#[derive(Clone, Debug)]
+pub(crate) enum Rules {
+    /// Each node has its own certificate, with the subject `/OU=remex-node/CN=NAME`.
+    Own,
+    /// Every node may also use a certificate that is valid for the host of this node. The host identifies the
+    /// certificate across renewals, which change its key and reach the nodes at different times.
+    Shared { host: String },
+    /// The certificates were made for etcd.
+    Foreign(ForeignRules),
+}
+
+impl Rules {
+    pub(crate) fn foreign(&self) -> Option<&ForeignRules> {
+        match self {
+            Self::Own | Self::Shared { .. } => None,
+            Self::Foreign(rules) => Some(rules),
+        }
+    }
+
+    /// Returns whether every node may use this certificate.
+    pub(crate) fn is_shared(&self, der: &CertificateDer<'_>) -> bool {
+        match self {
+            Self::Own => false,
+            Self::Shared { host } => is_valid_for(der, host),
+            Self::Foreign(_) => true,
+        }
+    }
+
+    /// Checks that the other nodes will recognize the certificate of this node.
+    pub(crate) fn check_own(
+        &self,
+        file: &Path,
+        der: &CertificateDer<'_>,
+        subject: &Subject,
+    ) -> Result<(), Error> {
+        let file = file.display();
+        match self {
+            Self::Own if subject.kind != Kind::Node => Err(Error::new(format!(
+                "{file} is not a node certificate, which has the subject /OU=remex-node/CN=NAME and is not a CA; \
+                 in a file with several certificates, it must be the first one; if all nodes have this certificate, \
+                 add --shared-cert"
+            ))),
+            Self::Shared { host } if !is_valid_for(der, host) => Err(Error::new(format!(
+                "{file} is not valid for {host}, the host of this node in --peer-advertise, but for [{}]; issue it \
+                 again with the hosts of all nodes, or with a wildcard for them",
+                subject.hosts.join(", ")
+            ))),
+            Self::Own | Self::Shared { .. } | Self::Foreign(_) => Ok(()),
+        }
+    }
+}
+
+/// Returns whether a subject alternative name of the certificate matches the host.
+pub(crate) fn is_valid_for(der: &CertificateDer<'_>, host: &str) -> bool {
+    match (ParsedCertificate::try_from(der), ServerName::try_from(host)) {
+        (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
+        _ => false,
+    }
+}

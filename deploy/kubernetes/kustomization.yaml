@@ -1,5 +1,7 @@
 # A cluster of three nodes: kubectl apply --kustomize deploy/kubernetes
 # docs/how-to/deploy/kubernetes.md explains the settings.
+# Do not use namePrefix, because REMEX_JOIN would keep the old names. For other names, TLS or a PodMonitor, use
+# the Helm chart in deploy/helm.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:
@@ -9,6 +11,8 @@ resources:
   - poddisruptionbudget.yaml
   - networkpolicy.yaml
   - statefulset.yaml
+  # These two objects have no namespace. Remove the line if you may not create them.
+  - upgrade-guard.yaml
 images:
   - name: remex
     newTag: 0.1.0

@@ -1,5 +1,4 @@
-# Only nodes can connect to the peer port, because these nodes run without TLS. A network without
-# support for policies ignores this object.
+# Only nodes can connect to the peer port. A network without support for policies ignores this object.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -5,6 +5,9 @@ metadata:
   labels:
     app.kubernetes.io/name: remex
     app.kubernetes.io/instance: remex
+  annotations:
+    # See upgrade-guard.yaml.
+    remex/upgrade-guard: "true"
 spec:
   serviceName: remex-peers
   selector:
@@ -17,6 +20,9 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # With this field, a deleted pod returns with the new template. So an update can repair a broken pod.
+    rollingUpdate:
+      partition: 0
   # Gives the nodes time to elect a leader before the next pod is updated.
   minReadySeconds: 5
   # Kubernetes never deletes data.
@@ -80,7 +86,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # Do not change this path once a volume has data.
+            # The folder keeps the data apart from other files on the volume. Do not change this path once
+            # a volume has data.
             - name: REMEX_DATA_DIR
               value: /var/lib/remex/data
             - name: REMEX_LISTEN
@@ -136,12 +143,14 @@ spec:
             preStop:
               sleep:
                 seconds: 5
+          # There is no CPU limit, because throttling delays heartbeats and causes elections. The memory limit is above
+          # the worst case in docs/reference/limits.md. A node usually needs much less.
           resources:
             requests:
               cpu: 500m
               memory: 512Mi
             limits:
-              memory: 2Gi
+              memory: 5Gi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

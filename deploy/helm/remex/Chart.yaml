@@ -4,5 +4,5 @@ description: Remex, a highly available key/value store for configuration and coo
 type: application
 version: 0.1.0
 appVersion: 0.1.0
-# The preStop hook uses the action `sleep`.
+# The preStop hook uses the action `sleep`, and the upgrade guard is a ValidatingAdmissionPolicy.
 kubeVersion: ">=1.30.0-0"

@@ -50,11 +50,57 @@ restart the pods. */}}
 {{- join "," $pairs -}}
 {{- end -}}
 
+{{/* The host of the service for clients. Every certificate must be valid for it. */}}
+{{- define "remex.host" -}}
+{{- include "remex.fullname" . }}.{{ .Release.Namespace }}.svc
+{{- end -}}
+
+{{/* After `helm upgrade --reuse-values`, the newer sections of values.yaml are missing. The parentheses in
+`(.Values.tls).secretName` allow that. */}}
+{{- define "remex.scheme" -}}
+{{- if (.Values.tls).secretName -}} https {{- else -}} http {{- end -}}
+{{- end -}}
+
 {{/* The URLs of the service and of every node. */}}
 {{- define "remex.endpoints" -}}
-{{- $urls := list (printf "http://%s:7480" (include "remex.fullname" .)) -}}
+{{- $scheme := include "remex.scheme" . -}}
+{{- $urls := list (printf "%s://%s:7480" $scheme (include "remex.host" .)) -}}
 {{- range $i := until (int .Values.replicas) -}}
-{{- $urls = append $urls (printf "http://%s-%d.%s:7480" (include "remex.fullname" $) $i (include "remex.peers" $)) -}}
+{{- $urls = append $urls (printf "%s://%s-%d.%s.%s.svc:7480" $scheme (include "remex.fullname" $) $i (include "remex.peers" $) $.Release.Namespace) -}}
 {{- end -}}
 {{- join "," $urls -}}
+{{- end -}}
+
+{{/* The next three templates are empty for "no". */}}
+{{- define "remex.isOn" -}}
+{{- if has (toString . | lower) (list "true" "1" "yes" "on") -}} true {{- end -}}
+{{- end -}}
+
+{{- define "remex.requiresClientCert" -}}
+{{- include "remex.isOn" (get (.Values.settings | default dict) "require-client-cert") -}}
+{{- end -}}
+
+{{- define "remex.isGuarded" -}}
+{{- if ne (toString (.Values.upgradeGuard).enabled) "false" -}} true {{- end -}}
+{{- end -}}
+
+{{/* Arguments: the context and a path. The kubelet does not verify the certificate, and the paths need no token. */}}
+{{- define "remex.httpCheck" -}}
+httpGet:
+  path: {{ last . }}
+  port: client
+  {{- if ((first .).Values.tls).secretName }}
+  scheme: HTTPS
+  {{- end }}
+{{- end -}}
+
+{{/* The kubelet has no client certificate. A command in the container would need DNS and an unexpired
+certificate, and their failure must not restart all nodes. */}}
+{{- define "remex.livenessCheck" -}}
+{{- if include "remex.requiresClientCert" . -}}
+tcpSocket:
+  port: client
+{{- else -}}
+{{- include "remex.httpCheck" (list . "/livez") -}}
+{{- end -}}
 {{- end -}}

@@ -1,9 +1,14 @@
+{{- include "remex.check" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ include "remex.fullname" . }}
   labels:
     {{- include "remex.labels" . | nindent 4 }}
+  {{- if include "remex.isGuarded" . }}
+  annotations:
+    remex/upgrade-guard: "true"
+  {{- end }}
 spec:
   serviceName: {{ include "remex.peers" . }}
   selector:
@@ -15,6 +20,9 @@ spec:
   podManagementPolicy: Parallel
   updateStrategy:
     type: RollingUpdate
+    # With this field, a deleted pod returns with the new template. So an update can repair a broken pod.
+    rollingUpdate:
+      partition: 0
   # Gives the nodes time to elect a leader before the next pod is updated.
   minReadySeconds: 5
   # By default, Kubernetes never deletes data.
@@ -28,7 +36,11 @@ spec:
         {{- with .Values.podLabels }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
-      {{- with .Values.podAnnotations }}
+      {{- $annotations := merge (dict) (.Values.podAnnotations | default dict) }}
+      {{- if and (.Values.tls).secretName (hasKey $annotations "prometheus.io/scrape") }}
+      {{- $annotations = merge $annotations (dict "prometheus.io/scheme" "https") }}
+      {{- end }}
+      {{- with $annotations }}
       annotations:
         {{- toYaml . | nindent 8 }}
       {{- end }}
@@ -97,7 +109,8 @@ spec:
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            # Do not change this path once a volume has data.
+            # The folder keeps the data apart from other files on the volume. Do not change this path once
+            # a volume has data.
             - name: REMEX_DATA_DIR
               value: /var/lib/remex/data
             - name: REMEX_LISTEN
@@ -105,7 +118,7 @@ spec:
             - name: REMEX_PEER_LISTEN
               value: {{ printf "%s:7481" .Values.listenHost | quote }}
             - name: REMEX_ADVERTISE
-              value: http://$(REMEX_NAME).{{ include "remex.peers" . }}.$(POD_NAMESPACE).svc:7480
+              value: {{ include "remex.scheme" . }}://$(REMEX_NAME).{{ include "remex.peers" . }}.$(POD_NAMESPACE).svc:7480
             - name: REMEX_PEER_ADVERTISE
               value: $(REMEX_NAME).{{ include "remex.peers" . }}.$(POD_NAMESPACE).svc:7481
             # The first nodes create the cluster, in any order. Later nodes join through them. Both settings
@@ -114,6 +127,23 @@ spec:
               value: {{ include "remex.join" . | quote }}
             - name: REMEX_EXPECT
               value: {{ include "remex.initialNodes" . | quote }}
+            {{- if (.Values.tls).secretName }}
+            # The node and the commands in its container use the same files.
+            {{- $file := ternary "$(REMEX_NAME)" "tls" (eq (.Values.tls.perPod | toString) "true") }}
+            - name: REMEX_CERT
+              value: /etc/remex/tls/{{ $file }}.crt
+            - name: REMEX_KEY
+              value: /etc/remex/tls/{{ $file }}.key
+            - name: REMEX_CACERT
+              value: /etc/remex/tls/ca.crt
+            {{- if not .Values.tls.perPod }}
+            - name: REMEX_SHARED_CERT
+              value: "true"
+            # A shared certificate is rarely valid for 127.0.0.1, which commands use by default.
+            - name: REMEX_ENDPOINTS
+              value: $(REMEX_ADVERTISE)
+            {{- end }}
+            {{- end }}
             {{- if .Values.dialects }}
             - name: REMEX_DIALECT
               value: {{ include "remex.dialects" . | quote }}
@@ -123,6 +153,11 @@ spec:
               {{- /* Helm reads numbers as floating point, and would write 1000000 as 1e+06. */}}
               value: {{ ternary (printf "%.0f" $value) (toString $value) (kindIs "float64" $value) | quote }}
             {{- end }}
+          {{- with (.Values.backup).credentialsSecret }}
+          envFrom:
+            - secretRef:
+                name: {{ . | quote }}
+          {{- end }}
           ports:
             - name: client
               containerPort: 7480
@@ -134,26 +169,25 @@ spec:
             {{- end }}
           # A node listens after it has read its data, which can take minutes. A restart would begin again.
           startupProbe:
-            httpGet:
-              path: /livez
-              port: client
+            {{- include "remex.livenessCheck" . | nindent 12 }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 900
           # Fails only if a restart can help. It succeeds without a leader, and while the node catches up or
           # repairs its data.
           livenessProbe:
-            httpGet:
-              path: /livez
-              port: client
+            {{- include "remex.livenessCheck" . | nindent 12 }}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Fails while the node cannot serve requests: no leader, catching up, shutting down, disk full.
           readinessProbe:
-            httpGet:
-              path: /readyz
-              port: client
+            {{- if include "remex.requiresClientCert" . }}
+            exec:
+              command: [/usr/local/bin/remex, health]
+            {{- else }}
+            {{- include "remex.httpCheck" (list . "/readyz") | nindent 12 }}
+            {{- end }}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
@@ -175,6 +209,31 @@ spec:
           volumeMounts:
             - name: data
               mountPath: /var/lib/remex
+            {{- if (.Values.tls).secretName }}
+            # Without subPath, so that the node sees a renewed Secret.
+            - name: tls
+              mountPath: /etc/remex/tls
+              readOnly: true
+            {{- end }}
+            {{- if (.Values.backup).claimName }}
+            - name: backups
+              mountPath: /backups
+            {{- end }}
+      {{- if or (.Values.tls).secretName (.Values.backup).claimName }}
+      volumes:
+        {{- with (.Values.tls).secretName }}
+        - name: tls
+          secret:
+            secretName: {{ . | quote }}
+            # Readable for the group fsGroup: 0440.
+            defaultMode: 288
+        {{- end }}
+        {{- with (.Values.backup).claimName }}
+        - name: backups
+          persistentVolumeClaim:
+            claimName: {{ . | quote }}
+        {{- end }}
+      {{- end }}
   volumeClaimTemplates:
     - metadata:
         name: data

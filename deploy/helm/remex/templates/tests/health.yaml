@@ -17,6 +17,7 @@ spec:
     runAsNonRoot: true
     runAsUser: 65532
     runAsGroup: 65532
+    fsGroup: 65532
     seccompProfile:
       type: RuntimeDefault
   {{- with .Values.imagePullSecrets }}
@@ -32,6 +33,17 @@ spec:
         - --wait
         - --timeout=60s
         - --endpoint={{ include "remex.endpoints" . }}
+        {{- if (.Values.tls).secretName }}
+        - --cacert=/etc/remex/tls/ca.crt
+        {{- if include "remex.requiresClientCert" . }}
+        - --cert=/etc/remex/tls/tls.crt
+        - --key=/etc/remex/tls/tls.key
+        {{- end }}
+      volumeMounts:
+        - name: tls
+          mountPath: /etc/remex/tls
+          readOnly: true
+        {{- end }}
       resources:
         requests:
           cpu: 10m
@@ -43,3 +55,18 @@ spec:
         readOnlyRootFilesystem: true
         capabilities:
           drop: [ALL]
+  {{- with (.Values.tls).secretName }}
+  volumes:
+    - name: tls
+      secret:
+        secretName: {{ . | quote }}
+        # Readable for the group fsGroup: 0440.
+        defaultMode: 288
+        items:
+          - {key: ca.crt, path: ca.crt}
+          {{- if include "remex.requiresClientCert" $ }}
+          {{- $file := ternary (printf "%s-0" (include "remex.fullname" $)) "tls" (eq ($.Values.tls.perPod | toString) "true") }}
+          - {key: {{ $file }}.crt, path: tls.crt}
+          - {key: {{ $file }}.key, path: tls.key}
+          {{- end }}
+  {{- end }}

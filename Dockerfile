@@ -2,8 +2,9 @@
 #
 # The image of a node. Build it with: docker build -t remex . See docs/how-to/deploy/docker.md.
 #
-# The base image contains the C libraries that the program needs, but no shell. Both stages use the same
-# Debian release, so that the C library of the base image is new enough.
+# The base image contains the C libraries that the program needs, and the package ca-certificates for
+# backups to S3, but no shell. Both stages use the same Debian release, so that the C library of the base
+# image is new enough.
 
 ARG RUST_VERSION=1.95
 ARG DEBIAN_RELEASE=bookworm
@@ -18,7 +19,7 @@ COPY xtask xtask
 # is a quarter of the size.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --profile dist --package remex-cli \
+    cargo build --locked --profile dist --features s3 --package remex-cli \
     && install --directory --mode 0755 /image/usr/local/bin \
     && strip --strip-debug -o /image/usr/local/bin/remex target/dist/remex \
     && install --directory --mode 0700 /image/var/lib/remex

@@ -16,6 +16,22 @@ USE_TMUX = $(if $(findstring --tmux,$(FLAGS)),,$(shell command -v tmux > /dev/nu
 # Create the namespace with: kubectl create namespace raft-k8s
 NAMESPACE = raft-k8s
 
+# k8s-deploy pushes the image to this registry, for example: make k8s-deploy REGISTRY=registry.example.com/team
+# Clusters of kind, minikube and Docker Desktop need no registry.
+REGISTRY =
+# Kubernetes replaces the pods only if the tag changes.
+TAG := $(shell git describe --always --dirty 2> /dev/null || echo latest)
+IMAGE = $(if $(REGISTRY),$(REGISTRY:/=)/)remex:$(TAG)
+
+# The command that makes the image available to the cluster of kubectl.
+CONTEXT = $(shell kubectl config current-context 2> /dev/null)
+PUBLISH = $(strip $(or \
+	$(if $(REGISTRY),docker push $(IMAGE)), \
+	$(if $(filter kind-%,$(CONTEXT)),kind load docker-image --name $(CONTEXT:kind-%=%) $(IMAGE)), \
+	$(if $(filter minikube,$(CONTEXT)),minikube image load $(IMAGE)), \
+	$(if $(filter docker-desktop,$(CONTEXT)),@true), \
+	$(error the cluster needs a registry for the image; run: make k8s-deploy REGISTRY=HOST/PATH)))
+
 .DEFAULT_GOAL = help
 .PHONY: help build test-all setup-local-cluster run-local-cluster stop-local-cluster build-docker-container \
 	run-docker-cluster destroy-docker-cluster k8s-deploy k8s-undeploy clean
@@ -52,11 +68,15 @@ run-docker-cluster: ## Run three nodes in containers
 destroy-docker-cluster: ## Remove the containers, their network and their data
 	docker compose down --volumes
 
-k8s-deploy: ## Run three nodes on Kubernetes
-	kubectl --namespace $(NAMESPACE) apply -k deploy/raft-k8s
+k8s-deploy: ## Build the image, push it to REGISTRY, and run three nodes on Kubernetes
+	docker build --tag $(IMAGE) .
+	$(PUBLISH)
+	kubectl kustomize deploy/raft-k8s | sed 's|image: remex:.*|image: $(IMAGE)|' | \
+		kubectl --namespace $(NAMESPACE) apply --filename -
 
+# The selector keeps the upgrade guard, which all namespaces share.
 k8s-undeploy: ## Remove the nodes from Kubernetes; their volumes stay
-	kubectl --namespace $(NAMESPACE) delete -k deploy/raft-k8s
+	kubectl --namespace $(NAMESPACE) delete -k deploy/raft-k8s --selector app.kubernetes.io/instance=remex
 
 # A running node holds the lock of the file `lock`, which names its process.
 clean: stop-local-cluster ## Stop the nodes in tmux; delete the build and local-cluster

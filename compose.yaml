@@ -9,7 +9,8 @@ name: remex
 
 x-node: &node
   image: remex:0.1.0
-  build: .
+  # node-1 builds the image for all nodes. No registry has it.
+  pull_policy: never
   restart: unless-stopped
   # A node transfers its leadership and finishes its requests within 10 s.
   stop_grace_period: 15s
@@ -29,6 +30,7 @@ x-settings: &settings
 services:
   node-1:
     <<: *node
+    build: .
     hostname: node-1
     environment:
       <<: *settings

@@ -75,13 +75,14 @@ class ControlPlane:
         wait_for("the API server", lambda: self.status_of("GET", "/readyz") == 200, 2 * WAIT_SECONDS_MAX)
         wait_for("the namespace default", lambda: self.get(CORE))
 
-    def start_controllers(self) -> None:
+    def start_controllers(self, controllers: str = "deployment,replicaset", *options: str) -> None:
         self._start(
             "kube-controller-manager",
             "--kubeconfig=kubeconfig",
             "--secure-port=0",
             "--leader-elect=false",
-            "--controllers=deployment,replicaset,garbagecollector,serviceaccount",
+            f"--controllers={controllers},garbagecollector,serviceaccount",
+            *options,
         )
         wait_for("the default service account", lambda: self.get(f"{CORE}/serviceaccounts/default"))
 

@@ -99,16 +99,22 @@ pub(crate) fn build_profile(profile: &str) -> anyhow::Result<PathBuf> {
     Ok(target.join(profile).join("remex"))
 }
 
-/// Tests the files in `deploy/kubernetes`. Builds `remex` unless `program` is set.
+/// Runs the pods of the manifests and of the chart. The arguments are `[PART] [--binary PROGRAM]`. Builds `remex`
+/// unless they name a program.
 ///
 /// # Errors
 /// See [`rehearse::run`].
-pub fn rehearse(program: Option<&str>) -> anyhow::Result<()> {
-    let program = match program {
-        Some(program) => PathBuf::from(program),
-        None => build()?,
+pub fn rehearse(arguments: &[&str]) -> anyhow::Result<()> {
+    let (parts, rest) = match arguments {
+        [part, rest @ ..] if rehearse::PARTS.contains(part) => (vec![*part], rest),
+        _ => (rehearse::PARTS.to_vec(), arguments),
     };
-    rehearse::run(&root(), &program)
+    let program = match rest {
+        [] => build()?,
+        ["--binary", program] => PathBuf::from(program),
+        _ => bail!("usage: cargo xtask rehearse [manifests|chart] [--binary PROGRAM]"),
+    };
+    parts.into_iter().try_for_each(|part| rehearse::run(&root(), &program, part))
 }
 
 /// Deletes statements of the replica, one at a time, and counts how many deletions the simulator

@@ -22,7 +22,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with the tools that are installed
-  rehearse [--binary F] test deploy/kubernetes with local processes; needs Linux and root
+  rehearse [PART] [--binary F]  run the pods of the `manifests` and of the `chart` as local processes; needs Linux and root
   tidy                  check the rules of this repository";
 
 fn main() -> anyhow::Result<()> {
@@ -47,8 +47,7 @@ fn main() -> anyhow::Result<()> {
         ["mutations", count] => commands::mutations(count, "2000"),
         ["mutations", count, seeds] => commands::mutations(count, seeds),
         ["packages"] => packages::check(&commands::root()),
-        ["rehearse"] => commands::rehearse(None),
-        ["rehearse", "--binary", program] => commands::rehearse(Some(program)),
+        ["rehearse", rest @ ..] => commands::rehearse(rest),
         ["tidy"] => commands::tidy(),
         _ => bail!("{USAGE}"),
     }

@@ -2,7 +2,7 @@
 //! `compose.yaml` with all tools that are installed.
 //!
 //! The checks need no network, no cluster and no container engine. Checks that need no tool are in
-//! [`crate::tidy`].
+//! [`crate::tidy`]. The judge `helm` in the folder `acceptance` uses a real API server.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,6 +23,7 @@ const VALID_VALUES: &[&str] = &[
     "settings={\"max-batch-ops\":1000000,\"log-format\":\"text\"}",
     "storage.storageClassName=\"fast\"",
     "listenHost=\"[::]\"",
+    "tls.secretName=\"tls\"",
 ];
 /// Values that the Helm chart must reject.
 const INVALID_VALUES: &[&str] = &["replicas=0", "replica=3", "settings={\"name\":\"n1\"}"];
@@ -42,7 +43,7 @@ pub fn check(root: &Path) -> anyhow::Result<()> {
         check_api_service(&fs::read_to_string(&document)?)?;
         print("deploy/raft-k8s offers the service of the document: ok")?;
     }
-    let template = ["template", "remex", "deploy/helm/remex"];
+    let template = ["template", "remex", "deploy/helm/remex", "--namespace=default"];
     let has_chart = render(&chart, root, "helm", &template)?;
     if has_chart {
         let set = VALID_VALUES.iter().flat_map(|value| ["--set-json", *value]);
@@ -118,11 +119,20 @@ fn output(root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<Option<
 /// Checks that the Helm chart with default values creates the same objects as the plain manifests,
 /// except for labels and Helm hooks.
 fn compare(plain: &str, chart: &str) -> anyhow::Result<()> {
-    let (plain, chart) = (objects(plain)?, objects(chart)?);
+    // The guard of the chart belongs to one release, and that of the manifests to all namespaces.
+    let chart = chart.replace("remex.default.upgrade-guard", "remex-upgrade-guard");
+    let (plain, chart) = (objects(plain)?, objects(&chart)?);
     for (name, object) in &plain {
         let other = chart.iter().find(|(other, _)| other == name);
         let (_, other) = other.with_context(|| format!("the chart has no {name}"))?;
-        if let Some(place) = difference(object, other) {
+        let found = match name.split_once(' ') {
+            Some(("ValidatingAdmissionPolicy", _)) => difference(&object["spec"], &other["spec"]),
+            Some(("ValidatingAdmissionPolicyBinding", _)) => {
+                difference(&object["spec"]["paramRef"], &other["spec"]["paramRef"])
+            }
+            _ => difference(object, other),
+        };
+        if let Some(place) = found {
             bail!("{name} differs at {place}");
         }
     }

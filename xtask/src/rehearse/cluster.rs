@@ -1,8 +1,7 @@
 //! The pods of the StatefulSet, simulated by local processes.
 
 use std::collections::BTreeMap;
-use std::io::{Read, Write};
-use std::net::{Ipv4Addr, SocketAddr, TcpStream};
+use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::process::Child;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,20 +12,23 @@ use anyhow::{Context, bail, ensure};
 use yaml_rust2::{Yaml, YamlLoader};
 
 use super::Manifest;
+use super::container::{Container, Volume};
 use super::name_server::NameServer;
-use super::network::{Network, run};
-use super::pod::Image;
+use super::network::{Network, output_of, run};
+use super::pod::{Image, Sandbox};
+use super::probe::Endpoint;
+use super::secrets::Secrets;
 
 /// The Kubernetes namespace of all objects.
 pub(super) const NAMESPACE: &str = "rehearsal";
 /// The network namespace of the client.
 pub(super) const CLIENT: &str = "client";
-const CLIENT_PORT: u16 = 7480;
+pub(super) const CLIENT_PORT: u16 = 7480;
 /// Time limit for each expected change of the cluster.
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// The rehearsal checks the pods at this interval. With the manifests in `deploy`, Kubernetes
 /// checks readiness only every two seconds.
-const POLL_INTERVAL: Duration = Duration::from_millis(250);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 #[derive(Debug)]
 struct Pod {
@@ -34,21 +36,22 @@ struct Pod {
     network: String,
 }
 
-/// Addresses of all pods that run and are not being stopped.
-type Endpoints = Arc<Mutex<BTreeMap<String, Ipv4Addr>>>;
+/// The pods behind the services, by their names.
+type Endpoints = Arc<Mutex<BTreeMap<String, Endpoint>>>;
 
 #[derive(Debug)]
 pub(super) struct Cluster {
-    pub(super) manifest: Manifest,
+    pub(super) manifest: Arc<Manifest>,
     pub(super) image: Arc<Image>,
     pub(super) name_server: NameServer,
+    pub(super) secrets: Secrets,
+    pub(super) folder: PathBuf,
     network: Network,
-    folder: PathBuf,
     pods: BTreeMap<u64, Pod>,
     endpoints: Endpoints,
 }
 
-fn lock(endpoints: &Endpoints) -> MutexGuard<'_, BTreeMap<String, Ipv4Addr>> {
+fn lock(endpoints: &Endpoints) -> MutexGuard<'_, BTreeMap<String, Endpoint>> {
     endpoints.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -59,15 +62,16 @@ impl Cluster {
         let mut network = Network::build()?;
         let name_server = NameServer::start(Network::name_server())?;
         let image = folder.join("image");
-        let image = Image::build(image, program, manifest.user, &manifest.volume_path, NAMESPACE)?;
+        let image = Arc::new(Image::build(image, program, manifest.container.user, NAMESPACE)?);
         network.connect(CLIENT)?;
         let endpoints = Endpoints::default();
         let (server, shared_endpoints) = (name_server.clone(), Arc::clone(&endpoints));
-        let service = manifest.name.clone();
-        thread::spawn(move || update_service(&server, &shared_endpoints, &service));
+        let (service, shared_image) = (manifest.name.clone(), Arc::clone(&image));
+        thread::spawn(move || update_service(&server, &shared_endpoints, &shared_image, &service));
         Ok(Self {
-            manifest,
-            image: Arc::new(image),
+            manifest: Arc::new(manifest),
+            image,
+            secrets: Secrets::default(),
             name_server,
             network,
             folder: folder.to_owned(),
@@ -80,8 +84,13 @@ impl Cluster {
         format!("{}-{pod}", self.manifest.name)
     }
 
+    /// Returns the folder of a volume claim.
+    pub(super) fn claim(&self, name: &str) -> PathBuf {
+        self.folder.join(format!("claim-{name}"))
+    }
+
     fn volume(&self, pod: u64) -> PathBuf {
-        self.folder.join(format!("volume-{pod}"))
+        self.claim(&self.pod_name(pod))
     }
 
     /// Returns the name of the pod below the headless service.
@@ -98,17 +107,66 @@ impl Cluster {
     pub(super) fn start(&mut self, pod: u64) -> anyhow::Result<()> {
         let name = self.pod_name(pod);
         let address = self.network.connect(&name)?;
-        let volume = self.volume(pod);
-        if !volume.exists() {
-            self.image.make_volume(&volume)?;
-        }
-        let environment = self.manifest.environment(&name, NAMESPACE);
-        let (log, arguments) = (self.folder.join(format!("{name}.log")), &self.manifest.arguments);
-        let process = self.image.start(&name, &volume, &environment, arguments, &log)?;
+        let manifest = Arc::clone(&self.manifest);
+        let sandbox = self.prepare_sandbox(&manifest.container, &name)?;
+        let arguments = manifest.container.arguments(&sandbox.environment);
+        let log = self.folder.join(format!("{name}.log"));
+        let process = self.image.start(&sandbox, &arguments, &log)?;
         self.name_server.set(&self.host(pod), vec![address]);
-        lock(&self.endpoints).insert(name.clone(), address);
+        let endpoint = Endpoint { address, sandbox, readiness: manifest.readiness.clone() };
+        lock(&self.endpoints).insert(name.clone(), endpoint);
         self.pods.insert(pod, Pod { process, network: name });
         Ok(())
+    }
+
+    /// Creates the volumes and the environment of the pod `name`.
+    fn prepare_sandbox(&mut self, container: &Container, name: &str) -> anyhow::Result<Sandbox> {
+        let mut sandbox = Sandbox { network: name.to_owned(), ..Sandbox::default() };
+        for secret in &container.secrets {
+            sandbox.environment.extend(self.secrets.get(secret)?);
+        }
+        sandbox.environment.extend(container.environment(name, NAMESPACE));
+        for mount in &container.mounts {
+            let folder = match &mount.volume {
+                Volume::Own => self.claim(name),
+                Volume::Claim(claim) => self.claim(claim),
+                Volume::Secret(volume) => self.secrets.mount(&self.folder, volume)?,
+            };
+            if !folder.exists() {
+                self.image.make_volume(&folder)?;
+            }
+            sandbox.volumes.push((folder, mount.path.clone()));
+        }
+        Ok(sandbox)
+    }
+
+    /// Runs a pod outside of the StatefulSet, which must succeed.
+    pub(super) fn run_pod(&mut self, container: &Container) -> anyhow::Result<()> {
+        let sandbox = self.prepare_sandbox(container, CLIENT)?;
+        let arguments = container.arguments(&sandbox.environment);
+        output_of(&mut self.image.command(&sandbox, &arguments)?).map(drop)
+    }
+
+    fn endpoint(&self, pod: u64) -> anyhow::Result<Endpoint> {
+        lock(&self.endpoints).get(&self.pod_name(pod)).cloned().context("no such pod")
+    }
+
+    pub(super) fn address(&self, pod: u64) -> anyhow::Result<Ipv4Addr> {
+        Ok(self.endpoint(pod)?.address)
+    }
+
+    /// Runs `remex` in a pod, as `kubectl exec` does. Spaces separate the arguments.
+    pub(super) fn exec(&self, pod: u64, line: &str) -> anyhow::Result<String> {
+        let arguments: Vec<&str> = line.split(' ').collect();
+        output_of(&mut self.image.command(&self.endpoint(pod)?.sandbox, &arguments)?)
+    }
+
+    /// Waits until each probe of a pod succeeds.
+    pub(super) fn check_probes(&self, pod: u64) -> anyhow::Result<()> {
+        let (endpoint, manifest) = (self.endpoint(pod)?, &self.manifest);
+        [&manifest.startup, &manifest.liveness, &manifest.readiness].into_iter().try_for_each(
+            |probe| wait_until("a probe", || endpoint.probe(&self.image, probe).map(|()| true)),
+        )
     }
 
     /// Stops a pod as Kubernetes does: removes its address from the services, waits for `preStop`,
@@ -167,8 +225,9 @@ impl Cluster {
         let mut want: Vec<String> = pods.iter().map(|&pod| self.pod_name(pod)).collect();
         want.sort();
         loop {
-            let addresses = lock(&self.endpoints).clone();
-            let is_ready = |name: &String| addresses.get(name).is_some_and(|&at| is_ready(at));
+            let endpoints = lock(&self.endpoints).clone();
+            let is_ready =
+                |name: &String| endpoints.get(name).is_some_and(|it| it.is_ready(&self.image));
             let found = if want.iter().all(is_ready) { self.voters(pods[0])? } else { Vec::new() };
             if found == want {
                 return Ok(begun.elapsed());
@@ -218,7 +277,7 @@ impl Cluster {
 
     /// Runs a client command, and returns its standard output even if the command fails.
     pub(super) fn client_output(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let output = self.image.run_client(CLIENT, None, arguments)?;
+        let output = self.image.run_client(Vec::new(), arguments)?;
         Ok(String::from_utf8(output.stdout)?)
     }
 
@@ -228,7 +287,8 @@ impl Cluster {
     }
 
     fn client_bytes(&self, volume: Option<&Path>, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-        let output = self.image.run_client(CLIENT, volume, arguments)?;
+        let volume = volume.map(|folder| (folder.to_owned(), self.manifest.volume_path.clone()));
+        let output = self.image.run_client(volume.into_iter().collect(), arguments)?;
         let said = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "remex {}: {said}", arguments.join(" "));
         Ok(output.stdout)
@@ -245,7 +305,7 @@ impl Cluster {
         self.image.make_volume(&volume)?;
         fs::write(volume.join("FILE"), backup)?;
         let file = format!("{}/FILE", self.manifest.volume_path);
-        let environment = self.manifest.environment(&name, NAMESPACE);
+        let environment = self.manifest.container.environment(&name, NAMESPACE);
         let data_dir = environment.get("REMEX_DATA_DIR").context("no data directory")?;
         let arguments = ["snapshot", "restore", &file, "--data-dir", data_dir, "--name", &name];
         self.client_bytes(Some(&volume), &arguments).map(drop)
@@ -278,26 +338,27 @@ impl Drop for Cluster {
 }
 
 /// Updates the name of the client service, so that it resolves to all pods that are ready.
-fn update_service(name_server: &NameServer, endpoints: &Endpoints, service: &str) {
+fn update_service(name_server: &NameServer, endpoints: &Endpoints, image: &Image, service: &str) {
     loop {
-        let addresses: Vec<Ipv4Addr> = lock(endpoints).values().copied().collect();
-        let ready = addresses.into_iter().filter(|&address| is_ready(address)).collect();
+        let pods: Vec<Endpoint> = lock(endpoints).values().cloned().collect();
+        let ready = pods.iter().filter(|pod| pod.is_ready(image)).map(|pod| pod.address).collect();
         name_server.set(&format!("{service}.{NAMESPACE}"), ready);
         thread::sleep(POLL_INTERVAL);
     }
 }
 
-/// Sends the readiness probe of Kubernetes.
-fn is_ready(address: Ipv4Addr) -> bool {
-    let probe = || -> std::io::Result<bool> {
-        let limit = Duration::from_secs(2);
-        let mut stream =
-            TcpStream::connect_timeout(&SocketAddr::from((address, CLIENT_PORT)), limit)?;
-        stream.set_read_timeout(Some(limit))?;
-        stream.write_all(b"GET /readyz HTTP/1.1\r\nHost: probe\r\nConnection: close\r\n\r\n")?;
-        let mut answer = [0; 12];
-        stream.read_exact(&mut answer)?;
-        Ok(answer.ends_with(b" 200"))
-    };
-    probe().unwrap_or(false)
+/// Repeats a check until it returns true without an error.
+pub(super) fn wait_until(
+    what: &str,
+    check: impl Fn() -> anyhow::Result<bool>,
+) -> anyhow::Result<()> {
+    let begun = Instant::now();
+    loop {
+        let result = check();
+        if matches!(result, Ok(true)) {
+            return Ok(());
+        }
+        ensure!(begun.elapsed() < TIMEOUT, "timed out waiting for {what}: {result:?}");
+        thread::sleep(POLL_INTERVAL);
+    }
 }

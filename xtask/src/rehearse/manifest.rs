@@ -1,12 +1,13 @@
-//! Reads the StatefulSet in `deploy/kubernetes`.
+//! Reads the StatefulSet of the manifests or of the Helm chart.
 
-use std::collections::BTreeMap;
 use std::path::Path;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use yaml_rust2::{Yaml, YamlLoader};
 
-/// Settings of the StatefulSet in `deploy/kubernetes` that `cargo xtask rehearse` needs to run its
+use super::container::{Container, Probe, Volume, number, string};
+
+/// Settings of the StatefulSet that `cargo xtask rehearse` needs to run its
 /// pods without Kubernetes.
 #[derive(Debug)]
 pub struct Manifest {
@@ -22,20 +23,12 @@ pub struct Manifest {
     pub grace_s: u64,
     /// Seconds that a pod must be ready before a rolling update continues.
     pub min_ready_s: u64,
-    /// User and group of the process.
-    pub user: u64,
-    /// Mount path of the volume.
+    /// Mount path of the volume with the data.
     pub volume_path: String,
-    /// Arguments of the program.
-    pub arguments: Vec<String>,
-    env: Vec<(String, Source)>,
-}
-
-#[derive(Debug)]
-enum Source {
-    Text(String),
-    PodName,
-    Namespace,
+    pub(super) container: Container,
+    pub(super) startup: Probe,
+    pub(super) liveness: Probe,
+    pub(super) readiness: Probe,
 }
 
 impl Manifest {
@@ -46,83 +39,39 @@ impl Manifest {
     pub fn read(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join("statefulset.yaml");
         let text = std::fs::read_to_string(&path).with_context(|| format!("{}", path.display()))?;
-        Self::parse(&text).with_context(|| format!("{}", path.display()))
+        Self::parse(&YamlLoader::load_from_str(&text)?)
+            .with_context(|| format!("{}", path.display()))
     }
 
-    fn parse(text: &str) -> anyhow::Result<Self> {
-        let documents = YamlLoader::load_from_str(text)?;
-        let [set] = documents.as_slice() else {
-            bail!("the file does not have exactly one document")
-        };
-        ensure!(set["kind"].as_str() == Some("StatefulSet"), "the object is not a StatefulSet");
+    pub(super) fn parse(objects: &[Yaml]) -> anyhow::Result<Self> {
+        let set = find(objects, "StatefulSet")?;
         let (spec, pod) = (&set["spec"], &set["spec"]["template"]["spec"]);
         ensure!(
             spec["podManagementPolicy"].as_str() == Some("Parallel"),
             "podManagementPolicy is not Parallel"
         );
-        let [container] = pod["containers"].as_vec().map_or(&[][..], Vec::as_slice) else {
-            bail!("the pod does not have exactly one container")
-        };
-        let [mount] = container["volumeMounts"].as_vec().map_or(&[][..], Vec::as_slice) else {
-            bail!("the container does not have exactly one volume")
-        };
-        let locked = &container["securityContext"]["readOnlyRootFilesystem"];
-        ensure!(locked.as_bool() == Some(true), "readOnlyRootFilesystem is not true");
-        let arguments = container["args"].as_vec().context("no args")?.iter();
-        let env = container["env"].as_vec().context("no env")?.iter().map(variable);
+        let (container, fields) = (Container::parse(pod)?, &pod["containers"][0]);
+        let own = container.mounts.iter().find(|mount| matches!(mount.volume, Volume::Own));
         Ok(Self {
             name: string(&set["metadata"]["name"], "metadata.name")?,
             peers: string(&spec["serviceName"], "serviceName")?,
             replicas: number(&spec["replicas"], "replicas")?,
-            pre_stop_s: number(&container["lifecycle"]["preStop"]["sleep"]["seconds"], "preStop")?,
+            pre_stop_s: number(&fields["lifecycle"]["preStop"]["sleep"]["seconds"], "preStop")?,
             grace_s: number(&pod["terminationGracePeriodSeconds"], "grace period")?,
             min_ready_s: number(&spec["minReadySeconds"], "minReadySeconds")?,
-            user: number(&pod["securityContext"]["runAsUser"], "runAsUser")?,
-            volume_path: string(&mount["mountPath"], "mountPath")?,
-            arguments: arguments.map(|text| string(text, "args")).collect::<Result<_, _>>()?,
-            env: env.collect::<Result<_, _>>()?,
+            volume_path: own.context("the pod has no volume for its data")?.path.clone(),
+            startup: Probe::parse(&fields["startupProbe"])?,
+            liveness: Probe::parse(&fields["livenessProbe"])?,
+            readiness: Probe::parse(&fields["readinessProbe"])?,
+            container,
         })
     }
-
-    /// Returns the environment variables of a pod. Replaces references to earlier variables, as
-    /// Kubernetes does.
-    pub fn environment(&self, pod: &str, namespace: &str) -> BTreeMap<String, String> {
-        let mut done = BTreeMap::new();
-        for (name, source) in &self.env {
-            let value = match source {
-                Source::PodName => pod.to_owned(),
-                Source::Namespace => namespace.to_owned(),
-                Source::Text(text) => {
-                    done.iter().fold(text.clone(), |text, (name, value): (&String, &String)| {
-                        text.replace(&format!("$({name})"), value)
-                    })
-                }
-            };
-            done.insert(name.clone(), value);
-        }
-        done
-    }
 }
 
-fn variable(entry: &Yaml) -> anyhow::Result<(String, Source)> {
-    let name = string(&entry["name"], "the name of a variable")?;
-    let field = &entry["valueFrom"]["fieldRef"]["fieldPath"];
-    let source = match (entry["value"].as_str(), field.as_str()) {
-        (Some(text), None) => Source::Text(text.to_owned()),
-        (None, Some("metadata.name")) => Source::PodName,
-        (None, Some("metadata.namespace")) => Source::Namespace,
-        _ => bail!("the variable {name} is neither text nor a known field"),
-    };
-    Ok((name, source))
-}
-
-fn string(yaml: &Yaml, what: &str) -> anyhow::Result<String> {
-    yaml.as_str().map(str::to_owned).with_context(|| format!("{what} is missing"))
-}
-
-fn number(yaml: &Yaml, what: &str) -> anyhow::Result<u64> {
-    let number = yaml.as_i64().and_then(|number| u64::try_from(number).ok());
-    number.with_context(|| format!("{what} is missing"))
+/// Returns the first object of a kind.
+pub(super) fn find<'a>(objects: &'a [Yaml], kind: &str) -> anyhow::Result<&'a Yaml> {
+    let found = objects.iter().find(|object| object["kind"].as_str() == Some(kind));
+    found.with_context(|| format!("there is no {kind}"))
 }
 
 #[cfg(test)]
@@ -133,7 +82,7 @@ mod tests {
     fn u15_pods_have_own_names_and_same_join_list() {
         let folder = crate::commands::root().join("deploy/kubernetes");
         let manifest = Manifest::read(&folder).unwrap();
-        let pods = ["remex-1", "remex-4"].map(|pod| manifest.environment(pod, "ns"));
+        let pods = ["remex-1", "remex-4"].map(|pod| manifest.container.environment(pod, "ns"));
         let [first, second] = &pods;
         assert_eq!(first["REMEX_NAME"], "remex-1");
         assert_eq!(first["REMEX_PEER_ADVERTISE"], "remex-1.remex-peers.ns.svc:7481");

@@ -61,9 +61,13 @@ impl Network {
 }
 
 pub(super) fn run(program: &str, arguments: &[&str]) -> anyhow::Result<()> {
-    let command = || format!("{program} {}", arguments.join(" "));
-    let output = Command::new(program).args(arguments).output().with_context(command)?;
+    output_of(Command::new(program).args(arguments)).map(drop)
+}
+
+/// Returns the standard output of a command that must succeed.
+pub(super) fn output_of(command: &mut Command) -> anyhow::Result<String> {
+    let output = command.output().with_context(|| format!("starting {command:?}"))?;
     let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "{}: {}", command(), said.trim());
-    Ok(())
+    ensure!(output.status.success(), "{command:?}: {}", said.trim());
+    Ok(String::from_utf8(output.stdout)?)
 }

@@ -2,12 +2,11 @@
 //! the cluster must be healthy and have all acknowledged writes.
 
 use std::collections::BTreeSet;
-use std::path::Path;
 use std::sync::Arc;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Context, ensure};
+use anyhow::ensure;
 
 use super::cluster::{Cluster, NAMESPACE};
 use super::writer::Writer;
@@ -20,21 +19,6 @@ const DNS_FAILURE: Duration = Duration::from_secs(6);
 const EXIT_REMOVED: i32 = 9;
 /// Time limit for the exit of a removed node.
 const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
-
-/// Runs all steps of `cargo xtask rehearse`, which tests the Kubernetes manifests without
-/// Kubernetes. Uses the Linux namespaces of this process.
-pub(super) fn run(root: &Path, program: &Path) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir().context("making a folder")?;
-    // The directories of the image belong to root, but the nodes run as another user.
-    std::fs::set_permissions(folder.path(), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-    let mut cluster = Cluster::prepare(root, program, folder.path())?;
-    let mut acknowledged = BTreeSet::new();
-    let done = run_steps(&mut cluster, &mut acknowledged);
-    if done.is_err() {
-        print(&cluster.logs())?;
-    }
-    done
-}
 
 /// A step: its title, its function, and the pods that must be healthy afterwards.
 type Step = (&'static str, fn(&mut Cluster) -> anyhow::Result<()>, &'static [u64]);
@@ -54,7 +38,9 @@ const STEPS: &[Step] = &[
     ("rolling update", update_pods, &[0, 1, 2]),
 ];
 
-fn run_steps(cluster: &mut Cluster, acknowledged: &mut BTreeSet<String>) -> anyhow::Result<()> {
+/// Runs all steps with the manifests in `deploy/kubernetes`.
+pub(super) fn run(cluster: &mut Cluster) -> anyhow::Result<()> {
+    let acknowledged = &mut BTreeSet::new();
     print_heading("first start of all pods while names do not resolve")?;
     first_boot(cluster)?;
     for (number, (title, step, pods)) in STEPS.iter().enumerate() {

@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 #
-# The image of a node. Build it with: docker build -t remex . See docs/how-to/deploy/docker.md.
+# The image of a node. Build it with BuildKit or Podman: docker build -t remex . See docs/how-to/deploy/docker.md.
 #
 # The base image contains the C libraries that the program needs, and the package ca-certificates for
 # backups to S3, but no shell. Both stages use the same Debian release, so that the C library of the base

@@ -3,6 +3,12 @@
 # Start: docker compose up --detach --wait
 # Stop: docker compose down (add --volumes to delete the data)
 #
+# The nodes advertise localhost, so run `remex status -e localhost:7777` on the host, not in a container.
+#
+# To add a fourth node:
+#   docker run --detach --name node-4 --network dockerraft --volume node-4:/var/lib/remex --env REMEX_NAME=node-4 \
+#     --env REMEX_PEER_ADVERTISE=node-4:7481 --env REMEX_JOIN=node-1:7481,node-2:7481,node-3:7481 remex:0.1.0
+#
 # If the machine fails, all three nodes fail. For production see docs/how-to/deploy/README.md.
 
 name: remex

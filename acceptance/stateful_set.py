@@ -1,4 +1,4 @@
-"""The StatefulSet `remex` in one namespace. There is no kubelet, so this class sets the status of its pods."""
+"""The StatefulSet `remex` in one namespace. Without a kubelet, this class sets the status of its pods."""
 
 import json
 from typing import Any

@@ -6,6 +6,7 @@ No pod runs, because there is no kubelet. `cargo xtask rehearse` runs the pods.
 import json
 from pathlib import Path
 
+from acceptance import tools
 from acceptance.cluster import Cluster
 from acceptance.control_plane import ControlPlane, create_pki
 from acceptance.processes import expect, run, wait_for
@@ -64,6 +65,8 @@ def judge(trial: Trial) -> None:
                 chart.expect_error(part, "template", "remex", CHART, f"--set={values}")
         with trial.check("the API server accepts all other manifests"):
             apply_other_manifests(StatefulSet(api, "other"))
+        with trial.check("make k8s-deploy runs the image that it pushes"):
+            deploy_with_make(api, StatefulSet(api, "raft-k8s"))
         with trial.check("an update of the plain manifests waits for a pod that is down"):
             guard_update(plain)
         # The shared policy would also guard the releases of Helm.
@@ -118,6 +121,22 @@ def apply_other_manifests(pods: StatefulSet) -> None:
         validate(pods, f"--filename={DEPLOY / path}")
     pods.kubectl("apply", "--kustomize=released/deploy/kubernetes")
     pods.kubectl("apply", f"--kustomize={DEPLOY}/raft-k8s")
+
+
+def deploy_with_make(api: ControlPlane, pods: StatefulSet) -> None:
+    """A script in place of `docker` records its arguments."""
+    here = Path.cwd()
+    Path("docker").write_text(f'#!/bin/sh\necho "$@" >> {here}/docker.calls\n')
+    Path("docker").chmod(0o755)
+    variables = [f"PATH={here}:{tools.KUBERNETES}:/usr/bin:/bin", f"KUBECONFIG={here}/kubeconfig"]
+    make = ["env", *variables, "make", f"--directory={REPOSITORY}"]
+    run(*make, "k8s-deploy", "REGISTRY=registry.test/team", "TAG=1")
+    image = pods.read()["spec"]["template"]["spec"]["containers"][0]["image"]
+    expect(image, "registry.test/team/remex:1")
+    expect(Path("docker.calls").read_text(), f"build --tag {image} .\npush {image}\n")
+    run(*make, "k8s-undeploy")
+    pods.wait_for_pods(0)
+    api.kubectl("get", "validatingadmissionpolicybinding/remex-upgrade-guard")
 
 
 def upgrade_release(pods: StatefulSet) -> None:

@@ -2,6 +2,8 @@
 # docs/how-to/deploy/kubernetes.md explains the settings.
 # Do not use namePrefix, because REMEX_JOIN would keep the old names. For other names, TLS or a PodMonitor, use
 # the Helm chart in deploy/helm.
+# To serve another API on its own port, set for example REMEX_DIALECT=hraftd=0.0.0.0:11000, and add the port to the
+# pod, the service and the network policy.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 resources:

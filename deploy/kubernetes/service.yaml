@@ -7,6 +7,7 @@ metadata:
     app.kubernetes.io/name: remex
     app.kubernetes.io/instance: remex
 spec:
+  # For access from outside, enable users first, and then use LoadBalancer.
   type: ClusterIP
   selector:
     app.kubernetes.io/name: remex

@@ -4,7 +4,9 @@ use std::net::IpAddr;
 use std::path::Path;
 use std::time::Duration;
 
-use rustls::pki_types::UnixTime;
+use rustls::client::verify_server_name;
+use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
+use rustls::server::ParsedCertificate;
 use x509_parser::certificate::X509Certificate;
 use x509_parser::extensions::GeneralName;
 
@@ -115,6 +117,14 @@ impl Certificate {
 pub(crate) fn parse_x509(der: &[u8]) -> Result<X509Certificate<'_>, Error> {
     let parsed = x509_parser::parse_x509_certificate(der);
     parsed.map(|(_, parsed)| parsed).map_err(failed("the certificate is invalid"))
+}
+
+/// Returns whether a subject alternative name of the certificate matches the host.
+pub(crate) fn is_valid_for(der: &CertificateDer<'_>, host: &str) -> bool {
+    match (ParsedCertificate::try_from(der), ServerName::try_from(host)) {
+        (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
+        _ => false,
+    }
 }
 
 fn common_name(name: &x509_parser::x509::X509Name<'_>) -> String {

@@ -5,7 +5,7 @@ use std::io;
 
 use rustls::pki_types::CertificateDer;
 
-use crate::rules::is_valid_for;
+use crate::certificate::is_valid_for;
 use crate::{Kind, Subject};
 
 /// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of

@@ -2,10 +2,9 @@
 
 use std::path::Path;
 
-use rustls::client::verify_server_name;
-use rustls::pki_types::{CertificateDer, ServerName};
-use rustls::server::ParsedCertificate;
+use rustls::pki_types::CertificateDer;
 
+use crate::certificate::is_valid_for;
 use crate::{Error, ForeignRules, Kind, Subject};
 
 /// How a node recognizes the certificates of nodes.
@@ -58,13 +57,5 @@ impl Rules {
             ))),
             Self::Own | Self::Shared { .. } | Self::Foreign(_) => Ok(()),
         }
-    }
-}
-
-/// Returns whether a subject alternative name of the certificate matches the host.
-pub(crate) fn is_valid_for(der: &CertificateDer<'_>, host: &str) -> bool {
-    match (ParsedCertificate::try_from(der), ServerName::try_from(host)) {
-        (Ok(certificate), Ok(name)) => verify_server_name(&certificate, &name).is_ok(),
-        _ => false,
     }
 }

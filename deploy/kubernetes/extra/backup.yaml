@@ -6,7 +6,7 @@
 # that do not apply:
 #
 #   kubectl create secret generic remex-backup \
-#     --from-file=REMEX_TOKEN=backup.token \
+#     --from-file=backup.token --from-literal=REMEX_TOKEN_FILE=/secret/backup.token \
 #     --from-file=ca.crt --from-literal=REMEX_CACERT=/secret/ca.crt
 #
 # A client certificate needs its two files, REMEX_CERT and REMEX_KEY in the same way.

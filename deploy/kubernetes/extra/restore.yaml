@@ -1,5 +1,10 @@
 # Restores a backup to the volume of remex-0. Replace FILE with the name of the backup, and stop all pods
 # of the StatefulSet first. See "Restore" in docs/how-to/deploy/kubernetes.md.
+#
+# For the newest backup of a schedule, replace the first three arguments with one of these lists. Add --at=TIME for
+# an earlier moment.
+#   backup, restore, /backups             and set claimName at the end to the claim of the schedule
+#   backup, restore, "s3://BUCKET/remex"  and remove the volume `backups` and its mount
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -33,6 +38,10 @@ spec:
     - name: restore
       image: remex:0.1.0
       args: [snapshot, restore, /backups/FILE, --data-dir=/var/lib/remex/data, --name=remex-0]
+      envFrom:
+        - secretRef:
+            name: remex-s3
+            optional: true
       resources:
         requests:
           cpu: 100m

@@ -33,7 +33,6 @@ const COMBINATIONS: [(Style, bool); 4] = [
 ];
 
 struct Release<'a> {
-    root: &'a Path,
     cluster: &'a mut Cluster,
     issuer: Issuer,
     objects: Vec<Yaml>,
@@ -41,13 +40,12 @@ struct Release<'a> {
     backup_secret: Data,
 }
 
-pub(super) fn run(root: &Path, program: &Path, cluster: &mut Cluster) -> anyhow::Result<()> {
+pub(super) fn run(program: &Path, cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.name_server.set_answers(true);
     let issuer = Issuer::create(cluster.folder.join("ca"), program)?;
     cluster.secrets.set("client", issuer.client()?)?;
     cluster.secrets.set("s3", data([("AWS_REGION", "eu-west-1")]))?;
-    let mut release =
-        Release { root, cluster, issuer, objects: Vec::new(), backup_secret: Data::new() };
+    let mut release = Release { cluster, issuer, objects: Vec::new(), backup_secret: Data::new() };
 
     print_heading("the chart with users, without TLS")?;
     release.install(&[])?;
@@ -80,7 +78,8 @@ impl Release<'_> {
         let mut helm = Command::new("helm");
         helm.args(["template", "remex", "deploy/helm/remex", "--namespace", NAMESPACE]);
         helm.args(values.iter().chain(&[COMMON_VALUES]).map(|value| format!("--set={value}")));
-        self.objects = YamlLoader::load_from_str(&output_of(helm.current_dir(self.root))?)?;
+        self.objects =
+            YamlLoader::load_from_str(&output_of(helm.current_dir(&self.cluster.root))?)?;
         self.cluster.manifest = Arc::new(Manifest::parse(&self.objects)?);
         Ok(())
     }
@@ -92,7 +91,7 @@ impl Release<'_> {
         self.cluster.wait_healthy(&PODS)?;
         let root = self.cluster.exec(0, "auth enable")?;
         self.cluster.image.set_client_file("REMEX_TOKEN_FILE", &root)?;
-        self.backup_secret.insert("REMEX_TOKEN".to_owned(), root);
+        self.backup_secret.extend(data([("token", &root), ("REMEX_TOKEN_FILE", "/secret/token")]));
         self.run_as_root("auth user add monitor --no-password")?;
         let token = self.run_as_root("auth token create monitor")?;
         self.cluster.secrets.set("token", data([("token", &token)]))?;
@@ -161,12 +160,21 @@ impl Release<'_> {
         let test = Container::parse(&find(&self.objects, "Pod")?["spec"])?;
         self.cluster.run_pod(&test).context("helm test")?;
         self.run_cron_job()?;
+        self.check_schedule()?;
         print("  probes, helm test, scraping and backups work")
     }
 
+    /// Lets the leader write a backup to the shared volume. Another pod must be able to read it.
+    fn check_schedule(&self) -> anyhow::Result<()> {
+        let place = format!("/backups/{}", fastrand::u64(..));
+        self.run_as_root(&format!("backup schedule --to {place} --every 1h --keep 2"))?;
+        let other = (self.cluster.leader()? + 1) % 3;
+        let verify = format!("backup verify {place}");
+        wait_until("a backup", || self.cluster.exec(other, &verify).map(|_| true))
+    }
+
     fn run_cron_job(&mut self) -> anyhow::Result<()> {
-        let text = fs::read_to_string(self.root.join("deploy/kubernetes/extra/backup.yaml"))?;
-        let objects = YamlLoader::load_from_str(&text)?;
+        let objects = self.cluster.read_extra("backup.yaml")?;
         let job = &find(&objects, "CronJob")?["spec"]["jobTemplate"]["spec"];
         self.cluster.secrets.set("remex-backup", self.backup_secret.clone())?;
         self.cluster

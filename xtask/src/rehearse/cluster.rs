@@ -13,6 +13,7 @@ use yaml_rust2::{Yaml, YamlLoader};
 
 use super::Manifest;
 use super::container::{Container, Volume};
+use super::manifest::find;
 use super::name_server::NameServer;
 use super::network::{Network, output_of, run};
 use super::pod::{Image, Sandbox};
@@ -45,6 +46,8 @@ pub(super) struct Cluster {
     pub(super) image: Arc<Image>,
     pub(super) name_server: NameServer,
     pub(super) secrets: Secrets,
+    /// The repository.
+    pub(super) root: PathBuf,
     pub(super) folder: PathBuf,
     network: Network,
     pods: BTreeMap<u64, Pod>,
@@ -74,6 +77,7 @@ impl Cluster {
             secrets: Secrets::default(),
             name_server,
             network,
+            root: root.to_owned(),
             folder: folder.to_owned(),
             pods: BTreeMap::new(),
             endpoints,
@@ -90,7 +94,7 @@ impl Cluster {
     }
 
     fn volume(&self, pod: u64) -> PathBuf {
-        self.claim(&self.pod_name(pod))
+        self.claim(&format!("data-{}", self.pod_name(pod)))
     }
 
     /// Returns the name of the pod below the headless service.
@@ -128,7 +132,7 @@ impl Cluster {
         sandbox.environment.extend(container.environment(name, NAMESPACE));
         for mount in &container.mounts {
             let folder = match &mount.volume {
-                Volume::Own => self.claim(name),
+                Volume::Own => self.claim(&format!("data-{name}")),
                 Volume::Claim(claim) => self.claim(claim),
                 Volume::Secret(volume) => self.secrets.mount(&self.folder, volume)?,
             };
@@ -277,18 +281,17 @@ impl Cluster {
 
     /// Runs a client command, and returns its standard output even if the command fails.
     pub(super) fn client_output(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        let output = self.image.run_client(Vec::new(), arguments)?;
+        let output = self.image.run_client(arguments)?;
         Ok(String::from_utf8(output.stdout)?)
     }
 
     /// Runs a client command that must succeed.
     pub(super) fn run_client(&self, arguments: &[&str]) -> anyhow::Result<String> {
-        Ok(String::from_utf8(self.client_bytes(None, arguments)?)?)
+        Ok(String::from_utf8(self.client_bytes(arguments)?)?)
     }
 
-    fn client_bytes(&self, volume: Option<&Path>, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
-        let volume = volume.map(|folder| (folder.to_owned(), self.manifest.volume_path.clone()));
-        let output = self.image.run_client(volume.into_iter().collect(), arguments)?;
+    fn client_bytes(&self, arguments: &[&str]) -> anyhow::Result<Vec<u8>> {
+        let output = self.image.run_client(arguments)?;
         let said = String::from_utf8_lossy(&output.stderr);
         ensure!(output.status.success(), "remex {}: {said}", arguments.join(" "));
         Ok(output.stdout)
@@ -296,19 +299,22 @@ impl Cluster {
 
     /// Downloads a backup from a pod.
     pub(super) fn back_up(&self, pod: u64) -> anyhow::Result<Vec<u8>> {
-        self.client_bytes(None, &["snapshot", "save", "-", "-e", &self.url(pod)])
+        self.client_bytes(&["snapshot", "save", "-", "-e", &self.url(pod)])
     }
 
-    /// Creates a new volume for a stopped pod, and restores a backup into it.
-    pub(super) fn restore(&self, pod: u64, backup: &[u8]) -> anyhow::Result<()> {
-        let (volume, name) = (self.volume(pod), self.pod_name(pod));
-        self.image.make_volume(&volume)?;
-        fs::write(volume.join("FILE"), backup)?;
-        let file = format!("{}/FILE", self.manifest.volume_path);
-        let environment = self.manifest.container.environment(&name, NAMESPACE);
-        let data_dir = environment.get("REMEX_DATA_DIR").context("no data directory")?;
-        let arguments = ["snapshot", "restore", &file, "--data-dir", data_dir, "--name", &name];
-        self.client_bytes(Some(&volume), &arguments).map(drop)
+    /// Restores a backup to a new volume of the first pod.
+    pub(super) fn restore(&mut self, backup: &[u8]) -> anyhow::Result<()> {
+        let backups = self.claim("remex-backups");
+        self.image.make_volume(&backups)?;
+        fs::write(backups.join("FILE"), backup)?;
+        let objects = self.read_extra("restore.yaml")?;
+        self.run_pod(&Container::parse(&find(&objects, "Pod")?["spec"])?)
+    }
+
+    /// Reads a file in `deploy/kubernetes/extra`.
+    pub(super) fn read_extra(&self, name: &str) -> anyhow::Result<Vec<Yaml>> {
+        let text = fs::read_to_string(self.root.join("deploy/kubernetes/extra").join(name))?;
+        Ok(YamlLoader::load_from_str(&text)?)
     }
 
     /// Returns the last log lines of each pod.

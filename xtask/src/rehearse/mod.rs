@@ -75,7 +75,7 @@ fn run_inside(root: &Path, program: &Path, part: &str) -> anyhow::Result<()> {
     fs::set_permissions(folder.path(), fs::Permissions::from_mode(0o755))?;
     let mut cluster = Cluster::prepare(root, program, folder.path())?;
     let done = match part {
-        "chart" => chart::run(root, program, &mut cluster),
+        "chart" => chart::run(program, &mut cluster),
         _ => steps::run(&mut cluster),
     };
     if done.is_err() {

@@ -28,7 +28,7 @@ shift
 mount -t proc proc "$root/proc"
 mount --bind /dev/null "$root/dev/null"
 mount -o remount,bind,ro "$root"
-exec setpriv --no-new-privs chroot --userspec="$user:$user" --groups= "$root" "$@"
+exec setpriv --no-new-privs unshare --root="$root" --wd=/var/lib/remex --setgid="$user" --setuid="$user" "$@"
 "#;
 
 /// What a container has besides its image.
@@ -57,7 +57,7 @@ impl Image {
         user: u64,
         namespace: &str,
     ) -> anyhow::Result<Self> {
-        for folder in ["usr/local/bin", "etc", "proc", "dev", CLIENT_FILES] {
+        for folder in ["usr/local/bin", "etc", "proc", "dev", "var/lib/remex", CLIENT_FILES] {
             fs::create_dir_all(root.join(folder))?;
         }
         fs::copy(program, root.join(PROGRAM.trim_start_matches('/')))
@@ -140,12 +140,8 @@ impl Image {
     }
 
     /// Runs a client command, and waits until it exits.
-    pub(super) fn run_client(
-        &self,
-        volumes: Vec<(PathBuf, String)>,
-        arguments: &[&str],
-    ) -> anyhow::Result<Output> {
-        let mut sandbox = Sandbox { network: CLIENT.to_owned(), volumes, ..Sandbox::default() };
+    pub(super) fn run_client(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+        let mut sandbox = Sandbox { network: CLIENT.to_owned(), ..Sandbox::default() };
         for file in fs::read_dir(self.root.join(CLIENT_FILES))? {
             let variable = file?.file_name().to_string_lossy().into_owned();
             sandbox.environment.insert(variable.clone(), format!("/{CLIENT_FILES}/{variable}"));

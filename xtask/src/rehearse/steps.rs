@@ -187,7 +187,7 @@ fn restore_backup(cluster: &mut Cluster) -> anyhow::Result<Duration> {
         cluster.kill(pod)?;
         cluster.lose_volume(pod)?;
     }
-    cluster.restore(0, &backup)?;
+    cluster.restore(&backup)?;
     (0..3).try_for_each(|pod| cluster.start(pod))?;
     cluster.wait_healthy(&[0, 1, 2])
 }

@@ -40,8 +40,8 @@ impl Writer {
             while !stopped.load(Ordering::Relaxed) {
                 let key = format!("{prefix}/{}", written.acknowledged.len() + written.failed.len());
                 let begun = Instant::now();
-                let output = image
-                    .run_client(Vec::new(), &["put", &key, "x", "-e", &url, "--timeout", "20s"])?;
+                let output =
+                    image.run_client(&["put", &key, "x", "-e", &url, "--timeout", "20s"])?;
                 written.longest = written.longest.max(begun.elapsed());
                 if output.status.success() {
                     written.acknowledged.push(key);

@@ -12,8 +12,7 @@ const PACKAGES: &[&str] = &["deploy/", "Dockerfile", "compose.yaml"];
 /// The page with the generated table of all settings of `remex serve`.
 const REFERENCE: &str = "docs/reference/cli.md";
 /// Environment variables of the program that are not settings of the server.
-const OTHER_VARIABLES: &[&str] =
-    &["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT", "REMEX_TOKEN"];
+const OTHER_VARIABLES: &[&str] = &["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT"];
 /// Texts that the version of the program must follow in the packaging files.
 const VERSIONS: &[(&str, &str)] = &[
     ("Dockerfile", "ARG VERSION="),

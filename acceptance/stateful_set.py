@@ -81,6 +81,8 @@ class StatefulSet:
 
         wait_for("a refused deletion", lambda: is_refused() or self.list_pods() != old)
         expect(self.list_pods(), old)
+        # In some clusters, the controller has the user name of an administrator.
+        expect(self._api.status_of("DELETE", f"{self._pods}/remex-{number}?dryRun=All"), 422)
 
     def expect_error(self, part: str, *arguments: str) -> None:
         """Checks that a command of Helm fails with this text."""

@@ -178,24 +178,28 @@ fn copy(
 }
 
 impl Merge {
-    /// Returns the next key in the write buffers and the engine.
-    fn next_key(&mut self) -> Option<Result<Bytes, Fatal>> {
-        let mut next: Option<Bytes> = None;
-        for layer in &mut self.layers {
+    /// Returns the position of the first layer that has the next key, or of a layer that has failed.
+    fn next_layer(&mut self) -> Option<usize> {
+        let mut next: Option<(usize, &Bytes)> = None;
+        for (position, layer) in self.layers.iter_mut().enumerate() {
             let key = match layer.peek() {
                 None => continue,
                 Some(Ok((key, _))) => key,
-                Some(Err(_)) => return layer.next()?.err().map(Err),
+                Some(Err(_)) => return Some(position),
             };
-            let first = next.as_ref().is_none_or(|next| match self.order {
-                Order::Ascending => key < next,
-                Order::Descending => key > next,
-            });
-            if first {
-                next = Some(key.clone());
+            if next.is_none_or(|(_, next)| precedes(key, next, self.order)) {
+                next = Some((position, key));
             }
         }
-        next.map(Ok)
+        next.map(|(position, _)| position)
+    }
+}
+
+#[inline]
+fn precedes(key: &[u8], other: &[u8], order: Order) -> bool {
+    match order {
+        Order::Ascending => key < other,
+        Order::Descending => key > other,
     }
 }
 
@@ -203,20 +207,16 @@ impl Iterator for Merge {
     type Item = Result<(Bytes, Option<Record>), Fatal>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        let key = match self.next_key()? {
-            Ok(key) => key,
+        let position = self.next_layer()?;
+        let (key, mut answer) = match self.layers[position].next()? {
+            Ok(found) => found,
             Err(error) => return Some(Err(error)),
         };
         // The copy of the active buffer can extend beyond the last key that was copied from the frozen buffer.
-        let is_beyond = |last: &Bytes| match self.order {
-            Order::Ascending => key > *last,
-            Order::Descending => key < *last,
-        };
-        if self.covered.as_ref().is_some_and(is_beyond) {
+        if self.covered.as_ref().is_some_and(|last| precedes(last, &key, self.order)) {
             return None;
         }
-        let mut answer = Lookup::Unknown;
-        for layer in &mut self.layers {
+        for layer in &mut self.layers[position + 1..] {
             let here = |found: &Found| matches!(found, Ok((other, _)) if *other == key);
             let Some(Ok((_, seen))) = layer.next_if(here) else { continue };
             if matches!(answer, Lookup::Unknown) {

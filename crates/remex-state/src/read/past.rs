@@ -4,7 +4,7 @@ use std::iter::Peekable;
 use std::ops::Bound;
 use std::sync::Arc;
 
-use bytes::Bytes;
+use bytes::{Buf, Bytes};
 use remex_engine::{Direction, Engine, Row, Rows};
 use remex_model::{Record, Revision};
 
@@ -44,10 +44,12 @@ pub(super) fn stored_current<E: Engine>(
         bound => bound.as_ref().map(row_key),
     };
     engine.scan_limited(slice(&start), slice(&end), direction, deleted_cost_max).map(move |row| {
-        let (key, value) = row?;
+        let (mut key, value) = row?;
+        // Removes the byte of the table. `slice` would allocate a reference count.
+        key.advance(1);
         let record = rows::decode_record("current", value)?;
         let is_old = at.is_none_or(|at| record.mod_revision <= at);
-        Ok((key.slice(1..), if is_old { Lookup::Record(record) } else { Lookup::Unknown }))
+        Ok((key, if is_old { Lookup::Record(record) } else { Lookup::Unknown }))
     })
 }
 

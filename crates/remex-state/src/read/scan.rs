@@ -124,13 +124,29 @@ impl Attempt {
             self.last = Some(item.key.clone());
         }
         if self.returned == request.limit {
-            page.count = self.count(state, should_continue)?;
+            page.count = match self.update_count(request, state) {
+                Some(count) => Some(count),
+                None => self.count(state, should_continue)?,
+            };
         }
         self.cursor.check_kept(state)?;
         if let Some(count) = page.count {
             self.remember(request, state, count);
         }
         Ok(page)
+    }
+
+    /// Derives the count from that of the previous page, if the request has no revision and counting has not begun.
+    fn update_count<E: Engine, S: Deref<Target = State<E>>>(
+        &self,
+        request: &Scan,
+        state: &impl Fn() -> S,
+    ) -> Option<u64> {
+        if request.at.is_some() || self.skipped > 0 {
+            return None;
+        }
+        let earlier = state().counts.find_earlier(&request.range, self.newest)?;
+        earlier.count_at(state, self.newest)
     }
 
     /// Counts some keys. Returns the number of keys in the range once it is known.
@@ -201,7 +217,11 @@ mod tests {
 
     fn put(state: &mut State<MemoryEngine>, numbers: impl Iterator<Item = usize>, value: &str) {
         let put = |number| Write::Put { key: key(number), value: Value::from(value), lease: 0 };
-        let command = Command { writes: numbers.map(put).collect(), ..Command::default() };
+        apply(state, numbers.map(put).collect());
+    }
+
+    fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) {
+        let command = Command { writes, ..Command::default() };
         let time = BatchTime { wall_ms: 0, steady_ms: 0 };
         let mut batch = BatchBuilder::new(ClusterVersion::FIRST, time, 0);
         batch.push(&Proposal {
@@ -265,6 +285,28 @@ mod tests {
         }
         let newest = request(KeyRange::prefix("k"), Order::Ascending, 0, Some(state.revision()));
         assert_eq!(run(&state, newest).1, KEYS as u64 + 17, "another revision has its own count");
+    }
+
+    #[test]
+    fn pages_without_a_revision_count_only_the_changes_between_them() {
+        let mut state = filled(Retention::default());
+        let (mut range, mut remaining) = (KeyRange::prefix("k"), KEYS);
+        for page in 0..10 {
+            let scan = request(range.clone(), Order::Ascending, PAGE, None);
+            let (items, count, visited) = run(&state, scan);
+            assert_eq!(count, remaining as u64);
+            assert!(page == 0 || visited < 2 * PAGE, "{visited} keys for page {page}");
+            range.start = KeyRange::single(&items[PAGE - 1].key).end.unwrap();
+            // The rest of the range gains 300 keys and loses one. The other changes do not count.
+            let added = KEYS + 300 * page..KEYS + 300 * (page + 1);
+            put(&mut state, added.clone().chain([0, KEYS / 2, added.start]), "new");
+            let deleted = [page + 1, KEYS - 1 - page, 99_999];
+            apply(&mut state, deleted.map(|it| Write::Delete { key: key(it) }).into());
+            remaining = remaining - PAGE + 300 - 1;
+            if page % 3 == 0 {
+                state.flush().unwrap();
+            }
+        }
     }
 
     #[test]

@@ -26,6 +26,7 @@ mod lease;
 mod lock;
 mod media;
 mod membership;
+mod page;
 mod path;
 mod precondition;
 mod protocol;

@@ -47,6 +47,11 @@ pub(crate) fn json<T: Serialize>(status: StatusCode, body: &T, is_pretty: bool) 
     let mut bytes = Vec::with_capacity(128);
     serde_json::to_writer(&mut bytes, body)
         .expect("a structure of texts, numbers and checked JSON is valid JSON");
+    encoded_json(status, bytes, is_pretty)
+}
+
+/// Returns a response with compact JSON that is already encoded.
+pub(crate) fn encoded_json(status: StatusCode, mut bytes: Vec<u8>, is_pretty: bool) -> Response {
     if is_pretty {
         bytes = indent(&bytes);
     } else {

@@ -99,15 +99,6 @@ pub(crate) struct DeleteBody<'a> {
     pub(crate) prev: Option<Option<RecordBody<'a>>>,
 }
 
-/// Response to a listing.
-#[derive(Debug, Serialize)]
-pub(crate) struct PageBody<'a> {
-    pub(crate) revision: u64,
-    pub(crate) items: Vec<RecordBody<'a>>,
-    pub(crate) count: Option<u64>,
-    pub(crate) next: Option<&'a str>,
-}
-
 /// Request body of `POST /v1/leases`.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = NewLease))]

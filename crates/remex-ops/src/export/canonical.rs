@@ -3,6 +3,9 @@
 /// A 64-bit floating-point number keeps this many decimal digits.
 const DIGITS_MAX: usize = 15;
 
+/// Number of bytes of a string that are tested together.
+const BLOCK_BYTES: usize = 16;
+
 /// Returns whether jq, Python and JavaScript return the same text if they parse valid JSON and write it compactly.
 pub fn is_canonical(json: &str) -> bool {
     // The names of the members of all open objects, and where those of each object begin.
@@ -51,9 +54,13 @@ pub fn is_canonical(json: &str) -> bool {
 
 /// Splits the text after an opening quote at the closing quote. `None` if writers differ in how they escape the string.
 fn split_string(json: &[u8]) -> Option<(&[u8], &[u8])> {
+    let is_special = |byte: &u8| (*byte == b'"') | (*byte == b'\\') | (*byte == 0x7f);
+    // Without a branch, the compiler tests all bytes of a block at once.
+    let is_plain = |block: &&[u8; BLOCK_BYTES]| !block.iter().fold(false, |a, b| a | is_special(b));
     let mut end = 0;
     loop {
-        end += json[end..].iter().position(|byte| matches!(byte, b'"' | b'\\' | 0x7f))?;
+        end += BLOCK_BYTES * json[end..].as_chunks().0.iter().take_while(is_plain).count();
+        end += json[end..].iter().position(is_special)?;
         match &json[end..] {
             [b'"', after @ ..] => return Some((&json[..end], after)),
             [b'\\', b'"' | b'\\' | b'b' | b'f' | b'n' | b'r' | b't', ..] => end += 2,
@@ -85,6 +92,7 @@ mod tests {
             "-12.25",
             "0.0001",
             "999999999999999",
+            r#"["a string of several blocks, with a \" in the third one",1]"#,
             r#""a \"b\": \\ \n ü {""#,
             r#"{"b":[1,true,{"a":{}}],"a":"b","c1":{"a":-1}}"#,
         ] {

@@ -5,20 +5,18 @@
 
 mod canonical;
 mod directory;
+mod item;
 
 use std::collections::BTreeMap;
 
-use base64::Engine;
-use base64::engine::general_purpose::STANDARD;
 use remex_model::{
-    Consistency, Error, ErrorCode, Item, Key, KeyRange, List, ListResponse, ReadLeases,
-    ReadOptions, Revision, Value,
+    Consistency, Error, ErrorCode, KeyRange, List, ListResponse, ReadLeases, ReadOptions, Revision,
 };
-use serde::Serialize;
-use serde_json::value::RawValue;
 
 pub use self::canonical::is_canonical;
 pub use self::directory::{DirectoryExport, DirectoryPlan, FileChange};
+use self::item::{Form, write_number, write_start, write_time};
+pub use self::item::{estimate_bytes, write_base64, write_item};
 use crate::Call;
 
 /// A part ends with the line that exceeds this size. An export keeps nothing else while it waits for its reader.
@@ -36,42 +34,6 @@ pub struct Export {
     list: Option<List>,
     first_part: Option<Vec<u8>>,
     count: u64,
-}
-
-#[derive(Serialize)]
-struct Line<'a> {
-    key: Shown<'a>,
-    #[serde(flatten)]
-    value: Option<ValueFields<'a>>,
-    revision: u64,
-    create_revision: u64,
-    version: u64,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    lease: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    ttl_ms: Option<u64>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    time: Option<String>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    count: Option<u64>,
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    more: bool,
-}
-
-#[derive(Serialize)]
-struct ValueFields<'a> {
-    value: Shown<'a>,
-    json: bool,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    text: Option<&'a str>,
-}
-
-#[derive(Serialize)]
-#[serde(untagged)]
-enum Shown<'a> {
-    Json(&'a RawValue),
-    Text(&'a str),
-    Bytes { base64: String },
 }
 
 impl Export {
@@ -125,7 +87,8 @@ impl Export {
 
     /// Encodes as many keys of a page as fit into a part, and prepares the read of the next part.
     async fn encode(&mut self, mut list: List, page: ListResponse) -> Result<Vec<u8>, Error> {
-        let (mut part, mut leases, mut keys, mut more) = (Vec::new(), BTreeMap::new(), 0, false);
+        let mut part = Vec::with_capacity(estimate_bytes(&page.items).min(PART_BYTES / 4 * 5));
+        let (mut leases, mut keys, mut more) = (BTreeMap::new(), 0, false);
         for item in &page.items {
             let lease = item.record.lease;
             if lease != 0 && !list.keys_only && !leases.contains_key(&lease) {
@@ -133,26 +96,23 @@ impl Export {
             }
             keys += 1;
             more = keys < page.items.len() || page.more;
-            let line = Line {
-                ttl_ms: leases.get(&lease).copied().flatten(),
-                count: (!more).then_some(self.count + keys as u64),
-                more,
-                ..Line::new(item, list.keys_only)
-            };
-            let start = part.len();
-            serde_json::to_writer(&mut part, &line).expect("all names of fields are text");
-            // JSON has line breaks only between its tokens.
-            part[start..]
-                .iter_mut()
-                .filter(|it| matches!(it, b'\n' | b'\r'))
-                .for_each(|it| *it = b' ');
-            part.push(b'\n');
-            list.after = Some(item.key.clone());
+            write_start(&mut part, item, list.keys_only, Form::Line);
+            if let Some(&Some(ttl_ms)) = leases.get(&lease) {
+                write_number(&mut part, r#","ttl_ms":"#, ttl_ms);
+            }
+            write_time(&mut part, &item.record);
+            if more {
+                part.extend_from_slice(br#","more":true"#);
+            } else {
+                write_number(&mut part, r#","count":"#, self.count + keys as u64);
+            }
+            part.extend_from_slice(b"}\n");
             if part.len() > PART_BYTES {
                 break;
             }
         }
         self.count += keys as u64;
+        list.after = page.items[..keys].last().map(|item| item.key.clone());
         list.limit = if part.len() > PART_BYTES { keys } else { 2 * keys };
         self.list = more.then_some(list);
         Ok(part)
@@ -166,51 +126,5 @@ impl Export {
             Err(error) if error.code == ErrorCode::Denied => Ok(None),
             Err(error) => Err(error),
         }
-    }
-}
-
-impl<'a> Line<'a> {
-    fn new(Item { key, record }: &'a Item, keys_only: bool) -> Self {
-        let time_ms = i64::try_from(record.time_ms).ok();
-        let time = time_ms.and_then(|ms| jiff::Timestamp::from_millisecond(ms).ok());
-        Self {
-            key: Shown::of_key(key),
-            value: (!keys_only).then(|| ValueFields::new(&record.value)),
-            revision: record.mod_revision.get(),
-            create_revision: record.create_revision.get(),
-            version: record.version,
-            lease: (record.lease != 0).then(|| format!("{:016x}", record.lease)),
-            ttl_ms: None,
-            time: time.map(|time| format!("{time:.3}")),
-            count: None,
-            more: false,
-        }
-    }
-}
-
-impl<'a> ValueFields<'a> {
-    fn new(value: &'a Value) -> Self {
-        let text = str::from_utf8(&value.bytes).ok();
-        if let Some(text) = text.filter(|_| value.json)
-            && let Ok(json) = serde_json::from_str(text)
-        {
-            let text = (!is_canonical(text)).then_some(text);
-            return Self { value: Shown::Json(json), json: true, text };
-        }
-        // The escape of a control character has six bytes, so the line of a large value would not fit into an import.
-        let is_control = |byte: u8| byte < b' ' && !matches!(byte, b'\t' | b'\n' | b'\r');
-        let text = text.filter(|text| !text.bytes().any(is_control));
-        let value = text.map_or_else(|| Shown::of_bytes(&value.bytes), Shown::Text);
-        Self { value, json: false, text: None }
-    }
-}
-
-impl<'a> Shown<'a> {
-    fn of_key(key: &'a Key) -> Self {
-        key.as_text().map_or_else(|| Self::of_bytes(key.as_bytes()), Self::Text)
-    }
-
-    fn of_bytes(bytes: &[u8]) -> Self {
-        Self::Bytes { base64: STANDARD.encode(bytes) }
     }
 }

@@ -17,8 +17,8 @@ use crate::native::history::request::list_as_of;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
-use crate::native::wire::{DeleteBody, PageBody, RecordBody};
-use crate::native::{idempotency, precondition};
+use crate::native::wire::DeleteBody;
+use crate::native::{idempotency, page, precondition};
 
 const LIST_PARAMETERS: [&str; 17] = [
     "prefix",
@@ -53,30 +53,22 @@ pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> Hand
         return browse::respond(&call, listing, &browse, is_pretty).await;
     }
     let Listing { list, consistency, counted } = listing;
-    let page = call.list(list.clone(), consistency).await?;
-    let count = page.count.or(counted);
-    let next = next(&list, &page, count);
-    let items = page.items.iter().map(|item| {
-        if list.keys_only {
-            RecordBody::without_value(&item.key, &item.record)
-        } else {
-            RecordBody::new(&item.key, &item.record)
-        }
-    });
-    let revision = page.revision.get();
-    let body = PageBody { revision, items: items.collect(), count, next: next.as_deref() };
-    let mut response = response::json(StatusCode::OK, &body, is_pretty);
-    response::add_revision(&mut response, page.revision);
+    let mut page = call.list(list.clone(), consistency).await?;
+    page.count = page.count.or(counted);
+    let (revision, next) = (page.revision, next(&list, &page));
+    let body = page::encode(page, list.keys_only, next.as_deref()).await;
+    let mut response = response::encoded_json(StatusCode::OK, body, is_pretty);
+    response::add_revision(&mut response, revision);
     response::add_next_link(&mut response, next.as_deref(), &list, is_pretty);
     Ok(response)
 }
 
 /// Returns the cursor of the next page. `None` on the last page.
-fn next(list: &List, page: &ListResponse, count: Option<u64>) -> Option<String> {
+fn next(list: &List, page: &ListResponse) -> Option<String> {
     let last = page.items.last().filter(|_| page.more)?;
     let cursor = Cursor {
         revision: page.revision,
-        count,
+        count: page.count,
         range: list.range.clone(),
         order: list.order,
         after: last.key.clone(),

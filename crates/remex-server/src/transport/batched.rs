@@ -13,8 +13,11 @@ use hyper::rt::{Read, ReadBufCursor, Write};
 
 use crate::limits::activity::Activity;
 
-/// A batch is sent when it has this size. Longer writes are not copied.
-const BATCH_BYTES_MAX: usize = 32 * 1024;
+/// A batch is sent when it has this size. Longer writes are not copied. It holds seven frames of the usual size, 16 KiB.
+const BATCH_BYTES_MAX: usize = 120 * 1024;
+
+/// A write of this size is usually a frame of a long response, so it allocates a whole batch.
+const LONG_WRITE_BYTES: usize = 16 * 1024;
 
 /// Number of times that the task of the connection yields before it sends a batch. The first time lets the other ready tasks
 /// produce their responses, and the HTTP library writes them before the second time.
@@ -104,6 +107,10 @@ impl<S: Write + Unpin> Write for Batched<S> {
             self.yields_left = YIELDS;
             context.waker().wake_by_ref();
         }
+        if length >= LONG_WRITE_BYTES {
+            let free = BATCH_BYTES_MAX - self.batch.len();
+            self.batch.reserve_exact(free);
+        }
         parts.iter().for_each(|part| self.batch.extend_from_slice(part));
         Poll::Ready(Ok(length))
     }
@@ -185,7 +192,7 @@ mod tests {
         let mut stream = Batched::new(Socket::default(), Arc::clone(&activity));
         run(&mut stream, &[b"a", b"b"]);
         activity.record_http2();
-        let long = [7; BATCH_BYTES_MAX + 1];
+        let long = vec![7; BATCH_BYTES_MAX + 1];
         for writes in [&[&b"c"[..]][..], &[b"d", b"e"], &[], &[b"f", &long, b"g"]] {
             run(&mut stream, writes);
         }

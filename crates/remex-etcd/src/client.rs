@@ -216,6 +216,17 @@ impl<R: Message> Receiver<R> {
         }
     }
 
+    /// Waits until the server has begun its response, without reading a message.
+    ///
+    /// # Errors
+    /// [`Code::Unavailable`] if the connection fails.
+    pub async fn wait_for_headers(&mut self) -> Result<(), Status> {
+        match self.state {
+            State::Head(_) => self.receive().await.map(drop).map_err(unavailable),
+            State::Body(_) | State::Ended(_) => Ok(()),
+        }
+    }
+
     /// Waits for the next part of the stream, and returns its data. Headers and trailers have none.
     async fn receive(&mut self) -> Result<Bytes, h2::Error> {
         match &mut self.state {

@@ -12,7 +12,7 @@ use remex_server::{Connection, Reservation, Stream};
 use crate::api::Api;
 use crate::proto::ResponseHeader;
 use crate::services::maintenance::space;
-use crate::status::{Code, Status};
+use crate::status::Status;
 
 /// The size of the largest request that etcd accepts by default.
 const ETCD_REQUEST_BYTES: usize = 1536 * 1024;
@@ -112,10 +112,7 @@ impl Context {
             };
             let bytes_max = self.api.server.memory_bytes_max();
             if needed > bytes_max {
-                let message = format!(
-                    "the response needs more than {bytes_max} bytes, which is the limit; read the range in pages with a limit"
-                );
-                return Err(Status::new(Code::ResourceExhausted, message));
+                return Err(Status::too_large(bytes_max));
             }
             // A response that grows page by page does not know its size, so the reservation doubles.
             reserved = needed.max(2 * reserved).min(bytes_max);

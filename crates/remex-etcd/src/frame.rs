@@ -4,6 +4,7 @@
 use std::any::TypeId;
 
 use bytes::{Buf, Bytes};
+use futures_util::stream::BoxStream;
 use serde_json::Value;
 
 use crate::proto::{Message, TxnRequest};
@@ -140,6 +141,23 @@ pub(crate) fn too_long(length: usize, bytes_max: usize) -> Status {
     Status::new(Code::ResourceExhausted, message)
 }
 
+/// Appends the prefix of a gRPC message with this length.
+pub(crate) fn write_prefix(length: usize, out: &mut Vec<u8>) {
+    out.push(0);
+    out.extend_from_slice(&u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes());
+}
+
+/// The response of an RPC that has a single message.
+pub(crate) enum Reply {
+    Whole(Box<dyn Encode>),
+    /// The encoded message, in parts that are produced while the client reads. An error leaves the message incomplete.
+    Parts {
+        /// The memory that the response needs at most.
+        memory_bytes: usize,
+        parts: BoxStream<'static, Result<Bytes, Status>>,
+    },
+}
+
 /// A message of any type that can be sent.
 pub(crate) trait Encode: Send + Sync {
     /// Returns the length with the prefix of gRPC.
@@ -157,8 +175,7 @@ impl<M: Message> Encode for M {
     fn write_grpc(&self, out: &mut Vec<u8>) {
         let length = self.encoded_len();
         out.reserve(PREFIX_BYTES + length);
-        out.push(0);
-        out.extend_from_slice(&u32::try_from(length).unwrap_or(u32::MAX).to_be_bytes());
+        write_prefix(length, out);
         self.encode(out).expect("a vector accepts all bytes");
     }
 

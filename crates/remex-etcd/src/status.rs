@@ -181,6 +181,14 @@ impl Status {
         Self { origin: Origin::Memory(bytes), ..Self::TOO_MANY_REQUESTS }
     }
 
+    /// Returns the error for a response that exceeds a limit.
+    pub(crate) fn too_large(bytes_max: usize) -> Self {
+        let message = format!(
+            "the response needs more than {bytes_max} bytes, which is the limit; read the range in pages with a limit"
+        );
+        Self::new(Code::ResourceExhausted, message)
+    }
+
     /// Returns the error for an outcome that the command cannot have.
     pub(crate) fn unexpected_result() -> Self {
         Error::new(ErrorCode::Internal, "the result of the write does not match its operation")

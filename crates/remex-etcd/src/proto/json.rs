@@ -153,7 +153,9 @@ impl Json for Bytes {
     }
 
     fn write_json(&self, _names: &[&str], out: &mut Vec<u8>) {
-        write_text(out, format_args!("\"{}\"", BASE64.encode(self)));
+        out.push(b'"');
+        remex_ops::export::write_base64(out, self);
+        out.push(b'"');
     }
 
     fn read_json(&mut self, _names: &[&str], value: &Value) -> Result<(), String> {

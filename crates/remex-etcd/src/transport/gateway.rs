@@ -96,7 +96,7 @@ impl Protocol for Gateway {
                     let result =
                         unary::run(&context, (rpc, function), body, Encoding::Json, needs_leader)
                             .await;
-                    result.map(Body::from).map_err(|status| context.explain(status))
+                    result.map_err(|status| context.explain(status))
                 }
                 // The status of the response reports an error that precedes the first message.
                 Function::Streaming(function) => {

@@ -85,9 +85,7 @@ impl Protocol for Grpc {
                 match unary::run(&context, (rpc, function), body, Encoding::Protobuf, needs_leader)
                     .await
                 {
-                    Ok(bytes) => {
-                        response(Body::new(Single { message: Some(bytes), has_ended: false }))
-                    }
+                    Ok(body) => response(body),
                     Err(status) => failure(&context.explain(status)),
                 }
             }),
@@ -184,7 +182,7 @@ fn failure(status: &Status) -> Response {
     response
 }
 
-fn trailers(error: Option<&Status>) -> Frame<Bytes> {
+pub(super) fn trailers(error: Option<&Status>) -> Frame<Bytes> {
     let mut headers = HeaderMap::with_capacity(2);
     add_status(&mut headers, error);
     Frame::trailers(headers)
@@ -202,7 +200,11 @@ fn add_status(headers: &mut HeaderMap, error: Option<&Status>) {
         .insert(GRPC_MESSAGE, HeaderValue::try_from(escaped).expect("the text is printable ASCII"));
 }
 
-/// The body of a successful response with one message.
+/// Returns the body of a successful response with one message.
+pub(super) fn single(message: Bytes) -> Body {
+    Body::new(Single { message: Some(message), has_ended: false })
+}
+
 #[derive(Debug)]
 struct Single {
     message: Option<Bytes>,

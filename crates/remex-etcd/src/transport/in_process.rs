@@ -9,7 +9,7 @@ use remex_server::{Config, Server};
 use super::table::{Function, RPCS};
 use crate::api::{Api, Options};
 use crate::context::Context;
-use crate::frame::{Encoded, Encoding, PREFIX_BYTES};
+use crate::frame::{Encoded, Encoding, PREFIX_BYTES, Reply};
 use crate::proto::Message;
 use crate::proto::method::Method;
 use crate::status::{Code, Status};
@@ -36,10 +36,12 @@ impl InProcess {
         let encoded = |bytes| Encoded { encoding: Encoding::Protobuf, bytes };
         let call = self.0.server.call(Caller::Node);
         let context = Context::new(Arc::clone(&self.0), call, self.0.server.local_connection());
+        let reply = function(&context, encoded(request.encode_to_vec().into())).await?;
+        let Reply::Whole(message) = reply else {
+            return Err(Status::new(Code::Unimplemented, method.path));
+        };
         let mut response = Vec::new();
-        function(&context, encoded(request.encode_to_vec().into()))
-            .await?
-            .write_grpc(&mut response);
+        message.write_grpc(&mut response);
         encoded(Bytes::from(response).slice(PREFIX_BYTES..)).decode()
     }
 }

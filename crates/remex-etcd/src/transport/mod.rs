@@ -4,6 +4,7 @@
 //! - `in_process`: calls without a connection.
 //! - `table`: the function and the properties of each RPC.
 //! - `unary`, `streaming`: run a function with bounded memory.
+//! - `parts`: sends a long response of a unary RPC.
 //!
 //! A request reserves memory when its length is known, and a response when its size is known
 //! ([decision 014](../../../../docs/explanation/decisions/014-etcd-api.md)).
@@ -11,6 +12,7 @@
 mod gateway;
 mod grpc;
 mod in_process;
+mod parts;
 mod streaming;
 mod table;
 mod unary;

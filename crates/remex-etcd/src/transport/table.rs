@@ -4,7 +4,7 @@ use futures_util::future::BoxFuture;
 use remex_server::Class;
 
 use crate::context::Context;
-use crate::frame::{Encode, Encoded};
+use crate::frame::{Encode, Encoded, Reply};
 use crate::proto::method::{self, Method};
 use crate::services::{
     auth, cluster, election, health, import, kv, lease, lock, maintenance, snapshot, watch,
@@ -12,8 +12,7 @@ use crate::services::{
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
 
-pub(super) type Unary =
-    for<'a> fn(&'a Context, Encoded) -> BoxFuture<'a, Result<Box<dyn Encode>, Status>>;
+pub(super) type Unary = for<'a> fn(&'a Context, Encoded) -> BoxFuture<'a, Result<Reply, Status>>;
 pub(super) type Streaming =
     for<'a> fn(&'a Context, Requests, &'a Responses) -> BoxFuture<'a, Result<(), Status>>;
 
@@ -88,8 +87,8 @@ impl Rpc {
 fn typed<Request, Response: Encode + 'static>(
     _method: &Method<Request, Response>,
     response: Response,
-) -> Box<dyn Encode> {
-    Box::new(response)
+) -> Reply {
+    Reply::Whole(Box::new(response))
 }
 
 /// The row of `async fn(&Context, Request) -> Result<Response, Status>`.
@@ -120,7 +119,12 @@ macro_rules! stream {
 }
 
 pub(super) static RPCS: &[Rpc] = &[
-    unary!(RANGE, kv::range).label("keys").on_learner(),
+    Rpc::new(
+        &method::RANGE,
+        Function::Unary(|context, request| Box::pin(kv::range(context, request))),
+    )
+    .label("keys")
+    .on_learner(),
     unary!(PUT, kv::put).label("key").with_values().changing_data(),
     unary!(DELETE_RANGE, kv::delete_range).label("keys").changing_data(),
     unary!(TXN, kv::txn).label("txn").with_values().changing_data(),

@@ -2,32 +2,36 @@
 
 use std::time::Instant;
 
+use axum::body::{Body, HttpBody};
 use bytes::{Bytes, BytesMut};
-use http_body::Body;
 use remex_server::RequestBody;
 use tokio::time::timeout_at;
 
-use super::admit;
+use super::parts::PartsBody;
 use super::table::{Rpc, Unary};
+use super::{admit, grpc};
 use crate::context::Context;
-use crate::frame::{self, Encoded, Encoding, PREFIX_BYTES};
+use crate::frame::{self, Encoded, Encoding, PREFIX_BYTES, Reply};
 use crate::status::{Code, Status};
 use crate::stream::{SHORT_REQUEST_BYTES_MAX, incomplete, next_data};
 
 /// Every request reserves at least this memory, so that most responses need no second reservation.
 const RESERVED_BYTES_MIN: usize = 4 * 1024;
 
+/// Longer responses of a connection are sent one after another.
+const LONG_RESPONSE_BYTES: usize = 256 * 1024;
+
 /// etcd reads requests of this size. If the cluster has a lower limit, the store refuses them and names the setting.
 const ETCD_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
 
-/// Returns the bytes of the response. They keep their memory reserved until they are sent.
+/// Returns the body of the response. It keeps its memory reserved until it is sent.
 pub(super) async fn run(
     context: &Context,
     (rpc, function): (&Rpc, Unary),
     mut body: RequestBody,
     encoding: Encoding,
     needs_leader: bool,
-) -> Result<Bytes, Status> {
+) -> Result<Body, Status> {
     if let Err(refusal) = admit(context, rpc, needs_leader).await {
         Box::pin(discard(body, encoding, context.call.deadline())).await;
         return Err(refusal);
@@ -44,21 +48,46 @@ pub(super) async fn run(
     };
     drop(body);
     let request = Encoded { encoding, bytes };
-    let response = context.repeat(&context.call, || function(context, request.clone())).await?;
-    let bytes = encoding.bytes(response.grpc_bytes());
+    let reply = context.repeat(&context.call, || function(context, request.clone())).await?;
+    let bytes = match &reply {
+        Reply::Whole(response) => encoding.bytes(response.grpc_bytes()),
+        Reply::Parts { memory_bytes, .. } => *memory_bytes,
+    };
     if !rpc.is_health_check && context.claim(bytes).is_err() {
         // The request may have written, so it cannot run again.
         let reserved = Box::pin(context.reserve(bytes, context.call.restarted().deadline())).await;
         reserved.or(Err(Status::TIMEOUT))?;
     }
-    let mut out = Vec::with_capacity(bytes);
-    match encoding {
-        Encoding::Protobuf => response.write_grpc(&mut out),
-        Encoding::Json => response.write_gateway(&mut out),
-    }
-    Ok(match context.memory().take() {
-        Some(memory) => memory.hold(out.into()),
-        None => out.into(),
+    let memory = context.memory().take();
+    let response = match reply {
+        Reply::Whole(response) => response,
+        Reply::Parts { parts, .. } => {
+            let body = Body::new(PartsBody { parts: Some(parts), encoding });
+            return Ok(match memory {
+                Some(memory) => memory.hold_body(body, bytes),
+                None => body,
+            });
+        }
+    };
+    let encode = move || {
+        let mut out = Vec::with_capacity(bytes);
+        match encoding {
+            Encoding::Protobuf => response.write_grpc(&mut out),
+            Encoding::Json => response.write_gateway(&mut out),
+        }
+        Bytes::from(out)
+    };
+    let message = match bytes > LONG_RESPONSE_BYTES {
+        true => Box::pin(context.connection.in_turn(encode)).await,
+        false => encode(),
+    };
+    let message = match memory {
+        Some(memory) => memory.hold(message),
+        None => message,
+    };
+    Ok(match encoding {
+        Encoding::Protobuf => grpc::single(message),
+        Encoding::Json => Body::from(message),
     })
 }
 

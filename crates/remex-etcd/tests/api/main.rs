@@ -8,6 +8,7 @@ mod differential;
 mod import;
 mod lease;
 mod lock;
+mod long_range;
 mod maintenance;
 mod members;
 mod range;

@@ -117,7 +117,9 @@ async fn large_range_needs_memory_only_for_its_result() {
     assert_eq!(keys(between("0", "7")).await, Ok(("0123456".into(), false, 7)));
     let smallest = RangeRequest { sort_target: sort_target::VALUE, limit: 2, ..all() };
     assert_eq!(keys(smallest).await, Ok(("87".into(), true, 9)));
-    assert_eq!(keys(all()).await.unwrap_err().code(), Code::ResourceExhausted);
+    assert_eq!(keys(all()).await, Ok(("012345678".into(), false, 9)));
+    let sorted = RangeRequest { sort_target: sort_target::VALUE, ..all() };
+    assert_eq!(keys(sorted).await.unwrap_err().code(), Code::ResourceExhausted);
 }
 
 #[tokio::test(flavor = "multi_thread")]

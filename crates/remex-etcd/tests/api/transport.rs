@@ -5,7 +5,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use remex_etcd::proto::{
-    HealthCheckRequest, LeaseId, PutRequest, RangeRequest, method, serving_status,
+    HealthCheckRequest, LeaseId, PutRequest, RangeRequest, method, serving_status, sort_target,
 };
 use remex_etcd::{Code, Status};
 use serde_json::json;
@@ -25,7 +25,7 @@ async fn cluster_with_little_memory() -> Cluster {
     .await
 }
 
-async fn reserved_bytes(cluster: &Cluster) -> usize {
+pub(crate) async fn reserved_bytes(cluster: &Cluster) -> usize {
     let metrics = cluster.http(0, "GET", "/metrics", "").await.text();
     metrics
         .lines()
@@ -139,7 +139,8 @@ async fn unread_responses_use_only_the_memory_of_their_connection() {
     let responses = soon(join_all(unread.iter_mut().map(|receiver| receiver.next()))).await;
     assert!(responses.into_iter().all(|response| response.unwrap().unwrap().kvs.len() == 3));
 
-    let too_long = other.call(method::RANGE, &range("a", "c")).await.unwrap_err();
+    let sorted = RangeRequest { sort_target: sort_target::MOD, ..range("a", "c") };
+    let too_long = other.call(method::RANGE, &sorted).await.unwrap_err();
     assert!(
         too_long.code() == Code::ResourceExhausted && too_long.message().contains("in pages"),
         "{too_long}"

@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
+use tokio::sync::Semaphore;
+
 use super::budget::Budget;
 
 /// A client is slow if the server has had unsent responses for it during this whole time.
@@ -40,6 +42,8 @@ pub(crate) struct Activity {
     paused_until_us: AtomicU64,
     /// Memory for the requests of the connection.
     pub(crate) memory: Budget,
+    /// Has one permit. See [`Connection::in_turn`](crate::Connection::in_turn).
+    pub(crate) turn: Arc<Semaphore>,
     /// Whether a request began or bytes were sent since the last check.
     is_active: AtomicBool,
     is_http2: AtomicBool,
@@ -74,6 +78,7 @@ impl Activity {
             stops_with_client: AtomicBool::new(false),
             paused_until_us: AtomicU64::new(0),
             memory,
+            turn: Arc::new(Semaphore::new(1)),
             is_active: AtomicBool::new(false),
             is_http2: AtomicBool::new(false),
             stays_open: AtomicBool::new(false),

@@ -238,16 +238,20 @@ impl Reservation {
     }
 
     /// Keeps the memory reserved until the HTTP library has sent the body.
-    pub(crate) fn attach(mut self, response: Response) -> Response {
+    pub(crate) fn attach(self, response: Response) -> Response {
         // The length is unknown for a stream, which produces its bytes only when the client reads.
         let Some(length) = response.body().size_hint().exact() else { return response };
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         if length == 0 {
             return response;
         }
-        self.begin_response(length);
-        let reservation = Arc::new(self);
-        response.map(|body| Body::new(ReservedBody { body, reservation }))
+        response.map(|body| self.hold_body(body, length))
+    }
+
+    /// Keeps this much memory reserved until the HTTP library has sent the body.
+    pub fn hold_body(mut self, body: Body, bytes: usize) -> Body {
+        self.begin_response(bytes);
+        Body::new(ReservedBody { body, reservation: Arc::new(self) })
     }
 
     fn begin_response(&mut self, bytes: usize) {
@@ -304,9 +308,9 @@ impl HttpBody for ReservedBody {
 }
 
 /// A part of a response body.
-struct ReservedBytes<R> {
-    data: Bytes,
-    _reservation: R,
+pub(crate) struct ReservedBytes<R> {
+    pub(crate) data: Bytes,
+    pub(crate) _reservation: R,
 }
 
 impl<R> AsRef<[u8]> for ReservedBytes<R> {

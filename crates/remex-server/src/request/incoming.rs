@@ -3,17 +3,33 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use bytes::Bytes;
 use http_body::{Body, Frame, SizeHint};
 use hyper::body::Incoming;
+use tokio::time::timeout;
 
 use crate::limits::activity::Activity;
+use crate::limits::memory::ReservedBytes;
+
+/// A response waits for its turn at most this long, because the client may not read the earlier response.
+const TURN_WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// The connection of a request, for a handler that [reserves](crate::Server::reserve) its own memory.
 #[derive(Clone, Debug)]
 pub struct Connection {
     pub(crate) activity: Arc<Activity>,
+}
+
+impl Connection {
+    /// Creates a long response after the earlier ones on this connection are sent, or after a short wait.
+    ///
+    /// HTTP/2 would mix their frames. All responses would then end late, and the client would need memory for all of them.
+    pub async fn in_turn(&self, create: impl FnOnce() -> Bytes) -> Bytes {
+        let turn = timeout(TURN_WAIT_MAX, Arc::clone(&self.activity.turn).acquire_owned()).await;
+        Bytes::from_owner(ReservedBytes { data: create(), _reservation: turn })
+    }
 }
 
 /// The body of a request.

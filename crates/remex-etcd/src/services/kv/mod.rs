@@ -2,6 +2,7 @@
 
 mod compact;
 mod range;
+mod range_response;
 mod txn;
 mod write;
 

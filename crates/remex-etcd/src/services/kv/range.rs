@@ -2,32 +2,98 @@
 
 use std::ops::RangeInclusive;
 
-use remex_model::{Consistency, Item, Order, Revision};
-use remex_ops::range::{self, Query, Selection, SortField};
+use remex_model::{Consistency, Item, KeyRange, Order, Revision};
+use remex_ops::Call;
+use remex_ops::range::{self, LongRange, Query, Selection, SortField};
 
+use super::range_response::{self, item_bytes};
 use crate::context::Context;
 use crate::convert;
+use crate::frame::{Encoded, Encoding, Reply};
 use crate::proto::{RangeRequest, RangeResponse, sort_order, sort_target};
 use crate::status::Status;
 
-pub(crate) async fn range(
-    context: &Context,
-    request: RangeRequest,
-) -> Result<RangeResponse, Status> {
+/// The server's memory divided by this number is the size above which a range is read while it is sent.
+const MEMORY_DIVISOR: usize = 16;
+
+/// Maximum size of the keys in a response. A message of protobuf is shorter than 2 GiB.
+const RESPONSE_BYTES_MAX: usize = (2 << 30) - 1024;
+
+/// A valid request.
+struct Read<'a> {
+    context: &'a Context,
+    encoding: Encoding,
+    keys: KeyRange,
+    at: Option<Revision>,
+    query: Query,
+    consistency: Consistency,
+}
+
+pub(crate) async fn range(context: &Context, request: Encoded) -> Result<Reply, Status> {
+    let (encoding, request) = (request.encoding, request.decode::<RangeRequest>()?);
     let consistency = match request.serializable {
         true => Consistency::Stale,
         false => context.check_voter().map(|()| Consistency::Linearizable)?,
     };
     let (query, at) = (validate(&request)?, revision(&request));
     let keys = convert::range(&request.key, &request.range_end);
-    let claim = |bytes| claim(context, bytes);
-    let (newest, selection) =
-        range::read(&context.call, (keys, at), &query, consistency, claim).await?;
-    // After a linearizable read, this node knows every `Compact` that was acknowledged before the request.
-    if at.is_some_and(|at| at < context.compaction_mark()) {
-        return Err(Status::COMPACTED);
+    let read = Read { context, encoding, keys, at, query, consistency };
+    let bytes_max = match read.query.is_in_key_order() {
+        true => context.api.server.memory_bytes_max() / MEMORY_DIVISOR,
+        false => usize::MAX,
+    };
+    match read.in_memory(&context.call, bytes_max).await {
+        Err(status) if status.needed_bytes().is_some_and(|bytes| bytes > bytes_max) => {
+            // The box keeps the future of other reads small.
+            Box::pin(read.in_parts()).await
+        }
+        result => result,
     }
-    Ok(RangeResponse { header: context.header(newest), ..response(selection) })
+}
+
+impl Read<'_> {
+    /// Reads all keys into memory, unless they need more than `bytes_max`.
+    async fn in_memory(&self, call: &Call, bytes_max: usize) -> Result<Reply, Status> {
+        let Self { context, keys, at, query, .. } = self;
+        let claim = |bytes| match bytes > bytes_max {
+            true => Err(Status::needs_memory(bytes)),
+            false => claim(context, bytes),
+        };
+        let (newest, selection) =
+            range::read(call, (keys.clone(), *at), query, self.consistency, claim).await?;
+        let header = self.check_compaction().map(|()| context.header(newest))?;
+        Ok(range_response::of_selection(header, selection))
+    }
+
+    /// Measures the keys, and returns a response that reads them again while the client receives them.
+    async fn in_parts(&self) -> Result<Reply, Status> {
+        let Self { context, keys, at, query, .. } = self;
+        // Other requests must not wait for this memory while the range is measured.
+        context.memory().take();
+        let call = context.call.restarted().with_follow_up(true);
+        let sizes = (item_bytes as fn(&Item) -> usize, RESPONSE_BYTES_MAX);
+        let measured =
+            LongRange::measure(&call, (keys.clone(), *at), query, self.consistency, sizes);
+        let (range, extent) =
+            measured.await?.ok_or_else(|| Status::too_large(RESPONSE_BYTES_MAX))?;
+        if extent.memory_bytes <= context.api.server.memory_bytes_max()
+            && !range.has_history().await
+        {
+            // The next writes could remove the revision before its keys are sent.
+            context.reserve(extent.memory_bytes, call.deadline()).await?;
+            return self.in_memory(&call, usize::MAX).await;
+        }
+        let header = self.check_compaction().map(|()| context.header(extent.newest))?;
+        Ok(range_response::of_long_range(header, (range, extent), self.encoding))
+    }
+
+    /// After a linearizable read, this node knows every `Compact` that was acknowledged before the request.
+    fn check_compaction(&self) -> Result<(), Status> {
+        match self.at.is_some_and(|at| at < self.context.compaction_mark()) {
+            true => Err(Status::COMPACTED),
+            false => Ok(()),
+        }
+    }
 }
 
 /// Reserves memory for the keys of a response, like [`Context::claim`].

@@ -2,6 +2,8 @@
 //!
 //! Filters and sorting apply before the limit. They read the whole range, but keep only twice the limit in memory.
 
+mod long;
+
 use std::cmp::Ordering;
 use std::ops::RangeInclusive;
 
@@ -10,6 +12,7 @@ use remex_model::{
     Consistency, Error, ErrorCode, Get, Item, KeyRange, Order, ReadOptions, Record, Revision, Scan,
 };
 
+pub use self::long::{Extent, LongRange};
 use crate::Call;
 
 /// All revisions: the filter that lets every key pass.
@@ -79,20 +82,23 @@ impl Query {
         self.finish(items, passed, count)
     }
 
+    /// Returns whether the result is sorted by key, in either direction.
+    pub fn is_in_key_order(&self) -> bool {
+        self.field == SortField::Key
+    }
+
     /// Returns whether the result consists of the first keys of a scan.
     fn follows_scan(&self) -> bool {
         let is_filtered = self.mod_revisions != ANY || self.create_revisions != ANY;
-        self.limit == 0 || (self.field == SortField::Key && !is_filtered)
+        self.limit == 0 || (self.is_in_key_order() && !is_filtered)
     }
 
     fn scan(&self, range: KeyRange, at: Option<Revision>) -> Scan {
         let mut scan = Scan::default();
         (scan.range, scan.at) = (range, at);
         scan.keys_only = self.keys_only && self.field != SortField::Value;
-        (scan.limit, scan.order) = match self.follows_scan() {
-            true => (self.limit, self.order),
-            false => (usize::MAX, Order::Ascending),
-        };
+        scan.limit = if self.follows_scan() { self.limit } else { usize::MAX };
+        scan.order = if self.is_in_key_order() { self.order } else { Order::Ascending };
         scan
     }
 
@@ -124,7 +130,11 @@ impl Query {
         if self.keys_only {
             items.iter_mut().for_each(|item| item.record.value.bytes = Bytes::new());
         }
-        Selection { more: self.limit > 0 && passed > items.len() as u64, items, count }
+        Selection { more: self.has_more(passed, items.len()), items, count }
+    }
+
+    fn has_more(&self, passed: u64, selected: usize) -> bool {
+        self.limit > 0 && passed > selected as u64
     }
 }
 
@@ -184,7 +194,11 @@ async fn read_pages<E: From<Error>>(
         page.items.retain(|item| query.accepts(&item.record));
         passed += page.items.len() as u64;
         bytes += memory_bytes(&page.items);
-        items.append(&mut page.items);
+        if items.is_empty() {
+            items = page.items;
+        } else {
+            items.append(&mut page.items);
+        }
         if items.len() / 2 > query.limit {
             query.cut(&mut items);
             bytes = memory_bytes(&items);
@@ -197,7 +211,11 @@ async fn read_pages<E: From<Error>>(
     }
 }
 
-pub(crate) fn memory_bytes(items: &[Item]) -> usize {
-    let bytes = |it: &Item| size_of::<Item>() + it.key.bytes().len() + it.record.value.bytes.len();
-    items.iter().map(bytes).sum()
+/// Returns the memory that these keys and values use.
+pub fn memory_bytes(items: &[Item]) -> usize {
+    items.iter().map(item_bytes).sum()
+}
+
+fn item_bytes(item: &Item) -> usize {
+    size_of::<Item>() + item.key.bytes().len() + item.record.value.bytes.len()
 }

@@ -67,6 +67,7 @@ def create_examples() -> dict[str, str]:
     send("POST", "/v1/leases", {"ttl": "1d", "id": "2a"})
     send("POST", "/v1/locks/jobs", {"lease": "2a", "value": "judge"})
     send("PUT", "/v1/quotas/logs", {"prefix": "log/", "bytes": "1GiB"})
+    send("PUT", "/v1/backups/schedule", {"to": str(Path("backups").resolve())})
     send("POST", "/v1/auth/roles", {"name": "app"})
     send("POST", "/v1/auth/roles/app/grant", {"verb": "read", "prefix": "app/"})
     send("POST", "/v1/auth/users", {"name": "ada", "password": "only an example", "roles": ["app"]})

@@ -2,6 +2,7 @@
 
 - A stream is cut after a moment, and `wait` is shortened.
 - A new member always has the address of the spare node, so the node contacts nothing else.
+- A backup always goes to a directory of the judge, so the node writes nowhere else and contacts no S3 server.
 - A request to remove the tested node, or the judge's user, role or token, gets another name instead.
 - After a request has changed a setting, a quota or the need for a token, the change is undone.
 """
@@ -66,8 +67,11 @@ def before_call(context: HookContext, case: Case[Any], kwargs: dict[str, Any]) -
         case "add_member", dict(body):
             if isinstance(body.get("peer_url"), str):
                 body["peer_url"] = peer_address(SPARE_PORT)
-        case "add_member", _:
-            # Other kinds of bodies can contain an address, too.
+        case "create_backup" | "set_backup_schedule", dict(body):
+            if isinstance(body.get("to"), str):
+                body["to"] = str(Path("backups").resolve())
+        case "add_member" | "create_backup" | "set_backup_schedule", _:
+            # Other kinds of bodies can contain an address or a path, too.
             case.body = {}
         case "acquire_lock", list():
             # The position of `wait` in a list is unknown.
@@ -134,6 +138,8 @@ def undo(name: str) -> bool:
             for quota in send("GET", "/v1/quotas", token=ROOT_TOKEN)["quotas"]:
                 if quota.get("prefix") != "log/":
                     send("DELETE", f"/v1/quotas/{quota['name']}", token=ROOT_TOKEN)
+        case "set_backup_schedule":
+            send("PUT", "/v1/backups/schedule", {"to": str(Path("backups").resolve())}, ROOT_TOKEN)
         case "set_log_level":
             send("PUT", "/v1/log-level", {"level": "info"}, ROOT_TOKEN)
     return True

@@ -30,10 +30,10 @@ pub fn root() -> PathBuf {
 pub fn verify(with_tests: bool) -> anyhow::Result<()> {
     cargo("format", &["fmt", "--all", "--check"], &[])?;
     tidy()?;
-    let clippy = ["clippy", "--workspace", "--all-targets", "--locked", "--", "-D", "warnings"];
-    cargo("clippy", &clippy, &[])?;
+    let clippy = ["clippy", "--workspace", "--all-targets", "--features=s3", "--locked"];
+    cargo("clippy", &[clippy.as_slice(), &["--", "-D", "warnings"]].concat(), &[])?;
     if with_tests {
-        cargo("tests", &["test", "--workspace", "--locked"], &[])?;
+        cargo("tests", &["test", "--workspace", "--features=s3", "--locked"], &[])?;
     }
     // Most links are in the documentation of private items, so these are included.
     let rustdoc = ["doc", "--workspace", "--no-deps", "--locked", "--document-private-items"];

@@ -13,6 +13,7 @@
 //! | [`cli`] | parses the command line |
 //! | [`commands`] | one file or folder for each command |
 //! | [`server`], [`mod@bench`] | the process of a node, and the load generator |
+//! | [`s3`] | backups in S3, for nodes and for commands |
 //! | [`session`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`terminal`] | output, messages and exit codes |
@@ -22,6 +23,7 @@ mod cli;
 mod commands;
 mod options;
 mod runtime;
+mod s3;
 mod server;
 mod session;
 mod stop;

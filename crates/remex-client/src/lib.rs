@@ -53,6 +53,7 @@
 
 mod access;
 mod attempt;
+mod backups;
 mod batch;
 mod browse;
 mod cache;
@@ -90,6 +91,7 @@ mod transaction;
 mod typed;
 mod watch;
 
+pub use backups::{BackupFile, BackupJob, BackupSchedule, Backups};
 pub use batch::{Batch, BatchResult};
 pub use browse::{Browse, BrowsePage, Excerpt};
 pub use cache::{Cache, CachedValues};

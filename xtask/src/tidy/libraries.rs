@@ -65,6 +65,12 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         reason: "the node knows nothing of HTTP",
     },
     LibraryRule {
+        libraries: &["object_store", "reqwest"],
+        crates: &["remex-cli"],
+        allowed_in_tests: false,
+        reason: "S3 is a feature of the program, so that the libraries build without it",
+    },
+    LibraryRule {
         libraries: &["anyhow"],
         crates: &["remex-cli", "remex-sim", "remex-testkit", "xtask"],
         allowed_in_tests: true,

@@ -25,7 +25,7 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("", &["recover"], "cluster recover"),
     ("", &["stat", "info", "leader"], "status"),
     ("", &["ping", "ready"], "health"),
-    ("", &["save", "backup", "dump"], "snapshot save"),
+    ("", &["save", "dump"], "snapshot save"),
     ("", &["verify"], "snapshot verify"),
     ("", &["restore"], "snapshot restore"),
     ("", &["benchmark"], "bench"),
@@ -36,6 +36,10 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("snapshot", &["create", "take", "backup", "dump"], "save"),
     ("snapshot", &["check"], "verify"),
     ("snapshot", &["load"], "restore"),
+    ("backup", &["save", "now", "run", "take"], "create"),
+    ("backup", &["list"], "ls"),
+    ("backup", &["status", "show", "enable", "disable"], "schedule"),
+    ("backup", &["check", "test"], "verify"),
 ];
 
 /// Options of other programs, and the equivalent options of Remex. An option is suggested only if the

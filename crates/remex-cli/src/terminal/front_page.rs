@@ -26,7 +26,7 @@ Cluster:
   doctor, health     Find problems and their fixes, or check whether nodes accept requests
   cluster            Manage members and leadership: list, add, remove, promote, transfer, recover
   settings           Show or change settings that are equal on all nodes
-  snapshot           Save, verify and restore the whole store as a file
+  snapshot, backup   Save the whole store as a file, or on a schedule; verify and restore it
   auth, quota        Manage users, roles and tokens, or limit what a user or a prefix may use
   audit, cert        Show the audit log, or create, show and replace certificates for TLS
 Other:

@@ -88,7 +88,8 @@ fn curl_commands_of_http_reference_succeed() {
     waiting.start().unwrap();
     waiting.wait_reply("/livez", |reply| reply.status == 200).unwrap();
     let page = REFERENCE.replace("10.0.0.4:7481", &waiting.peer_address().to_string());
-    run_curl_commands(&page, &cluster);
+    let backups = cluster.directory().join("backups");
+    run_curl_commands(&page.replace("/var/backups/remex", backups.to_str().unwrap()), &cluster);
 }
 
 /// Runs the `remex` commands of that section of the tutorial, and calls `after_mistake` after the first one.

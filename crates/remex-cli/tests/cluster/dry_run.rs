@@ -16,7 +16,7 @@ const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect 
     cluster-join-token cluster-compare snapshot-verify auth-status auth-login auth-whoami auth-check \
     auth-recover auth-user-add auth-user-ls auth-user-grant auth-role-add auth-role-ls auth-role-grant \
     auth-token-create auth-token-ls quota-ls cert-show context-use context-ls config-check config-show \
-    edit incr";
+    backup-create backup-ls backup-verify edit incr";
 
 /// The commands whose dry run is tested with their other options.
 const TESTED_ELSEWHERE: [&str; 5] = ["dev", "export", "import", "revert", "forget"];
@@ -56,6 +56,10 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
     ("snapshot restore backup --data-dir new", 0, "would create a new cluster in new"),
     ("snapshot restore backup --data-dir tls", 9, "is not empty"),
     ("snapshot restore delete.txn --data-dir new", 8, "not a valid snapshot"),
+    ("backup schedule --to new --keep 2", 0, "delete all but the newest 2 backups"),
+    ("backup schedule --to delete.txn", 8, "cannot use"),
+    ("backup restore backup --at 2 --data-dir new", 0, "with the keys of revision 2"),
+    ("backup restore backup --data-dir tls", 9, "is not empty"),
     ("auth enable", 0, "would refuse all requests without credentials"),
     ("auth disable", 0, "would allow all requests without credentials"),
     ("auth user remove ada", 0, "1 token"),
@@ -81,7 +85,7 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
 ];
 
 /// The commands that a user with only the permission to read must not pass.
-const DENIED: [&str; 12] = [
+const DENIED: [&str; 13] = [
     "put app/a 1",
     "del app/a",
     "del --prefix app/",
@@ -92,6 +96,7 @@ const DENIED: [&str; 12] = [
     "cluster remove n2",
     "cluster transfer",
     "snapshot save backup",
+    "backup schedule --to new",
     "auth user remove ada",
     "quota remove q",
 ];
@@ -126,7 +131,7 @@ fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
 
 /// Returns all that a command could change in the cluster. The list of keys has the revision of the store.
 fn state(root: &User<'_>) -> Vec<String> {
-    let paths = ["kv?prefix=", "settings", "quotas", "auth/status", "auth/tokens"];
+    let paths = ["kv?prefix=", "settings", "quotas", "backups", "auth/status", "auth/tokens"];
     let mut state = paths.map(|path| root.send(&format!("GET /v1/{path}")).text()).to_vec();
     let cluster = root.send("GET /v1/cluster").json().unwrap();
     state.extend(

@@ -3,6 +3,9 @@
 //! A failed test keeps the data and logs of its cluster, and prints their path.
 
 mod audit_and_quotas;
+mod backups;
+#[cfg(feature = "s3")]
+mod backups_in_s3;
 mod bench;
 mod browsing;
 mod client;

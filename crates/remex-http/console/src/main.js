@@ -33,7 +33,7 @@ const PAGES = [
   { name: 'users', title: 'Users and tokens', view: users },
   { name: 'audit', title: 'Audit log', view: audit, needsRoot: true },
   { name: 'settings', title: 'Settings', view: settings },
-  { name: 'snapshot', title: 'Snapshot', view: snapshot, needsRoot: true },
+  { name: 'snapshot', title: 'Backups', view: snapshot, needsRoot: true },
 ];
 
 const THEME = 'remex.theme';

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { rmSync, writeFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 
 import { assertAccessible, click, launch, NARROW, openFor, sees, visit, WIDE } from './browser.js';
@@ -72,4 +73,18 @@ test('a setting changes, and the snapshot is complete', async (t) => {
   await visit(page, 'snapshot');
   const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download a snapshot')]);
   execFileSync(PROGRAM, ['snapshot', 'verify', await download.path()], { stdio: 'pipe' });
+});
+
+test('a failed backup appears with its cause, also on the overview', async (t) => {
+  const to = `${cluster.directory}/backups`;
+  await cluster.call('PUT', '/v1/backups/schedule', { to });
+  const { page } = await openView(t, 'snapshot');
+  await sees(page.locator('main'), 'succeeded');
+  rmSync(to, { recursive: true });
+  writeFileSync(to, '');
+  await click(page, 'Back up now');
+  await sees(page.locator('main'), 'Not a directory');
+  await assertAccessible(page);
+  await visit(page, 'overview');
+  await sees(page.locator('main'), 'The last backup has failed');
 });

@@ -47,7 +47,7 @@ test('a user logs in, and sees only what the permissions allow', async (t) => {
   await logIn(page);
   await sees(page.locator('.detail'), 'shop/config');
   assert.deepEqual(await page.locator('.tree a').allTextContents(), ['flags/', 'shop/']);
-  assert.doesNotMatch(await page.locator('body').textContent(), /registry|services|Audit log|Snapshot/);
+  assert.doesNotMatch(await page.locator('body').textContent(), /registry|services|Audit log|Backups/);
 
   await visit(page, 'keys?key=flags/dark-checkout');
   await sees(page.locator('.value'), 'percent');

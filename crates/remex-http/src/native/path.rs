@@ -52,7 +52,9 @@ pub(crate) fn route_of(path: &str) -> Option<Route> {
         _ if path == "/v1/diff" || is_below("/v1/history") => Route::Keys,
         _ if path.starts_with("/v1/locks/") => Route::Lock,
         _ if is_below("/v1/cluster") || is_below("/v1/settings") => Route::Cluster,
-        _ if is_below("/v1/audit") || is_below("/v1/quotas") => Route::Cluster,
+        _ if is_below("/v1/audit") || is_below("/v1/quotas") || is_below("/v1/backups") => {
+            Route::Cluster
+        }
         _ if is_below("/livez") || is_below("/readyz") => Route::Health,
         _ => return None,
     })

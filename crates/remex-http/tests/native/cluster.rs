@@ -2,6 +2,7 @@
 
 use std::io::{self, Cursor};
 
+use remex_model::backup::{BackupAdmin, Backups};
 use remex_model::{
     Admin, ClusterId, ClusterView, Context, DiskUsage, EngineUsage, Error, ErrorCode, HealthCheck,
     Incarnation, Index, LogUsage, MemberAction, MemberRequest, MemberRole, MemberView, Metric,
@@ -22,6 +23,7 @@ pub(crate) struct Cluster {
     /// Content of a snapshot.
     pub(crate) snapshot: Vec<u8>,
     pub(crate) metrics: Vec<Metric>,
+    pub(crate) backups: Backups,
 }
 
 impl Default for Cluster {
@@ -37,6 +39,7 @@ impl Default for Cluster {
             steps: Vec::new(),
             snapshot: b"RMXSNAP: all there is".to_vec(),
             metrics: vec![Metric::gauge("remex_term", "The node's term.", 7.0)],
+            backups: Backups::default(),
         }
     }
 }
@@ -99,6 +102,10 @@ impl Cluster {
 }
 
 impl Admin for Fake {
+    fn backups(&self) -> Option<&dyn BackupAdmin> {
+        Some(self)
+    }
+
     fn node(&self) -> NodeInfo {
         NodeInfo {
             id: NodeId(1),

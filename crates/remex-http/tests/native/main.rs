@@ -1,5 +1,6 @@
 //! Tests of the native API with a fake store in memory and real sockets.
 
+mod backups;
 mod client;
 mod cluster;
 mod codes;

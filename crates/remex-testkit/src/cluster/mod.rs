@@ -17,6 +17,7 @@ pub use deadline::Deadline;
 pub use node::Node;
 pub use nodes::{Cluster, Plan};
 pub use peer_network::PeerNetwork;
+pub use ports::free_address;
 pub use process::{Logs, Process};
 pub use rustix::process::Signal;
 

@@ -419,8 +419,7 @@ impl RequestHandler {
         replica.cluster.leader().is_none().then(|| no_leader(&replica.cluster))
     }
 
-    /// Waits until the state of this node contains all writes that were acknowledged before the call. If the
-    /// replica stops, waits for the next one and asks it.
+    /// Waits until this node has applied all writes that were acknowledged before the call, also across a restart of the replica.
     async fn wait_linearizable(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
         let _active = self.enter_queue(context, 0).await?;
         loop {

@@ -122,7 +122,8 @@ fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
 fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     let contacts_cluster = |command: &&str| {
         let name = command.split(' ').next().unwrap_or_default();
-        ["auth", "cluster", "health", "settings"].contains(&name) && !command.ends_with("--help")
+        ["auth", "backup", "cluster", "health", "settings"].contains(&name)
+            && !command.ends_with("--help")
     };
     match fix.strip_prefix("remex ").filter(contacts_cluster) {
         Some(command) if command.starts_with("health --wait -e ") => {

@@ -53,7 +53,7 @@ export function overview(main, _params, signal) {
  * @returns {HTMLElement}
  */
 function showFinding({ severity, title, detail, fix }) {
-  const needsEndpoint = /^remex (auth|cluster|health|settings) /.test(fix) && !fix.startsWith('remex health --wait -e ');
+  const needsEndpoint = /^remex (auth|backup|cluster|health|settings) /.test(fix) && !fix.startsWith('remex health --wait -e ');
   return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, prose(detail)),
     command(needsEndpoint ? forThisNode(fix) : fix));
 }

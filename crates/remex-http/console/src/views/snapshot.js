@@ -1,4 +1,4 @@
-// The download of a snapshot.
+// The page for backups: the schedule, and the download of a snapshot.
 
 import { send } from '../api.js';
 import { forThisNode, subscribe } from '../cluster.js';
@@ -6,6 +6,7 @@ import { fill, h, refresh } from '../dom.js';
 import { quote, size } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { card, command, heading, notice, saveFile } from '../ui.js';
+import { backups } from './backups.js';
 
 /** @import {View} from '../route.js' */
 
@@ -38,7 +39,8 @@ export function snapshot(main, _params, signal) {
     }
   };
 
-  fill(main, heading('Snapshot', 'The whole store in one file'),
+  fill(main, heading('Backups', 'Snapshots of the whole store'),
+    backups(signal),
     card('Download', h('div', { class: 'stack' }, form({
       body: [
         h('p', {}, 'A snapshot has all keys with their history, and the users and settings. Keep it as secret as the data. Writes continue meanwhile.'),
@@ -48,7 +50,7 @@ export function snapshot(main, _params, signal) {
       action: download,
     }), state)),
     card('In a terminal', h('div', { class: 'stack' },
-      h('p', {}, 'For large stores and regular backups:'),
+      h('p', {}, 'For large stores:'),
       saving,
       h('p', {}, 'To create a new cluster from the file:'),
       command('remex snapshot restore backup.snapshot --data-dir ./remex-data'))));

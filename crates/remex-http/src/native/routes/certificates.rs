@@ -9,6 +9,7 @@ use remex_model::{Error, ErrorCode, units};
 use remex_ops::Call;
 use serde::{Deserialize, Serialize};
 
+use super::backups::{self, BackupSummaryBody};
 use super::body;
 use crate::admin::within;
 use crate::native::precondition;
@@ -67,24 +68,26 @@ struct ExpiryBody {
     days_left: i64,
 }
 
-/// A response with the expiry of the certificates of this node, if the node has TLS.
+/// A response with the expiry of the certificates of this node, if the node has TLS, and with the state of the backups.
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema), schema(as = ClusterState))]
-pub(super) struct WithExpiry<T> {
+pub(super) struct WithExtras<T> {
     #[serde(flatten)]
     body: T,
     #[serde(skip_serializing_if = "Option::is_none")]
     certificate: Option<ExpiryBody>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    backup: Option<BackupSummaryBody>,
 }
 
-pub(super) fn with_expiry<T>(shared: &NativeState, body: T) -> WithExpiry<T> {
+pub(super) fn with_extras<T>(shared: &NativeState, body: T) -> WithExtras<T> {
     let expiry = shared.server.tls().map(|tls| tls.certificates.expiry());
     let certificate = expiry.map(|expiry| ExpiryBody {
         expires: time(expiry.node_s),
         ca_expires: time(expiry.ca_s),
         days_left: remex_tls::days_until(expiry.node_s.min(expiry.ca_s)),
     });
-    WithExpiry { body, certificate }
+    WithExtras { body, certificate, backup: backups::summary(shared) }
 }
 
 fn time(time_s: i64) -> String {

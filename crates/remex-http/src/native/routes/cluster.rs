@@ -6,7 +6,7 @@ use http::header::HOST;
 use http::request::Parts;
 use http::uri::Authority;
 
-use super::certificates::with_expiry;
+use super::certificates::with_extras;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
@@ -22,7 +22,7 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
     let body = ClusterBody::new(shared.admin().cluster(), shared.admin().problems());
-    response::info(&uri, &with_expiry(&shared, body))
+    response::info(&uri, &with_extras(&shared, body))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
@@ -92,6 +92,8 @@ POST            /v1/auth/login      get a token for a password
 GET             /v1/auth/whoami     user and permissions of a token
 GET POST        /v1/auth/users      list users, add one; also /roles and /tokens
 GET             /v1/snapshot        download a snapshot
+GET POST        /v1/backups         show the schedule and the jobs, or back up now; also /files and /jobs/{id}
+PUT DELETE      /v1/backups/schedule          set or end the backup schedule
 GET PUT         /v1/log-level       log level of this node
 GET             /console/           the console, for a browser
 GET             /metrics            metrics for Prometheus

@@ -7,6 +7,7 @@
 
 mod audit;
 mod auth;
+mod backups;
 mod batch;
 mod body;
 mod browse;
@@ -43,7 +44,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::extract::State;
 use axum::response::Response;
-use axum::routing::{MethodRouter, any, delete, get, post};
+use axum::routing::{MethodRouter, any, delete, get, post, put};
 use axum::{Extension, Router};
 use http::request::Parts;
 use http::{Method, Uri};
@@ -62,6 +63,7 @@ const LOCK: &str = "GET, HEAD, POST, DELETE, OPTIONS";
 pub(crate) fn routes() -> Router<Arc<NativeState>> {
     data_routes()
         .merge(administration_routes())
+        .merge(backup_routes())
         .fallback(async |method: Method, uri: Uri| unknown_path(&method, &uri))
 }
 
@@ -152,6 +154,15 @@ fn administration_routes() -> Router<Arc<NativeState>> {
         .route("/docs/errors", only(READ, get(errors::page)))
         .route("/docs/errors/", only(READ, get(errors::page)))
         .route("/docs/errors/{code}", only(READ, get(errors::page)))
+}
+
+fn backup_routes() -> Router<Arc<NativeState>> {
+    let schedule = put(backups::set_schedule).delete(backups::remove_schedule);
+    Router::new()
+        .route("/v1/backups", only(READ_POST, get(backups::show).post(backups::create)))
+        .route("/v1/backups/schedule", only("PUT, DELETE, OPTIONS", schedule))
+        .route("/v1/backups/jobs/{job}", only(READ, get(backups::job)))
+        .route("/v1/backups/files", only(READ, get(backups::files)))
 }
 
 /// Adds the response to methods that the path does not support. `allow` are the supported methods.

@@ -17,7 +17,7 @@ use remex_ops::Call;
 use serde::Serialize;
 use serde_json::json;
 
-use super::certificates::with_expiry;
+use super::certificates::with_extras;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::{NativeState, Shared};
@@ -111,7 +111,7 @@ fn encode(format: Format, kind: &'static str, body: impl Serialize) -> Vec<u8> {
 /// Returns the response to `GET /v1/cluster`, with the further fields of the event.
 fn live(shared: &NativeState, cluster: &LiveCluster) -> serde_json::Value {
     let body = ClusterBody::new(cluster.view.clone(), cluster.problems.clone());
-    let mut body = json!(with_expiry(shared, body));
+    let mut body = json!(with_extras(shared, body));
     (body["node"], body["summary"]) = (json!(shared.server.node_name()), json!(cluster.summary));
     let members = body["members"].as_array_mut().into_iter().flatten();
     for (member, live) in members.zip(&cluster.members) {

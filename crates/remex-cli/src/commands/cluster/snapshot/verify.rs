@@ -73,7 +73,7 @@ pub(super) fn summary(file: &Path) -> Result<offline::Summary, Failure> {
 }
 
 /// Checks that a file can be read, and has no other known format than that of a snapshot.
-pub(super) fn check_file(file: &Path) -> Result<(), Failure> {
+pub(crate) fn check_file(file: &Path) -> Result<(), Failure> {
     let hint = "use the file of a saved snapshot; for examples, run: remex snapshot verify --help";
     let (start, name) = (read_start(file, hint)?, file.display().to_string());
     let (message, remedy) = if let Some(encoding) = text::marked_encoding(&start) {

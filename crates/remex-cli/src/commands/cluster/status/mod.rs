@@ -12,6 +12,7 @@ use remex_client::{Call, Cluster, Endpoint, Error, Member, Quorum, Response};
 use remex_model::QuorumView;
 
 pub(crate) use self::cause::Cause;
+use super::backup;
 use super::membership::{ago, table};
 use crate::options::Globals;
 use crate::session::{REQUEST_TIMEOUT, Session};
@@ -78,13 +79,15 @@ impl Status {
             }
         }
         let cause = Cause::find(&cluster, &response, &session).await;
-        let expiring = expiry::warnings(&cluster, &session).await;
+        let mut warnings = expiry::warnings(&cluster, &session).await;
+        let (backups, backup_problem) = backup::status::describe(&response, &session).await;
+        warnings.extend(backup_problem);
         if format == Format::Json {
-            expiring.iter().for_each(|line| globals.note(line));
+            warnings.iter().for_each(|line| globals.note(line));
             output::document(&response.body)?;
         } else {
-            let mut text = describe(&cluster, &cause, &response.endpoint, globals);
-            text.extend(expiring.iter().map(|line| format!("! {line}\n")));
+            let mut text = describe(&cluster, &cause, &response.endpoint, backups, globals);
+            text.extend(warnings.iter().map(|line| format!("! {line}\n")));
             output::write(shell::runnable(&text).as_bytes())?;
         }
         check(&cluster, &cause, globals)
@@ -166,7 +169,13 @@ fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
     format!("{step}; if they are lost permanently: remex cluster recover --help")
 }
 
-fn describe(cluster: &Cluster, cause: &Cause, endpoint: &str, globals: &Globals) -> String {
+fn describe(
+    cluster: &Cluster,
+    cause: &Cause,
+    endpoint: &str,
+    backups: Option<String>,
+    globals: &Globals,
+) -> String {
     let leader = cluster.members.iter().find(|member| member.leader);
     let fields = [
         ("cluster", cluster.id.clone().unwrap_or_else(|| "none".to_owned())),
@@ -177,7 +186,8 @@ fn describe(cluster: &Cluster, cause: &Cause, endpoint: &str, globals: &Globals)
         ("seen by", endpoint.to_owned()),
     ];
     let tls = cluster.certificate.as_ref().map(|it| ("tls", expiry::describe(it)));
-    let mut text = output::fields(fields.into_iter().chain(tls));
+    let mut text =
+        output::fields(fields.into_iter().chain(tls).chain(backups.map(|it| ("backups", it))));
     text.push('\n');
     text.push_str(&table(&cluster.members));
     let problems = problems(cluster, cause, globals);
@@ -392,7 +402,7 @@ mod tests {
         cluster.id = None;
         cluster.leader = None;
         cluster.members.remove(0);
-        let text = describe(&cluster, &Cause::default(), "http://h:3", &globals(&[]));
+        let text = describe(&cluster, &Cause::default(), "http://h:3", None, &globals(&[]));
         assert!(text.contains("quorum   none\n"), "{text}");
         assert!(text.contains("\n! this node belongs to no cluster yet: add it"), "{text}");
         assert!(text.contains("remex cluster add h:4 -e URL"), "{text}");
@@ -406,7 +416,7 @@ mod tests {
 
     #[test]
     fn describe_shows_leader_members_and_problems() {
-        let text = describe(&cluster(3, 3), &Cause::default(), "http://h:1", &globals(&[]));
+        let text = describe(&cluster(3, 3), &Cause::default(), "http://h:1", None, &globals(&[]));
         assert!(text.contains("leader   n1\n"), "{text}");
         assert!(text.contains("n2      a2  learner  -"), "{text}");
         assert!(

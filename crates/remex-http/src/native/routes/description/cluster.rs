@@ -11,7 +11,7 @@ use super::monitoring;
 use super::operation::{Api, BYTES, JSON, TEXT, bytes, text};
 use super::parameters::Kind::{Opaque, Switch, Texts};
 use super::parameters::{CONSISTENCY, LOCATION, PRETTY, Parameter, REVISION};
-use crate::native::routes::certificates::{JoinTokenBody, TokenRequest, WithExpiry};
+use crate::native::routes::certificates::{JoinTokenBody, TokenRequest, WithExtras};
 use crate::native::wire::{
     AddMemberBody, ClusterBody, HealthBody, LeaderBody, LogLevelBody, MemberBody, MembersBody,
     NodeBody, StatusBody, TransferBody, VersionBody,
@@ -31,7 +31,7 @@ pub(super) fn describe(api: &mut Api) {
 fn cluster(api: &mut Api) {
     api.group("cluster", "The cluster and its members.");
     api.schemas.of::<ClusterBody>();
-    api.add("GET /v1/cluster", "get_cluster", "Show leader, quorum and members").json::<WithExpiry<
+    api.add("GET /v1/cluster", "get_cluster", "Show leader, quorum and members").json::<WithExtras<
         ClusterBody,
     >>(
         200,

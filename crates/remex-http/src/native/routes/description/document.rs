@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::operation::{Api, Described};
-use super::{cluster, coordination, history, keys, security};
+use super::{backups, cluster, coordination, history, keys, security};
 use crate::conventions::ProblemBody;
 
 const INTRODUCTION: &str = "\
@@ -30,6 +30,7 @@ pub(super) fn api() -> Api {
     history::describe(&mut api);
     coordination::describe(&mut api);
     cluster::describe(&mut api);
+    backups::describe(&mut api);
     security::describe(&mut api);
     api
 }

@@ -11,6 +11,7 @@
 //! Tests compare the paths with the router. The test `cluster::openapi` of `remex-cli` compares methods and query
 //! parameters with a running node, and the judge `schemathesis` compares the responses.
 
+mod backups;
 mod cluster;
 mod coordination;
 mod document;

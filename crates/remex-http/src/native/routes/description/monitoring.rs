@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::operation::{Api, stream_of, text};
-use crate::native::routes::certificates::WithExpiry;
+use crate::native::routes::certificates::WithExtras;
 use crate::native::routes::monitor::{DoctorBody, FindingsBody, LoadBody, SampleBody, SamplesBody};
 use crate::native::watch::StreamEvent;
 use crate::native::wire::{ClusterBody, MemberBody};
@@ -35,7 +35,7 @@ fn live_cluster(api: &mut Api) -> Value {
     let member = extended(&api.schemas.of::<MemberBody>(), &fields);
     let members = json!({ "type": "array", "items": api.schemas.add("LiveMember", member) });
     let fields = json!({ "node": text(), "summary": text(), "members": members });
-    extended(&api.schemas.of::<WithExpiry<ClusterBody>>(), &fields)
+    extended(&api.schemas.of::<WithExtras<ClusterBody>>(), &fields)
 }
 
 /// Adds required fields to the schema of an object.

@@ -57,6 +57,7 @@ pub(super) fn in_path(name: &'static str) -> Value {
         "member" => ("n2", "The name or the id of the member."),
         "setting" => ("history-age", "The name of the setting."),
         "quota" => ("logs", "The name of the quota."),
+        "job" => ("1", "The id of the backup job."),
         "user" => ("ada", "The name of the user."),
         "role" => ("app", "The name of the role."),
         "id" => ("3f9c1b7a52e08d64", "The id of the token, not its secret."),

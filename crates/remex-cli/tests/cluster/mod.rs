@@ -41,6 +41,7 @@ mod members;
 mod monitoring;
 mod openapi;
 mod partitions;
+mod prometheus;
 mod recovery;
 mod restore;
 mod revert;

@@ -71,15 +71,17 @@ impl NodeContext {
     }
 
     async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
-        let snapshot = self.open_snapshot(context).await?;
+        let snapshot = self.open_snapshot(context, 0).await?;
         let detail = format!("download a snapshot at revision {}", snapshot.revision);
         self.audit(context, "snapshot.save", &detail).await;
         Ok(snapshot)
     }
 
+    /// Creates a snapshot. A slow flush looks like a full disk, so this error is retried up to `retries` times.
     pub(super) async fn open_snapshot(
         &self,
         context: &Context<'_>,
+        retries: usize,
     ) -> Result<SnapshotSource, Error> {
         // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
         // leader.
@@ -89,20 +91,26 @@ impl NodeContext {
         let replica = self.requests.wait_readable(&confirmed, None).await?;
         self.requests.authorize(&confirmed, Need::Root).await?;
         let applied = read(&replica.state).applied();
-        let built = replica.snapshot_server.get_or_create(applied, |_| true).await.map_err(
-            |unavailable| {
-                let detail = unavailable.to_string();
-                match unavailable {
-                    SnapshotUnavailable::NoSpace => Error::new(ErrorCode::NoSpace, detail).hint(
-                        "free disk space, or send the request to another node of the cluster",
-                    ),
-                    SnapshotUnavailable::Behind | SnapshotUnavailable::Failed(_) => {
-                        Error::new(ErrorCode::NotReady, detail)
-                            .hint("send the request to another node of the cluster")
-                    }
+        let mut built = replica.snapshot_server.get_or_create(applied, |_| true).await;
+        for _ in 0..retries {
+            if !matches!(built, Err(SnapshotUnavailable::NoSpace))
+                || self.status.read(|it| it.disk.full)
+            {
+                break;
+            }
+            built = replica.snapshot_server.get_or_create(applied, |_| true).await;
+        }
+        let built = built.map_err(|unavailable| {
+            let detail = unavailable.to_string();
+            match unavailable {
+                SnapshotUnavailable::NoSpace => Error::new(ErrorCode::NoSpace, detail)
+                    .hint("free disk space, or send the request to another node of the cluster"),
+                SnapshotUnavailable::Behind | SnapshotUnavailable::Failed(_) => {
+                    Error::new(ErrorCode::NotReady, detail)
+                        .hint("send the request to another node of the cluster")
                 }
-            },
-        )?;
+            }
+        })?;
         replica.authorize_read(context, Need::Root)?;
         let file = built.open().map_err(|error| {
             Error::new(ErrorCode::Internal, format!("cannot read the snapshot file: {error}"))

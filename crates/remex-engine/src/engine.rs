@@ -62,6 +62,13 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Fails if the store cannot be read or is damaged.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
 
+    /// Tells the engine that [`Engine::get`] is mostly called for keys below `bound`. The engine may use
+    /// some bytes of memory for each such key to find it faster. Only the first call counts.
+    fn expect_gets_below(&self, _bound: &[u8]) {}
+
+    /// Tells the engine that [`Engine::get`] will soon be called for these keys. Does not wait for the disk.
+    fn read_ahead(&self, _keys: &mut dyn Iterator<Item = Vec<u8>>) {}
+
     /// Returns the rows between two keys. Later changes do not affect the iterator.
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows;
 

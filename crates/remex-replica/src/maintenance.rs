@@ -169,7 +169,8 @@ impl<S: Storage, R> Replica<S, R> {
         }
         flush_is_wanted
             || state.has_urgent_changes()
-            || (state.should_flush() && self.may_flush(state.buffer_bytes()))
+            || (state.should_flush() && self.has_flush_slot())
+            || state.must_flush()
             || (age >= FLUSH_AGE && state.buffer_bytes() >= FLUSH_BYTES_MIN)
             || (age >= FLUSH_AGE && state.has_many_unflushed_deletes())
             || age >= FLUSH_AGE_MAX
@@ -178,13 +179,11 @@ impl<S: Storage, R> Replica<S, R> {
                 && state.oldest_revision() < state.revision())
     }
 
-    /// Returns whether this voter has its flush slot, or its buffer cannot wait for the slot.
-    fn may_flush(&self, buffer_bytes: usize) -> bool {
+    fn has_flush_slot(&self) -> bool {
         let voters: Vec<NodeId> = self.core.membership().voters().collect();
         let slot = self.wall_ms / FLUSH_SLOT_MS % voters.len().max(1) as u64;
         let own_slot = voters.iter().position(|&id| id == self.settings.node);
         own_slot.is_some_and(|own_slot| own_slot as u64 == slot)
-            || buffer_bytes >= self.settings.buffer_bytes_max / 2
     }
 
     /// Starts to write the changes in memory to the engine. While the disk is full, history is

@@ -9,6 +9,7 @@
 //! the entries of that buffer in memory.
 
 use std::borrow::Borrow;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::{Range, RangeBounds};
@@ -177,7 +178,7 @@ pub(crate) struct Effect {
 }
 
 /// A key in the write buffer. The order is that of its bytes.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, PartialEq, Eq)]
 struct ChainKey {
     /// The first bytes, padded with zeros. Most comparisons end here, and so avoid a cache miss in a log entry.
     head: [u64; 4],
@@ -190,6 +191,25 @@ impl ChainKey {
         let length = bytes.len().min(size_of_val(&padded));
         padded.as_flattened_mut()[..length].copy_from_slice(&bytes[..length]);
         Self { head: padded.map(u64::from_be_bytes), bytes }
+    }
+}
+
+impl Ord for ChainKey {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        let lengths = (self.bytes.len(), other.bytes.len());
+        self.head.cmp(&other.head).then_with(|| {
+            match lengths.0.min(lengths.1) <= size_of_val(&self.head) {
+                true => lengths.0.cmp(&lengths.1),
+                false => self.bytes.cmp(&other.bytes),
+            }
+        })
+    }
+}
+
+impl PartialOrd for ChainKey {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
     }
 }
 
@@ -256,11 +276,13 @@ pub(crate) struct Buffer {
 }
 
 impl Buffer {
-    /// Creates a buffer that is flushed at about `bytes_max`. It reserves its lists in advance. Otherwise, all nodes would
+    /// Reserves the lists of an empty buffer that is full at `bytes`, and may exceed that by half. Otherwise, all nodes would
     /// copy megabytes at the same log entry, and no node would respond meanwhile.
-    pub(crate) fn new(bytes_max: usize) -> Self {
-        let keys = bytes_max.min(RESERVED_BYTES_MAX) / (CHAIN_BYTES + LINE_BYTES);
-        Self { chains: Vec::with_capacity(keys), log: Vec::with_capacity(keys), ..Self::default() }
+    pub(crate) fn reserved(mut self, bytes: usize) -> Self {
+        let keys = bytes.min(RESERVED_BYTES_MAX) * 3 / 2 / (CHAIN_BYTES + LINE_BYTES);
+        self.chains.reserve(keys);
+        self.log.reserve(keys);
+        self
     }
 
     /// Returns an empty buffer that reuses the memory of this one. New memory would cause page faults in `apply`.

@@ -28,7 +28,16 @@ use crate::rows;
 use crate::rules::StoredRules;
 use crate::sessions::SessionRow;
 use crate::settings::{PrefixLimits, SettingRows, oldest_of_key};
-use crate::state::{Droppable, State};
+use crate::state::{Droppable, Options, State};
+
+/// Size of the write buffer of a small store.
+const BUFFER_BYTES_MIN: usize = 8 << 20;
+
+/// Returns the size of a full write buffer. It grows with the store, in which each flush causes more compaction.
+pub(crate) fn flush_bytes(options: &Options, store_bytes: u64) -> usize {
+    let share = usize::try_from(store_bytes / 32).unwrap_or(usize::MAX);
+    share.max(BUFFER_BYTES_MIN).min(options.buffer_bytes_max)
+}
 
 /// A write buffer that must be written to the engine.
 #[derive(Debug)]
@@ -87,7 +96,12 @@ impl<E: Engine> State<E> {
     /// Returns whether the write buffer is full. During a flush, a second buffer is in memory. Then
     /// the caller should finish the flush before it applies more entries.
     pub fn should_flush(&self) -> bool {
-        self.active.bytes >= self.options.buffer_bytes_max
+        self.active.bytes >= self.flush_bytes
+    }
+
+    /// Returns whether the write buffer exceeds its size by half, so that its flush cannot wait any longer.
+    pub fn must_flush(&self) -> bool {
+        self.active.bytes >= self.flush_bytes.saturating_mul(3) / 2
     }
 
     /// Returns whether the changes in memory exceed one buffer by half. Large deletes then wait for a flush.
@@ -136,7 +150,8 @@ impl<E: Engine> State<E> {
             self.meta.drop_history();
         }
         let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
-        let empty = spare.unwrap_or_else(|| Buffer::new(self.options.buffer_bytes_max));
+        self.flush_bytes = flush_bytes(&self.options, self.lower.engine.disk_bytes());
+        let empty = spare.unwrap_or_default().reserved(self.flush_bytes);
         let buffer = Arc::new(std::mem::replace(&mut self.active, empty));
         assert!(
             buffer.log.last().is_none_or(|line| line.revision <= self.meta.revision),

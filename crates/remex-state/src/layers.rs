@@ -37,7 +37,7 @@ impl<E: Engine> LowerLayers<E> {
             Lookup::Unknown => {
                 let found = read_stored(&*self.engine, key, at)?;
                 if let (None, Some(record)) = (at, &found) {
-                    self.record_cache.put(key, record);
+                    self.record_cache.add(key, record);
                 }
                 Ok(found)
             }
@@ -62,6 +62,18 @@ impl<E: Engine> LowerLayers<E> {
             Lookup::Record(record) => Ok(Some(owned(record.clone()))),
             Lookup::Absent => Ok(None),
             Lookup::Unknown => read_stored(&*self.engine, key, None),
+        }
+    }
+
+    /// Prepares the reads of the newest records of these keys, so that they wait for memory and disk at the same time.
+    pub(crate) fn prefetch<'a>(&self, keys: impl Iterator<Item = &'a [u8]>) {
+        let missing = self.record_cache.prefetch(keys);
+        if missing.len() > 1 {
+            self.engine.read_ahead(&mut missing.into_iter().map(|key| {
+                let mut row_key = Vec::new();
+                rows::current_key(key, &mut row_key);
+                row_key
+            }));
         }
     }
 

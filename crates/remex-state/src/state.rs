@@ -12,7 +12,7 @@ use crate::audit::AuditIndex;
 use crate::backups::StoredBackups;
 use crate::buffer::Buffer;
 use crate::error::Fatal;
-use crate::flush::SpareBuffer;
+use crate::flush::{SpareBuffer, flush_bytes};
 use crate::forgotten::{Forgotten, StoredForgotten};
 use crate::history::Retention;
 use crate::layers::LowerLayers;
@@ -32,8 +32,8 @@ use crate::usage::Usage;
 /// Options for memory use and retention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
-    /// Size of the write buffer in bytes. [`State::should_flush`] returns true above it. During a
-    /// flush, two buffers are in memory.
+    /// Size of the write buffer of a large store in bytes. [`State::should_flush`] returns true above
+    /// it. During a flush, two buffers are in memory.
     pub buffer_bytes_max: usize,
     /// Memory limit of the record cache, in bytes.
     pub recent_bytes_max: usize,
@@ -118,6 +118,8 @@ pub struct State<E> {
     pub(crate) options: Options,
     /// The write buffer that receives the changes of applied entries.
     pub(crate) active: Buffer,
+    /// The size at which the active buffer is full.
+    pub(crate) flush_bytes: usize,
     pub(crate) spare: SpareBuffer,
     pub(crate) lower: LowerLayers<E>,
     pub(crate) counts: Counts,
@@ -181,13 +183,16 @@ impl<E: Engine> State<E> {
         droppable.raise(&meta, settings.limits(), audit, &forgotten.current);
         let filter = Arc::clone(&droppable);
         engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
+        engine.expect_gets_below(&[rows::HISTORY]);
+        let flush_bytes = flush_bytes(&options, engine.disk_bytes());
         let durable = meta.applied;
         let rules = StoredRules::read(&*engine)?;
         let maintenance = StoredMaintenance::read(&*engine)?;
         let backups = StoredBackups::read(&*engine)?;
         Ok(Self {
             options,
-            active: Buffer::new(options.buffer_bytes_max),
+            active: Buffer::default().reserved(flush_bytes),
+            flush_bytes,
             spare: SpareBuffer::default(),
             lower: LowerLayers {
                 engine,

@@ -10,7 +10,8 @@
 //! All rows of a sorted run have the same sequence number, which is higher than the numbers of all
 //! earlier runs. Reads always use the latest state, so compaction may remove every overwritten row.
 //! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
-//! of the library. `tombstones` lets scans skip deleted keys.
+//! of the library. `tombstones` lets scans skip deleted keys. `key_index` and `read_ahead` speed up
+//! reads of single keys.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -24,7 +25,10 @@
 mod archive;
 mod damage;
 mod failed_writes;
+mod key_index;
 mod manifest;
+mod options;
+mod read_ahead;
 mod reclaim;
 mod scan;
 mod scrub;
@@ -36,24 +40,27 @@ mod view_gaps;
 mod writeback;
 
 use std::fs::{self, File};
+use std::hash::{BuildHasher, RandomState};
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Once, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError, RwLock};
 use std::{fmt, io};
 
 use bytes::Bytes;
-use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{
-    AbstractTree, AnyIngestion, AnyTree, Cache, CompressionType, Config, SeqNo,
+    AbstractTree, AnyIngestion, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
     SequenceNumberCounter,
 };
 
 use self::damage::{check_table, convert_error, locate_damage};
 use self::failed_writes::FailedWrites;
+use self::key_index::Indexing;
 use self::manifest::Manifest;
+pub use self::options::LsmOptions;
+use self::read_ahead::ReadAhead;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
 use self::tombstones::{GapChanges, find_stored_gaps};
@@ -76,28 +83,16 @@ const RESTART_INTERVAL: u8 = 2;
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
 
+/// Maximum number of table files that stay open for reads.
+const OPEN_FILES_MAX: usize = 256;
+
+/// One step of compaction builds the missing indexes of at most this many tables.
+const INDEXED_TABLES_MAX: usize = 64;
+
 type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
 /// The function that passes the rows of a sorted run to [`Engine::ingest`].
 type Fill<'a> = dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError> + 'a;
-
-/// Settings for memory and disk usage.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LsmOptions {
-    /// Size of the block cache.
-    pub cache_bytes: u64,
-    /// New tables are merged once this number of them exists. A higher number makes writes cheaper
-    /// and reads slower.
-    pub pending_tables_max: u8,
-    /// Size of the tables that compaction writes.
-    pub table_bytes: u64,
-}
-
-impl Default for LsmOptions {
-    fn default() -> Self {
-        Self { cache_bytes: 32 << 20, pending_tables_max: 12, table_bytes: 32 << 20 }
-    }
-}
 
 /// An [`Engine`] that stores its data in a directory.
 pub struct LsmEngine {
@@ -105,8 +100,9 @@ pub struct LsmEngine {
     tree: AnyTree,
     views: Views,
     stored_gaps_found: Once,
-    pending_tables_max: u8,
-    table_bytes: u64,
+    indexing: Arc<Indexing>,
+    read_ahead: ReadAhead,
+    options: LsmOptions,
     hooks: Arc<Hooks>,
     failed_writes: FailedWrites,
     /// Locked during a compaction.
@@ -132,8 +128,10 @@ impl LsmEngine {
         // The storage library numbers the levels from the first filled one. If any level were not compressed, a merge
         // could decompress the whole store and fill the disk.
         let compression = CompressionPolicy::all(CompressionType::Lz4);
+        let files = Arc::new(DescriptorTable::new(OPEN_FILES_MAX));
         let tree = Config::new(directory, seqno.clone(), SequenceNumberCounter::default())
             .use_cache(Arc::new(Cache::with_capacity_bytes(options.cache_bytes)))
+            .use_descriptor_table(Some(Arc::clone(&files)))
             .data_block_compression_policy(compression)
             .data_block_restart_interval_policy(RestartIntervalPolicy::all(RESTART_INTERVAL))
             .index_block_pinning_policy(PinningPolicy::all(true))
@@ -145,15 +143,17 @@ impl LsmEngine {
             sync_parent(directory)?;
         }
         seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
-        let LsmOptions { table_bytes, pending_tables_max, .. } = options;
+        let seed = RandomState::new().hash_one(0);
+        let indexing = Arc::new(Indexing { bound: OnceLock::new(), seed, tree: tree.id(), files });
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
         Ok(Self {
-            views: Views::new(&tree),
+            views: Views::new(&tree, Arc::clone(&indexing)),
             stored_gaps_found: Once::new(),
             tree,
-            pending_tables_max,
-            table_bytes,
+            indexing,
+            read_ahead: ReadAhead::default(),
+            options,
             hooks,
             failed_writes,
             compacting,
@@ -168,15 +168,12 @@ impl LsmEngine {
     /// # Errors
     /// See [`Engine::maintain`].
     pub fn maintain_staggered(&self, position: usize) -> Result<bool, EngineError> {
-        let tables = self.pending_tables_max;
-        let more_tables = [0, tables / 4, tables / 2][position % 3];
-        let strategy = Leveled::default()
-            .with_l0_threshold(tables.saturating_add(more_tables))
-            .with_table_target_size(self.table_bytes);
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
         self.pack_levels()?;
-        self.compact_with(Arc::new(strategy))
+        let merged =
+            self.compact_with(Arc::new(self.options.strategy(self.disk_bytes(), position)))?;
+        Ok(self.views.current().build_indexes(INDEXED_TABLES_MAX) || merged)
     }
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
@@ -196,7 +193,7 @@ impl LsmEngine {
         })
     }
 
-    fn write_run(&self, fill: &mut Fill<'_>) -> Result<(), EngineError> {
+    fn write_run(&self, fill: &mut Fill<'_>) -> Result<Arc<View>, EngineError> {
         self.failed_writes.write(&self.tree, || {
             let writeback = Writeback::new(&self.hooks.directory, self.tree.next_table_id());
             let ingestion = self.tree.ingestion().map_err(convert_error)?;
@@ -209,10 +206,10 @@ impl LsmEngine {
             run.ingestion.write(END, &[][..]).map_err(convert_error)?;
             let mut publisher = self.views.publisher();
             run.ingestion.finish().map_err(convert_error)?;
-            let view = View::new(&self.tree, ViewGaps::default());
+            let view = self.views.current().next(&self.tree, ViewGaps::default());
             run.gap_changes.apply(&self.views.current(), &view);
-            publisher.publish(view);
-            Ok(())
+            publisher.publish(Arc::clone(&view));
+            Ok(view)
         })
     }
 
@@ -288,7 +285,16 @@ impl Engine for LsmEngine {
     ) -> Result<(), EngineError> {
         while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.maintain()? {}
         let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.write_run(fill)
+        self.write_run(fill)?.index_newest_run();
+        Ok(())
+    }
+
+    fn expect_gets_below(&self, bound: &[u8]) {
+        self.indexing.bound.get_or_init(|| bound.into());
+    }
+
+    fn read_ahead(&self, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        self.read_ahead.start(&self.views.current(), keys);
     }
 
     fn set_drop_filter(&self, filter: Box<DropFilter>) {
@@ -316,7 +322,7 @@ impl Engine for LsmEngine {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
-            let compacted = self.tree.major_compact(self.table_bytes, NEWEST);
+            let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
             compacted.map_err(|error| self.locate_damage(error))
         })
     }

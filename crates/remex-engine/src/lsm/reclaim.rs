@@ -54,7 +54,7 @@ impl LsmEngine {
     /// Merges a part of the level above the lowest one into the lowest level.
     fn merge_above(&self) -> Result<bool, EngineError> {
         let (above, lowest) = (self.tables(ABOVE), self.tables(LOWEST));
-        let is_narrow = |table: &Table| is_narrow(table, &lowest, self.table_bytes);
+        let is_narrow = |table: &Table| is_narrow(table, &lowest, self.options.table_bytes);
         if above.iter().any(is_narrow) && self.compact_with(self.merge_all())? {
             return Ok(true);
         }
@@ -67,7 +67,7 @@ impl LsmEngine {
         while let Some(level) = (0..ABOVE).rev().find(|level| self.is_filled(*level)) {
             self.compact_with(Arc::new(PullDown(level, ABOVE)))?;
         }
-        self.split_above(&key_ranges(&lowest, SPLIT_TABLES * self.table_bytes))?;
+        self.split_above(&key_ranges(&lowest, SPLIT_TABLES * self.options.table_bytes))?;
         Ok(true)
     }
 
@@ -129,7 +129,11 @@ impl LsmEngine {
     /// Returns a strategy that merges all tables into the lowest level, with the cheapest merges
     /// first.
     fn merge_all(&self) -> Strategy {
-        Arc::new(Leveled::default().with_l0_threshold(0).with_table_target_size(self.table_bytes))
+        Arc::new(
+            Leveled::default()
+                .with_l0_threshold(0)
+                .with_table_target_size(self.options.table_bytes),
+        )
     }
 }
 

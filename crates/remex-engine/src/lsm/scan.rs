@@ -9,7 +9,7 @@ use bytes::Bytes;
 use lsm_tree::{InternalValue, Table, UserKey};
 
 use super::damage::{convert_error, locate_damage};
-use super::view::{Versions, View};
+use super::view::{Versions, View, to_bytes};
 use crate::engine::{END, is_empty};
 use crate::{Direction, EngineError, Row, SEEK_COST, range_through, row_cost};
 
@@ -160,7 +160,6 @@ impl Iterator for Scan {
         }
         let row = self.next_row().map_err(|error| self.locate_damage(error)).transpose();
         self.has_ended = !matches!(row, Some(Ok(_)));
-        let copy = Bytes::copy_from_slice;
-        Some(row?.map(|row| (copy(&row.key.user_key), copy(&row.value))))
+        Some(row?.map(|row| (Bytes::copy_from_slice(&row.key.user_key), to_bytes(row.value))))
     }
 }

@@ -4,16 +4,19 @@
 //! five syncs or more. So reads never call its tree. They use a [`View`], which each write replaces
 //! when it has finished.
 
+use std::collections::BTreeMap;
+use std::fs::File;
+use std::hint::black_box;
 use std::ops::Bound;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
 use lsm_tree::merge::Merger;
-use lsm_tree::table::filter::standard_bloom::Builder;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, Table, UserKey};
+use lsm_tree::table::BlockHandle;
+use lsm_tree::{AbstractTree, AnyTree, InternalValue, Table, UserKey, UserValue};
 
-use super::NEWEST;
 use super::damage::{convert_error, locate_damage};
+use super::key_index::{IndexedTable, Indexing};
 use super::view_gaps::ViewGaps;
 use crate::{Direction, EngineError};
 
@@ -26,39 +29,80 @@ pub(super) struct View {
     number: u64,
     /// The sorted runs, newest first. The tables of a run are ordered by their keys.
     pub(super) runs: Vec<Arc<[Table]>>,
+    /// The same runs for reads of single keys.
+    indexed: Vec<Vec<Arc<IndexedTable>>>,
+    indexing: Arc<Indexing>,
     /// The size of each level in bytes.
     pub(super) level_bytes: Vec<u64>,
     pub(super) gaps: ViewGaps,
 }
 
 impl View {
-    /// Returns a view of the current tables. Waits for the lock of the storage library.
-    pub(super) fn new(tree: &AnyTree, gaps: ViewGaps) -> Arc<Self> {
+    /// Returns a view of the current tables, with the indexes of this view. Waits for the lock of the storage library.
+    pub(super) fn next(&self, tree: &AnyTree, gaps: ViewGaps) -> Arc<Self> {
+        let known: BTreeMap<_, _> = self.tables().map(|it| (it.table.id(), it)).collect();
+        let indexed = |table: &Table| match known.get(&table.id()) {
+            Some(known) => Arc::clone(known),
+            None => Arc::new(IndexedTable::new(table.clone())),
+        };
         let version = tree.current_version();
-        let runs = version.iter_levels().flat_map(|level| level.iter());
+        let runs = || version.iter_levels().flat_map(|level| level.iter());
         Arc::new(Self {
             number: version.id(),
-            runs: runs.map(|run| run.iter().cloned().collect()).collect(),
+            runs: runs().map(|run| run.iter().cloned().collect()).collect(),
+            indexed: runs().map(|run| run.iter().map(indexed).collect()).collect(),
+            indexing: Arc::clone(&self.indexing),
             level_bytes: version.iter_levels().map(|level| level.size()).collect(),
             gaps,
         })
     }
 
+    fn tables(&self) -> impl Iterator<Item = &Arc<IndexedTable>> {
+        self.indexed.iter().flatten()
+    }
+
+    /// Builds the missing indexes of at most this many tables, newest first. Returns whether any was missing.
+    pub(super) fn build_indexes(&self, tables_max: usize) -> bool {
+        self.tables().filter(|it| it.build_index(&self.indexing)).take(tables_max).count() > 0
+    }
+
+    /// Builds the indexes of the newest run.
+    pub(super) fn index_newest_run(&self) {
+        for table in self.indexed.first().into_iter().flatten() {
+            table.build_index(&self.indexing);
+        }
+    }
+
+    /// Returns the table of each run that may contain a key, newest first.
+    fn candidates<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Arc<IndexedTable>> {
+        self.indexed.iter().filter_map(move |run| {
+            let (last, others) = run.split_last()?;
+            let next = others.partition_point(|it| &it.table.metadata.key_range.max()[..] < key);
+            Some(others.get(next).unwrap_or(last))
+        })
+    }
+
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let hash = Builder::get_hash(key);
-        for run in &self.runs {
-            let next = run.partition_point(|table| &table.metadata.key_range.max()[..] < key);
-            let Some(table) = run.get(next).filter(|it| &it.metadata.key_range.min()[..] <= key)
-            else {
-                continue;
-            };
-            let row = table.get(key, NEWEST, hash);
-            if let Some(row) = row.map_err(|error| locate_damage(convert_error(error), [table]))? {
-                // The copy prevents that a small value keeps a whole block in memory.
-                return Ok((!row.is_tombstone()).then(|| Bytes::copy_from_slice(&row.value)));
+        let hash = self.indexing.hash(key);
+        if let Some(hash) = hash {
+            // In this short loop, the processor waits for all cache misses at the same time.
+            black_box(self.candidates(key).fold(0, |sum, table| sum ^ table.touch(hash)));
+        }
+        for candidate in self.candidates(key) {
+            let row = candidate.get(key, hash, &self.indexing);
+            let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
+            if let Some(row) = row.map_err(locate)? {
+                return Ok((!row.is_tombstone()).then(|| to_bytes(row.value)));
             }
         }
         Ok(None)
+    }
+
+    /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
+    pub(super) fn block(&self, key: &[u8]) -> Option<(Arc<File>, BlockHandle)> {
+        let hash = self.indexing.hash(key)?;
+        let (table, block) = self.candidates(key).find_map(|it| Some((it, it.block(hash)?)))?;
+        Some((table.file(&self.indexing).ok()?, block))
     }
 
     /// Merges the rows of all tables between two keys.
@@ -87,6 +131,15 @@ impl View {
     }
 }
 
+/// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
+pub(super) fn to_bytes(value: UserValue) -> Bytes {
+    const SHARED_BYTES_MIN: usize = 3 * 1024;
+    match value.len() < SHARED_BYTES_MIN {
+        true => Bytes::copy_from_slice(&value),
+        false => Bytes::from_owner(value),
+    }
+}
+
 /// The current view, and the earlier views that reads may still use.
 pub(super) struct Views {
     current: RwLock<Arc<View>>,
@@ -102,8 +155,10 @@ pub(super) struct Publisher<'a> {
 }
 
 impl Views {
-    pub(super) fn new(tree: &AnyTree) -> Self {
-        let current = RwLock::new(View::new(tree, ViewGaps::default()));
+    pub(super) fn new(tree: &AnyTree, indexing: Arc<Indexing>) -> Self {
+        let (runs, indexed, level_bytes, gaps) = Default::default();
+        let empty = View { number: 0, runs, indexed, indexing, level_bytes, gaps };
+        let current = RwLock::new(empty.next(tree, ViewGaps::default()));
         Self { current, replaced: Mutex::default() }
     }
 
@@ -124,7 +179,7 @@ impl Views {
     pub(super) fn refresh(&self, tree: &AnyTree) {
         let mut publisher = self.publisher();
         if self.current().number != tree.current_version().id() {
-            let view = View::new(tree, self.current().gaps.clone());
+            let view = self.current().next(tree, self.current().gaps.clone());
             publisher.publish(view);
         }
         publisher.release();

@@ -21,7 +21,8 @@ const OPTIONS: LsmOptions =
     LsmOptions { cache_bytes: 1 << 20, pending_tables_max: 3, table_bytes: 4_000 };
 
 fn open(directory: &Path) -> Result<LsmEngine, EngineError> {
-    LsmEngine::open(directory, OPTIONS)
+    // Some keys of the tests are below this bound, and some are not.
+    LsmEngine::open(directory, OPTIONS).inspect(|engine| engine.expect_gets_below(&[0xff]))
 }
 
 fn key(rng: &mut Rng) -> Vec<u8> {

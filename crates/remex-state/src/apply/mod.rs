@@ -31,8 +31,8 @@ use remex_engine::Engine;
 use remex_model::auth::{Identity, Rules};
 use remex_model::{
     Batch, ClusterSettings, Command, DecodeError, DeleteStep, ExtendedCommand, Failure, Index, Key,
-    Origin, Outcome, Proposal, ProposalId, Record, RequestKey, Revision, SettingChange, Term,
-    Write, WriteResult, Written,
+    Operation, Origin, Outcome, Proposal, ProposalId, Record, RequestKey, Revision, SettingChange,
+    Term, Write, WriteResult, Written,
 };
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -120,7 +120,8 @@ impl<E: Engine> State<E> {
             for proposals in batch.commands.chunks(PREFETCHED_COMMANDS) {
                 let decoded = proposals.iter().map(decode_command).collect::<Result<Vec<_>, _>>();
                 let decoded = decoded.map_err(entry)?;
-                self.prefetch_records(decoded.iter().map(|(command, _)| command.command()));
+                let writes = decoded.iter().flat_map(|(command, _)| &command.command().writes);
+                self.lower.prefetch(writes.filter_map(put_key));
                 for (Proposal { id, .. }, (command, bytes)) in proposals.iter().zip(decoded) {
                     let is_own = self.options.session.is_none_or(|own| own == id.session);
                     let reads = if is_own { Reads::new() } else { Reads::skipped() };
@@ -156,14 +157,6 @@ impl<E: Engine> State<E> {
             applied.rules = Some(Arc::clone(self.rules()));
         }
         Ok(applied)
-    }
-
-    /// Loads the records that the puts of these commands replace into the processor cache.
-    fn prefetch_records<'a>(&self, commands: impl Iterator<Item = &'a Command>) {
-        let keys = commands.flat_map(|command| &command.writes).filter_map(|write| {
-            if let Write::Put { key, .. } = write { Some(key.as_bytes()) } else { None }
-        });
-        self.lower.record_cache.prefetch(keys);
     }
 
     /// Sets the time of the store to the time in a batch. A small difference between the clocks of
@@ -420,4 +413,14 @@ fn fingerprint_of_request(key: &RequestKey, step: &DeleteStep) -> u64 {
         ..Command::default()
     };
     xxh3_64(&request.to_bytes())
+}
+
+/// Returns the key of a put, or of the put with which a transaction starts. Kubernetes sends such transactions.
+fn put_key(write: &Write) -> Option<&[u8]> {
+    if let Write::Transaction(transaction) = write
+        && let Some(Operation::Write(Write::Put { key, .. })) = transaction.then.first()
+    {
+        return Some(key.as_bytes());
+    }
+    if let Write::Put { key, .. } = write { Some(key.as_bytes()) } else { None }
 }

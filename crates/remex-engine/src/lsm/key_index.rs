@@ -1,0 +1,224 @@
+//! Finds the block of a key with one access to memory for each table.
+//!
+//! The storage library checks a filter, searches the index of a table, and puts the block into its
+//! cache. In a large store, each of these steps misses the processor cache several times, and they
+//! cost three times as much as reading the block. So the engine keeps a hash table for each table,
+//! which needs 7 bytes for each key. It is not stored: the engine reads a table once to build it.
+//! Until then, the storage library serves the reads.
+
+use std::fs::File;
+use std::io::BufReader;
+use std::sync::{Arc, OnceLock};
+
+use lsm_tree::table::block::decoder::ParsedItem;
+use lsm_tree::table::block::{BlockType, Header};
+use lsm_tree::table::filter::standard_bloom::Builder;
+use lsm_tree::table::{Block, BlockHandle, BlockOffset, DataBlock};
+use lsm_tree::{DescriptorTable, GlobalTableId, InternalValue, Table, TreeId};
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::NEWEST;
+
+/// A table with more blocks gets no index, because too few bits of a slot would remain for the hash.
+const BLOCKS_MAX: usize = 1 << 20;
+
+/// What the indexes of one engine have in common.
+pub(super) struct Indexing {
+    /// The indexes contain the keys below this one.
+    pub(super) bound: OnceLock<Box<[u8]>>,
+    /// Clients must not know it, or they could choose keys that make the hash tables slow.
+    pub(super) seed: u64,
+    pub(super) tree: TreeId,
+    /// The open files, which the storage library uses too.
+    pub(super) files: Arc<DescriptorTable>,
+}
+
+impl Indexing {
+    /// Returns the hash of a key, if indexes contain such keys.
+    pub(super) fn hash(&self, key: &[u8]) -> Option<u64> {
+        (key < &self.bound.get()?[..]).then(|| xxh3_64_with_seed(key, self.seed))
+    }
+}
+
+/// A hash table with linear probing that maps the keys of a table to their blocks.
+struct KeyIndex {
+    /// A used slot has the number of a block plus one in the bits of `block_mask`, and bits of the hash in the others.
+    slots: Box<[u32]>,
+    block_mask: u32,
+    /// The start of each block, and the end of the last one.
+    offsets: Box<[u64]>,
+}
+
+impl KeyIndex {
+    /// `keys` has the hash of each key, and the number of its block plus one.
+    fn new(keys: &[(u64, u32)], offsets: Vec<u64>) -> Option<Self> {
+        let blocks = u32::try_from(offsets.len()).ok().filter(|_| offsets.len() <= BLOCKS_MAX)?;
+        let block_mask = blocks.next_power_of_two() - 1;
+        // A search ends at an empty slot, so one must remain.
+        let slots = vec![0; keys.len() + keys.len() / 2 + 1].into();
+        let mut index = Self { slots, block_mask, offsets: offsets.into() };
+        for &(hash, block) in keys {
+            let empty = index.positions(hash).find(|position| index.slots[*position] == 0)?;
+            index.slots[empty] = index.tag(hash) | block;
+        }
+        Some(index)
+    }
+
+    fn tag(&self, hash: u64) -> u32 {
+        let [a, b, c, d, ..] = hash.to_le_bytes();
+        u32::from_le_bytes([a, b, c, d]) & !self.block_mask
+    }
+
+    fn first_position(&self, hash: u64) -> usize {
+        let position = (u128::from(hash) * self.slots.len() as u128) >> u64::BITS;
+        usize::try_from(position).unwrap_or_default()
+    }
+
+    fn positions(&self, hash: u64) -> impl Iterator<Item = usize> + use<> {
+        let first = self.first_position(hash);
+        (first..self.slots.len()).chain(0..first)
+    }
+
+    /// Returns the blocks that may contain a key. A block with a newer version of the key comes first.
+    fn blocks(&self, hash: u64) -> impl Iterator<Item = BlockHandle> {
+        let slots = self.positions(hash).map(|position| self.slots[position]);
+        let tag = self.tag(hash);
+        let matching = slots.take_while(|slot| *slot != 0);
+        matching.filter(move |slot| slot & !self.block_mask == tag).map(|slot| {
+            let next = (slot & self.block_mask) as usize;
+            let (start, end) = (self.offsets[next - 1], self.offsets[next]);
+            BlockHandle::new(BlockOffset(start), u32::try_from(end - start).unwrap_or(u32::MAX))
+        })
+    }
+}
+
+/// A table and the index of its keys. Views share it.
+pub(super) struct IndexedTable {
+    pub(super) table: Table,
+    /// Contains `None` if the table could not be read. Its reads and the scrub report the error.
+    index: OnceLock<Option<KeyIndex>>,
+}
+
+impl IndexedTable {
+    pub(super) fn new(table: Table) -> Self {
+        Self { table, index: OnceLock::new() }
+    }
+
+    fn index(&self) -> Option<&KeyIndex> {
+        self.index.get()?.as_ref()
+    }
+
+    /// Builds the index if it is missing. Returns whether the table had to be read.
+    pub(super) fn build_index(&self, indexing: &Indexing) -> bool {
+        let has_keys = indexing.hash(self.table.metadata.key_range.min()).is_some();
+        if !has_keys || self.index.get().is_some() {
+            return false;
+        }
+        // `get_or_init` would make a flush wait for the compaction thread, which has a low priority.
+        self.index.set(self.read_index(indexing).ok().flatten()).ok();
+        true
+    }
+
+    fn read_index(&self, indexing: &Indexing) -> lsm_tree::Result<Option<KeyIndex>> {
+        let metadata = &self.table.metadata;
+        let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
+        let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
+        'blocks: for (number, _) in (1..=u32::MAX).zip(0..metadata.data_block_count) {
+            let block = Block::from_reader(&mut file, metadata.data_block_compression)?;
+            end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
+            offsets.push(end);
+            let block = data_block(block)?;
+            for row in block.iter() {
+                let key = row.materialize(block.as_slice()).key.user_key;
+                let Some(hash) = indexing.hash(&key) else { break 'blocks };
+                keys.push((hash, number));
+            }
+        }
+        Ok(KeyIndex::new(&keys, offsets))
+    }
+
+    /// Reads the slots in which most searches for a key end, to load them into the processor cache. The result has no meaning.
+    pub(super) fn touch(&self, hash: u64) -> u32 {
+        let Some(index) = self.index() else { return 0 };
+        let first = index.first_position(hash);
+        index.slots[first] ^ index.slots.get(first + 8).unwrap_or(&0)
+    }
+
+    /// Returns the newest row or tombstone of a key. `hash` is the result of [`Indexing::hash`].
+    pub(super) fn get(
+        &self,
+        key: &[u8],
+        hash: Option<u64>,
+        indexing: &Indexing,
+    ) -> lsm_tree::Result<Option<InternalValue>> {
+        let Some((hash, index)) = hash.zip(self.index()) else {
+            return match self.table.metadata.key_range.contains_key(key) {
+                true => self.table.get(key, NEWEST, Builder::get_hash(key)),
+                false => Ok(None),
+            };
+        };
+        // The block cache is left to scans, because the caller caches the row.
+        for handle in index.blocks(hash) {
+            let compression = self.table.metadata.data_block_compression;
+            let block = Block::from_file(&*self.file(indexing)?, handle, compression)?;
+            if let Some(row) = data_block(block)?.point_read(key, NEWEST) {
+                return Ok(Some(row));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns the block that most likely contains a key.
+    pub(super) fn block(&self, hash: u64) -> Option<BlockHandle> {
+        self.index()?.blocks(hash).next()
+    }
+
+    pub(super) fn file(&self, indexing: &Indexing) -> std::io::Result<Arc<File>> {
+        let id = GlobalTableId::from((indexing.tree, self.table.id()));
+        if let Some(file) = indexing.files.access_for_table(&id) {
+            return Ok(file);
+        }
+        let file = Arc::new(File::open(&*self.table.path)?);
+        indexing.files.insert_for_table(id, Arc::clone(&file));
+        Ok(file)
+    }
+}
+
+fn data_block(block: Block) -> lsm_tree::Result<DataBlock> {
+    let kind = block.header.block_type;
+    if kind != BlockType::Data {
+        return Err(lsm_tree::Error::InvalidTag(("BlockType", kind.into())));
+    }
+    Ok(DataBlock::new(block))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn starts(index: &KeyIndex, hash: u64) -> Vec<u64> {
+        index.blocks(hash).map(|block| *block.offset()).collect()
+    }
+
+    #[test]
+    fn index_finds_each_key_and_hardly_any_other() {
+        let mut rng = fastrand::Rng::with_seed(1);
+        for blocks in [1, 2, 3, 4, 255, 256, 5000] {
+            let keys: Vec<_> = (0..3 * blocks).map(|key| (rng.u64(..), key / 3 + 1)).collect();
+            let offsets = (0..=u64::from(blocks)).map(|block| block * 10).collect();
+            let index = KeyIndex::new(&keys, offsets).unwrap();
+            for (hash, block) in keys {
+                assert!(starts(&index, hash).contains(&(u64::from(block - 1) * 10)), "{blocks}");
+            }
+            let wrong: usize = (0..10_000).map(|_| starts(&index, rng.u64(..)).len()).sum();
+            assert!(wrong < 5, "{wrong} needless reads with {blocks} blocks");
+        }
+    }
+
+    #[test]
+    fn equal_hashes_keep_their_order_across_the_end_of_the_slots() {
+        let keys = [1, 2, 3].map(|block| (u64::MAX, block));
+        let index = KeyIndex::new(&keys, vec![0, 10, 20, 30]).unwrap();
+        assert_eq!(starts(&index, u64::MAX), [0, 10, 20]);
+    }
+}

@@ -26,6 +26,8 @@ pub struct Options {
     /// Size of a new segment. It is rounded up to 4 KiB and is at least
     /// [`Options::SEGMENT_BYTES_MIN`]. Existing segments with another size stay readable.
     pub segment_bytes: u64,
+    /// If this size is larger than `segment_bytes`, new segments grow with the log until they reach it.
+    pub grown_bytes: u64,
     /// Number of spare segments. The log deletes released segments if it has enough spare ones.
     pub spares: usize,
     /// The node that the log belongs to.
@@ -42,13 +44,19 @@ impl Options {
 
     /// Returns the default settings: segments of 64 MiB and one spare segment.
     pub fn new(owner: Owner, seed: u64) -> Self {
-        Self { segment_bytes: 64 * 1024 * 1024, spares: 1, owner, seed }
+        Self { segment_bytes: 64 * 1024 * 1024, grown_bytes: 0, spares: 1, owner, seed }
     }
 
     /// Returns the rounded segment size.
     pub(crate) fn segment_size(&self) -> u64 {
         let bytes = self.segment_bytes.clamp(Self::SEGMENT_BYTES_MIN, u64::MAX - BLOCK_BYTES);
         bytes.next_multiple_of(BLOCK_BYTES)
+    }
+
+    /// Returns the size of a new segment in a log whose full segments have `full_bytes` together.
+    pub(crate) fn grown_size(&self, full_bytes: u64) -> u64 {
+        let segment_bytes = full_bytes.saturating_mul(2).min(self.grown_bytes);
+        Self { segment_bytes, ..*self }.segment_size().max(self.segment_size())
     }
 
     /// Returns the maximum size of an entry. Three blocks of a segment are reserved: for its

@@ -106,10 +106,11 @@ impl<D: Disk> Log<D> {
         if self.poisoned || !self.wants_spare() {
             return None;
         }
+        let full_bytes = self.segments.iter().rev().skip(1).map(|segment| segment.bytes).sum();
         Some(SpareJob {
             disk: Arc::clone(&self.disk),
             name: self.next_spare_name(),
-            bytes: self.options.segment_size(),
+            bytes: self.options.grown_size(full_bytes),
             spare_jobs: Arc::clone(&self.spare_jobs),
         })
     }
@@ -125,6 +126,8 @@ impl<D: Disk> Log<D> {
 
     /// Adds a spare file that a [`SpareJob`] of this log has created.
     pub fn add_spare(&mut self, spare: Spare<D>) {
+        // The size grows only now, so that a full disk does not keep the log from reusing its files.
+        self.options.segment_bytes = self.options.segment_size().max(spare.bytes);
         self.spares.push(Spare { spare_jobs: None, ..spare });
     }
 

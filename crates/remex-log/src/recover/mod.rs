@@ -168,6 +168,8 @@ impl<D: Disk> Opener<D> {
         // All following operations change the disk. The directory is synced first, because the
         // previous process may have exited after this sync had failed.
         self.disk.sync_dir().map_err(directory_failed("sync"))?;
+        let full_bytes = chain.older.iter().map(|older| older.segment.bytes).sum();
+        self.options.segment_bytes = self.options.grown_size(full_bytes);
         let mut spares = Spares::find(&self.disk, &self.options, spares)?;
         let Chain { older, mut last, superseded } = chain;
         let mut segments: VecDeque<_> = older.into_iter().map(|older| older.segment).collect();

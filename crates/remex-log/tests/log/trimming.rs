@@ -3,10 +3,10 @@
 use std::sync::{Arc, Mutex};
 
 use remex_log::memory_disk::MemoryDisk;
-use remex_log::{FileDisk, HardState, Log, LogError, Position};
+use remex_log::{FileDisk, HardState, Log, LogError, Options, Position};
 
 use crate::sequence::options;
-use crate::{entry, everything, open, trim};
+use crate::{entry, everything, open, small, trim};
 
 /// Number of log entries that fit into a segment of the minimum size if each has its own block.
 const GROUPS: u64 = 2;
@@ -169,4 +169,37 @@ fn appends_continue_while_segments_are_released() {
         assert!(held.into_iter().eq((first..=ENTRIES).map(|index| entry(index, 1, 500))));
         assert!(log.disk_bytes() < 400_000, "{}", log.disk_bytes());
     }
+}
+
+#[test]
+fn segments_grow_with_the_log_but_not_with_restarts() {
+    const KIB: u64 = 1024;
+    let disk = MemoryDisk::new(1);
+    let growing = |seed| Options { grown_bytes: 128 * KIB, ..small(seed) };
+    let add_spare = |log: &mut Log<MemoryDisk>| {
+        let Some(job) = log.spare_job() else { return 0 };
+        let before = log.disk_bytes();
+        log.add_spare(job.run().unwrap());
+        (log.disk_bytes() - before) / KIB
+    };
+    for seed in 1..10 {
+        let (mut log, _) = Log::open(disk.clone(), growing(seed)).unwrap();
+        add_spare(&mut log);
+        assert_eq!(log.disk_bytes(), 32 * KIB);
+    }
+    let (mut log, _) = Log::open(disk.clone(), growing(10)).unwrap();
+    let mut sizes = Vec::new();
+    for index in 1..=70 {
+        log.append(None, &[entry(index, 1, 700)]).unwrap();
+        log.sync().unwrap();
+        sizes.push(add_spare(&mut log));
+    }
+    sizes.retain(|size| *size > 0);
+    assert_eq!(sizes, [32, 64, 128, 128, 128]);
+    log.mark_synced().unwrap();
+    let bytes = log.disk_bytes();
+    drop(log);
+    let (log, _) = Log::open(disk, growing(11)).unwrap();
+    assert_eq!(everything(&log).len(), 70);
+    assert!(log.disk_bytes() >= bytes - 128 * KIB, "{} of {bytes}", log.disk_bytes());
 }

@@ -77,12 +77,12 @@ pub struct Config {
     pub connect_pause_ms: u64,
     /// Longest pause between attempts to connect to a peer, in milliseconds.
     pub connect_pause_max_ms: u64,
-    /// Size of a log segment in bytes. A small disk gets smaller segments.
+    /// Size of a log segment in bytes. A short log and a small disk get smaller segments.
     pub segment_bytes: u64,
     /// Size of the log that is kept for lagging members, in bytes. A member that lags more gets a snapshot.
     pub log_keep_bytes: u64,
-    /// Size of the write buffer of the state in bytes. A full buffer is written to the engine. A small disk
-    /// gets a smaller buffer.
+    /// Size of the write buffer of the state in bytes. A full buffer is written to the engine. A small store
+    /// and a small disk get a smaller buffer.
     pub buffer_bytes: usize,
     /// Maximum size of the history in bytes, before compression. A small disk gets less. Reads and watches
     /// can only start at revisions in the history. With 0, only the newest revision can be read, and watches

@@ -73,6 +73,9 @@ pub(crate) struct StorageSizes {
     pub(crate) engine: LsmOptions,
 }
 
+/// Size of the segments of a new log. Later segments grow up to the configured size.
+const FIRST_SEGMENT_BYTES: u64 = 4 << 20;
+
 /// On a disk smaller than this, compaction starts earlier, so that it needs less disk space.
 const SMALL_DISK_BYTES: u64 = 4 << 30;
 const PENDING_TABLES_SMALL: u8 = 4;
@@ -258,7 +261,8 @@ pub(crate) fn log_options(
     seed: u64,
 ) -> LogOptions {
     let owner = Owner { cluster: cluster.get(), node: node.get() };
-    LogOptions { segment_bytes, ..LogOptions::new(owner, seed) }
+    let (grown_bytes, segment_bytes) = (segment_bytes, segment_bytes.min(FIRST_SEGMENT_BYTES));
+    LogOptions { segment_bytes, grown_bytes, ..LogOptions::new(owner, seed) }
 }
 
 fn core_config(config: &Config, id: NodeId, session: u64) -> CoreConfig {

@@ -176,7 +176,9 @@ pub async fn download(
         Error::File(io::Error::other(text))
     };
     let mut file = tempfile::tempfile().map_err(unwritable)?;
-    let (_sender, mut parts) = source.open(SNAPSHOT, &Empty {}).await.map_err(Error::Source)?;
+    let (mut sender, mut parts) = source.open(SNAPSHOT, &Empty {}).await.map_err(Error::Source)?;
+    // Newer releases of etcd respond only after the end of the requests. If the stream has ended, `parts` has the reason.
+    sender.send_bytes(bytes::Bytes::new(), true).ok();
     let mut bytes = 0;
     while let Some(part) = in_time(parts.next()).await.map_err(Error::Source)? {
         file.write_all(&part.blob).map_err(unwritable)?;

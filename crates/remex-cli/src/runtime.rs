@@ -43,3 +43,12 @@ pub(crate) fn raise_open_files_limit() {
         tracing::debug!(target: LOG_TARGET, %error, "cannot raise the limit for open files");
     }
 }
+
+/// Turns off transparent huge pages, with which a node would need a third more memory. The feature `no_thp` of the
+/// allocator only stops asking for them, and many systems use them anyway.
+pub(crate) fn disable_huge_pages() {
+    #[cfg(target_os = "linux")]
+    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
+        tracing::debug!(target: LOG_TARGET, %error, "cannot turn off transparent huge pages");
+    }
+}

@@ -22,8 +22,7 @@
 //!
 //! # Missing
 //!
-//! The simulator does not cover two nodes that use copies of one disk, the creation of a cluster,
-//! and the disk space that snapshots need.
+//! The simulator does not cover two nodes that use copies of one disk, and the creation of a cluster.
 
 /// Defines an enum, and the list `ALL` of its values.
 macro_rules! listed_enum {

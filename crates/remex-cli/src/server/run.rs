@@ -103,6 +103,7 @@ fn run_server(
     files.extend(server.etcd.iter().flat_map(|etcd| &etcd.files).map(String::as_str));
     foreign_files::check(&server.node, &files).map_err(|failure| logged(failure, format))?;
     runtime::raise_open_files_limit();
+    runtime::disable_huge_pages();
     let workers = server.worker_threads.unwrap_or_else(|| {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         // One CPU core is left for the thread that runs Raft.

@@ -12,13 +12,12 @@
 //! |---|---|
 //! | [`cli`] | parses the command line |
 //! | [`commands`] | one file or folder for each command |
-//! | [`server`], [`mod@bench`] | the process of a node, and the load generator |
+//! | [`server`] | the process of a node |
 //! | [`s3`] | backups in S3, for nodes and for commands |
 //! | [`session`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`terminal`] | output, messages and exit codes |
 
-mod bench;
 mod cli;
 mod commands;
 mod options;

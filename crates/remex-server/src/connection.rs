@@ -5,7 +5,7 @@
 //! read. Instead the server checks the [`Activity`] of each connection periodically.
 
 use std::fmt;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -98,7 +98,17 @@ impl Acceptor {
 
     /// Serves a connection until the client closes it, it is idle for too long, or `watcher` ends it during a
     /// shutdown.
-    pub(crate) async fn serve(&self, stream: TcpStream, activity: Arc<Activity>, watcher: Watcher) {
+    pub(crate) fn serve(
+        self: Arc<Self>,
+        stream: TcpStream,
+        activity: Arc<Activity>,
+        watcher: Watcher,
+    ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        // An `async fn` would be compiled as part of the crate that calls it, which may not be optimized.
+        Box::pin(async move { self.serve_stream(stream, activity, watcher).await })
+    }
+
+    async fn serve_stream(&self, stream: TcpStream, activity: Arc<Activity>, watcher: Watcher) {
         let dispatch = Arc::clone(&self.dispatch);
         let _open = Counted::new(&self.dispatch.server.traffic.connections);
         // If the socket has no address, the client has already closed the connection.

@@ -73,9 +73,8 @@ pub async fn serve(
                 let admission = connections.admit(address, server.streams.connections());
                 let activity = Arc::new(Activity::new(admission, server.memory.of_connection()));
                 let watcher = graceful.watcher();
-                connections.spawn(address, Arc::clone(&activity), async move {
-                    acceptor.serve(stream, activity, watcher).await;
-                });
+                let task = acceptor.serve(stream, Arc::clone(&activity), watcher);
+                connections.spawn(address, activity, task);
             }
         }
     }

@@ -4,12 +4,12 @@ use std::io::IsTerminal;
 use std::time::Duration;
 
 use clap::Args;
+use remex_bench::{Failed, Operation, Plan, Protocol};
 use remex_client::{Call, Consistency};
 use remex_model::KeyRange;
 use remex_model::auth::{Need, Verb};
 
 use super::cluster::status::{self, Cause};
-use crate::bench::{self, Failed, Operation, Plan, Protocol};
 use crate::commands::dry_run::rules::Access;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
@@ -75,11 +75,11 @@ impl Bench {
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let protocol = plan.protocol;
-        let report = bench::run(plan, show_progress).await.map_err(failure)?;
+        let report = remex_bench::run(plan, show_progress).await.map_err(failure)?;
         if format == Format::Json {
             output::json(&report)?;
         } else {
-            output::write(report.table().as_bytes())?;
+            output::write(report.table(output::table).as_bytes())?;
         }
         if report.ops == 0 && protocol == Protocol::Grpc {
             // The server can be etcd, which has no native API that could explain the reason.

@@ -295,7 +295,11 @@ impl Sequence {
 
 /// With an odd seed, the segments grow.
 pub(crate) fn options(segment_bytes: u64, seed: u64) -> Options {
-    Options { segment_bytes, grown_bytes: seed % 2 * 3 * segment_bytes, ..Options::new(OWNER, seed) }
+    Options {
+        segment_bytes,
+        grown_bytes: seed % 2 * 3 * segment_bytes,
+        ..Options::new(OWNER, seed)
+    }
 }
 
 /// How the process or the machine ends.

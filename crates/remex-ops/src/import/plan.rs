@@ -110,7 +110,7 @@ pub async fn read_batch(
     let keys_max = call.service().limits().batch_writes_max as u64;
     let reading = compute(move || {
         let check = &mut |keys| check_count(keys, keys_max);
-        Source::collect("the request body", &*lines, &options, Spool::in_memory(), check)
+        Source::collect("the request body", &mut &*lines, &options, Spool::in_memory(), check)
     });
     let mut source = reading.await??;
     if source.entries.len() == 0 {

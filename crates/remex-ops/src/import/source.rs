@@ -100,11 +100,11 @@ impl Source {
     /// Fails if the input is invalid, or if pruning with it is not safe. The message has `name` and the line.
     pub fn read(
         name: &str,
-        input: impl Read,
+        mut input: impl Read,
         options: &ImportOptions,
         mut progress: impl FnMut(u64),
     ) -> Result<Self, Error> {
-        Self::collect(name, input, options, Spool::default(), &mut |keys| {
+        Self::collect(name, &mut input, options, Spool::default(), &mut |keys| {
             progress(keys);
             Ok(())
         })
@@ -113,7 +113,7 @@ impl Source {
     /// `check` gets the number of keys so far.
     pub(super) fn collect(
         name: &str,
-        input: impl Read,
+        input: &mut dyn Read,
         options: &ImportOptions,
         spool: Spool,
         check: &mut dyn FnMut(u64) -> Result<(), Error>,

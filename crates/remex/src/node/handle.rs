@@ -1,6 +1,7 @@
 //! The [`Node`]: starting and stopping one node of a cluster.
 
 use std::net::SocketAddr;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -85,6 +86,18 @@ impl Node {
     /// # Errors
     /// Fails like [`Node::open`].
     pub async fn open_with(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
+        Self::start_boxed(config, options).await
+    }
+
+    /// Without the box, all tasks of a node would be compiled as part of the calling crate, which may not be optimized.
+    fn start_boxed(
+        config: Config,
+        options: &SecurityOptions,
+    ) -> Pin<Box<dyn Future<Output = Result<Self, OpenError>> + Send + '_>> {
+        Box::pin(Self::start(config, options))
+    }
+
+    async fn start(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
         config.check()?;
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);

@@ -10,11 +10,10 @@ use super::heartbeat::Heartbeats;
 use super::plan::{Operation, Plan, Protocol};
 use super::recorder::Recorder;
 use super::servers::ServerUsage;
-use crate::terminal::output;
 
 /// The result of a benchmark. Its JSON form is the output of `remex bench -o json`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
+pub struct Report {
     operation: String,
     protocol: &'static str,
     endpoints: Vec<String>,
@@ -28,7 +27,7 @@ pub(crate) struct Report {
     list_keys: Option<u64>,
     consistency: &'static str,
     /// Successful requests during the measurement.
-    pub(crate) ops: u64,
+    pub ops: u64,
     ops_per_s: f64,
     /// Events that all watchers together have received per second. `None` without watchers.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -45,8 +44,9 @@ pub(crate) struct Report {
     backlog: Option<u64>,
     /// Includes the times for which the requests of the backlog have waited.
     latency_ms: Latency,
+    /// `None` for other operations.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) heartbeats: Option<HeartbeatPart>,
+    pub heartbeats: Option<HeartbeatPart>,
     /// Longest time without a successful response.
     gap_max_ms: f64,
     /// `None` if a node did not send its metrics.
@@ -56,17 +56,18 @@ pub(crate) struct Report {
     reads: Option<Part>,
     #[serde(skip_serializing_if = "Option::is_none")]
     writes: Option<Part>,
+    /// Detail of the last failed request.
     #[serde(skip)]
-    pub(crate) last_error: Option<String>,
+    pub last_error: Option<String>,
 }
 
 /// The results that only heartbeats have.
 #[derive(Debug, Serialize)]
-pub(crate) struct HeartbeatPart {
+pub struct HeartbeatPart {
     /// Transactions that found another revision, and were repeated.
     conflicts: u64,
     /// Acknowledged updates that a watcher did not receive in order and with the replaced record.
-    pub(crate) missing_events: u64,
+    pub missing_events: u64,
     /// Events of the measured updates, to all watchers together.
     deliveries: u64,
     /// Times from when an update was due until a watcher received it.
@@ -181,8 +182,8 @@ impl Report {
         }
     }
 
-    /// Formats the result for people.
-    pub(crate) fn table(&self) -> String {
+    /// Formats the result for people. `align` formats a heading and rows as columns.
+    pub fn table(&self, align: fn(&[&str], Vec<Vec<String>>) -> String) -> String {
         let row = |name: &str, ops: u64, latency: &Latency| {
             #[expect(clippy::cast_precision_loss, reason = "a run has fewer than 2^53 requests")]
             let rate = ops as f64 / self.seconds;
@@ -198,7 +199,7 @@ impl Report {
         let watched = self.heartbeats.as_ref().filter(|_| self.events_per_s.is_some());
         rows.extend(watched.map(|it| row("delivery", it.deliveries, &it.delivery_ms)));
         let heading = ["", "OPS/S", "P50 MS", "P90 MS", "P99 MS", "P99.9 MS", "MAX MS"];
-        let mut text = output::table(&heading, rows);
+        let mut text = align(&heading, rows);
         if let Some(rate) = self.events_per_s {
             text.push_str(&format!("events per second, to all watchers together: {rate}\n"));
         }

@@ -7,6 +7,7 @@ use std::pin::pin;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 use std::time::{Duration, Instant};
 
+use futures_util::future::LocalBoxFuture;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
@@ -46,7 +47,12 @@ struct Run {
 }
 
 /// Runs a benchmark. Fails if the keys cannot be written first, or if the server rejects a request.
-pub(crate) async fn run(plan: Plan, show_progress: bool) -> Result<Report, Failed> {
+pub fn run(plan: Plan, show_progress: bool) -> LocalBoxFuture<'static, Result<Report, Failed>> {
+    // An `async fn` would be compiled as part of the crate that calls it.
+    Box::pin(run_plan(plan, show_progress))
+}
+
+async fn run_plan(plan: Plan, show_progress: bool) -> Result<Report, Failed> {
     let (values, connections) = (Values::new(plan.value_bytes), Connections::new(&plan));
     let heartbeats =
         (plan.operation == Operation::Heartbeat).then(|| Heartbeats::new(plan.keys, plan.watchers));

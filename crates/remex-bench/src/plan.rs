@@ -16,8 +16,9 @@ pub(super) const STAMP_BYTES: usize = 32;
 /// With heartbeats, the benchmark keeps the revision of each key in memory.
 const LEASES_MAX: u64 = 10_000_000;
 
+/// The requests of a benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Operation {
+pub enum Operation {
     /// Write random keys
     Put,
     /// Read random keys
@@ -32,19 +33,23 @@ pub(crate) enum Operation {
     Heartbeat,
 }
 
+/// The API that a benchmark uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Protocol {
+pub enum Protocol {
     /// The native API, over HTTP/1.1
     Http,
     /// etcd's API, so the server can also be etcd
     Grpc,
 }
 
-// This is no doc comment, because clap would print a doc comment instead of the help of `remex bench`.
+#[expect(
+    missing_docs,
+    reason = "clap would print a doc comment instead of the help of `remex bench`"
+)]
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Plan {
+pub struct Plan {
     /// Requests to send
-    pub(crate) operation: Operation,
+    pub operation: Operation,
     /// API to use
     #[arg(
         long,
@@ -52,63 +57,63 @@ pub(crate) struct Plan {
         default_value = "http",
         default_value_if("operation", "heartbeat", "grpc")
     )]
-    pub(crate) protocol: Protocol,
+    pub protocol: Protocol,
     /// With gRPC: number of connections that the clients share [default: 2 for each endpoint]
     #[arg(long, value_name = "N", value_parser = RangedU64ValueParser::<usize>::new().range(1..=100_000))]
-    pub(crate) connections: Option<usize>,
+    pub connections: Option<usize>,
     /// Number of clients, each with one request at a time
     #[arg(long, value_name = "N", default_value_t = 16,
         default_value_if("operation", "heartbeat", "512"),
         value_parser = RangedU64ValueParser::<usize>::new().range(1..=100_000))]
-    pub(crate) clients: usize,
+    pub clients: usize,
     /// Number of further clients that each watch all keys of the benchmark
     #[arg(long, value_name = "N", default_value_t = 0,
         default_value_if("operation", "heartbeat", "1"),
         value_parser = RangedU64ValueParser::<usize>::new().range(0..=100_000))]
-    pub(crate) watchers: usize,
+    pub watchers: usize,
     /// Send R requests per second (open loop)
     #[arg(long, value_name = "R", value_parser = rate)]
-    pub(crate) rate: Option<f64>,
+    pub rate: Option<f64>,
     /// Duration of the measurement
     #[arg(long, value_name = "TIME", default_value = "10s",
         value_parser = units::positive_duration)]
-    pub(crate) duration: Duration,
+    pub duration: Duration,
     /// Time to send requests before the measurement
     #[arg(long, value_name = "TIME", default_value = "1s", value_parser = units::duration)]
-    pub(crate) warmup: Duration,
+    pub warmup: Duration,
     /// Number of different keys
     #[arg(long, value_name = "N", default_value_t = 100_000,
         value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) keys: u64,
+    pub keys: u64,
     /// Length of the values
     #[arg(long, value_name = "SIZE", default_value = "256",
         default_value_if("operation", "heartbeat", "500"), value_parser = units::size)]
-    pub(crate) value_bytes: usize,
+    pub value_bytes: usize,
     /// Prefix of all keys
     #[arg(long, value_name = "P", default_value = "bench/", value_parser = prefix)]
-    pub(crate) prefix: String,
+    pub prefix: String,
     /// With mixed: share of reads, from 0 to 1
     #[arg(long, value_name = "SHARE", default_value_t = 0.9, value_parser = share)]
-    pub(crate) read_ratio: f64,
+    pub read_ratio: f64,
     /// With list: number of keys in a listing
     #[arg(long, value_name = "N", default_value_t = 100,
         value_parser = clap::value_parser!(u64).range(1..))]
-    pub(crate) list_keys: u64,
+    pub list_keys: u64,
     /// Write every key before the measurement
     #[arg(long)]
-    pub(crate) fill: bool,
+    pub fill: bool,
     /// With --fill: number of keys in a request [default: up to 500]
     #[arg(long, value_name = "N", requires = "fill",
         value_parser = RangedU64ValueParser::<usize>::new().range(1..=1024))]
-    pub(crate) fill_batch: Option<usize>,
+    pub fill_batch: Option<usize>,
     /// URLs of the nodes. The clients are distributed evenly over the nodes.
     #[arg(skip)]
-    pub(crate) endpoints: Vec<Endpoint>,
+    pub endpoints: Vec<Endpoint>,
     #[arg(skip)]
-    pub(crate) stale: bool,
+    pub stale: bool,
     /// Time limit of one request.
     #[arg(skip)]
-    pub(crate) timeout: Duration,
+    pub timeout: Duration,
 }
 
 fn rate(text: &str) -> Result<f64, String> {
@@ -134,7 +139,7 @@ fn prefix(text: &str) -> Result<String, String> {
 
 impl Plan {
     /// Applies what follows from the operation. Returns the problem and a hint if the options do not fit together.
-    pub(crate) fn complete(mut self) -> Result<Self, (String, &'static str)> {
+    pub fn complete(mut self) -> Result<Self, (String, &'static str)> {
         if self.protocol == Protocol::Http && self.connections.is_some() {
             return Err(("--connections needs gRPC".to_owned(), "add --protocol grpc"));
         }

@@ -1,4 +1,4 @@
-//! The load generator of `remex bench`.
+//! The load generator of `remex bench`. It is a crate of its own, so that it is optimized even if the command line is not.
 //!
 //! The load generator runs on the same CPU cores as the tested servers, so it must use little CPU. It has one thread,
 //! writes requests into one buffer, and parses only the necessary part of each response ([`connection`]).
@@ -24,6 +24,7 @@ mod report;
 mod servers;
 mod watchers;
 
-pub(crate) use failed::Failed;
-pub(crate) use load::run;
-pub(crate) use plan::{Operation, Plan, Protocol};
+pub use failed::Failed;
+pub use load::run;
+pub use plan::{Operation, Plan, Protocol};
+pub use report::{HeartbeatPart, Report};

@@ -11,11 +11,13 @@ const DEFAULT_HINT: &str = "check the options: remex bench --help";
 
 /// A failed request.
 #[derive(Clone, Debug)]
-pub(crate) struct Failed {
-    pub(crate) code: String,
-    pub(crate) detail: String,
+pub struct Failed {
+    /// The error code of the server, or a word for a failed connection.
+    pub code: String,
+    /// The message for people.
+    pub detail: String,
     /// What the user can do if the request is invalid. `None` for other errors.
-    pub(crate) hint: Option<String>,
+    pub hint: Option<String>,
     /// Whether a complete response has arrived. If not, the connection cannot be used again.
     pub(super) has_response: bool,
     /// Time that the client waits before its next request.

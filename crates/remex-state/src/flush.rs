@@ -35,7 +35,7 @@ const BUFFER_BYTES_MIN: usize = 8 << 20;
 
 /// Returns the size of a full write buffer. It grows with the store, in which each flush causes more compaction.
 pub(crate) fn flush_bytes(options: &Options, store_bytes: u64) -> usize {
-    let share = usize::try_from(store_bytes / 32).unwrap_or(usize::MAX);
+    let share = usize::try_from(store_bytes / 6).unwrap_or(usize::MAX);
     share.max(BUFFER_BYTES_MIN).min(options.buffer_bytes_max)
 }
 

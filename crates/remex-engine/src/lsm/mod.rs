@@ -27,7 +27,6 @@ mod damage;
 mod failed_writes;
 mod key_index;
 mod manifest;
-mod options;
 mod read_ahead;
 mod reclaim;
 mod scan;
@@ -48,6 +47,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError, RwLock};
 use std::{fmt, io};
 
 use bytes::Bytes;
+use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{
@@ -59,7 +59,6 @@ use self::damage::{check_table, convert_error, locate_damage};
 use self::failed_writes::FailedWrites;
 use self::key_index::Indexing;
 use self::manifest::Manifest;
-pub use self::options::LsmOptions;
 use self::read_ahead::ReadAhead;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
@@ -83,6 +82,9 @@ const RESTART_INTERVAL: u8 = 2;
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
 
+/// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
+const LEVEL_RATIO: f32 = 5.0;
+
 /// Maximum number of table files that stay open for reads.
 const OPEN_FILES_MAX: usize = 256;
 
@@ -93,6 +95,24 @@ type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
 /// The function that passes the rows of a sorted run to [`Engine::ingest`].
 type Fill<'a> = dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError> + 'a;
+
+/// Settings for memory and disk usage.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LsmOptions {
+    /// Size of the block cache.
+    pub cache_bytes: u64,
+    /// New tables are merged once this number of them exists. A higher number makes writes cheaper
+    /// and reads slower.
+    pub pending_tables_max: u8,
+    /// Size of the tables that compaction writes.
+    pub table_bytes: u64,
+}
+
+impl Default for LsmOptions {
+    fn default() -> Self {
+        Self { cache_bytes: 32 << 20, pending_tables_max: 12, table_bytes: 32 << 20 }
+    }
+}
 
 /// An [`Engine`] that stores its data in a directory.
 pub struct LsmEngine {
@@ -168,11 +188,16 @@ impl LsmEngine {
     /// # Errors
     /// See [`Engine::maintain`].
     pub fn maintain_staggered(&self, position: usize) -> Result<bool, EngineError> {
+        let tables = self.options.pending_tables_max;
+        let more_tables = [0, tables / 4, tables / 2][position % 3];
+        let strategy = Leveled::default()
+            .with_l0_threshold(tables.saturating_add(more_tables))
+            .with_table_target_size(self.options.table_bytes)
+            .with_level_ratio_policy(vec![LEVEL_RATIO]);
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
         self.pack_levels()?;
-        let merged =
-            self.compact_with(Arc::new(self.options.strategy(self.disk_bytes(), position)))?;
+        let merged = self.compact_with(Arc::new(strategy))?;
         Ok(self.views.current().build_indexes(INDEXED_TABLES_MAX) || merged)
     }
 

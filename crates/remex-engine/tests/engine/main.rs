@@ -267,3 +267,46 @@ fn merge_does_not_decompress_the_store() {
     while engine.maintain().unwrap() {}
     assert!(engine.disk_bytes() < 200_000, "{} bytes", engine.disk_bytes());
 }
+
+#[test]
+fn tables_with_many_blocks_agree_with_a_map() {
+    let (mut rng, mut map) = (Rng::with_seed(7), Map::new());
+    let directory = tempfile::tempdir().unwrap();
+    let engine = LsmEngine::open(directory.path(), LsmOptions::default()).unwrap();
+    engine.expect_gets_below(&[2]);
+    let random_key = |rng: &mut Rng| vec![1 + rng.u8(..8) / 7, rng.u8(..8), rng.u8(..)];
+    for round in 0..6 {
+        let mut run = BTreeMap::new();
+        for _ in 0..400 {
+            let bytes = if rng.u8(..200) == 0 { 100_000 } else { [0, 300, 5000][rng.usize(..3)] };
+            let mut value = vec![0; bytes];
+            rng.fill(&mut value);
+            run.insert(random_key(&mut rng), (rng.u8(..5) > 0).then_some(value));
+        }
+        ingest(&engine, &run);
+        for (key, value) in run {
+            assert_eq!(engine.get(&key).unwrap().as_deref(), value.as_deref());
+            match value {
+                Some(value) => map.insert(key, value),
+                None => map.remove(&key),
+            };
+        }
+        if round == 3 {
+            engine.compact().unwrap();
+            while engine.maintain().unwrap() {}
+        }
+        let start = vec![1, rng.u8(..2), rng.u8(..)];
+        let existing = map.range(vec![1, 6]..).next().unwrap().0;
+        for end in [&[2], &existing[..], &[2, 4]]
+            .map(|end| [Bound::Included(end), Bound::Excluded(end)])
+            .concat()
+        {
+            let bounds = (Bound::Included(&start[..]), end);
+            let rows = engine.scan(bounds.0, bounds.1, Direction::Forward).map(Result::unwrap);
+            let rows = rows.map(|(key, value)| (key.to_vec(), value.to_vec()));
+            let expected =
+                map.range::<[u8], _>(bounds).map(|(key, value)| (key.clone(), value.clone()));
+            assert!(rows.eq(expected), "round {round}, {bounds:?}");
+        }
+    }
+}

@@ -33,7 +33,7 @@ a node in its --join list has the data of another cluster.
 Examples:
   remex serve
   remex serve --tls remex-tls
-  remex serve --data-dir /var/lib/remex --listen 10.0.0.1:7480 --peer-listen 10.0.0.1:7481
+  remex serve --data-dir /var/lib/remex/data --listen 10.0.0.1:7480 --peer-listen 10.0.0.1:7481
   remex serve --name n1 --listen 10.0.0.1:7480 --peer-listen 10.0.0.1:7481 \\
       --join 10.0.0.1:7481,10.0.0.2:7481,10.0.0.3:7481 --expect 3
   remex serve --name n4 --listen 10.0.0.4:7480 --peer-listen 10.0.0.4:7481 \\

@@ -44,7 +44,7 @@ Output formats: value (default): one line for each problem; json.
 
 Examples:
   remex config check --config remex.toml
-  remex config check --data-dir /var/lib/remex --tls /etc/remex/tls")]
+  remex config check --data-dir /var/lib/remex/data --tls /etc/remex/tls")]
     Check(Sources),
     /// Print the value and the source of each setting
     #[command(after_help = "\

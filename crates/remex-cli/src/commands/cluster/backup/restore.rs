@@ -34,7 +34,7 @@ Exit code 3 if no backup covers the moment, 8 if it is damaged, 9 if the directo
 Output formats: value (default): the id of the new cluster; json.
 
 Examples:
-  remex backup restore /var/backups/remex --data-dir /var/lib/remex --name n1
+  remex backup restore /var/backups/remex --data-dir /var/lib/remex/data --name n1
   remex backup restore s3://backups/remex --at 2026-12-24T18:00 --data-dir ./restored
   remex backup restore --at '2h ago' --data-dir ./restored --dry-run")]
 pub(crate) struct Restore {

@@ -51,7 +51,7 @@ Examples:
   remex import conf/ --prefix app/ --prune --dry-run
   remex import app.ndjson
   consul kv export | remex import -
-  remex import --from etcd-snapshot /var/lib/etcd/member/snap/db --data-dir /var/lib/remex
+  remex import --from etcd-snapshot /var/lib/etcd/member/snap/db --data-dir /var/lib/remex/data
   remex import --from etcd http://10.0.0.1:2379,http://10.0.0.2:2379 --follow")]
 pub(crate) struct Import {
     /// The kind of source [default: detect it]

@@ -30,7 +30,7 @@ Examples:
   remex cluster add 10.0.0.4:7481
   remex cluster remove n1
   remex cluster transfer n2
-  remex cluster recover --data-dir /var/lib/remex"
+  remex cluster recover --data-dir /var/lib/remex/data"
 )]
 pub(crate) struct Cluster {
     #[command(subcommand)]

@@ -34,8 +34,8 @@ Output formats: value (default): the id of the new cluster; json.
 
 Examples:
   remex cluster compare /var/lib/remex /mnt/n2/remex
-  remex cluster recover --data-dir /var/lib/remex
-  remex cluster recover --data-dir /var/lib/remex --yes")]
+  remex cluster recover --data-dir /var/lib/remex/data
+  remex cluster recover --data-dir /var/lib/remex/data --yes")]
 pub(crate) struct Recover {
     /// Data directory of the node
     #[arg(long, value_name = "DIR")]

@@ -28,7 +28,7 @@ Exit code 8 if the snapshot is damaged, 9 if the directory is not empty.
 Output formats: value (default): the id of the new cluster; json.
 
 Examples:
-  remex snapshot restore backup.snapshot --data-dir /var/lib/remex
+  remex snapshot restore backup.snapshot --data-dir /var/lib/remex/data
   remex snapshot restore backup.snapshot --data-dir ./restored --name n1
   remex serve --data-dir ./restored")]
 pub(crate) struct Restore {

@@ -105,7 +105,7 @@ Examples:
 Run the command on the machine of a node. It proves your access with a file in the data directory.
 
 Examples:
-  remex auth recover --data-dir /var/lib/remex > root.token")]
+  remex auth recover --data-dir /var/lib/remex/data > root.token")]
     Recover {
         /// Data directory of the running node at --endpoint
         #[arg(long, value_name = "DIR", env = "REMEX_DATA_DIR", default_value = "remex-data")]

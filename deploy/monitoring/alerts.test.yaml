@@ -74,6 +74,28 @@ tests:
       - {eval_time: 1m, expr: *firing, exp_samples: []}
       - {eval_time: 10m, expr: *firing, exp_samples: [{labels: '{alertname="RemexClusterDown", job="remex-staging"}', value: 1}]}
 
+  - name: all pods of one cluster are deleted, so that it has no targets
+    interval: 1m
+    input_series:
+      - *up
+      - {series: 'up{job="remex-staging", instance="x"}', values: 1x4 stale}
+    promql_expr_test:
+      - {eval_time: 6m, expr: *firing, exp_samples: []}
+      - {eval_time: 7m, expr: *firing, exp_samples: [{labels: '{alertname="RemexClusterDown", job="remex-staging"}', value: 1}]}
+      - {eval_time: 70m, expr: *firing, exp_samples: []}
+
+  - name: an isolated node does not learn of later backups
+    interval: 1m
+    input_series:
+      - *up
+      - {series: 'remex_has_leader{job="remex", instance="a"}', values: 1x40}
+      - {series: 'remex_has_leader{job="remex", instance="b"}', values: 0x40}
+      - {series: 'remex_backup_late{job="remex", instance="a"}', values: 0x40}
+      - {series: 'remex_backup_late{job="remex", instance="b"}', values: 1x40}
+      - {series: 'remex_backup_failing{job="remex", instance="b"}', values: 1x40}
+    promql_expr_test:
+      - {eval_time: 40m, expr: *firing, exp_samples: [{labels: '{alertname="RemexNodeIsolated", job="remex", instance="b"}', value: 1}]}
+
   - name: one of three nodes stays down
     interval: 1m
     input_series:
@@ -205,6 +227,7 @@ tests:
     interval: 1m
     input_series:
       - *up
+      - {series: 'remex_has_leader{job="remex", instance="a"}', values: 1x60}
       - {series: 'remex_backup_failing{job="remex", instance="a"}', values: 1x60}
       - {series: 'remex_backup_failing{job="remex", instance="b"}', values: 1x60}
       - {series: 'remex_backup_late{job="remex", instance="a"}', values: 0x29 1x30}

@@ -12,8 +12,9 @@ groups:
           summary: Prometheus has no targets in a job with "remex" in its name, so it cannot detect a stopped node.
           description: Rename the job or correct its targets. Then run `promtool check config prometheus.yaml`.
 
+      # Deleted and pending pods are no targets. So a job that has lost all its targets raises this alert for an hour.
       - alert: RemexClusterDown
-        expr: max by (job) (up{job=~".*remex.*"}) == 0
+        expr: max by (job) (max_over_time(up{job=~".*remex.*"}[1h])) unless on (job) up == 1
         for: 2m
         labels: {severity: critical}
         annotations:
@@ -150,8 +151,9 @@ groups:
           description: Run `remex snapshot save mismatch.snapshot`, keep the logs of all nodes, and report this defect.
 
       # A restart can interrupt a backup. The leader retries it within 15 minutes.
+      # A node without a leader does not learn of later backups, so both rules ignore it.
       - alert: RemexBackupFailing
-        expr: max by (job) (remex_backup_failing) == 1
+        expr: max by (job) (remex_backup_failing and remex_has_leader == 1) == 1
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -159,7 +161,7 @@ groups:
           description: Run `remex backup schedule` to see the error.
 
       - alert: RemexBackupLate
-        expr: max by (job) (remex_backup_late) == 1
+        expr: max by (job) (remex_backup_late and remex_has_leader == 1) == 1
         for: 15m
         labels: {severity: critical}
         annotations:

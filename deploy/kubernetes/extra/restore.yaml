@@ -1,4 +1,4 @@
-# Restores a backup to the volume of remex-0. Replace FILE with the name of the backup, and stop all pods
+# Restores a backup to the volume of remex-0. Set the image, replace FILE with the name of the backup, and stop all pods
 # of the StatefulSet first. See "Restore" in docs/how-to/deploy/kubernetes.md.
 #
 # For the newest backup of a schedule, replace the first three arguments with one of these lists. Add --at=TIME for

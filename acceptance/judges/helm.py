@@ -22,6 +22,7 @@ NOT_READY = "waits until all pods are ready"
 
 VALUES = [
     "replicas=1,networkPolicy.enabled=false,podDisruptionBudget.enabled=false,upgradeGuard.enabled=false",
+    "settings=null,podAnnotations=null",
     "replicas=5,dialects[0].name=hraftd,dialects[0].port=11000,listenHost=[::],service.type=NodePort",
     "tls.secretName=tls,podMonitor.enabled=true,podMonitor.tokenSecret=token,backup.credentialsSecret=s3",
     "tls.secretName=tls,tls.perPod=true,settings.require-client-cert=true,backup.claimName=backups,"

@@ -148,7 +148,7 @@ spec:
             - name: REMEX_DIALECT
               value: {{ include "remex.dialects" . | quote }}
             {{- end }}
-            {{- range $name, $value := merge (dict) .Values.settings (dict "log-format" "json") }}
+            {{- range $name, $value := merge (dict) (.Values.settings | default dict) (dict "log-format" "json") }}
             - name: REMEX_{{ $name | replace "-" "_" | upper }}
               {{- /* Helm reads numbers as floating point, and would write 1000000 as 1e+06. */}}
               value: {{ ternary (printf "%.0f" $value) (toString $value) (kindIs "float64" $value) | quote }}

@@ -31,6 +31,7 @@ const COPIES: &[(&str, &str)] = &[
     ("README.md", "share/doc/remex/README.md"),
     ("SECURITY.md", "share/doc/remex/SECURITY.md"),
     ("docs", "share/doc/remex/docs"),
+    ("deploy/monitoring", "share/doc/remex/deploy/monitoring"),
 ];
 
 /// Shells, and the paths at which they find a completion script.

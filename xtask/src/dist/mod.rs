@@ -4,6 +4,7 @@
 //! them to the places of Debian. `.ci/test-packages` installs and runs both.
 
 mod debian;
+mod licenses;
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -18,6 +19,7 @@ const SYSTEM_USER: &str = "lib/sysusers.d/remex.conf";
 const SETTINGS: &str = "share/remex/remex.toml";
 const VARIABLES: &str = "share/remex/remex.env";
 const LICENSE: &str = "share/doc/remex/LICENSE";
+const LIBRARY_LICENSES: &str = "share/doc/remex/third-party.txt";
 const MANUAL_PAGES: &str = "share/man/man1";
 const ZSH_COMPLETION: &str = "share/zsh/site-functions/_remex";
 
@@ -112,6 +114,7 @@ fn add_other_files(files: &Path) -> anyhow::Result<()> {
         create_parent(&to)?;
         output(Command::new("cp").arg("-R").arg(root().join(from)).arg(to))?;
     }
+    write(&files.join(LIBRARY_LICENSES), &licenses::collect()?)?;
     reset_permissions(files)
 }
 

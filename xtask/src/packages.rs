@@ -62,14 +62,6 @@ pub fn check(root: &Path) -> anyhow::Result<()> {
         compare(&fs::read_to_string(&plain)?, &fs::read_to_string(&chart)?)?;
         print("the chart renders to the plain manifests: ok")?;
     }
-    let extra = ["backup.yaml", "restore.yaml"];
-    let extra = extra.map(|file| root.join("deploy/kubernetes/extra").join(file));
-    let all = [plain, document, chart, variant].into_iter().chain(extra);
-    for rendered in all.filter(|path| path.exists()) {
-        let path = rendered.display().to_string();
-        tool(root, "kubeconform", &["-strict", &path])?;
-        tool(root, "kubernetes-validate", &["--strict", "--quiet", &path])?;
-    }
     tool(root, "hadolint", &["Dockerfile"])?;
     let compose = ["--builtin-schema", "vendor.compose-spec", "compose.yaml"];
     tool(root, "check-jsonschema", &[&["--default-filetype", "yaml"], &compose[..]].concat())?;

@@ -13,7 +13,8 @@ pub(crate) use self::bucket::open;
 /// Refuses the destination, because this program has no support for S3.
 #[cfg(not(feature = "s3"))]
 pub(crate) fn open(_: &str, _: &str) -> std::io::Result<Box<dyn remex::backup::Storage>> {
-    Err(std::io::Error::other(
+    Err(std::io::Error::new(
+        std::io::ErrorKind::Unsupported,
         "this program was built without S3; install a package of Remex, or run in its \
          repository: cargo install --locked --path crates/remex-cli --features s3",
     ))

@@ -162,6 +162,7 @@ fn unusable_destinations_are_refused_without_their_secrets() {
     }
     if cfg!(not(feature = "s3")) {
         expect_failure(backup(node, "schedule --to s3://bucket"), 8, "--features s3");
+        expect_failure(backup(node, "schedule --to s3://bucket"), 8, "with S3 on every node");
         expect_failure(offline("ls s3://bucket"), 1, "--features s3");
     }
     assert_eq!(state(node)["schedule"], Value::Null);

@@ -102,7 +102,8 @@ impl Place {
 }
 
 fn without_object_storage(_bucket: &str, _prefix: &str) -> io::Result<Box<dyn Storage>> {
-    Err(io::Error::other("the program that embeds this node has no access to S3"))
+    let text = "the program that embeds this node has no access to S3";
+    Err(io::Error::new(io::ErrorKind::Unsupported, text))
 }
 
 impl NodeContext {
@@ -151,6 +152,9 @@ impl NodeContext {
     pub(super) fn unusable(&self, to: &Destination, error: &io::Error) -> Error {
         let name = self.membership_service.local_member().name;
         let hint = match to.as_s3() {
+            Some(_) if error.kind() == io::ErrorKind::Unsupported => {
+                "run a program with S3 on every node, or back up to a directory".to_owned()
+            }
             Some(_) => {
                 format!("check the bucket, and the AWS_* variables of the process of {name}")
             }

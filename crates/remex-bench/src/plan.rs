@@ -118,7 +118,9 @@ pub struct Plan {
 
 fn rate(text: &str) -> Result<f64, String> {
     let rate = text.parse().ok().filter(|rate| *rate > 0.0 && *rate <= 1e7);
-    rate.ok_or_else(|| "the rate must be a number above 0".to_owned())
+    rate.ok_or_else(|| {
+        "the rate must be a number without a unit, above 0 and at most 10000000".to_owned()
+    })
 }
 
 fn share(text: &str) -> Result<f64, String> {

@@ -160,6 +160,7 @@ fn unusable_destinations_are_refused_without_their_secrets() {
         let output = backup(node, line);
         assert!(output.code == Some(2) && !output.stderr.contains("hidden"), "{output:?}");
     }
+    expect_failure(backup(node, "schedule --keep 7d"), 2, "the number of backups");
     if cfg!(not(feature = "s3")) {
         expect_failure(backup(node, "schedule --to s3://bucket"), 8, "--features s3");
         expect_failure(backup(node, "schedule --to s3://bucket"), 8, "with S3 on every node");

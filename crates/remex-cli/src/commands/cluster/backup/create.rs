@@ -20,7 +20,8 @@ const POLL_TIMEOUT: Duration = Duration::from_secs(30);
 #[derive(Debug, Args)]
 #[command(after_help = "\
 The leader stores the backup and reads it back. A directory is on its machine; to get a file on this
-machine, use `remex snapshot save`. In the destination of the schedule, the backup counts for --keep.
+machine, use `remex snapshot save`. In the destination of the schedule, the backup counts for
+--keep.
 
 Needs the role root, and raises the cluster version to 5. The backup continues after Ctrl-C.
 Output formats: value (default): the path or URL of the backup; json (the job of the API).

@@ -26,9 +26,9 @@ use crate::terminal::shell;
 #[command(after_help = "\
 Restores the newest backup like `remex snapshot restore`. With PLACE, no cluster is needed.
 
-With --at, the first backup after that moment is restored, and its history gives the keys their values
-of the moment, as new revisions. Users and settings are those of the backup. The new cluster makes no
-backups until you set its schedule again.
+With --at, the first backup after that moment is restored, and its history gives the keys their
+values of the moment, as new revisions. Users and settings are those of the backup. The new cluster
+makes no backups until you set its schedule again.
 
 Exit code 3 if no backup covers the moment, 8 if it is damaged, 9 if the directory is not empty.
 Output formats: value (default): the id of the new cluster; json.

@@ -44,7 +44,7 @@ pub(crate) struct Schedule {
     #[arg(long, value_name = "TIME", value_parser = duration)]
     every: Option<Duration>,
     /// Number of backups to keep; older ones are deleted after the next backup [default: 24]
-    #[arg(long, value_name = "N")]
+    #[arg(long, value_name = "N", value_parser = count)]
     keep: Option<u64>,
     /// End the schedule, and keep the stored backups
     #[arg(long, conflicts_with_all = ["to", "every", "keep"])]
@@ -98,6 +98,11 @@ impl Schedule {
         session.globals.note(&format!("ended the backups; the stored ones stay in {to}"));
         Ok(())
     }
+}
+
+/// Parses `--keep`, which is an age in many other programs.
+fn count(text: &str) -> Result<u64, String> {
+    text.parse().map_err(|_| "this is the number of backups, such as 24, and not an age".to_owned())
 }
 
 /// Lets each voter test the destination, because each one can become the leader.

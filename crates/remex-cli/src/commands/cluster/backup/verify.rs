@@ -15,8 +15,8 @@ use crate::terminal::output::{self, Format};
 /// Restore a backup into a temporary directory, and compare the hashes
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Verifies the newest backup, and shows the moments that `remex backup restore --at` can restore from it.
-With PLACE, no cluster is needed. The directory TMPDIR needs twice the space of the backup.
+Verifies the newest backup, and shows the moments that `remex backup restore --at` can restore from
+it. With PLACE, no cluster is needed. The directory TMPDIR needs twice the space of the backup.
 
 Exit code 8 if a backup is damaged, 3 if none exists.
 Output formats: table (default), json (one object for each backup).

@@ -13,6 +13,7 @@ use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{KeyRange, Revision};
 
+use super::list::PAGE_BYTES_MAX;
 use crate::state::State;
 
 /// Limit for the sum of [`Counted::bytes`].
@@ -26,6 +27,9 @@ const PAGE_CHANGES: usize = 256;
 
 /// [`Counted::count_at`] reads at most this number of pages.
 const PAGES_MAX: usize = 256;
+
+/// [`Counted::count_at`] reads the records of at most this number of changes, because each can need a search in the history.
+const CHANGES_MAX: usize = 1024;
 
 /// Reading a change costs about as much as counting this number of keys.
 const KEYS_PER_CHANGE: u64 = 4;
@@ -44,8 +48,8 @@ impl Counted {
         ENTRY_BYTES_MIN.max(start.len() + end.as_ref().map_or(0, Bytes::len))
     }
 
-    /// Returns the number of keys at the same or a later revision. `None` if the changes since the count are too many, or are
-    /// not readable.
+    /// Returns the number of keys at the same or a later revision. `None` if the changes since the count are too many, too
+    /// large, or not readable.
     pub(super) fn count_at<E: Engine, S: Deref<Target = State<E>>>(
         &self,
         state: &impl Fn() -> S,
@@ -55,16 +59,23 @@ impl Counted {
             return None;
         }
         let (ranges, mut after, mut count) = ([self.range.clone()], self.revision, self.count);
+        let (mut changes, mut bytes) = (0, 0);
         for _ in 0..PAGES_MAX {
             if after >= revision {
                 return Some(count);
             }
             let keys = state().changed_keys(&ranges, after, PAGE_CHANGES).ok()?;
+            if changes + keys.count() > CHANGES_MAX || bytes > PAGE_BYTES_MAX {
+                return None;
+            }
             let page = keys.read(state, true).ok()?;
             for change in page.changes.iter().take_while(|change| change.revision <= revision) {
                 count += u64::from(change.record.is_some());
                 count = count.checked_sub(u64::from(change.previous.is_some()))?;
+                let records = change.record.iter().chain(&change.previous);
+                bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
             }
+            changes += page.changes.len();
             after = page.through;
         }
         None

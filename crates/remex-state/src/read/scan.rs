@@ -310,6 +310,27 @@ mod tests {
     }
 
     #[test]
+    fn range_is_counted_again_after_many_or_large_changes() {
+        let mut state = filled(Retention::default());
+        let first_key = || request(KeyRange::prefix("k"), Order::Ascending, 1, None);
+        let is_counted_again = |state: &State<MemoryEngine>| {
+            let (_, count, visited) = run(state, first_key());
+            assert_eq!(count, KEYS as u64);
+            visited > KEYS / 2
+        };
+        assert!(is_counted_again(&state));
+        put(&mut state, 0..10, "new");
+        assert!(!is_counted_again(&state));
+        put(&mut state, 0..2000, "new");
+        assert!(is_counted_again(&state));
+        let large = "x".repeat(PAGE_BYTES_MAX / 8);
+        for number in 0..12 {
+            put(&mut state, number..=number, &large);
+        }
+        assert!(is_counted_again(&state));
+    }
+
+    #[test]
     fn scan_without_history_ends_at_one_revision_during_writes() {
         let nothing = Retention { history_bytes_max: 0, history_age_ms: 0, ..Retention::UNLIMITED };
         let state = RefCell::new(filled(nothing));

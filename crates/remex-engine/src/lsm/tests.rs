@@ -76,6 +76,28 @@ fn drained() -> (TempDir, LsmEngine) {
     (directory, engine)
 }
 
+/// Reads succeed without an index too, so no other test notices that it is missing.
+#[test]
+fn keys_below_the_bound_are_indexed_after_a_write_and_after_a_start() {
+    const BOUND: u32 = KEYS / 2;
+    let indexed = |engine: &LsmEngine| -> Vec<u32> {
+        let view = engine.views.current();
+        (0..KEYS).filter(|key| view.block(&key.to_be_bytes()).is_some()).collect()
+    };
+    let expected: Vec<u32> = (0..BOUND).collect();
+    let (directory, engine) = open();
+    engine.expect_gets_below(&BOUND.to_be_bytes());
+    put(&engine, 0..KEYS);
+    assert_eq!(indexed(&engine), expected);
+    drop(engine);
+
+    let engine = reopen(&directory);
+    engine.expect_gets_below(&BOUND.to_be_bytes());
+    assert!(indexed(&engine).is_empty());
+    while engine.maintain().unwrap() {}
+    assert_eq!(indexed(&engine), expected);
+}
+
 #[test]
 fn first_scan_skips_deleted_keys() {
     let (_directory, engine) = drained();

@@ -23,7 +23,6 @@ use crate::terminal::output::{self, Format};
 const STATE_TIMEOUT: Duration = Duration::from_secs(1);
 
 const NO_RESPONSE: &str = "no node responded during the measurement";
-const CHECK_ENDPOINTS: &str = "check --endpoints, and that the cluster has a leader";
 
 /// Measure the speed of a cluster
 #[derive(Debug, Args)]
@@ -75,7 +74,9 @@ impl Bench {
         runtime::raise_open_files_limit();
         let show_progress = !globals.quiet && std::io::stderr().is_terminal();
         let protocol = plan.protocol;
-        let report = remex_bench::run(plan, show_progress).await.map_err(failure)?;
+        let report = remex_bench::run(plan, show_progress)
+            .await
+            .map_err(|failed| failure(failed, globals))?;
         if format == Format::Json {
             output::json(&report)?;
         } else {
@@ -85,7 +86,7 @@ impl Bench {
             // The server can be etcd, which has no native API that could explain the reason.
             let why = report.last_error.as_deref().unwrap_or(NO_RESPONSE);
             return Err(Failure::new(Exit::Unavailable, format!("no request succeeded: {why}"))
-                .hint(CHECK_ENDPOINTS));
+                .hint(check_endpoints(globals)));
         }
         if report.ops == 0 {
             return Err(no_result(globals, report.last_error.as_deref()).await);
@@ -114,10 +115,16 @@ async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
     dry_run::print(session.globals, &[format!("{word} up to {keys} under '{}'", plan.prefix)])
 }
 
+/// Returns the hint for a server that may be etcd. With a wrong port or without TLS, gRPC only reports a broken connection.
+fn check_endpoints(globals: &Globals) -> String {
+    let status = globals.suggest("status");
+    format!("check --endpoints, TLS, and that the cluster has a leader; for Remex, run: {status}")
+}
+
 /// Returns the error for a request that ends the benchmark.
-fn failure(failed: Failed) -> Failure {
+fn failure(failed: Failed, globals: &Globals) -> Failure {
     let Some(hint) = failed.hint else {
-        return Failure::new(Exit::Unavailable, failed.detail).hint(CHECK_ENDPOINTS);
+        return Failure::new(Exit::Unavailable, failed.detail).hint(check_endpoints(globals));
     };
     let message = format!("the server rejected the requests: {}", failed.detail);
     if ["unauthenticated", "denied"].contains(&failed.code.as_str()) {

@@ -66,3 +66,11 @@ fn heartbeats_update_every_key_in_turn_and_reach_every_watcher() {
         assert!(versions.is_sorted_by(|a, b| a >= b) && versions[0] <= versions[19] + 2);
     }
 }
+
+#[test]
+fn heartbeats_without_a_connection_suggest_the_status() {
+    let line = "bench heartbeat --keys 1 --timeout 100ms -e 127.0.0.1:1";
+    let output = Command::new(binary()).args(line.split(' ')).output().unwrap();
+    let error = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(6) && error.contains(" status -e "), "{error}");
+}

@@ -53,6 +53,12 @@ impl Options {
         bytes.next_multiple_of(BLOCK_BYTES)
     }
 
+    /// Returns whether segments grow, and may have this size.
+    pub(crate) fn allows(&self, bytes: u64) -> bool {
+        (Self::SEGMENT_BYTES_MIN..=self.grown_bytes).contains(&bytes)
+            && bytes.is_multiple_of(BLOCK_BYTES)
+    }
+
     /// Returns the size of a new segment in a log whose full segments have `full_bytes` together.
     pub(crate) fn grown_size(&self, full_bytes: u64) -> u64 {
         let segment_bytes = full_bytes.saturating_mul(2).min(self.grown_bytes);

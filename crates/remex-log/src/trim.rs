@@ -118,8 +118,11 @@ impl<D: Disk> Log<D> {
         if holds_entries && wanted {
             return None;
         }
-        let trimmed =
-            Trimmed { sequence, spare: self.future_spare(bytes), _trimming: self.trimming.clone() };
+        let trimmed = Trimmed {
+            sequence,
+            spare: self.future_spare(bytes, keep_bytes == 0),
+            _trimming: self.trimming.clone(),
+        };
         Some(TrimJob { disk: Arc::clone(&self.disk), name, trimmed })
     }
 
@@ -136,7 +139,7 @@ impl<D: Disk> Log<D> {
         self.contents.release(trimmed.sequence);
         match trimmed.spare {
             Some(spare) => {
-                self.spares.push(Spare::recycled(spare.name, segment));
+                self.reuse(spare.name, segment);
                 ReleasedFile(None)
             }
             None => ReleasedFile(Some(segment.file)),
@@ -144,8 +147,11 @@ impl<D: Disk> Log<D> {
     }
 
     /// Returns the name for a spare file, if a released file of this size should be kept.
-    fn future_spare(&mut self, bytes: u64) -> Option<FutureSpare> {
-        let fits = bytes == self.options.segment_size();
+    ///
+    /// `is_space_short` keeps the file of an earlier size as the only spare one, because a new file may not fit on the disk.
+    fn future_spare(&mut self, bytes: u64, is_space_short: bool) -> Option<FutureSpare> {
+        let is_needed = is_space_short && self.spares.is_empty();
+        let fits = bytes == self.options.segment_size() || is_needed && self.options.allows(bytes);
         (fits && self.keeps_spare()).then(|| FutureSpare {
             name: self.next_spare_name(),
             _spare_jobs: Arc::clone(&self.spare_jobs),
@@ -155,11 +161,21 @@ impl<D: Disk> Log<D> {
     /// Releases a file that recovery does not need any more. Syncs the directory each time, because
     /// a file must not be reused while a crash can restore its old name.
     pub(crate) fn recycle(&mut self, segment: Segment<D::File>) -> Result<(), IoFailure> {
-        let spare = self.future_spare(segment.bytes);
+        let spare = self.future_spare(segment.bytes, true);
         let spare = spare.map(|spare| spare.name);
         let kept = release_file(&*self.disk, &segment.name, spare.as_deref())?;
         self.disk.sync_dir().map_err(directory_failed("sync"))?;
-        self.spares.extend(spare.filter(|_| kept).map(|name| Spare::recycled(name, segment)));
+        if let Some(name) = spare.filter(|_| kept) {
+            self.reuse(name, segment);
+        }
         Ok(())
+    }
+
+    /// Adds a released file to the spare ones. A growing log continues with the size of this file.
+    fn reuse(&mut self, name: String, segment: Segment<D::File>) {
+        if self.options.allows(segment.bytes) {
+            self.options.segment_bytes = segment.bytes;
+        }
+        self.spares.push(Spare::recycled(name, segment));
     }
 }

@@ -26,9 +26,9 @@ use self::spares::Spares;
 use crate::contents::Contents;
 use crate::error::{IoFailure, directory_failed};
 use crate::format::{BLOCK_BYTES, GroupBuffer, Header};
-use crate::segment::Segment;
+use crate::segment::{Segment, spare_name};
 use crate::split_mix::SplitMix;
-use crate::{Disk, HardState, Log, OpenError, Options, Spare};
+use crate::{Disk, DiskFile, HardState, Log, OpenError, Options, Spare};
 
 /// Result of opening a log.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -168,8 +168,13 @@ impl<D: Disk> Opener<D> {
         // All following operations change the disk. The directory is synced first, because the
         // previous process may have exited after this sync had failed.
         self.disk.sync_dir().map_err(directory_failed("sync"))?;
-        let full_bytes = chain.older.iter().map(|older| older.segment.bytes).sum();
-        self.options.segment_bytes = self.options.grown_size(full_bytes);
+        // A growing log continues with the size of its spare file, because the disk may have no space for another one.
+        let sizes =
+            spares.iter().filter_map(|it| self.disk.open(&spare_name(*it)).ok()?.size().ok());
+        let bytes = sizes.max().unwrap_or(chain.last.segment.bytes);
+        if self.options.allows(bytes) {
+            self.options.segment_bytes = bytes;
+        }
         let mut spares = Spares::find(&self.disk, &self.options, spares)?;
         let Chain { older, mut last, superseded } = chain;
         let mut segments: VecDeque<_> = older.into_iter().map(|older| older.segment).collect();

@@ -203,3 +203,32 @@ fn segments_grow_with_the_log_but_not_with_restarts() {
     assert_eq!(everything(&log).len(), 70);
     assert!(log.disk_bytes() >= bytes - 128 * KIB, "{} of {bytes}", log.disk_bytes());
 }
+
+#[test]
+fn growing_log_keeps_a_spare_file_on_a_full_disk() {
+    let growing = |seed| Options { grown_bytes: 1 << 20, ..small(seed) };
+    let disk = MemoryDisk::new(1);
+    let (mut log, _) = Log::open(disk.clone(), growing(1)).unwrap();
+    for index in 1..=12 {
+        log.append(None, &[entry(index, 1, 700)]).unwrap();
+        log.sync().unwrap();
+        if let Some(job) = log.spare_job() {
+            log.add_spare(job.run().unwrap());
+        }
+    }
+    disk.set_full(true);
+    for index in 13..=200 {
+        log.append(None, &[entry(index, 1, 700)]).unwrap();
+        log.sync().unwrap();
+        // The entries of the previous segments are not needed as soon as a new one has started.
+        if log.spare_job().is_some() {
+            trim(&mut log, index, 0).unwrap();
+        }
+        if index % 50 == 0 {
+            drop(log);
+            log = Log::open(disk.clone(), growing(index)).unwrap().0;
+            trim(&mut log, index, 0).unwrap();
+        }
+    }
+    assert_eq!(log.last_index(), 200);
+}

@@ -128,9 +128,9 @@ fn number_of_spare_files_is_limited() {
 fn appends_continue_while_segments_are_released() {
     const ENTRIES: u64 = 2000;
     let directory = tempfile::tempdir().unwrap();
-    let open = |seed| {
+    let open = |seed: u64| {
         let disk = FileDisk::open(directory.path()).unwrap();
-        Log::open(disk, options(64 * 1024, seed)).unwrap().0
+        Log::open(disk, options(64 * 1024, 2 * seed)).unwrap().0
     };
     let log = Arc::new(Mutex::new(open(1)));
     let trimmer = {

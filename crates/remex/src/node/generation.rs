@@ -132,6 +132,7 @@ impl Generation {
             Arc::clone(&parts.engine),
             Arc::clone(&inbox),
             Arc::clone(measurements),
+            Arc::clone(status),
         ));
         let (background, jobs, rewrites) = BackgroundThreads::start(
             cluster.local_member.id,

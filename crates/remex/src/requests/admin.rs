@@ -71,17 +71,16 @@ impl NodeContext {
     }
 
     async fn take_snapshot(&self, context: &Context<'_>) -> Result<SnapshotSource, Error> {
-        let snapshot = self.open_snapshot(context, 0).await?;
+        let snapshot = self.open_snapshot(context).await?;
         let detail = format!("download a snapshot at revision {}", snapshot.revision);
         self.audit(context, "snapshot.save", &detail).await;
         Ok(snapshot)
     }
 
-    /// Creates a snapshot. A slow flush looks like a full disk, so this error is retried up to `retries` times.
+    /// Creates a snapshot that contains all acknowledged writes.
     pub(super) async fn open_snapshot(
         &self,
         context: &Context<'_>,
-        retries: usize,
     ) -> Result<SnapshotSource, Error> {
         // Creating a snapshot can take minutes, but the caller must learn within seconds that there is no
         // leader.
@@ -91,15 +90,7 @@ impl NodeContext {
         let replica = self.requests.wait_readable(&confirmed, None).await?;
         self.requests.authorize(&confirmed, Need::Root).await?;
         let applied = read(&replica.state).applied();
-        let mut built = replica.snapshot_server.get_or_create(applied, |_| true).await;
-        for _ in 0..retries {
-            if !matches!(built, Err(SnapshotUnavailable::NoSpace))
-                || self.status.read(|it| it.disk.full)
-            {
-                break;
-            }
-            built = replica.snapshot_server.get_or_create(applied, |_| true).await;
-        }
+        let built = replica.snapshot_server.get_or_create(applied, |_| true).await;
         let built = built.map_err(|unavailable| {
             let detail = unavailable.to_string();
             match unavailable {

@@ -26,14 +26,17 @@ use crate::disk::replica_storage::SnapshotDir;
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::measurements::Measurements;
+use crate::shared::status::PublishedStatus;
 use crate::unpoisoned::{lock, read};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::snapshots::server";
 
-/// Longest time to wait until the engine contains the requested log entry. Writing the state to the engine
-/// takes that long only if the disk is full.
-const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
+/// Longest time to wait until the engine contains the requested log entry. A busy disk can need many seconds.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// The same limit while the disk is full. Then the flush probably fails.
+const FULL_FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 const FLUSH_PAUSE: Duration = Duration::from_millis(50);
 
@@ -131,6 +134,19 @@ pub(crate) enum SnapshotUnavailable {
     Failed(String),
 }
 
+/// Returns an error if a flush that has not ended after this time is given up.
+fn check_flush_time(waited: Duration, is_disk_full: bool) -> Result<(), SnapshotUnavailable> {
+    if is_disk_full && waited >= FULL_FLUSH_TIMEOUT {
+        Err(SnapshotUnavailable::NoSpace)
+    } else if waited >= FLUSH_TIMEOUT {
+        Err(SnapshotUnavailable::Failed(format!(
+            "the disk has not stored the recent changes within {FLUSH_TIMEOUT:?}, so this node cannot create a snapshot"
+        )))
+    } else {
+        Ok(())
+    }
+}
+
 /// Creates snapshots and sends them to other members, while one replica of the node runs.
 #[derive(Debug)]
 pub(crate) struct SnapshotServer {
@@ -140,6 +156,7 @@ pub(crate) struct SnapshotServer {
     engine: Arc<LsmEngine>,
     inbox: Arc<DriverInbox>,
     measurements: Arc<Measurements>,
+    status: Arc<PublishedStatus>,
     /// The newest snapshot, and when it was last used. The lock is held while a snapshot is created, so that
     /// several members share it.
     newest: tokio::sync::Mutex<Option<(Arc<SnapshotFile>, Instant)>>,
@@ -174,6 +191,7 @@ impl SnapshotServer {
         engine: Arc<LsmEngine>,
         inbox: Arc<DriverInbox>,
         measurements: Arc<Measurements>,
+        status: Arc<PublishedStatus>,
     ) -> Self {
         Self {
             snapshot_dir,
@@ -182,6 +200,7 @@ impl SnapshotServer {
             engine,
             inbox,
             measurements,
+            status,
             newest: tokio::sync::Mutex::default(),
             holds: Mutex::default(),
             started: Instant::now(),
@@ -285,7 +304,7 @@ impl SnapshotServer {
 
     /// Waits until the engine contains this entry.
     fn wait_for_flush(&self, index: Index) -> Result<(), SnapshotUnavailable> {
-        let deadline = Instant::now() + FLUSH_TIMEOUT;
+        let begun = Instant::now();
         self.inbox.push(Input::Flush);
         loop {
             {
@@ -300,9 +319,7 @@ impl SnapshotServer {
             if self.is_closed() {
                 return Err(SnapshotUnavailable::Failed(STOPPING.to_owned()));
             }
-            if Instant::now() >= deadline {
-                return Err(SnapshotUnavailable::NoSpace);
-            }
+            check_flush_time(begun.elapsed(), self.status.read(|values| values.disk.full))?;
             thread::sleep(FLUSH_PAUSE);
         }
     }
@@ -382,4 +399,17 @@ async fn send_file(stream: &mut Stream, built: &SnapshotFile, mut offset: u64) -
         frame::within(SNAPSHOT_PEER_MAX, sending).await?;
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slow_flush_is_not_a_full_disk() {
+        let check = |seconds, is_full| check_flush_time(Duration::from_secs(seconds), is_full);
+        assert!(check(60, false).is_ok() && check(4, true).is_ok());
+        assert!(matches!(check(5, true), Err(SnapshotUnavailable::NoSpace)));
+        assert!(matches!(check(120, false), Err(SnapshotUnavailable::Failed(_))));
+    }
 }

@@ -21,8 +21,6 @@ use crate::shared::rules::wall_ms;
 const PAUSE: Duration = Duration::from_millis(500);
 /// Time limit of a request to the cluster.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// Each attempt to create a snapshot waits 5 s for the flush of the write buffer, which a busy disk can exceed.
-const SNAPSHOT_RETRIES: usize = 60;
 /// Maximum length of an error in the replicated state.
 const ERROR_CHARS_MAX: usize = 600;
 
@@ -127,7 +125,7 @@ async fn store(node: &NodeContext, job: &Job, place: &Place) -> io::Result<Backu
     let file = match in_thread(place, move |storage| upload::prepare(storage, cluster, id)).await? {
         Some(stored) => stored,
         None => {
-            let snapshot = node.open_snapshot(&context(), SNAPSHOT_RETRIES).await;
+            let snapshot = node.open_snapshot(&context()).await;
             let snapshot = snapshot.map_err(|error| io::Error::other(error.detail))?;
             let file =
                 names::new_file(cluster, id, job.started_ms, snapshot.revision, snapshot.bytes);

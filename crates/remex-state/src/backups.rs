@@ -1,4 +1,4 @@
-//! Stores the schedule and the jobs of backups in one row, which exists only from cluster version 5 on.
+//! Stores the schedule and the jobs of backups in one row, which exists only from cluster version 6 on.
 
 use std::sync::{Arc, PoisonError, RwLock};
 

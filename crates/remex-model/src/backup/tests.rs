@@ -13,7 +13,7 @@ fn to(text: &str) -> Destination {
 fn apply(backups: &mut Backups, change: BackupChange, time_ms: u64) {
     let write = BackupWrite::new(ClusterId(1), change);
     let command = ExtendedCommand::backup(write.clone());
-    assert_eq!((command.cluster_version(), command.to_released()), (ClusterVersion(5), None));
+    assert_eq!((command.cluster_version(), command.to_released()), (ClusterVersion(6), None));
     assert_eq!(ExtendedCommand::decode(&command.to_bytes()), Ok(command));
     backups.apply(&write, time_ms).unwrap();
     let mut row = Vec::new();

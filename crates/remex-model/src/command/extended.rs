@@ -175,11 +175,10 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        if self.update.is_some()
-            || self.guard.is_some()
-            || self.forget.is_some()
-            || self.backup.is_some()
-        {
+        if self.backup.is_some() {
+            return ClusterVersion::BACKUPS;
+        }
+        if self.update.is_some() || self.guard.is_some() || self.forget.is_some() {
             return ClusterVersion::UPDATES;
         }
         if self.is_privileged() {

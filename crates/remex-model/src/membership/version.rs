@@ -6,7 +6,8 @@
 //! | 2 | the cluster version in the membership; conditions on the value of a key |
 //! | 3 | leases, transactions, sessions, settings, users, quotas and the audit log; the leader's monotonic clock in log entries |
 //! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports |
-//! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key; backup schedules |
+//! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key |
+//! | 6 | the schedule and the jobs of backups |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -37,9 +38,11 @@ impl ClusterVersion {
     /// The first version with sliding tokens, and with password hashes of bcrypt.
     pub const SLIDING_TOKENS: Self = Self(4);
 
-    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard), [`Service::forget`](crate::Service::forget) and
-    /// [backups](crate::backup).
+    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard) and [`Service::forget`](crate::Service::forget).
     pub const UPDATES: Self = Self(5);
+
+    /// The first version with [backups](crate::backup).
+    pub const BACKUPS: Self = Self(6);
 
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
@@ -71,7 +74,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::UPDATES.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::BACKUPS.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

@@ -23,7 +23,7 @@ The leader stores the backup and reads it back. A directory is on its machine; t
 machine, use `remex snapshot save`. In the destination of the schedule, the backup counts for
 --keep.
 
-Needs the role root, and raises the cluster version to 5. The backup continues after Ctrl-C.
+Needs the role root, and raises the cluster version to 6. The backup continues after Ctrl-C.
 Output formats: value (default): the path or URL of the backup; json (the job of the API).
 
 Examples:

@@ -28,7 +28,7 @@ The leader makes the backups. So a directory is on the machine of the leader, an
 its own --keep backups, unless they share a file system. For S3, each node needs AWS_ACCESS_KEY_ID
 and AWS_SECRET_ACCESS_KEY in its environment, and AWS_REGION or AWS_ENDPOINT.
 
-Needs the role root, and raises the cluster version to 5. Exit code 8 if a member cannot use the
+Needs the role root, and raises the cluster version to 6. Exit code 8 if a member cannot use the
 destination. Output formats: table (default on a terminal), json (the object of the API).
 
 Examples:

@@ -110,6 +110,19 @@ fn job_belongs_to_the_newest_leader() {
 }
 
 #[test]
+fn hung_requests_do_not_block_a_new_destination() {
+    let mut backups = Backups::default();
+    apply(&mut backups, Request(1, Some(to("/hung"))), SINCE);
+    apply(&mut backups, Start(1, Term(1), "n1".into()), SINCE);
+    apply(&mut backups, hourly("/hung"), SINCE);
+    apply(&mut backups, Request(2, None), SINCE);
+    assert_eq!(backups.unfinished().unwrap().id, 1, "the first schedule cancels nothing");
+    apply(&mut backups, hourly("/other"), SINCE);
+    assert_eq!((backups.unfinished(), backups.health(SINCE)), (None, Some(Health::Pending)));
+    assert!([1, 2].iter().all(|id| backups.job(*id).unwrap().error().is_some()));
+}
+
+#[test]
 fn requests_are_applied_once_and_have_a_limit() {
     let mut backups = scheduled();
     for request in [1, 1, 2, 3, 4] {

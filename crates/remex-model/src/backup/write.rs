@@ -66,8 +66,9 @@ impl Backups {
         }
         if self.schedule.as_ref().map(|it| &it.to) != schedule.map(|it| &it.to) {
             (self.last_ended, self.last_success) = (None, None);
-            // This cancels the running job, whose destination may hang.
-            self.jobs.retain(|job| job.end.is_some() || job.request != 0);
+            if self.active_schedule().is_some() {
+                self.cancel_jobs(time_ms);
+            }
         }
         (self.schedule, self.is_paused, self.since_ms) = (schedule.cloned(), false, time_ms);
         let detail = schedule.map_or("end the backups".to_owned(), |it| {
@@ -75,6 +76,16 @@ impl Backups {
             format!("back up to {} every {every}, and keep {}", it.to, it.keep)
         });
         Some(("backup.schedule", detail))
+    }
+
+    /// Ends all jobs that run or wait. Their destination may hang, which would block all later backups.
+    fn cancel_jobs(&mut self, time_ms: u64) {
+        self.jobs.retain(|job| job.end.is_some() || job.request != 0);
+        // A client may wait for the result of a requested job.
+        let error = Some("a change of the schedule has cancelled the backup".to_owned());
+        for job in &mut self.jobs {
+            job.end.get_or_insert_with(|| (time_ms, JobEnd { file: None, error: error.clone() }));
+        }
     }
 
     fn request(

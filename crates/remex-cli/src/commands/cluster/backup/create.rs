@@ -46,7 +46,9 @@ impl Create {
         let call = Call::create_backup(to.as_ref().map(|to| to.as_str()));
         let response = wait(&session.send(&call).await?.json()?, &session).await?;
         let BackupJob { to, member, file, error, .. } = response.json()?;
-        let (member, error) = (member.unwrap_or_default(), error.unwrap_or_default());
+        // A job that was cancelled before its start has no member.
+        let member = member.unwrap_or_else(|| "the cluster".to_owned());
+        let error = error.unwrap_or_default();
         if format == Format::Json {
             output::document(&response.body)?;
         }

@@ -187,6 +187,14 @@ impl History {
         !self.gaps.is_empty()
     }
 
+    /// Returns the first revision after each gap, with the time of its mark.
+    pub(crate) fn gap_ends(&self) -> Vec<(Revision, u64)> {
+        let end = |&(_, next): &(Revision, Revision)| {
+            Some((next, self.marks.iter().find(|mark| mark.revision == next)?.time_ms))
+        };
+        self.gaps.iter().filter_map(end).collect()
+    }
+
     /// Returns the first revision after the gap that contains a revision.
     pub(crate) fn end_of_gap(&self, revision: Revision) -> Option<Revision> {
         let gap = self.gaps.iter().find(|(last, next)| *last < revision && revision < *next);

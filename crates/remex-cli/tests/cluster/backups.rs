@@ -231,6 +231,21 @@ fn restore_has_the_keys_of_a_moment_and_leaves_the_original_backups_alone() {
 }
 
 #[test]
+fn time_between_a_backup_and_its_restore_is_not_covered() {
+    let (mut cluster, folder) = scheduled(1, "--keep 3");
+    put(&cluster.nodes()[0], "lost", "1");
+    let lost = jiff::Timestamp::now();
+    restore(&mut cluster, &folder.display().to_string());
+    let (node, unused) = (&cluster.nodes()[0], cluster.directory().join("unused"));
+    let later = jiff::Timestamp::now();
+    expect_success(backup(node, "schedule --keep 3"));
+    wait_for_state(node, "ok");
+    let line = |at| format!("restore --at {at:.3} --data-dir {} --dry-run", unused.display());
+    expect_failure(backup(node, &line(lost)), 3, "until the restore at");
+    expect_success(backup(node, &line(later)));
+}
+
+#[test]
 fn rust_client_manages_backups() {
     let cluster = start(1);
     let folder = cluster.directory().join("backups").display().to_string();

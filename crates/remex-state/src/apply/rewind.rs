@@ -3,7 +3,7 @@
 //! The keys are written again, at new revisions. So no revision gets a second meaning, and the history still has the
 //! changes that were undone.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
@@ -11,8 +11,8 @@ use remex_model::{HistoryEnd, Key, KeyRange, Record, Revision, Write};
 
 use super::condition::Fetched;
 use crate::error::{Fatal, ReadError};
-use crate::rows;
 use crate::state::State;
+use crate::{revision_at, rows};
 
 /// The time to live of a lease that has ended since the revision. The history does not contain its original time.
 pub const REVIVED_LEASE_MS: u64 = 60_000;
@@ -43,6 +43,26 @@ impl<E: Engine> State<E> {
         let first = self.meta.history.end_of_gap(first).unwrap_or(first);
         end.time_ms = self.time_of(first)?.or(self.meta.history.marked_time(end.revision));
         Ok(end)
+    }
+
+    /// Returns the times from the end of a former cluster's data until its restore, in milliseconds since 1970. That cluster may
+    /// have continued, so the history does not contain the keys of these times.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn time_gaps(&self) -> Result<Vec<Range<u64>>, Fatal> {
+        let mut gaps = Vec::new();
+        for (next, marked_ms) in self.meta.history.gap_ends() {
+            // A long pause moves the mark to a later time. The writes of a rewind keep the time of the snapshot.
+            let start_ms = self.time_of(next.next())?.map_or(marked_ms, |it| it.min(marked_ms));
+            // The revision after a gap is the time of the restore in microseconds. It is too high if the clock was wrong, so the
+            // first later write ends the gap too.
+            let last = revision_at(|| self, &KeyRange::all(), start_ms)?.unwrap_or(next).max(next);
+            let written_ms = self.time_of(last.next())?.unwrap_or(self.time_ms());
+            gaps.push(start_ms..written_ms.min(next.get() / 1000));
+        }
+        gaps.retain(|gap| !gap.is_empty());
+        Ok(gaps)
     }
 
     /// Returns whether the history has all keys at a past revision.

@@ -1,6 +1,6 @@
 //! Restores the keys of a moment from a snapshot, and tests a snapshot with a restore.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::path::Path;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
@@ -25,6 +25,8 @@ pub struct Coverage {
     pub last_revision: Revision,
     /// The last time, in milliseconds since 1970.
     pub last_ms: u64,
+    /// The times that are missing in between: from the end of an earlier backup until its restore.
+    pub gaps_ms: Vec<Range<u64>>,
 }
 
 /// The result of [`test_restore`].
@@ -110,8 +112,8 @@ fn add_row(hash: &mut Sha256, key: &[u8], value: &[u8]) {
 }
 
 fn coverage(state: &State<LsmEngine>) -> Result<Coverage, Fatal> {
-    let first = state.rewind_limit()?;
-    Ok(Coverage { first, last_revision: state.revision(), last_ms: state.time_ms() })
+    let (first, gaps_ms) = (state.rewind_limit()?, state.time_gaps()?);
+    Ok(Coverage { first, last_revision: state.revision(), last_ms: state.time_ms(), gaps_ms })
 }
 
 /// Returns the revision at a moment, or `None` if the state does not cover it.
@@ -131,7 +133,9 @@ fn resolve(
     };
     let time_ms =
         time.and_then(|it| it.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok());
-    let Some(time_ms) = time_ms.filter(|it: &u64| *it <= coverage.last_ms) else { return Ok(None) };
+    let is_covered =
+        |it: &u64| *it <= coverage.last_ms && !coverage.gaps_ms.iter().any(|gap| gap.contains(it));
+    let Some(time_ms) = time_ms.filter(is_covered) else { return Ok(None) };
     // A time before the first write is more likely a mistake than the wish for an empty store.
     let found = revision_at(|| state, &KeyRange::all(), time_ms)?.ok();
     Ok(found.filter(|revision| *revision > Revision(1)))

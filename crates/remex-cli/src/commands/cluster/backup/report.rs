@@ -25,7 +25,7 @@ pub(super) fn local_time(time: &str) -> String {
 
 /// Describes the moments that a backup covers. Both times are rounded into that span, if it has a whole second.
 pub(super) fn describe_coverage(coverage: &Coverage) -> String {
-    let Coverage { first, last_revision, last_ms, .. } = coverage;
+    let Coverage { first, last_revision, last_ms, gaps_ms, .. } = coverage;
     let revisions = format!("revisions {} to {last_revision}", first.revision);
     let Some(first_ms) = first.time_ms else { return revisions };
     let times = [first_ms, *last_ms];
@@ -33,7 +33,12 @@ pub(super) fn describe_coverage(coverage: &Coverage) -> String {
         Some(first_ms) => [first_ms, *last_ms].map(|it| local_time(&api_time(it))),
         None => times.map(api_time),
     };
-    format!("{from} to {until} ({revisions})")
+    let mut text = format!("{from} to {until} ({revisions})");
+    for gap in gaps_ms {
+        let [start, end] = [gap.start, gap.end].map(|it| local_time(&api_time(it)));
+        text.push_str(&format!(", but not from {start} until the restore at {end}"));
+    }
+    text
 }
 
 /// Shows a step and its time on a terminal, until the result is dropped.

@@ -1,5 +1,6 @@
 //! `remex backup restore`: creates a new cluster from a backup, with the keys of its end or of an earlier moment.
 
+use std::ops::Range;
 use std::path::PathBuf;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -113,7 +114,13 @@ impl Restore {
                     let newest = found.files.last().filter(|newest| *newest != file);
                     let newest = newest.map(|it| format!("; the newest backup {}", ends(it)));
                     after = Some(covered + &newest.unwrap_or_default());
-                    if let Some(setting) = coverage.first.setting {
+                    let is_inside = |gap: &Range<u64>| {
+                        is_after(moment, gap.start, u64::MAX) && !is_after(moment, gap.end, 0)
+                    };
+                    if coverage.gaps_ms.iter().any(is_inside) {
+                        "choose a covered moment, or the backups of the former cluster with --cluster ID"
+                            .clone_into(&mut hint);
+                    } else if let Some(setting) = coverage.first.setting {
                         hint = format!(
                             "choose a covered moment; the setting {setting} has limited the history"
                         );

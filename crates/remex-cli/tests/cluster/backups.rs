@@ -226,8 +226,9 @@ fn restore_has_the_keys_of_a_moment_and_leaves_the_original_backups_alone() {
 
     fs::write(&newest, &bytes[..200]).unwrap();
     let id = &newest[place.len() + "/remex-".len()..][..16];
-    let line = format!("restore {place} --cluster {id} --data-dir {}", unused.display());
-    expect_failure(offline(&line), 8, &format!("remex backup restore {damaged}"));
+    let options = format!("--data-dir {} --name n1", unused.display());
+    let line = format!("restore {place} --cluster {id} {options}");
+    expect_failure(offline(&line), 8, &format!("remex backup restore {damaged} {options}"));
 }
 
 #[test]

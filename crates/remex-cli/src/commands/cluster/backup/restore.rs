@@ -76,11 +76,13 @@ impl Restore {
     async fn restore_newest(&self, found: &Found, globals: &Globals) -> Result<(), Failure> {
         let (newest, older) = found.files.split_last().expect("a backup exists");
         let restored = self.restore(found, newest, globals).await;
+        let name = self.name.as_deref().map(|it| format!(" --name {}", shell::quoted(it)));
         restored.map(drop).map_err(|failure| match older.last() {
             Some(older) if failure.exit == Exit::CheckFailed => failure.hint(format!(
-                "to restore the backup before it: remex backup restore {} --data-dir {}",
+                "to restore the backup before it: remex backup restore {} --data-dir {}{}",
                 shell::quoted(&found.location(older)),
-                shell::quoted(&self.data_dir.display().to_string())
+                shell::quoted(&self.data_dir.display().to_string()),
+                name.unwrap_or_default()
             )),
             _ => failure,
         })

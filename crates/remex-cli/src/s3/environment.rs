@@ -86,6 +86,8 @@ impl Environment {
             secrets.clone().fold(text.to_owned(), |text, (_, (_, value))| text.replace(value, "…"))
         };
         let Some((_, response)) = cause.split_once("Server returned ") else {
+            // The errors of parsers quote the response.
+            let cause = cause.split('"').next().unwrap_or_default().trim_end();
             return format!("the request to S3 has failed: {}", hide(cause));
         };
         let status =
@@ -139,5 +141,6 @@ mod tests {
         let redact = |cause: &str| environment(&[]).redact(cause);
         assert_eq!(redact(&cause), "S3 responded with 403 Forbidden (InvalidAccessKeyId)");
         assert_eq!(redact("bad AKIAHIDDEN"), "the request to S3 has failed: bad …");
+        assert!(redact(r#"invalid type: string "Signature=1", expected u64"#).ends_with("string"));
     }
 }

@@ -13,6 +13,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 from contextlib import ExitStack
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,12 +22,9 @@ from acceptance.processes import Failure, Process, expect, run, wait_for
 
 REPOSITORY = Path(__file__).resolve().parent.parent
 CARGO_RUN = "cargo run --release --"
-# What replaces the other commands of cargo, unless the check runs with --build.
-BUILDS = {
-    'cargo install --locked --git "file://$PWD" remex-cli --features s3': "--program is installed instead",
-    "cargo xtask dist": "CI tests the packages in another step",
-    "cargo test --workspace": "CI runs the tests in another step",
-}
+CARGO_INSTALL = 'cargo install --locked --git "file://$PWD" remex-cli --features s3'
+# Other steps of .ci/run have these commands.
+ELSEWHERE = ["cargo xtask dist", "cargo test --workspace"]
 SERVER = re.compile(rf"(^{CARGO_RUN}|\bremex) (dev|serve|as)\b")
 
 
@@ -59,8 +57,8 @@ def parse(page: str) -> list[Step]:
         # By default, an interactive zsh passes a comment to the command.
         if re.search(r"^\$ |…|(^| )#", command):
             raise Failure(f"cannot be pasted, because it has a prompt, a gap or a comment: {command}")
-        if command.startswith("cargo ") and not command.startswith(CARGO_RUN) and command not in BUILDS:
-            raise Failure(f"cannot run {command!r}; add it to BUILDS")
+        if command.startswith("cargo ") and not command.startswith((CARGO_RUN, CARGO_INSTALL, *ELSEWHERE)):
+            raise Failure(f"cannot run {command!r}, because the nodes have no network for cargo")
     return steps
 
 
@@ -112,15 +110,20 @@ def run_steps(steps: list[Step], directory: Path, builds: bool) -> None:
         for number, step in enumerate(steps):
             printed = []
             for command in step.commands:
-                if command in BUILDS:
-                    print(f"{'ran before' if builds else f'NOT RUN ({BUILDS[command]})'}: {command}")
+                if command in ELSEWHERE:
+                    print(f"NOT RUN, because CI has a step of its own for it: {command}")
+                    continue
+                if command.startswith(CARGO_INSTALL):
+                    print(f"{'ran before' if builds else 'REPLACED by --program'}: {command}")
                     continue
                 if command.startswith(CARGO_RUN) and not builds:
                     print(f"REPLACED by --program: {CARGO_RUN}")
                     command = command.replace(CARGO_RUN, "remex")
                 print(command)
                 if SERVER.search(command):
+                    started = time.monotonic()
                     addresses = start_server(command, directory / f"{number}.log", servers)
+                    print(f"ready after {time.monotonic() - started:.0f} s")
                     expect(addresses, step.addresses or addresses)
                 else:
                     printed += run("bash", "-o", "pipefail", "-c", command).splitlines()
@@ -137,7 +140,7 @@ def prepare(steps: list[Step], directory: Path, program: Path | None) -> None:
         (directory / "bin/remex").symlink_to(program.resolve(strict=True))
         return
     run("git", "clone", "--quiet", REPOSITORY, clone)
-    commands = [command for step in steps for command in step.commands if command in BUILDS]
+    commands = [command for step in steps for command in step.commands if command.startswith(CARGO_INSTALL)]
     for command in ["cargo fetch --locked", *commands]:
         print(command)
         environment = {**os.environ, "CARGO_INSTALL_ROOT": str(directory)}
@@ -149,7 +152,7 @@ def main() -> int:
     parser = argparse.ArgumentParser("python3 -m acceptance.readme", description=__doc__)
     mode = parser.add_mutually_exclusive_group(required=True)
     mode.add_argument("--program", type=Path, help="use this `remex` instead of the commands of cargo")
-    mode.add_argument("--build", action="store_true", help="also run cargo, in a clone of the last commit")
+    mode.add_argument("--build", action="store_true", help="build and install in a clone of the last commit")
     parser.add_argument("--prepared", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     page = (REPOSITORY / "README.md").read_text(encoding="utf-8")
@@ -165,7 +168,8 @@ def main() -> int:
         return 0
 
     with tempfile.TemporaryDirectory(prefix="remex-readme-") as name:
-        for variable in [it for it in os.environ if it.startswith(("REMEX_", "ETCDCTL_", "CARGO_TARGET"))]:
+        settings = ("REMEX_", "ETCDCTL_", "CARGO_TARGET", "CARGO_PROFILE", "RUSTC_WORKSPACE_WRAPPER")
+        for variable in [it for it in os.environ if it.startswith(settings)]:
             del os.environ[variable]
         prepare(steps, Path(name), options.program)
         os.environ["XDG_CONFIG_HOME"] = name

@@ -355,6 +355,8 @@ async fn matrix_of_rpc_and_caller_in_the_gateway() {
 fn matrix_has_every_rpc_of_the_table() {
     let table =
         include_str!("../../../src/transport/table.rs").split_once("static RPCS").unwrap().1;
+    // A row without a macro names its method in full.
+    let table = table.replace("&method::", "!(");
     let served: BTreeSet<_> =
         table.split("!(").skip(1).filter_map(|row| row.trim_start().split(',').next()).collect();
     assert_eq!(rows("").iter().map(|row| row.name).collect::<BTreeSet<_>>(), served);

@@ -50,6 +50,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-dialects",
             "remex-etcd",
             "remex-ops",
+            "remex-bench",
             "remex-client",
             "remex-cli",
             "remex-testkit",

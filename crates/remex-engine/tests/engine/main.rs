@@ -295,7 +295,7 @@ fn tables_with_many_blocks_agree_with_a_map() {
             engine.compact().unwrap();
             while engine.maintain().unwrap() {}
         }
-        let start = vec![1, rng.u8(..2), rng.u8(..)];
+        let start = [1, rng.u8(..2), rng.u8(..)];
         let existing = map.range(vec![1, 6]..).next().unwrap().0;
         for end in [&[2], &existing[..], &[2, 4]]
             .map(|end| [Bound::Included(end), Bound::Excluded(end)])

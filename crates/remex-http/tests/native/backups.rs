@@ -48,7 +48,7 @@ impl BackupAdmin for Fake {
     ) -> ResultFuture<'a, Job> {
         let change = BackupChange::Request(new_lease_id(request_key.as_ref()), to);
         let added = self.change_backups(0xc1, change);
-        Box::pin(ready(added.map(|()| self.known().jobs.last().unwrap().clone())))
+        Box::pin(ready(added.map(|()| self.known().jobs.last().expect("a job was added").clone())))
     }
 
     fn files<'a>(&'a self, _: &'a Context<'a>) -> ResultFuture<'a, Vec<BackupFile>> {

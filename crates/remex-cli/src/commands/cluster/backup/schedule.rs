@@ -102,7 +102,9 @@ impl Schedule {
 
 /// Parses `--keep`, which is an age in many other programs.
 fn count(text: &str) -> Result<u64, String> {
-    text.parse().map_err(|_| "this is the number of backups, such as 24, and not an age".to_owned())
+    text.parse()
+        .ok()
+        .ok_or_else(|| "this is the number of backups, such as 24, and not an age".to_owned())
 }
 
 /// Lets each voter test the destination, because each one can become the leader.

@@ -173,7 +173,16 @@ fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
 /// Runs `cargo test` with arguments for the test executables. Selecting single packages would
 /// change the features of dependencies, and build them again.
 fn test(heading: &str, arguments: &[&str], variables: &[(&str, &str)]) -> anyhow::Result<()> {
-    let test = ["test", "--workspace", "--locked", "--tests", "--no-fail-fast", "--quiet", "--"];
+    let test = [
+        "test",
+        "--workspace",
+        "--features=s3",
+        "--locked",
+        "--tests",
+        "--no-fail-fast",
+        "--quiet",
+        "--",
+    ];
     cargo(heading, &[&test, arguments].concat(), variables)
 }
 

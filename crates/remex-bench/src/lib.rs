@@ -1,7 +1,7 @@
 //! The load generator of `remex bench`. It is a crate of its own, so that it is optimized even if the command line is not.
 //!
 //! The load generator runs on the same CPU cores as the tested servers, so it must use little CPU. It has one thread,
-//! writes requests into one buffer, and parses only the necessary part of each response ([`connection`]).
+//! writes requests into one buffer, and parses only the necessary part of each response.
 //! With gRPC, the clients share a few connections, and the server can also be etcd.
 //!
 //! - **Closed loop**: each client sends its next request after the last response. The latency counts from

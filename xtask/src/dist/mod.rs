@@ -1,6 +1,6 @@
 //! Command `cargo xtask dist`: builds a tar archive, a Debian package and their checksums, on Linux.
 //!
-//! Both contain the same files. Those of the archive belong below `/usr/local`, and [`debian`] moves
+//! Both contain the same files. Those of the archive belong below `/usr/local`, and `debian` moves
 //! them to the places of Debian. `.ci/test-packages` installs and runs both.
 
 mod debian;

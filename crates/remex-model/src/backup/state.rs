@@ -149,7 +149,7 @@ pub struct Backups {
 }
 
 impl Backups {
-    /// Returns the state for a cluster. One that was restored from another cluster inherits only a paused schedule.
+    /// Returns the state for a cluster. A restored cluster inherits only a paused schedule.
     #[must_use]
     pub fn for_cluster(&self, cluster: ClusterId) -> Self {
         if self.cluster == cluster {

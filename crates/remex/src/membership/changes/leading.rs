@@ -71,13 +71,13 @@ impl MembershipService {
                 self.add_node_at(&proposer, &peer_address, name, role, allow_pending).await
             }
             MemberAction::Remove(name) => {
-                let (member, part) = find(replica, &name)?;
+                let (member, part) = find(&replica.cluster, &name)?;
                 take_vote(proposer, member.id, MemberChange::Remove(member.id)).await?;
                 proposer.wait_for_membership(|now| now.get(member.id).is_none()).await?;
                 Ok((member, role(part)))
             }
             MemberAction::Demote(name) => {
-                let (known, part) = find(replica, &name)?;
+                let (known, part) = find(&replica.cluster, &name)?;
                 let member = Member { promote: false, ..known.clone() };
                 if part.is_voter() {
                     take_vote(proposer, member.id, MemberChange::Demote(member.id)).await?;
@@ -139,7 +139,7 @@ async fn move_member(
 
 /// Allows the leader to promote a learner, and waits until the learner is a voter.
 async fn promote(proposer: &Proposer<'_>, name: &str) -> Result<ChangedMember, LeaderError> {
-    let (member, part) = find(proposer.replica, name)?;
+    let (member, part) = find(&proposer.replica.cluster, name)?;
     let obstacle = || proposer.replica.cluster.obstacle(member.id).filter(|_| !part.is_voter());
     if let Some(obstacle) = obstacle().filter(|it| it.cause.concerns_disk() && !proposer.force) {
         return Err(unfit(&member.name, "a voter", &obstacle).into());
@@ -205,7 +205,7 @@ async fn transfer_leadership(
     let to = match to {
         None => None,
         Some(name) => {
-            let (member, part) = find(replica, name)?;
+            let (member, part) = find(&replica.cluster, name)?;
             if !part.is_voter() {
                 let detail =
                     format!("{} is a learner, so it cannot become the leader", member.name);
@@ -279,9 +279,9 @@ fn unfit(name: &str, role: &str, obstacle: &Obstacle) -> Error {
     Error::new(ErrorCode::Conflict, detail).hint(obstacle.cause.hint(name))
 }
 
-fn find(replica: &RunningReplica, name: &str) -> Result<(Member, VotingRole), Error> {
-    let membership = replica.cluster.membership();
-    match resolve(&membership, name).or_else(|| find_started_member(replica, &membership, name)) {
+fn find(cluster: &Cluster, name: &str) -> Result<(Member, VotingRole), Error> {
+    let membership = cluster.membership();
+    match resolve(&membership, name).or_else(|| find_started_member(cluster, &membership, name)) {
         Some((member, part)) => Ok((member.clone(), part)),
         None => Err(member_not_found(&membership, name)),
     }
@@ -290,14 +290,37 @@ fn find(replica: &RunningReplica, name: &str) -> Result<(Member, VotingRole), Er
 /// Finds a member by the name that its node reports. For a short time after the first start of the node, the
 /// membership has only its address.
 fn find_started_member<'a>(
-    replica: &RunningReplica,
+    cluster: &Cluster,
     membership: &'a Membership,
     name: &str,
 ) -> Option<(&'a Member, VotingRole)> {
-    let peers = replica.cluster.peers();
-    let reports_name = |member: &Member| {
-        let peer = peers.get(&member.id).filter(|peer| peer.is_connected());
-        peer.is_some_and(|peer| peer.info().member.name == name)
-    };
-    membership.members().find(|(member, _)| member.is_pending() && reports_name(member))
+    membership.members().find(|(member, _)| member.is_pending() && cluster.name(member.id) == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use remex_consensus::Marks;
+    use remex_model::{ClusterId, Incarnation};
+
+    use super::*;
+    use crate::Security;
+    use crate::shared::samples::member;
+
+    #[test]
+    fn started_members_are_found_by_name_before_the_membership_has_it() {
+        let pending = |id| {
+            let name = member(id).peer_address;
+            Member { incarnation: Incarnation(0), name, ..member(id) }
+        };
+        let (status, marks) = (Arc::default(), Marks::default());
+        let cluster = Cluster::new(ClusterId(9), member(1), 1, status, marks, Security::default());
+        cluster.update(&Arc::new(Membership::initial([1, 2, 3].map(pending))));
+        cluster.add_claims(&[member(2)]);
+        let found = |name| find(&cluster, name).map(|(it, _)| it.id).map_err(|error| error.code);
+        assert_eq!(found("n1"), Ok(NodeId(1)), "the leader itself");
+        assert_eq!(found("n2"), Ok(NodeId(2)), "a peer that is not connected");
+        assert_eq!(found("n3"), Err(ErrorCode::MemberNotFound), "a node that has never started");
+    }
 }

@@ -62,6 +62,22 @@ fn node_joins_through_any_member_and_ignores_join_after_restart() {
 }
 
 #[test]
+fn node_exits_if_it_is_removed_before_its_first_connection() {
+    let mut cluster = start(1);
+    let waiting = cluster.add(&["--wait"]).unwrap();
+    cluster.node(waiting).start().unwrap();
+    cluster.node(waiting).wait_reply("/livez", |reply| reply.status == 200).unwrap();
+    let added = format!(r#"{{"peer_url":"http://{}"}}"#, cluster.nodes()[waiting].peer_address());
+    let mut client = HttpClient::new(cluster.nodes()[0].address(), TEST_TIMEOUT);
+    for (method, path, body) in [("POST", "", added.as_str()), ("DELETE", "/n2", "")] {
+        let path = format!("/v1/cluster/members{path}");
+        let reply = client.request(method, &path, &[], body.as_bytes()).unwrap();
+        assert!(reply.status < 300, "{}", reply.text());
+    }
+    assert_eq!(cluster.node(waiting).wait_exit(TEST_TIMEOUT).unwrap().code(), Some(9));
+}
+
+#[test]
 fn waiting_node_joins_when_it_is_added() {
     let mut cluster = start(1);
     put(&cluster.nodes()[0], "color", "blue");

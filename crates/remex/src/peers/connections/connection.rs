@@ -245,7 +245,7 @@ async fn handle_refusal(
             let damage = Damage { part: Damaged::RolledBack, detail: refusal.reason };
             inbox.end(Ending::Damaged(damage));
         }
-        RefusalCode::Waiting | RefusalCode::OtherCluster => {
+        RefusalCode::Waiting | RefusalCode::OtherCluster if !peer.is_provisional() => {
             // The node was added to the cluster while it could not be reached, so it does not know that it is
             // a member.
             let member = peer.info().member;
@@ -275,6 +275,8 @@ async fn handle_refusal(
         }
         RefusalCode::Removed
         | RefusalCode::RolledBack(_)
+        | RefusalCode::Waiting
+        | RefusalCode::OtherCluster
         | RefusalCode::Other
         | RefusalCode::NotAMember
         | RefusalCode::Clone => {}

@@ -8,10 +8,12 @@ use std::collections::BTreeMap;
 
 use remex_consensus::{Mark, Marks, Role};
 use remex_model::{Incarnation, Membership, NodeId, Revision, Term};
+use remex_replica::Step;
 
 use super::discovery::DiscoveryRound;
 use super::*;
 use crate::shared::samples::member;
+use crate::shared::status::PublishedStatus;
 
 struct TestNode {
     membership_service: MembershipService,

@@ -1,0 +1,152 @@
+//! How a node joins the cluster of a member that has added it.
+
+use std::sync::Arc;
+
+use remex_model::{ClusterId, Error, ErrorCode};
+use remex_replica::Step;
+use tokio::sync::watch;
+
+use super::pristine::Pristine;
+use super::{
+    LOG_TARGET, MembershipService, RunningReplica, internal_error, other_cluster_error,
+    removed_error,
+};
+use crate::OpenError;
+use crate::disk::identity::{Identity, Phase};
+use crate::peers::cluster::Cluster;
+use crate::peers::protocol::handshake::Handshake;
+use crate::peers::protocol::request::PeerResponse;
+use crate::shared::status::PublishedStatus;
+use crate::unpoisoned::lock;
+
+/// An invitation to another cluster. The node accepts it after its replica has stopped.
+#[derive(Debug)]
+pub(super) struct Invitation {
+    /// The cluster to join. `None` means that the node joins the cluster of the nodes in its `--join` list.
+    cluster: Option<ClusterId>,
+    /// The status of the stopped replica. It tells whether a client has written anything.
+    status: Arc<PublishedStatus>,
+    /// Whether the node has accepted the invitation. `None` until the replica has stopped. Several members
+    /// can send the same invitation and wait for this value.
+    is_accepted: watch::Sender<Option<bool>>,
+}
+
+impl Invitation {
+    pub(super) fn new(cluster: Option<ClusterId>, status: Arc<PublishedStatus>) -> Self {
+        Self { cluster, status, is_accepted: watch::Sender::new(None) }
+    }
+}
+
+impl MembershipService {
+    /// Handles the message that this node was added to a cluster.
+    pub(crate) async fn handle_invitation(
+        &self,
+        from: &Handshake,
+        cluster: ClusterId,
+    ) -> Result<PeerResponse, Error> {
+        if from.cluster != Some(cluster) {
+            let text = format!(
+                "{from} invited this node to cluster {cluster}, but is not a member of that cluster"
+            );
+            return Err(Error::new(ErrorCode::Conflict, text));
+        }
+        *lock(&self.inviter) = Some((cluster, from.node.clone()));
+        let Some(replica) = self.accept_invitation(cluster)? else {
+            return Ok(PeerResponse::Accepted);
+        };
+        let mut is_accepted = {
+            let mut invited = lock(&self.invited);
+            let invited = invited.get_or_insert_with(|| {
+                tracing::info!(
+                    target: LOG_TARGET,
+                    %cluster, by = %from.node.name, "this node is alone in its cluster; joining the cluster of another node"
+                );
+                replica.inbox.end(Step::Join);
+                Invitation::new(Some(cluster), Arc::clone(&replica.cluster.status))
+            });
+            if invited.cluster != Some(cluster) {
+                let text = "the node is joining another cluster";
+                return Err(Error::new(ErrorCode::Conflict, text));
+            }
+            invited.is_accepted.subscribe()
+        };
+        let following = is_accepted.wait_for(Option::is_some);
+        let text = match tokio::time::timeout(self.timeouts.invitation, following).await {
+            Ok(Ok(follows)) if *follows == Some(true) => return Ok(PeerResponse::Accepted),
+            Ok(Ok(_)) => match self.accept_invitation(cluster)? {
+                None => return Ok(PeerResponse::Accepted),
+                Some(_) => "the node has not left its own cluster yet",
+            },
+            Ok(Err(_)) | Err(_) => "the node did not leave its own cluster in time",
+        };
+        Err(Error::new(ErrorCode::NotReady, text))
+    }
+
+    /// Makes this node a member of the cluster that invites it. If the node must stop its replica first,
+    /// changes nothing and returns the replica.
+    fn accept_invitation(&self, cluster: ClusterId) -> Result<Option<Arc<RunningReplica>>, Error> {
+        let replica = self.running_replica();
+        let mut identity = lock(&self.identity);
+        let name = identity.name.clone();
+        let initial_members = match identity.phase.clone() {
+            Phase::Member { cluster: own_cluster, .. } if own_cluster == cluster => {
+                return Ok(None);
+            }
+            Phase::Member { cluster: own_cluster, .. } => {
+                let pristine = replica.as_ref().map(|it| Pristine::of(&it.cluster.status));
+                return match pristine.unwrap_or(Pristine::Unknown) {
+                    Pristine::Yes => Ok(replica),
+                    Pristine::No => Err(other_cluster_error(&name, own_cluster, cluster)),
+                    Pristine::Unknown => {
+                        Err(Error::new(ErrorCode::NotReady, "the node is starting"))
+                    }
+                };
+            }
+            Phase::Removed { cluster: own_cluster } => {
+                return Err(removed_error(&name, own_cluster));
+            }
+            // Another node has created the cluster that this node had promised to join, but this node has
+            // missed that message.
+            Phase::Promised { cluster: promised, members, .. } if promised == cluster => members,
+            Phase::Rejoining { cluster: own_cluster, .. } if own_cluster == cluster => Vec::new(),
+            Phase::Fresh => Vec::new(),
+            Phase::Promised { cluster: other, .. } | Phase::Rejoining { cluster: other, .. } => {
+                let text = format!("{name} is joining cluster {other}");
+                return Err(Error::new(ErrorCode::Conflict, text));
+            }
+        };
+        let stored = self.set_phase(&mut identity, Phase::Member { cluster, initial_members });
+        stored.map(|()| None).map_err(internal_error)
+    }
+
+    /// A member has invited this node to another cluster, so the replica was stopped. Joins that cluster,
+    /// unless a client has written to this node in the meantime. The existing log and engine are then
+    /// obsolete.
+    pub(super) fn accept_pending_invitation(&self) -> Result<(), OpenError> {
+        let Some(Invitation { cluster, status, is_accepted }) = lock(&self.invited).take() else {
+            return Ok(());
+        };
+        // A node accepts the invitation to another cluster only if its own cluster has no data. A client may
+        // have written something after the invitation arrived.
+        let follows = Pristine::of(&status) != Pristine::No;
+        if follows {
+            let mut identity = lock(&self.identity);
+            let member = |cluster| Phase::Member { cluster, initial_members: Vec::new() };
+            let phase = cluster.map_or(Phase::Fresh, member);
+            let claims = Vec::new();
+            let next = Identity { has_log: false, phase, claims, ..identity.clone() };
+            self.write(&mut identity, next)?;
+        }
+        is_accepted.send_replace(Some(follows));
+        Ok(())
+    }
+
+    /// Gives a new member its first peer. If the member is removed before any node has connected to it, only the refusal
+    /// of this peer tells it so.
+    pub(super) fn connect_to_inviter(&self, cluster: &Cluster) {
+        let inviter = lock(&self.inviter).take_if(|(id, _)| *id == cluster.id);
+        if let Some((_, inviter)) = inviter.filter(|_| cluster.membership().is_empty()) {
+            cluster.add_provisional(&inviter);
+        }
+    }
+}

@@ -63,7 +63,7 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
 
     /// Tells the engine that [`Engine::get`] is mostly called for keys below `bound`. The engine may use
-    /// some bytes of memory for each such key to find it faster. Only the first call counts.
+    /// some bytes of memory for each such key to find and scan it faster. Only the first call counts.
     fn expect_gets_below(&self, _bound: &[u8]) {}
 
     /// Tells the engine that [`Engine::get`] will soon be called for these keys. Does not wait for the disk.

@@ -4,20 +4,22 @@
 //! cache. In a large store, each of these steps misses the processor cache several times, and they
 //! cost three times as much as reading the block. So the engine keeps a hash table for each table,
 //! which needs 7 bytes for each key. It is not stored: the engine reads a table once to build it.
-//! Until then, the storage library serves the reads.
+//! Until then, the storage library serves the reads. The same pass collects the [`BlockStarts`] for scans.
 
 use std::fs::File;
 use std::io::BufReader;
+use std::ops::{Bound, Range};
 use std::sync::{Arc, OnceLock};
 
-use lsm_tree::table::block::decoder::ParsedItem;
 use lsm_tree::table::block::{BlockType, Header};
+use lsm_tree::table::data_block::DataBlockParsedItem;
 use lsm_tree::table::filter::standard_bloom::Builder;
 use lsm_tree::table::{Block, BlockHandle, BlockOffset, DataBlock};
 use lsm_tree::{DescriptorTable, GlobalTableId, InternalValue, Table, TreeId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::NEWEST;
+use super::block_starts::BlockStarts;
 
 /// A table with more blocks gets no index, because too few bits of a slot would remain for the hash.
 const BLOCKS_MAX: usize = 1 << 20;
@@ -47,6 +49,7 @@ struct KeyIndex {
     block_mask: u32,
     /// The start of each block, and the end of the last one.
     offsets: Box<[u64]>,
+    starts: Option<BlockStarts>,
 }
 
 impl KeyIndex {
@@ -56,7 +59,7 @@ impl KeyIndex {
         let block_mask = blocks.next_power_of_two() - 1;
         // A search ends at an empty slot, so one must remain.
         let slots = vec![0; keys.len() + keys.len() / 2 + 1].into();
-        let mut index = Self { slots, block_mask, offsets: offsets.into() };
+        let mut index = Self { slots, block_mask, offsets: offsets.into(), starts: None };
         for &(hash, block) in keys {
             let empty = index.positions(hash).find(|position| index.slots[*position] == 0)?;
             index.slots[empty] = index.tag(hash) | block;
@@ -123,18 +126,20 @@ impl IndexedTable {
         let metadata = &self.table.metadata;
         let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
+        let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
         'blocks: for (number, _) in (1..=u32::MAX).zip(0..metadata.data_block_count) {
             let block = Block::from_reader(&mut file, metadata.data_block_compression)?;
             end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
             offsets.push(end);
             let block = data_block(block)?;
-            for row in block.iter() {
-                let key = row.materialize(block.as_slice()).key.user_key;
+            for (position, row) in block.iter().enumerate() {
+                write_key(&row, block.as_slice(), &mut key);
                 let Some(hash) = indexing.hash(&key) else { break 'blocks };
+                starts.push(&key, position == 0);
                 keys.push((hash, number));
             }
         }
-        Ok(KeyIndex::new(&keys, offsets))
+        Ok(KeyIndex::new(&keys, offsets).map(|index| KeyIndex { starts: starts.finish(), ..index }))
     }
 
     /// Reads the slots in which most searches for a key end, to load them into the processor cache. The result has no meaning.
@@ -157,7 +162,7 @@ impl IndexedTable {
                 false => Ok(None),
             };
         };
-        // The block cache is left to scans, because the caller caches the row.
+        // The block is not cached, because the caller caches the row.
         for handle in index.blocks(hash) {
             let compression = self.table.metadata.data_block_compression;
             let block = Block::from_file(&*self.file(indexing)?, handle, compression)?;
@@ -173,6 +178,26 @@ impl IndexedTable {
         self.index()?.blocks(hash).next()
     }
 
+    /// Returns the numbers of the blocks that may contain a range, if all keys of the range are indexed.
+    pub(super) fn blocks_between(
+        &self,
+        bounds: (Bound<&[u8]>, Bound<&[u8]>),
+        indexing: &Indexing,
+    ) -> Option<Range<usize>> {
+        let bound = &indexing.bound.get()?[..];
+        let is_indexed = match bounds.1 {
+            Bound::Included(end) => end < bound,
+            Bound::Excluded(end) => end <= bound,
+            Bound::Unbounded => false,
+        };
+        Some(self.index().filter(|_| is_indexed)?.starts.as_ref()?.between(bounds))
+    }
+
+    /// Returns the start of each indexed block in the file, and the end of the last one.
+    pub(super) fn block_offsets(&self) -> &[u64] {
+        self.index().map_or(&[], |index| &index.offsets)
+    }
+
     pub(super) fn file(&self, indexing: &Indexing) -> std::io::Result<Arc<File>> {
         let id = GlobalTableId::from((indexing.tree, self.table.id()));
         if let Some(file) = indexing.files.access_for_table(&id) {
@@ -184,7 +209,15 @@ impl IndexedTable {
     }
 }
 
-fn data_block(block: Block) -> lsm_tree::Result<DataBlock> {
+/// Replaces `key` by the key of a row in a block.
+pub(super) fn write_key(row: &DataBlockParsedItem, block: &[u8], key: &mut Vec<u8>) {
+    key.clear();
+    for part in row.prefix.iter().chain([&row.key]) {
+        key.extend_from_slice(&block[part.0..part.1]);
+    }
+}
+
+pub(super) fn data_block(block: Block) -> lsm_tree::Result<DataBlock> {
     let kind = block.header.block_type;
     if kind != BlockType::Data {
         return Err(lsm_tree::Error::InvalidTag(("BlockType", kind.into())));

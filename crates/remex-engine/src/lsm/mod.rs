@@ -11,7 +11,7 @@
 //! earlier runs. Reads always use the latest state, so compaction may remove every overwritten row.
 //! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
 //! of the library. `tombstones` lets scans skip deleted keys. `key_index` and `read_ahead` speed up
-//! reads of single keys.
+//! reads of single keys. Scans merge the tables with `cursor`, and find their blocks with `block_starts`.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -23,6 +23,8 @@
 //! - `failed_writes` removes the files of failed writes.
 
 mod archive;
+mod block_starts;
+mod cursor;
 mod damage;
 mod failed_writes;
 mod key_index;

@@ -1,15 +1,16 @@
 //! Iterator over the rows of a scan.
 
 use std::io;
-use std::iter::Peekable;
 use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lsm_tree::{InternalValue, Table, UserKey};
+use lsm_tree::UserKey;
 
+use super::cursor::Versions;
 use super::damage::{convert_error, locate_damage};
-use super::view::{Versions, View, to_bytes};
+use super::key_index::IndexedTable;
+use super::view::View;
 use crate::engine::{END, is_empty};
 use crate::{Direction, EngineError, Row, SEEK_COST, range_through, row_cost};
 
@@ -21,11 +22,11 @@ const GAP_COST_MIN: u64 = 4 * SEEK_COST;
 pub(super) struct Scan {
     /// The rows of the tables. They are opened at the first read, and again after each gap. This
     /// field is dropped before the view, so it never holds the last reference to a table.
-    versions: Option<Peekable<Versions>>,
+    versions: Option<Versions>,
     view: Arc<View>,
     /// The keys that remain to be read.
-    start: Bound<UserKey>,
-    end: Bound<UserKey>,
+    start: Bound<Vec<u8>>,
+    end: Bound<Vec<u8>>,
     direction: Direction,
     has_ended: bool,
     /// The scan fails after deleted rows with this cost.
@@ -42,7 +43,7 @@ impl Scan {
         direction: Direction,
     ) -> Self {
         let end = if end == Bound::Unbounded { Bound::Excluded(END) } else { end };
-        let (start, end) = (start.map(UserKey::from), end.map(UserKey::from));
+        let (start, end) = (start.map(Vec::from), end.map(Vec::from));
         Self {
             versions: None,
             view,
@@ -61,9 +62,9 @@ impl Scan {
     }
 
     /// Returns the next row that is not deleted. Skips known gaps, and records new ones.
-    fn next_row(&mut self) -> lsm_tree::Result<Option<InternalValue>> {
+    fn next_row(&mut self) -> lsm_tree::Result<Option<(Bytes, Bytes)>> {
         // The first and the last tombstone before the row.
-        let mut deleted: Option<(UserKey, UserKey)> = None;
+        let mut deleted: Option<(Bytes, Bytes)> = None;
         let (cost_before, mut cost_at_seek) = (self.cost, self.cost);
         let mut deleted_cost = 0;
         let row = loop {
@@ -71,8 +72,9 @@ impl Scan {
                 break Err(io::Error::other("the scan has reached its limit").into());
             }
             let key = match self.next_key()? {
-                Some(row) if row.is_tombstone() => row.key.user_key,
-                row => break Ok(row),
+                Some((key, None)) => key,
+                Some((key, Some(value))) => break Ok(Some((key, value))),
+                None => break Ok(None),
             };
             deleted_cost = self.cost - cost_before;
             if self.cost - cost_at_seek >= SEEK_COST && self.skip_gap(&key) {
@@ -91,34 +93,37 @@ impl Scan {
         row
     }
 
-    /// Returns the newest version of the next key, which may be a tombstone.
-    fn next_key(&mut self) -> lsm_tree::Result<Option<InternalValue>> {
+    /// Returns the next key with its newest value, or without a value if it is deleted.
+    fn next_key(&mut self) -> lsm_tree::Result<Option<(Bytes, Option<Bytes>)>> {
         if self.versions.is_none() {
             let (start, end) = self.bounds();
             if is_empty(start, end) {
                 return Ok(None);
             }
-            self.versions = Some(self.view.versions(start, end, self.direction).peekable());
+            let bounds = (start.map(UserKey::from), end.map(UserKey::from));
+            self.versions = Some(Versions::new(&self.view, bounds, self.direction)?);
         }
         let versions = self.versions.as_mut().expect("the tables were just opened");
-        let Some(mut newest) = versions.next().transpose()? else { return Ok(None) };
-        self.cost += row_cost(newest.value.len());
-        // An unreadable row could be a newer version of this key.
-        while let Some(other) = versions.next_if(|other| {
-            other.as_ref().ok().is_none_or(|other| other.key.user_key == newest.key.user_key)
-        }) {
-            let other = other?;
-            self.cost += row_cost(other.value.len());
-            if other.key.seqno > newest.key.seqno {
-                newest = other;
+        let Some(first) = versions.first() else { return Ok(None) };
+        let (key, mut seqno, mut value) =
+            (Bytes::copy_from_slice(&first.key), first.seqno, first.value());
+        // An unreadable row could be a newer version of this key, so an error hides the key.
+        while let Some(version) = versions.first().filter(|it| it.key == key) {
+            self.cost += row_cost(version.value_bytes());
+            if version.seqno > seqno {
+                (seqno, value) = (version.seqno, version.value());
             }
+            versions.advance(&self.view)?;
         }
-        let passed = Bound::Excluded(newest.key.user_key.clone());
-        match self.direction {
-            Direction::Forward => self.start = passed,
-            Direction::Backward => self.end = passed,
+        let passed = match self.direction {
+            Direction::Forward => &mut self.start,
+            Direction::Backward => &mut self.end,
+        };
+        match passed {
+            Bound::Excluded(last) => key[..].clone_into(last),
+            Bound::Included(_) | Bound::Unbounded => *passed = Bound::Excluded(key.to_vec()),
         }
-        Ok(Some(newest))
+        Ok(Some((key, value)))
     }
 
     /// Continues after the gap that contains a key. Returns whether there is such a gap.
@@ -138,15 +143,18 @@ impl Scan {
 
     /// Searches for damage in the tables that could contain the next row.
     fn locate_damage(&self, error: lsm_tree::Error) -> EngineError {
-        let ahead = |table: &&Table| table.metadata.key_range.overlaps_with_bounds(&self.bounds());
-        let mut near: Vec<&Table> = Vec::new();
+        let ahead = |it: &&Arc<IndexedTable>| {
+            it.table.metadata.key_range.overlaps_with_bounds(&self.bounds())
+        };
+        let mut near = Vec::new();
         for run in &self.view.runs {
-            // The merge reads up to two rows ahead, and each of them can be in another table.
+            // The last key, the next one and the row after it can each be in another table.
             match self.direction {
                 Direction::Forward => near.extend(run.iter().filter(ahead).take(3)),
                 Direction::Backward => near.extend(run.iter().rev().filter(ahead).take(3)),
             }
         }
+        let near = near.into_iter().map(|it| &it.table);
         locate_damage(convert_error(error), near)
     }
 }
@@ -160,6 +168,6 @@ impl Iterator for Scan {
         }
         let row = self.next_row().map_err(|error| self.locate_damage(error)).transpose();
         self.has_ended = !matches!(row, Some(Ok(_)));
-        Some(row?.map(|row| (Bytes::copy_from_slice(&row.key.user_key), to_bytes(row.value))))
+        row
     }
 }

@@ -98,6 +98,59 @@ fn keys_below_the_bound_are_indexed_after_a_write_and_after_a_start() {
     assert_eq!(indexed(&engine), expected);
 }
 
+/// The last range of each round ends above the indexed keys, so the storage library reads it.
+#[test]
+fn indexed_scans_find_the_newest_rows_without_the_block_cache() {
+    let (mut rng, mut expected) = (fastrand::Rng::with_seed(1), BTreeMap::new());
+    let directory = tempfile::tempdir().unwrap();
+    let options = LsmOptions { pending_tables_max: 4, table_bytes: 300_000, ..Default::default() };
+    let engine = LsmEngine::open(directory.path(), options).unwrap();
+    engine.expect_gets_below(&900_u32.to_be_bytes());
+    for _ in 0..10 {
+        let mut rows = BTreeMap::new();
+        for _ in 0..300 {
+            // The longest values exceed one read of blocks.
+            let bytes = if rng.u8(..150) == 0 { 70_000 } else { [0, 300, 5000][rng.usize(..3)] };
+            let mut value = vec![0; bytes];
+            rng.fill(&mut value);
+            rows.insert(rng.u32(..1000), Some(value).filter(|_| rng.u8(..5) > 0));
+        }
+        expected.extend(rows.clone());
+        write(&engine, rows);
+        while engine.maintain().unwrap() {}
+        let cached_bytes = engine.tree.tree_config().cache.size();
+        for (start, end) in [(0, 900), (rng.u32(..450), rng.u32(450..900)), (0, 901)] {
+            assert_eq!(engine.tree.tree_config().cache.size(), cached_bytes);
+            let (first, last) = (start.to_be_bytes(), u32::to_be_bytes(end));
+            let rows =
+                engine.scan(Bound::Included(&first), Bound::Excluded(&last), Direction::Forward);
+            let existing = expected.range(start..end).filter_map(|(key, value)| {
+                Some((Bytes::from(key.to_be_bytes().to_vec()), Bytes::from(value.clone()?)))
+            });
+            assert!(rows.map(Result::unwrap).eq(existing), "{start} to {end}");
+        }
+    }
+}
+
+#[test]
+fn indexed_scan_names_a_file_that_was_damaged_after_it_was_indexed() {
+    for damage in
+        [|bytes: &mut Vec<u8>| bytes[5000] ^= 1, |bytes: &mut Vec<u8>| bytes.truncate(5000)]
+    {
+        let (_directory, engine) = open();
+        let end = KEYS.to_be_bytes();
+        engine.expect_gets_below(&end);
+        put(&engine, 0..KEYS);
+        let path = Arc::clone(&engine.views.current().runs[0][0].table.path);
+        let mut bytes = fs::read(&*path).unwrap();
+        damage(&mut bytes);
+        fs::write(&*path, bytes).unwrap();
+        let rows = engine.scan(Bound::Unbounded, Bound::Excluded(&end), Direction::Forward);
+        let Some(Err(EngineError::Corrupt(what))) = rows.last() else { panic!("no damage found") };
+        assert!(what.contains(path.to_str().unwrap()), "{what}");
+    }
+}
+
 #[test]
 fn first_scan_skips_deleted_keys() {
     let (_directory, engine) = drained();

@@ -84,7 +84,7 @@ impl GapChanges {
 
 /// Finds the gaps in the tables that existed at the start, beginning with the most tombstones.
 pub(super) fn find_stored_gaps(views: &Views) {
-    let mut tables: Vec<Table> = views.current().runs.concat();
+    let mut tables: Vec<Table> = views.current().tables().map(|it| it.table.clone()).collect();
     tables.retain(|table| table.tombstone_count() > 0);
     tables.sort_by_key(|table| Reverse(table.tombstone_count()));
     for table in tables {

@@ -7,31 +7,25 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::hint::black_box;
-use std::ops::Bound;
+use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
-use lsm_tree::merge::Merger;
 use lsm_tree::table::BlockHandle;
-use lsm_tree::{AbstractTree, AnyTree, InternalValue, Table, UserKey, UserValue};
+use lsm_tree::{AbstractTree, AnyTree, Slice, Table};
 
 use super::damage::{convert_error, locate_damage};
 use super::key_index::{IndexedTable, Indexing};
 use super::view_gaps::ViewGaps;
-use crate::{Direction, EngineError};
-
-/// All versions and tombstones of a range of keys, ordered by key.
-pub(super) type Versions = Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>> + Send>;
+use crate::EngineError;
 
 /// The tables of the store at one moment. Their files exist as long as the view does.
 pub(super) struct View {
     /// The number of the list of tables.
     number: u64,
     /// The sorted runs, newest first. The tables of a run are ordered by their keys.
-    pub(super) runs: Vec<Arc<[Table]>>,
-    /// The same runs for reads of single keys.
-    indexed: Vec<Vec<Arc<IndexedTable>>>,
-    indexing: Arc<Indexing>,
+    pub(super) runs: Vec<Vec<Arc<IndexedTable>>>,
+    pub(super) indexing: Arc<Indexing>,
     /// The size of each level in bytes.
     pub(super) level_bytes: Vec<u64>,
     pub(super) gaps: ViewGaps,
@@ -46,19 +40,18 @@ impl View {
             None => Arc::new(IndexedTable::new(table.clone())),
         };
         let version = tree.current_version();
-        let runs = || version.iter_levels().flat_map(|level| level.iter());
+        let runs = version.iter_levels().flat_map(|level| level.iter());
         Arc::new(Self {
             number: version.id(),
-            runs: runs().map(|run| run.iter().cloned().collect()).collect(),
-            indexed: runs().map(|run| run.iter().map(indexed).collect()).collect(),
+            runs: runs.map(|run| run.iter().map(indexed).collect()).collect(),
             indexing: Arc::clone(&self.indexing),
             level_bytes: version.iter_levels().map(|level| level.size()).collect(),
             gaps,
         })
     }
 
-    fn tables(&self) -> impl Iterator<Item = &Arc<IndexedTable>> {
-        self.indexed.iter().flatten()
+    pub(super) fn tables(&self) -> impl Iterator<Item = &Arc<IndexedTable>> {
+        self.runs.iter().flatten()
     }
 
     /// Builds the missing indexes of at most this many tables, newest first. Returns whether any was missing.
@@ -68,14 +61,14 @@ impl View {
 
     /// Builds the indexes of the newest run.
     pub(super) fn index_newest_run(&self) {
-        for table in self.indexed.first().into_iter().flatten() {
+        for table in self.runs.first().into_iter().flatten() {
             table.build_index(&self.indexing);
         }
     }
 
     /// Returns the table of each run that may contain a key, newest first.
     fn candidates<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Arc<IndexedTable>> {
-        self.indexed.iter().filter_map(move |run| {
+        self.runs.iter().filter_map(move |run| {
             let (last, others) = run.split_last()?;
             let next = others.partition_point(|it| &it.table.metadata.key_range.max()[..] < key);
             Some(others.get(next).unwrap_or(last))
@@ -92,7 +85,7 @@ impl View {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
             if let Some(row) = row.map_err(locate)? {
-                return Ok((!row.is_tombstone()).then(|| to_bytes(row.value)));
+                return Ok((!row.is_tombstone()).then(|| to_bytes(&row.value, 0..row.value.len())));
             }
         }
         Ok(None)
@@ -104,39 +97,14 @@ impl View {
         let (table, block) = self.candidates(key).find_map(|it| Some((it, it.block(hash)?)))?;
         Some((table.file(&self.indexing).ok()?, block))
     }
-
-    /// Merges the rows of all tables between two keys.
-    pub(super) fn versions(
-        &self,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-        direction: Direction,
-    ) -> Versions {
-        let bounds = (start.map(UserKey::from), end.map(UserKey::from));
-        let runs = self.runs.iter().filter_map(|run| {
-            let overlaps =
-                |table: &Table, bounds| table.metadata.key_range.overlaps_with_bounds(&bounds);
-            let tables = run.partition_point(|table| !overlaps(table, (start, Bound::Unbounded)))
-                ..run.partition_point(|table| overlaps(table, (Bound::Unbounded, end)));
-            (!tables.is_empty()).then(|| {
-                let (run, bounds) = (Arc::clone(run), bounds.clone());
-                tables.flat_map(move |table| run[table].range(bounds.clone()))
-            })
-        });
-        let merged = Merger::new(runs.collect());
-        match direction {
-            Direction::Forward => Box::new(merged),
-            Direction::Backward => Box::new(merged.rev()),
-        }
-    }
 }
 
 /// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
-pub(super) fn to_bytes(value: UserValue) -> Bytes {
+pub(super) fn to_bytes(block: &Slice, value: Range<usize>) -> Bytes {
     const SHARED_BYTES_MIN: usize = 3 * 1024;
     match value.len() < SHARED_BYTES_MIN {
-        true => Bytes::copy_from_slice(&value),
-        false => Bytes::from_owner(value),
+        true => Bytes::copy_from_slice(&block[value]),
+        false => Bytes::from_owner(block.clone()).slice(value),
     }
 }
 
@@ -156,8 +124,8 @@ pub(super) struct Publisher<'a> {
 
 impl Views {
     pub(super) fn new(tree: &AnyTree, indexing: Arc<Indexing>) -> Self {
-        let (runs, indexed, level_bytes, gaps) = Default::default();
-        let empty = View { number: 0, runs, indexed, indexing, level_bytes, gaps };
+        let (runs, level_bytes, gaps) = Default::default();
+        let empty = View { number: 0, runs, indexing, level_bytes, gaps };
         let current = RwLock::new(empty.next(tree, ViewGaps::default()));
         Self { current, replaced: Mutex::default() }
     }

@@ -77,6 +77,6 @@ pub use forgotten::ForgottenView;
 pub use history::Retention;
 pub use leases::LeaseTime;
 pub use maintenance::MaintenanceView;
-pub use read::{ChangePage, ChangedKeys, RangeScan, history, list, revision_at};
+pub use read::{ChangePage, ChangedKeys, RangeScan, history, list, list_short, revision_at};
 pub use short_history::{HistoryLimit, ShortHistory};
 pub use state::{Options, State};

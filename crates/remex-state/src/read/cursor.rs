@@ -3,8 +3,8 @@
 use std::ops::Deref;
 
 use bytes::Bytes;
-use remex_engine::Engine;
-use remex_model::{Key, KeyRange, Order, Record, Revision};
+use remex_engine::{Engine, SEEK_COST};
+use remex_model::{Item, Key, KeyRange, Order, Record, Revision};
 
 use super::bounds::Bounds;
 use super::merge::Merge;
@@ -23,6 +23,12 @@ pub(super) const BUFFERED_KEYS_MAX: usize = 16 * 1024;
 /// Number of keys between two calls of `should_continue`.
 const KEYS_BETWEEN_CHECKS: usize = 1024;
 
+/// A short read is faster than a switch to another thread. These are its limits: for the memory of its keys and values,
+/// for the keys that it copies from each write buffer, and for the deleted rows that it skips in the engine.
+const SHORT_BYTES_MAX: usize = 64 * 1024;
+const SHORT_BUFFERED_KEYS: usize = 512;
+const SHORT_DELETED_COST_MAX: u64 = 32 * SEEK_COST;
+
 /// Reads the existing keys of a range at one revision, in parts. Only the start of a part needs access to the state.
 pub(super) struct Cursor {
     range: KeyRange,
@@ -34,6 +40,8 @@ pub(super) struct Cursor {
     /// removed the revision of the cursor.
     is_past: bool,
     buffered_max: usize,
+    /// The memory of the keys and values that a short cursor may still return.
+    short_bytes_left: Option<usize>,
     /// Number of keys that were read, including deleted ones.
     pub(super) visited: usize,
 }
@@ -49,7 +57,40 @@ impl Cursor {
     ) -> Self {
         let merge = state.merge(Bounds::of(range).after(after, order), order, at, buffered_max);
         let (range, is_past) = (range.clone(), at.is_some());
-        Self { range, order, revision, merge, is_past, buffered_max, visited: 0 }
+        Self {
+            range,
+            order,
+            revision,
+            merge,
+            is_past,
+            buffered_max,
+            short_bytes_left: None,
+            visited: 0,
+        }
+    }
+
+    /// Returns a cursor for the newest records, which fails if it needs more than a little work. Its errors mean only that
+    /// another cursor must read the range.
+    pub(super) fn short<E: Engine>(
+        state: &State<E>,
+        (range, after): (&KeyRange, Option<&Key>),
+        order: Order,
+    ) -> Self {
+        let (bounds, buffered_max) = (Bounds::of(range).after(after, order), SHORT_BUFFERED_KEYS);
+        Self {
+            range: range.clone(),
+            order,
+            revision: state.revision(),
+            merge: state.merge_limited(bounds, order, None, buffered_max, SHORT_DELETED_COST_MAX),
+            is_past: false,
+            buffered_max,
+            short_bytes_left: Some(SHORT_BYTES_MAX),
+            visited: 0,
+        }
+    }
+
+    pub(super) fn is_short(&self) -> bool {
+        self.short_bytes_left.is_some()
     }
 
     /// Returns the next existing key.
@@ -64,9 +105,16 @@ impl Cursor {
                 return Err(ReadError::Stopped);
             }
             match self.merge.next().transpose()? {
-                Some((key, Some(record))) => return Ok(Some((key, record))),
+                Some((key, Some(record))) => {
+                    if let Some(left) = &mut self.short_bytes_left {
+                        let bytes = size_of::<Item>() + key.len() + record.value.bytes.len();
+                        *left = left.checked_sub(bytes).ok_or(ReadError::Stopped)?;
+                    }
+                    return Ok(Some((key, record)));
+                }
                 Some((_, None)) => {}
                 None => match self.merge.covered.take() {
+                    Some(_) if self.is_short() => return Err(ReadError::Stopped),
                     Some(last) => self.next_part(&state(), Key::new(last))?,
                     None => return Ok(None),
                 },

@@ -79,24 +79,55 @@ pub fn list<E: Engine, S: Deref<Target = State<E>>>(
     }
 }
 
+/// Like [`list`], for a thread that must not be busy for long. Returns `None` if the request needs more work, or fails.
+pub fn list_short<E: Engine, S: Deref<Target = State<E>>>(
+    state: impl Fn() -> S,
+    request: &List,
+) -> Option<ListResponse> {
+    let (revision, cursors) = {
+        let access = state();
+        let (revision, None) = access.listed_revision(request).ok()? else { return None };
+        let begin = |after| Cursor::short(&access, (&request.range, after), request.order);
+        (revision, cursors(request, begin))
+    };
+    read_page(&state, request, &|| true, revision, cursors).ok()
+}
+
 fn page<E: Engine, S: Deref<Target = State<E>>>(
     state: &impl Fn() -> S,
     request: &List,
     should_continue: &impl Fn() -> bool,
     buffered_max: usize,
 ) -> Result<ListResponse, ReadError> {
-    let (limit, count_max) = (request.limit.max(1), request.count_max);
-    let (revision, mut cursor, whole) = {
+    let (revision, cursors) = {
         let access = state();
         let revisions = access.listed_revision(request)?;
         let begin = |after| {
             Cursor::new(&access, (&request.range, after), request.order, revisions, buffered_max)
         };
-        // One cursor reads the page, and the other one counts all keys. Both need the same
-        // revision, which the state may have removed before the next access.
-        let is_counted_apart = request.after.is_some() && count_max > 0;
-        (revisions.0, begin(request.after.as_ref()), is_counted_apart.then(|| begin(None)))
+        (revisions.0, cursors(request, begin))
     };
+    read_page(state, request, should_continue, revision, cursors)
+}
+
+/// One cursor reads the page, and the other one counts all keys. Both need the same revision, which the state may have
+/// removed before the next access.
+fn cursors<'a>(
+    request: &'a List,
+    begin: impl Fn(Option<&'a Key>) -> Cursor,
+) -> (Cursor, Option<Cursor>) {
+    let is_counted_apart = request.after.is_some() && request.count_max > 0;
+    (begin(request.after.as_ref()), is_counted_apart.then(|| begin(None)))
+}
+
+fn read_page<E: Engine, S: Deref<Target = State<E>>>(
+    state: &impl Fn() -> S,
+    request: &List,
+    should_continue: &impl Fn() -> bool,
+    revision: Revision,
+    (mut cursor, whole): (Cursor, Option<Cursor>),
+) -> Result<ListResponse, ReadError> {
+    let (limit, count_max) = (request.limit.max(1), request.count_max);
     let mut items = Vec::with_capacity(limit.min(ITEMS_RESERVED_MAX));
     let (mut more, mut bytes) = (false, 0);
     while let Some((key, mut record)) = cursor.next(state, should_continue)? {

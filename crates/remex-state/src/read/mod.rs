@@ -29,7 +29,7 @@ pub(crate) use bounds::Bounds;
 pub use changes::{ChangePage, ChangedKeys};
 pub(crate) use counts::Counts;
 pub use history::history;
-pub use list::list;
+pub use list::{list, list_short};
 pub use scan::RangeScan;
 pub use time::revision_at;
 

@@ -77,6 +77,22 @@ impl RangeScan {
         }
     }
 
+    /// Reads the whole result as one page, for a thread that must not be busy for long. Returns `None` if the scan has begun or
+    /// needs more work, or if it fails.
+    pub fn read_short<E: Engine, S: Deref<Target = State<E>>>(
+        &self,
+        state: impl Fn() -> S,
+    ) -> Option<ScanPage> {
+        let (None, Scan { range, order, at: None, .. }) = (&self.attempt, &self.request) else {
+            return None;
+        };
+        let mut attempt = {
+            let access = state();
+            Attempt::new(access.revision(), Cursor::short(&access, (range, None), *order), None)
+        };
+        attempt.step(&self.request, &state, &|| true).ok().filter(|page| page.count.is_some())
+    }
+
     fn begin<E: Engine>(&self, state: &State<E>) -> Result<Attempt, ReadError> {
         let Scan { range, order, limit, at, .. } = &self.request;
         let revisions = state.readable(*at, range)?;
@@ -93,12 +109,15 @@ impl RangeScan {
             true => usize::MAX,
             false => BUFFERED_KEYS.saturating_add(*limit).min(BUFFERED_KEYS_MAX),
         };
-        let (newest, cursor) = (state.revision(), cursor(range, buffered_max));
-        Ok(Attempt { newest, cursor, returned: 0, last: None, larger, skipped: 0 })
+        Ok(Attempt::new(state.revision(), cursor(range, buffered_max), larger))
     }
 }
 
 impl Attempt {
+    fn new(newest: Revision, cursor: Cursor, larger: Option<(u64, Cursor)>) -> Self {
+        Self { newest, cursor, returned: 0, last: None, larger, skipped: 0 }
+    }
+
     fn step<E: Engine, S: Deref<Target = State<E>>>(
         &mut self,
         request: &Scan,
@@ -142,7 +161,7 @@ impl Attempt {
         request: &Scan,
         state: &impl Fn() -> S,
     ) -> Option<u64> {
-        if request.at.is_some() || self.skipped > 0 {
+        if request.at.is_some() || self.skipped > 0 || self.cursor.is_short() {
             return None;
         }
         let earlier = state().counts.find_earlier(&request.range, self.newest)?;
@@ -254,6 +273,26 @@ mod tests {
                 let Attempt { cursor, larger, .. } = scan.attempt.unwrap();
                 return (items, count, cursor.visited + larger.map_or(0, |(_, it)| it.visited));
             }
+        }
+    }
+
+    #[test]
+    fn short_read_has_the_whole_result_or_none() {
+        let state = filled(Retention::default());
+        let scan =
+            |prefix, limit, at| request(KeyRange::prefix(prefix), Order::Ascending, limit, at);
+        for limit in [0, 10, 500] {
+            let page = RangeScan::new(scan("k000", limit, None)).read_short(|| &state).unwrap();
+            let (items, count, _) = run(&state, scan("k000", limit, None));
+            assert_eq!(
+                (page.revision, page.items, page.count),
+                (state.revision(), items, Some(count))
+            );
+        }
+        for long in
+            [scan("k", 10, None), scan("k", 5000, None), scan("k000", 10, Some(state.revision()))]
+        {
+            assert_eq!(RangeScan::new(long).read_short(|| &state), None);
         }
     }
 

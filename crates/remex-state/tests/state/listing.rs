@@ -3,7 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::sync::Arc;
 
-use remex_engine::{Engine, MemoryEngine};
+use remex_engine::{Engine, LsmEngine, LsmOptions, MemoryEngine};
 use remex_model::{Command, Key, KeyRange, List, Order, ReadOptions, Revision, Term, Value, Write};
 use remex_state::{Options, ReadError, Retention, State};
 
@@ -139,4 +139,43 @@ fn caller_can_stop_a_list() {
     let state = state(Retention::default());
     let result = remex_state::list(|| &state, &request(Order::Ascending), || false);
     assert!(matches!(result, Err(ReadError::Stopped)), "{result:?}");
+}
+
+#[test]
+fn short_list_has_the_whole_result_or_none() {
+    let mut state = state(Retention::default());
+    apply(&mut state, vec![put("x1", "1"), put("x2", "2"), put("y", &"3".repeat(70_000))]);
+    let prefix = |prefix| List { range: KeyRange::prefix(prefix), ..request(Order::Ascending) };
+    let first = List { limit: 1, ..prefix("x") };
+    for request in [prefix("x"), List { after: Some("x1".into()), ..first.clone() }, first] {
+        let page = remex_state::list_short(|| &state, &request);
+        assert_eq!(page, Some(state.list(&request).unwrap()));
+    }
+    let options = ReadOptions { at: Some(Revision(3)), ..ReadOptions::default() };
+    for (work, request) in [
+        ("counting", List { limit: 1, ..request(Order::Ascending) }),
+        ("history", List { options, ..prefix("x") }),
+        ("a long value", List { keys_only: true, ..prefix("y") }),
+    ] {
+        assert_eq!(remex_state::list_short(|| &state, &request), None, "{work}");
+    }
+}
+
+#[test]
+fn short_list_does_not_read_many_deleted_keys_in_the_engine() {
+    let directory = tempfile::tempdir().unwrap();
+    let open = || {
+        let engine = LsmEngine::open(directory.path(), LsmOptions::default()).unwrap();
+        State::open(Arc::new(engine), Options::default(), None).unwrap()
+    };
+    let (mut state, names) = (open(), (0..2000).map(|number| format!("m{number:04}")));
+    apply(&mut state, names.clone().map(|name| put(&name, "1")).collect());
+    state.flush().unwrap();
+    apply(&mut state, names.map(|name| Write::Delete { key: name.into() }).collect());
+    state.flush().unwrap();
+    drop(state);
+    // After a start, the engine does not know yet where it can skip.
+    let (state, request) = (open(), request(Order::Ascending));
+    assert_eq!(remex_state::list_short(|| &state, &request), None);
+    assert_eq!(state.list(&request).unwrap().items, []);
 }

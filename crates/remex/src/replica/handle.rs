@@ -174,6 +174,9 @@ impl ReplicaHandle {
         context: &Context<'_>,
         list: List,
     ) -> Result<ListResponse, Error> {
+        if let Some(page) = remex_state::list_short(|| read(&self.state), &list) {
+            return self.check_running(Ok(page));
+        }
         let deadline = context.deadline;
         self.read_in_thread(move |replica| {
             let state = || read(&replica.state);

@@ -1,4 +1,4 @@
-//! Runs the steps of a scan in the threads that read ranges.
+//! Runs the steps of a scan. Unless the whole scan is short, they run in the threads that read ranges.
 
 use std::sync::Arc;
 
@@ -46,11 +46,16 @@ impl Scanner for OpenScan {
         Box::pin(async move {
             let failed = || Error::new(ErrorCode::Internal, "the scan continued after an error");
             let (mut scan, permit) = self.open.take().ok_or_else(failed)?;
-            let step = self.replica.read_in_thread(move |replica| {
-                let is_running = || !replica.snapshot_server.is_closed();
-                Ok((scan.step(|| read(&replica.state), is_running)?, scan, permit))
-            });
-            let (page, scan, permit) = step.await?;
+            let (page, scan, permit) = match scan.read_short(|| read(&self.replica.state)) {
+                Some(page) => (self.replica.check_running(Ok(page))?, scan, permit),
+                None => {
+                    let step = self.replica.read_in_thread(move |replica| {
+                        let is_running = || !replica.snapshot_server.is_closed();
+                        Ok((scan.step(|| read(&replica.state), is_running)?, scan, permit))
+                    });
+                    step.await?
+                }
+            };
             // The rules must be at least as new as the data.
             let need = Need::Range(Verb::Read, scan.range());
             authorize_now(read(&self.replica.state).rules(), &self.caller, need)?;

@@ -89,7 +89,9 @@ fn write_value(out: &mut Vec<u8>, value: &Value, form: Form) {
     }
     // The escape of a control character has six bytes, so the line of a large value would not fit into an import.
     let is_control = |byte: u8| (byte < b' ') & !matches!(byte, b'\t' | b'\n' | b'\r');
-    write_bytes(out, &value.bytes, |text| form == Form::Page || !contains(text, is_control));
+    write_bytes(out, &value.bytes, |text| {
+        form == Form::Page || !contains(text.as_bytes(), is_control)
+    });
     out.extend_from_slice(br#","json":false"#);
 }
 
@@ -113,12 +115,19 @@ fn write_json(out: &mut Vec<u8>, json: &RawValue, text: &str, form: Form) {
 /// Appends a string, or `{"base64": …}` if the bytes are not text. `may_escape` decides for a text that needs escapes.
 fn write_bytes(out: &mut Vec<u8>, bytes: &[u8], may_escape: impl Fn(&str) -> bool) {
     let needs_escape = |byte: u8| (byte < b' ') | (byte == b'"') | (byte == b'\\');
-    match str::from_utf8(bytes) {
-        Ok(text) if !contains(text, needs_escape) => {
-            out.push(b'"');
-            out.extend_from_slice(bytes);
-            out.push(b'"');
-        }
+    // The copy comes first, because it loads the bytes into the processor cache faster than the test would.
+    let start = out.len();
+    out.push(b'"');
+    out.extend_from_slice(bytes);
+    if !contains(bytes, |byte| needs_escape(byte) | !byte.is_ascii()) {
+        return out.push(b'"');
+    }
+    let text = str::from_utf8(bytes);
+    if text.is_ok() && !contains(bytes, needs_escape) {
+        return out.push(b'"');
+    }
+    out.truncate(start);
+    match text {
         Ok(text) if may_escape(text) => {
             serde_json::to_writer(out, text).expect("a vector accepts all bytes");
         }
@@ -138,6 +147,6 @@ pub fn write_base64(out: &mut Vec<u8>, bytes: &[u8]) {
 }
 
 /// Unlike `any`, this loop has no branch, so the compiler tests many bytes at once.
-fn contains(text: &str, test: impl Fn(u8) -> bool) -> bool {
-    text.as_bytes().iter().fold(false, |found, byte| found | test(*byte))
+fn contains(bytes: &[u8], test: impl Fn(u8) -> bool) -> bool {
+    bytes.iter().fold(false, |found, byte| found | test(*byte))
 }

@@ -26,8 +26,10 @@ const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "htt
 const TITLE: &str = "Rate of Remex as a multiple of etcd's rate (higher is better)";
 
 pub(crate) fn draw(results: &Results) -> String {
-    let ratios =
-        RATES.map(|(load, _)| SERIES.map(|(it, _)| results.ratio(&format!("{load}.rate"), it)));
+    let ratios = RATES.map(|(load, _)| {
+        let figure = format!("{load}.rate");
+        SERIES.map(|(target, _)| results.ratio(&figure, target, &figure))
+    });
     let highest = ratios.as_flattened().iter().flatten().copied().fold(2.0, f64::max);
     let step = (highest / 10.0).ceil();
     let end = (highest / step).ceil() * step;

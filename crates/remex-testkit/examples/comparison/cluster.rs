@@ -14,7 +14,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::process::{allocated_bytes, processor_time, size_mb, sync_file_system};
+use crate::process::{allocated_bytes, output, processor_time, size_mb, sync_file_system};
 use crate::slow_disk::SlowDisk;
 use crate::wait;
 
@@ -25,7 +25,9 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The nodes are quiet if they use less than a fifth of a core in this time.
 const QUIET_INTERVAL: Duration = Duration::from_millis(400);
-const SETTLE_TIME_MAX: Duration = Duration::from_secs(15);
+
+/// After the fill of the largest store, compaction needs up to a minute.
+const SETTLE_TIME_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Store {
@@ -189,6 +191,19 @@ impl Cluster {
             })
         };
         wait::until("a leader", START_TIMEOUT, || Ok(self.nodes.iter().position(leads)))
+    }
+
+    /// Lets Remex keep no replaced values.
+    pub(crate) fn turn_off_history(&self) -> anyhow::Result<()> {
+        let mut command = Command::new(&self.program);
+        command.args([
+            "settings",
+            "history-revisions",
+            "1",
+            "-e",
+            &self.nodes[0].client.to_string(),
+        ]);
+        output(&mut command).map(drop)
     }
 
     /// Lets the work that earlier loads have caused end, so that it does not count for the next load.

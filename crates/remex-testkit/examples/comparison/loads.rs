@@ -55,6 +55,27 @@ pub(crate) fn large_values(run: &mut Run) {
     });
 }
 
+/// Runs loads of the other parts with less work for the engine. Their rates show what a change of the engine could gain.
+pub(crate) fn limits(run: &mut Run) {
+    run.on_store(Store::Remex, None, |run, cluster| {
+        cluster.turn_off_history()?;
+        // These keys and values stay in the write buffer.
+        let listed = "--keys 500 --value-bytes 4KiB --prefix listed/";
+        run.fill(cluster, listed)?;
+        run.measure(
+            cluster,
+            "limit.list-large",
+            &format!("list --clients 8 --list-keys 500 {listed}"),
+            3,
+        );
+        run.measure(cluster, "limit.put-100k", "put --clients 128 --keys 100", 5);
+        let keys = large_keys(run);
+        run.fill(cluster, &keys)?;
+        run.measure(cluster, "limit.put-large", &format!("put --clients 64 {keys}"), 5);
+        Ok(())
+    });
+}
+
 pub(crate) fn slow_disk(run: &mut Run) {
     run.attempt("delaying syncs", |run| {
         let (disk, time) = SlowDisk::prepare(run.directory.path())?;

@@ -45,7 +45,7 @@ const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 11] = [
+const PARTS: [Part; 12] = [
     ("kubernetes", kubernetes::measure),
     ("memory", loads::memory),
     ("small-values", loads::small_values),
@@ -55,6 +55,7 @@ const PARTS: [Part; 11] = [
     ("failover", failover::measure),
     ("listing", listing::measure),
     ("100k", loads::keys_100k),
+    ("limits", loads::limits),
     ("1m", loads::keys_1m),
     ("10m", loads::keys_10m),
 ];

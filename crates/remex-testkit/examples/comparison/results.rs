@@ -61,9 +61,9 @@ impl Results {
         self.parts.iter().find_map(|part| part.figures.get(&key(figure, target)).copied())
     }
 
-    /// Returns the figure as a multiple of that of etcd.
-    pub(crate) fn ratio(&self, figure: &str, target: Target) -> Option<f64> {
-        Some(self.get(figure, target)? / self.get(figure, Target::Etcd).filter(|it| *it > 0.0)?)
+    /// Returns a figure as a multiple of a figure of etcd.
+    pub(crate) fn ratio(&self, figure: &str, target: Target, of_etcd: &str) -> Option<f64> {
+        Some(self.get(figure, target)? / self.get(of_etcd, Target::Etcd).filter(|it| *it > 0.0)?)
     }
 
     pub(crate) fn add_failure(&mut self, what: &str) {

@@ -20,6 +20,13 @@ pub(crate) const RATES: [(&str, &str); 11] = [
     ("slow-put-one", "slow disk: one client"),
 ];
 
+/// The loads of the first table that are repeated with less work for the engine.
+const LIMITS: [(&str, &str); 3] = [
+    ("put-100k", "put, 100 keys, no history"),
+    ("put-large", "put, 4 KiB, no history"),
+    ("list-large", "list 500, 4 KiB, from memory"),
+];
+
 const SIZES: [(&str, &str); 3] =
     [("put-100k", "100,000"), ("put-1m", "1,000,000"), ("put-10m", "10,000,000")];
 
@@ -52,10 +59,11 @@ const FAILURES: [Row; 3] = [
 ];
 
 /// Returns the name and the text of each generated block of the page.
-pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 7] {
+pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 8] {
     [
         ("setup", setup(results)),
-        ("rates", rates(results)),
+        ("rates", rates(results, &RATES, "")),
+        ("limits", rates(results, &LIMITS, "limit.")),
         ("sizes", sizes(results)),
         ("heartbeats", figures(results, "10,000 heartbeats offered", &TARGETS, &HEARTBEATS)),
         ("listing", figures(results, "listing 1 GB", &TARGETS, &LISTING)),
@@ -89,17 +97,18 @@ fn setup(results: &Results) -> String {
     text
 }
 
-fn rates(results: &Results) -> String {
-    let rows = RATES.map(|(load, label)| {
+/// The figures of Remex have this prefix, and those of etcd have none.
+fn rates(results: &Results, loads: &[(&str, &str)], prefix: &str) -> String {
+    let rows = loads.iter().map(|(load, label)| {
         let figure = format!("{load}.rate");
-        let cells = TARGETS.map(|target| {
-            let ratio = results.ratio(&figure, target).filter(|_| target != Target::Etcd);
-            let ratio = ratio.map(|ratio| format!(" ({ratio:.1}×)")).unwrap_or_default();
-            number(results.get(&figure, target)) + &ratio
+        let [grpc, http] = [Target::Grpc, Target::Http].map(|target| {
+            let own = format!("{prefix}{figure}");
+            let ratio = results.ratio(&own, target, &figure).map(|it| format!(" ({it:.1}×)"));
+            number(results.get(&own, target)) + &ratio.unwrap_or_default()
         });
-        row(label, &cells)
+        row(label, &[number(results.get(&figure, Target::Etcd)), grpc, http])
     });
-    heading("per second", &TARGETS.map(Target::name)) + &rows.concat()
+    heading("per second", &TARGETS.map(Target::name)) + &rows.collect::<String>()
 }
 
 /// The sizes are columns, because this needs fewer words. A cell has Remex through gRPC, and etcd in parentheses.

@@ -175,6 +175,8 @@ impl ReplicaHandle {
         list: List,
     ) -> Result<ListResponse, Error> {
         if let Some(page) = remex_state::list_short(|| read(&self.state), &list) {
+            // A request may list thousands of short pages, and other requests must run in between.
+            tokio::task::yield_now().await;
             return self.check_running(Ok(page));
         }
         let deadline = context.deadline;

@@ -1,10 +1,11 @@
-//! Tests of the limits that users share. They need commands that no client may send.
+//! Tests of the limits that users share. They need calls that no client can make.
 
 use std::time::{Duration, Instant};
 
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{
-    Caller, Command, Context, ErrorCode, KeyRange, Outcome, SESSION_ID_MIN, Value, Write, lock_key,
+    Caller, Command, Context, ErrorCode, KeyRange, List, Outcome, SESSION_ID_MIN, Value, Write,
+    lock_key,
 };
 
 use crate::unpoisoned::read;
@@ -106,6 +107,18 @@ async fn removed_user_loses_sessions_and_long_locks_but_no_data() {
         assert!(exists("data".into()) && !exists(lock_key("job", 2)));
         assert!(exists(lock_key("short", 5)), "its holder may still be working");
     }
+    drop(replica);
+    node.shutdown().await.unwrap();
+}
+
+#[tokio::test]
+async fn other_tasks_run_during_a_short_listing() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::open(Config::new(directory.path())).await.unwrap();
+    let replica = node.node_context.requests.replica().unwrap();
+    let other = tokio::spawn(async {});
+    replica.list(&context("root"), List::default()).await.unwrap();
+    assert!(other.is_finished());
     drop(replica);
     node.shutdown().await.unwrap();
 }

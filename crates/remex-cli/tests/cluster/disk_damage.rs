@@ -86,14 +86,10 @@ fn incomplete_last_write_is_truncated_and_logged() {
     segment.bytes[end + 8..end + 700].fill(0xAB);
     segment.write();
 
-    let log_length = cluster.nodes()[0].logs().stderr().unwrap().len();
     cluster.node(0).start().unwrap();
     cluster.wait_ready().unwrap();
-    let log = cluster.nodes()[0].logs().stderr().unwrap()[log_length..].to_lowercase();
-    let file = segment.path.file_name().unwrap().to_string_lossy().to_lowercase();
-    let cut = log.lines().find(|line| line.contains("truncated an incomplete last write"));
-    let cut = cut.unwrap_or_else(|| panic!("no log line about the incomplete write:\n{log}"));
-    assert!(cut.contains(&file), "{cut} does not name {file}");
+    let file = segment.path.file_name().unwrap().to_string_lossy();
+    wait_for_log_line(&[&cluster.nodes()[0]], &["truncated an incomplete last write", &file]);
     for number in 0..50 {
         let value = get(&cluster.nodes()[0], &format!("key/{number}"));
         assert_eq!(value, format!("value {number}"));

@@ -7,7 +7,7 @@ use std::net::SocketAddr;
 use remex_model::Limits;
 
 use crate::dialects::as_commands::addresses;
-use crate::dialects::{Sandbox, send};
+use crate::dialects::{Sandbox, eventually, send};
 
 /// Returns the largest key and the largest value. A line feed needs two bytes in JSON.
 fn largest() -> (String, String) {
@@ -119,7 +119,8 @@ fn u1_raft_accepts_the_largest_key_and_value_unless_an_option_limits_them() {
     for (body, status) in [(put(201, 1), 400), (put(1, 20 * 1024 + 1), 413)] {
         assert_eq!(send(api, "POST", "/v1/data", &body).status, status);
     }
-    let lines = sandbox.stderr(node);
+    let lines =
+        eventually("the first line", || Some(sandbox.stderr(node)).filter(|it| !it.is_empty()));
     assert!(lines.lines().all(|line| line.starts_with('{')), "{lines}");
     assert!(lines.contains("--max-value-bytes 20KiB --log-format json"), "{lines}");
 }

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 
 use crate::dialects::as_commands::{addresses, assert_printed};
-use crate::dialects::{Sandbox, binary, send};
+use crate::dialects::{Sandbox, binary, eventually, send};
 
 const SET: (&str, &str, &str) = ("POST", "/set", r#"{"key": "x", "value": "23"}"#);
 const GET: (&str, &str, &str) = ("GET", "/get?key=x", "");
@@ -122,7 +122,8 @@ fn printed_serve_command_starts_the_same_node() {
     command.env("REMEX_LOG_FORMAT", "json");
     let node = sandbox.launch("json", command);
     sandbox.until(node, http, GET, |reply| reply.status == 200);
-    let stderr = sandbox.stderr(node);
+    let stderr =
+        eventually("the notes", || Some(sandbox.stderr(node)).filter(|it| it.contains("note: ")));
     let messages: Vec<String> = stderr
         .lines()
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap()["message"].to_string())

@@ -342,7 +342,12 @@ impl Engine for LsmEngine {
 
     fn drop_range(&self, start: &[u8], end: &[u8]) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.rewrite(|| self.tree.drop_range(start..end).map_err(convert_error))
+        self.rewrite(|| {
+            self.tree.drop_range(start..end).map_err(convert_error)?;
+            // The storage library would keep the files until the next compaction.
+            let mut versions = self.tree.get_version_history_lock();
+            versions.maintenance(&self.hooks.directory, NEWEST).map_err(convert_error)
+        })
     }
 
     fn compact(&self) -> Result<(), EngineError> {

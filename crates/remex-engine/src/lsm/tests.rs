@@ -288,3 +288,19 @@ fn end_of_a_scan_leaves_the_deletion_of_files_to_maintenance() {
     engine.maintain().unwrap();
     assert!(before > 1 && files() == 1);
 }
+
+/// A full disk may have nothing left to compact, so the files cannot wait for a compaction.
+#[test]
+fn dropped_range_frees_its_files_at_once() {
+    let (directory, engine) = open();
+    let mut fill = |sink: &mut dyn RowSink| {
+        (0..KEYS).try_for_each(|key: u32| sink.put(&key.to_be_bytes(), &key.to_le_bytes()))
+    };
+    engine.ingest(&mut fill).unwrap();
+    engine.compact().unwrap();
+    let tables = || engine.views.current().tables().count();
+    let before = tables();
+    engine.drop_range(&[0], &[1]).unwrap();
+    assert!(tables() < before, "{before} tables");
+    assert_eq!(fs::read_dir(directory.path().join("tables")).unwrap().count(), tables());
+}

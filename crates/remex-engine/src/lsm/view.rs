@@ -75,12 +75,16 @@ impl View {
         })
     }
 
+    /// Returns the hash of a key, if indexes contain such keys, and loads its slots into the processor cache.
+    fn prefetch(&self, key: &[u8]) -> Option<u64> {
+        let hash = self.indexing.hash(key)?;
+        // In this short loop, the processor waits for all cache misses at the same time.
+        black_box(self.candidates(key).fold(0, |sum, table| sum ^ table.touch(hash)));
+        Some(hash)
+    }
+
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let hash = self.indexing.hash(key);
-        if let Some(hash) = hash {
-            // In this short loop, the processor waits for all cache misses at the same time.
-            black_box(self.candidates(key).fold(0, |sum, table| sum ^ table.touch(hash)));
-        }
+        let hash = self.prefetch(key);
         for candidate in self.candidates(key) {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
@@ -93,7 +97,7 @@ impl View {
 
     /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
     pub(super) fn block(&self, key: &[u8]) -> Option<(Arc<File>, BlockHandle)> {
-        let hash = self.indexing.hash(key)?;
+        let hash = self.prefetch(key)?;
         let (table, block) = self.candidates(key).find_map(|it| Some((it, it.block(hash)?)))?;
         Some((table.file(&self.indexing).ok()?, block))
     }

@@ -104,7 +104,7 @@ impl Versions {
     }
 }
 
-pub(super) fn as_slices((start, end): &Bounds) -> (Bound<&[u8]>, Bound<&[u8]>) {
+fn as_slices((start, end): &Bounds) -> (Bound<&[u8]>, Bound<&[u8]>) {
     (start.as_ref().map(|key| &key[..]), end.as_ref().map(|key| &key[..]))
 }
 

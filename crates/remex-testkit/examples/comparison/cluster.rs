@@ -1,6 +1,7 @@
 //! Three nodes of Remex or of etcd with default settings. Dropping the cluster kills them, and removes their data.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -14,7 +15,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 use tempfile::TempDir;
 
-use crate::process::{allocated_bytes, output, processor_time, size_mb, sync_file_system};
+use crate::process::{allocated_bytes, files, output, processor_time, size_mb, sync_file_system};
 use crate::slow_disk::SlowDisk;
 use crate::wait;
 
@@ -217,6 +218,14 @@ impl Cluster {
             }
         }
         sync_file_system(self.directory.path())
+    }
+
+    /// Some virtual machines remove idle files from the page cache, which would slow the cluster that has waited longest.
+    pub(crate) fn fill_page_cache(&self) {
+        for path in (0..NODES).flat_map(|node| files(&self.data(node))) {
+            // The node may have deleted the file.
+            File::open(path).and_then(|mut file| io::copy(&mut file, &mut io::sink())).ok();
+        }
     }
 
     /// Returns the processor time of all nodes together.

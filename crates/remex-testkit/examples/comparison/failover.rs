@@ -30,7 +30,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(100);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(crate) fn measure(run: &mut Run) {
-    run.on_each_store(None, |run, cluster| {
+    run.on_each_store(|run, cluster| {
         // A killed process closes its connections. The other nodes notice a paused process only by a timeout.
         for (figure, signal) in
             [("failover.killed", Signal::KILL), ("failover.paused", Signal::STOP)]

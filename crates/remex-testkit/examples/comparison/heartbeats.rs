@@ -17,7 +17,7 @@ const UPDATE_P99: &str = "/latency_ms/p99";
 const DELIVERY_P99: &str = "/heartbeats/delivery_ms/p99";
 
 pub(crate) fn measure(run: &mut Run) {
-    run.on_each_store(None, |run, cluster| {
+    run.on_each_store(|run, cluster| {
         let mut is_sustained = false;
         for &target in cluster.store.targets().iter().rev() {
             run.attempt(target.name(), |run| {
@@ -26,7 +26,7 @@ pub(crate) fn measure(run: &mut Run) {
                 let figures =
                     [("rate", "/ops_per_s"), ("p99", UPDATE_P99), ("delivery", DELIVERY_P99)];
                 for (figure, pointer) in figures {
-                    run.results.set(
+                    run.results.add(
                         &format!("heartbeat.{figure}"),
                         target,
                         report.figure(pointer)?,

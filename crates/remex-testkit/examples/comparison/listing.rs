@@ -18,7 +18,7 @@ const PUT_PAUSE: Duration = Duration::from_millis(2);
 const PUT_TIMEOUT: Duration = Duration::from_secs(60);
 
 pub(crate) fn measure(run: &mut Run) {
-    run.on_each_store(None, |run, cluster| {
+    run.on_each_store(|run, cluster| {
         let keys = format!("--keys {} --value-bytes 16KiB", run.scale(KEYS));
         run.fill(cluster, &keys)?;
         // At this rate, the load has one request.

@@ -14,6 +14,7 @@ mod listing;
 mod loads;
 mod process;
 mod results;
+mod rounds;
 mod run;
 mod slow_disk;
 mod tables;
@@ -45,7 +46,7 @@ const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 12] = [
+const PARTS: [Part; 9] = [
     ("kubernetes", kubernetes::measure),
     ("memory", loads::memory),
     ("small-values", loads::small_values),
@@ -54,10 +55,7 @@ const PARTS: [Part; 12] = [
     ("heartbeats", heartbeats::measure),
     ("failover", failover::measure),
     ("listing", listing::measure),
-    ("100k", loads::keys_100k),
-    ("limits", loads::limits),
-    ("1m", loads::keys_1m),
-    ("10m", loads::keys_10m),
+    ("sizes", loads::sizes),
 ];
 
 #[derive(Debug, Default)]

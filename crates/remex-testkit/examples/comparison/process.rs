@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -41,11 +41,17 @@ pub(crate) fn processor_time(process: u32) -> anyhow::Result<Duration> {
     Ok(Duration::from_millis(ticks? * 1000 / rustix::param::clock_ticks_per_second()))
 }
 
-/// Returns the disk space of a directory, like `du`. It skips the files that disappear meanwhile.
+/// Returns the files below a directory, or the path itself if it is no directory.
+pub(crate) fn files(path: &Path) -> Vec<PathBuf> {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().flat_map(|entry| files(&entry.path())).collect(),
+        Err(_) => vec![path.to_owned()],
+    }
+}
+
+/// Returns the disk space of the files below a directory. It skips those that disappear meanwhile.
 pub(crate) fn allocated_bytes(path: &Path) -> u64 {
-    let entries = fs::read_dir(path).into_iter().flatten().flatten();
-    let own = path.symlink_metadata().map_or(0, |metadata| metadata.blocks() * 512);
-    own + entries.map(|entry| allocated_bytes(&entry.path())).sum::<u64>()
+    files(path).iter().flat_map(fs::symlink_metadata).map(|it| it.blocks() * 512).sum()
 }
 
 /// Returns the time that this percentage of the times does not exceed.

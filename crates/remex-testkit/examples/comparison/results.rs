@@ -1,6 +1,6 @@
 //! The figures of a run, and their file.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
 
@@ -21,8 +21,9 @@ pub(crate) struct Results {
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct Part {
     name: String,
-    figures: BTreeMap<String, f64>,
-    failures: Vec<String>,
+    /// The value of each figure in each round.
+    figures: BTreeMap<String, Vec<f64>>,
+    failures: BTreeSet<String>,
 }
 
 fn key(figure: &str, target: Target) -> String {
@@ -53,12 +54,20 @@ impl Results {
         self.parts.last_mut().expect("a part has begun")
     }
 
-    pub(crate) fn set(&mut self, figure: &str, target: Target, value: f64) {
-        self.current().figures.insert(key(figure, target), value);
+    pub(crate) fn add(&mut self, figure: &str, target: Target, value: f64) {
+        self.current().figures.entry(key(figure, target)).or_default().push(value);
     }
 
+    pub(crate) fn rounds(&self, figure: &str, target: Target) -> &[f64] {
+        let values = self.parts.iter().find_map(|part| part.figures.get(&key(figure, target)));
+        values.map_or(&[], Vec::as_slice)
+    }
+
+    /// Returns the median of a figure.
     pub(crate) fn get(&self, figure: &str, target: Target) -> Option<f64> {
-        self.parts.iter().find_map(|part| part.figures.get(&key(figure, target)).copied())
+        let mut values = self.rounds(figure, target).to_vec();
+        values.sort_by(f64::total_cmp);
+        values.get(values.len() / 2).copied()
     }
 
     /// Returns a figure as a multiple of a figure of etcd.
@@ -66,12 +75,38 @@ impl Results {
         Some(self.get(figure, target)? / self.get(of_etcd, Target::Etcd).filter(|it| *it > 0.0)?)
     }
 
+    /// Returns the lowest and the highest of these multiples in a single round.
+    pub(crate) fn spread(&self, figure: &str, target: Target, of_etcd: &str) -> Option<(f64, f64)> {
+        let rounds = self.rounds(figure, target).iter().zip(self.rounds(of_etcd, Target::Etcd));
+        let ratios = rounds.map(|(own, etcd)| own / etcd);
+        ratios.clone().reduce(f64::min).zip(ratios.reduce(f64::max))
+    }
+
     pub(crate) fn add_failure(&mut self, what: &str) {
-        self.current().failures.push(what.to_owned());
+        self.current().failures.insert(what.to_owned());
     }
 
     pub(crate) fn failures(&self) -> Vec<String> {
         let failed = self.parts.iter().filter(|part| !part.failures.is_empty());
-        failed.map(|part| format!("{} ({})", part.name, part.failures.join("; "))).collect()
+        let steps = |part: &Part| Vec::from_iter(part.failures.clone()).join("; ");
+        failed.map(|part| format!("{} ({})", part.name, steps(part))).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn ratio_compares_medians_and_spread_compares_rounds() {
+        let mut results = Results::default();
+        results.begin_part("part");
+        for (remex, etcd) in [(90.0, 10.0), (20.0, 20.0), (60.0, 30.0)] {
+            results.add("rate", Target::Grpc, remex);
+            results.add("rate", Target::Etcd, etcd);
+        }
+        assert_eq!(results.ratio("rate", Target::Grpc, "rate"), Some(3.0));
+        assert_eq!(results.spread("rate", Target::Grpc, "rate"), Some((1.0, 9.0)));
+        assert_eq!(results.ratio("rate", Target::Http, "rate"), None);
     }
 }

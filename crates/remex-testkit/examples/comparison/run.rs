@@ -83,7 +83,7 @@ impl Run {
 
     pub(crate) fn record(&mut self, figure: &str, target: Target, value: f64) {
         self.show(&format!("  {figure}, {}: {value:.1}", target.name()));
-        self.results.set(figure, target, value);
+        self.results.add(figure, target, value);
     }
 
     /// Reports the failure of a step, so that the run can continue without its figures.
@@ -101,22 +101,20 @@ impl Run {
     /// Runs a step on a new cluster of each store.
     pub(crate) fn on_each_store(
         &mut self,
-        disk: Option<&SlowDisk>,
         step: impl Fn(&mut Self, &mut Cluster) -> anyhow::Result<()>,
     ) {
         for store in self.stores() {
-            self.on_store(store, disk, &step);
+            self.on_store(store, &step);
         }
     }
 
     pub(crate) fn on_store(
         &mut self,
         store: Store,
-        disk: Option<&SlowDisk>,
         step: impl FnOnce(&mut Self, &mut Cluster) -> anyhow::Result<()>,
     ) {
         self.attempt(&format!("{store:?}"), |run| {
-            let mut cluster = run.start(store, disk)?;
+            let mut cluster = run.start(store, None)?;
             let result = step(run, &mut cluster);
             cluster.check_running().and(result)
         });
@@ -181,30 +179,5 @@ impl Run {
         let json = serde_json::from_str(&logs.stdout()?).ok();
         let json = json.with_context(|| format!("`{line}`: {status}: {}", errors.trim()))?;
         Ok(Report { json, processor_time: after - before })
-    }
-
-    /// Measures a load through each API of the store, and records its rate, processor time and longest gap.
-    pub(crate) fn measure(&mut self, cluster: &Cluster, name: &str, load: &str, seconds: u64) {
-        for &target in cluster.store.targets() {
-            self.attempt(&format!("{name}, {}", target.name()), |run| {
-                cluster.settle()?;
-                let (warmup, duration) = (run.time(1 + seconds / 10), run.time(seconds));
-                let report = run.bench(cluster, target, load, warmup, duration)?;
-                let rate = report.figure("/events_per_s").or_else(|_| report.figure("/ops_per_s"))?;
-                let cpu_us = report.processor_time.as_secs_f64() * 1e6 / report.figure("/ops")?;
-                let (p99, gap) = (report.figure("/latency_ms/p99")?, report.figure("/gap_max_ms")?);
-                run.show(&format!(
-                    "  {name}, {}: {rate:.0}/s, CPU {cpu_us:.0} µs, p99 {p99:.1} ms, longest gap {gap:.0} ms",
-                    target.name()
-                ));
-                if report.figure("/ops")? > 0.0 && report.figure("/not_found")? == 0.0 {
-                    for (figure, value) in [("rate", rate), ("cpu", cpu_us), ("gap", gap)] {
-                        run.results.set(&format!("{name}.{figure}"), target, value);
-                    }
-                }
-                // The rate counts only successful requests, so it is valid even if others have failed.
-                report.check()
-            });
-        }
     }
 }

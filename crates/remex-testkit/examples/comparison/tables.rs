@@ -103,8 +103,11 @@ fn rates(results: &Results, loads: &[(&str, &str)], prefix: &str) -> String {
         let figure = format!("{load}.rate");
         let [grpc, http] = [Target::Grpc, Target::Http].map(|target| {
             let own = format!("{prefix}{figure}");
-            let ratio = results.ratio(&own, target, &figure).map(|it| format!(" ({it:.1}×)"));
-            number(results.get(&own, target)) + &ratio.unwrap_or_default()
+            let ratios =
+                results.ratio(&own, target, &figure).zip(results.spread(&own, target, &figure));
+            let ratios =
+                ratios.map(|(it, (low, high))| format!(": **{it:.1}×** ({low:.1}–{high:.1})"));
+            number(results.get(&own, target)) + &ratios.unwrap_or_default()
         });
         row(label, &[number(results.get(&figure, Target::Etcd)), grpc, http])
     });
@@ -126,12 +129,13 @@ fn sizes(results: &Results) -> String {
     text += &row("% of previous", &cells(&kept));
     text += &row("HTTP: puts", &[0, 1, 2].map(|size| number(get("rate", size, Target::Http))));
     text += &row("HTTP: %", &[0, 1, 2].map(|size| number(kept(size, Target::Http))));
-    for (figure, label) in [
-        ("cpu", "CPU, µs/put"),
-        ("gap", "longest gap, ms"),
-        ("memory", "peak memory, MB"),
-        ("disk", "disk, MB"),
-    ] {
+    let gap = |size: usize, target| {
+        results.rounds(&format!("{}.gap", SIZES[size].0), target).iter().copied().reduce(f64::max)
+    };
+    text += &row("longest gap, ms", &cells(&gap));
+    for (figure, label) in
+        [("cpu", "CPU, µs/put"), ("memory", "peak memory, MB"), ("disk", "disk, MB")]
+    {
         text += &row(label, &cells(&|size, target| get(figure, size, target)));
     }
     text

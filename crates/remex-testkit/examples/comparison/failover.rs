@@ -11,11 +11,10 @@ use remex_testkit::cluster::Signal;
 use remex_testkit::http::HttpClient;
 
 use crate::cluster::{Cluster, NODES, Store};
-use crate::process::{milliseconds, quantile};
+use crate::process::milliseconds;
 use crate::run::Run;
 use crate::wait;
 
-const ROUNDS: usize = 3;
 const CLIENTS: usize = 2 * NODES;
 
 /// Duration of the load before the leader is lost.
@@ -35,11 +34,10 @@ pub(crate) fn measure(run: &mut Run) {
         for (figure, signal) in
             [("failover.killed", Signal::KILL), ("failover.paused", Signal::STOP)]
         {
-            let rounds =
-                (0..if run.is_quick { 1 } else { ROUNDS }).map(|_| run_round(cluster, signal));
-            let mut gaps = rounds.collect::<anyhow::Result<Vec<_>>>()?;
-            let median = quantile(&mut gaps, 50).context("there is no round")?;
-            run.record(figure, cluster.store.grpc(), milliseconds(median));
+            for _ in 0..run.rounds() {
+                let gap = run_round(cluster, signal)?;
+                run.record(figure, cluster.store.grpc(), milliseconds(gap));
+            }
         }
         Ok(())
     });

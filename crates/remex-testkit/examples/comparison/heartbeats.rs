@@ -18,50 +18,43 @@ const DELIVERY_P99: &str = "/heartbeats/delivery_ms/p99";
 
 pub(crate) fn measure(run: &mut Run) {
     run.on_each_store(|run, cluster| {
-        let mut is_sustained = false;
-        for &target in cluster.store.targets().iter().rev() {
+        // Kubernetes uses only gRPC.
+        let grpc = cluster.store.grpc();
+        let mut sustained_rounds = 0;
+        for target in cluster.store.targets().repeat(run.rounds()) {
             run.attempt(target.name(), |run| {
-                let report = send(run, cluster, target, RATE, 10)?;
-                is_sustained = target != Target::Http && sustains(&report)?;
+                let report = send(run, cluster, target, RATE)?;
+                sustained_rounds += usize::from(target == grpc && sustains(&report)?);
                 let figures =
                     [("rate", "/ops_per_s"), ("p99", UPDATE_P99), ("delivery", DELIVERY_P99)];
                 for (figure, pointer) in figures {
-                    run.results.add(
-                        &format!("heartbeat.{figure}"),
-                        target,
-                        report.figure(pointer)?,
-                    );
+                    let value = report.figure(pointer)?;
+                    run.results.add(&format!("heartbeat.{figure}"), target, value);
                 }
                 report.check()
             });
         }
-        // Kubernetes uses only gRPC.
-        let target = cluster.store.grpc();
-        let (mut highest, mut rates) =
-            if is_sustained { (RATE, &HIGHER_RATES[..]) } else { (0, &LOWER_RATES[..]) };
+        let (mut highest, mut rates) = match 2 * sustained_rounds > run.rounds() {
+            true => (RATE, &HIGHER_RATES[..]),
+            false => (0, &LOWER_RATES[..]),
+        };
         while let (lower, [rate, higher @ ..]) = rates.split_at(rates.len() / 2) {
-            if sustains(&send(run, cluster, target, *rate, 5)?)? {
+            if sustains(&send(run, cluster, grpc, *rate)?)? {
                 (highest, rates) = (*rate, higher);
             } else {
                 rates = lower;
             }
         }
-        run.record("heartbeat.highest", target, run.scale(highest) as f64);
+        run.record("heartbeat.highest", grpc, run.scale(highest) as f64);
         Ok(())
     });
 }
 
-fn send(
-    run: &Run,
-    cluster: &Cluster,
-    target: Target,
-    rate: u64,
-    seconds: u64,
-) -> anyhow::Result<Report> {
+fn send(run: &Run, cluster: &Cluster, target: Target, rate: u64) -> anyhow::Result<Report> {
     let (rate, keys) = (run.scale(rate), run.scale(KEYS));
     cluster.settle()?;
     let load = format!("heartbeat --prefix / --keys {keys} --rate {rate}");
-    let report = run.bench(cluster, target, &load, run.time(2), run.time(seconds))?;
+    let report = run.bench(cluster, target, &load, run.time(2), run.time(5))?;
     run.show(&format!(
         "  {rate} heartbeats per second, {}: {:.0}/s, p99 {:.1} ms, delivery {:.1} ms",
         target.name(),

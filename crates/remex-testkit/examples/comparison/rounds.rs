@@ -3,9 +3,6 @@
 use crate::cluster::{Cluster, Target};
 use crate::run::Run;
 
-/// The tables show the median of this many measurements.
-const ROUNDS: usize = 5;
-
 /// A load of `remex bench` for one cluster.
 #[derive(Debug)]
 pub(crate) struct Load<'a> {
@@ -23,7 +20,7 @@ pub(crate) fn loads<'a>(clusters: &'a [Cluster], name: &str, arguments: &str) ->
 
 /// Sends each load through each API of its store, and records its rate, processor time and longest gap in each round.
 pub(crate) fn measure(run: &mut Run, loads: &[Load<'_>], seconds: u64) {
-    for _ in 0..if run.is_quick { 1 } else { ROUNDS } {
+    for _ in 0..run.rounds() {
         for load in loads {
             for &target in load.cluster.store.targets() {
                 let what = format!("{}, {}", load.name, target.name());

@@ -18,6 +18,9 @@ use crate::wait;
 /// `--quick` divides the numbers of keys and the rates by this number.
 const QUICK_DIVISOR: u64 = 100;
 
+/// The tables show the median of this many measurements.
+const ROUNDS: usize = 5;
+
 /// Time limit for one request of a load.
 const REQUEST_TIMEOUT: &str = "60s";
 
@@ -70,6 +73,10 @@ impl Run {
     /// Scales a number of keys, watchers or requests per second.
     pub(crate) fn scale(&self, count: u64) -> u64 {
         if self.is_quick { count.div_ceil(QUICK_DIVISOR) } else { count }
+    }
+
+    pub(crate) fn rounds(&self) -> usize {
+        if self.is_quick { 1 } else { ROUNDS }
     }
 
     pub(crate) fn time(&self, seconds: u64) -> Duration {

@@ -27,6 +27,9 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 /// The nodes are quiet if they use less than a fifth of a core in this time.
 const QUIET_INTERVAL: Duration = Duration::from_millis(400);
 
+/// A quiet node of Remex flushes a write buffer of this size within seconds.
+const FLUSH_BYTES_MIN: u64 = 4 << 20;
+
 /// After the fill of the largest store, compaction needs up to a minute.
 const SETTLE_TIME_MAX: Duration = Duration::from_secs(120);
 
@@ -213,11 +216,19 @@ impl Cluster {
         while begin.elapsed() < SETTLE_TIME_MAX {
             let before = self.processor_time()?;
             wait::sleep(QUIET_INTERVAL)?;
-            if self.processor_time()? - before < QUIET_INTERVAL / 5 {
+            if self.processor_time()? - before < QUIET_INTERVAL / 5 && !self.will_flush()? {
                 break;
             }
         }
         sync_file_system(self.directory.path())
+    }
+
+    fn will_flush(&self) -> anyhow::Result<bool> {
+        let mut nodes = self.nodes.iter().filter(|_| self.store == Store::Remex);
+        nodes.try_fold(false, |any, node| {
+            let status = HttpClient::new(node.client, START_TIMEOUT).get("/v1/status")?.json()?;
+            Ok(any || status["engine"]["buffer_bytes"].as_u64() >= Some(FLUSH_BYTES_MIN))
+        })
     }
 
     /// Some virtual machines remove idle files from the page cache, which would slow the cluster that has waited longest.

@@ -75,16 +75,11 @@ pub(crate) fn small_values(run: &mut Run) {
 
 pub(crate) fn large_values(run: &mut Run) {
     run.attempt("the clusters", |run| {
-        // These keys and values stay in the write buffer.
-        let (keys, few_keys) = (large_keys(run), "--keys 500 --value-bytes 4KiB --prefix few/");
+        let keys = large_keys(run);
         let clusters = filled(run, &run.stores(), None, &keys)?;
-        let limit = without_history(run, few_keys)?;
-        let list = |keys| format!("list --clients 8 --list-keys 500 {keys}");
-        let mut lists = loads(&clusters, "list-large", &list(keys.as_str()));
-        lists.extend(loads(&limit, "limit.list-large", &list(few_keys)));
-        measure(run, &lists, 2);
-
-        run.fill(&limit[0], &keys)?;
+        let list = format!("list --clients 8 --list-keys 500 {keys}");
+        measure(run, &loads(&clusters, "list-large", &list), 2);
+        let limit = without_history(run, &keys)?;
         let put = format!("put --clients 64 {keys}");
         let mut puts = loads(&clusters, "put-large", &put);
         puts.extend(loads(&limit, "limit.put-large", &put));

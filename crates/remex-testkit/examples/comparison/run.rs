@@ -18,7 +18,7 @@ use crate::wait;
 /// `--quick` divides the numbers of keys and the rates by this number.
 const QUICK_DIVISOR: u64 = 100;
 
-/// The tables show the median of this many measurements.
+/// Rates, heartbeats and failovers are measured this many times.
 const ROUNDS: usize = 5;
 
 /// Time limit for one request of a load.

@@ -21,11 +21,8 @@ pub(crate) const RATES: [(&str, &str); 11] = [
 ];
 
 /// The loads of the first table that are repeated with less work for the engine.
-const LIMITS: [(&str, &str); 3] = [
-    ("put-100k", "put, 100 keys, no history"),
-    ("put-large", "put, 4 KiB, no history"),
-    ("list-large", "list 500, 4 KiB, from memory"),
-];
+const LIMITS: [(&str, &str); 2] =
+    [("put-100k", "put, 100 keys, no history"), ("put-large", "put, 4 KiB, no history")];
 
 const SIZES: [(&str, &str); 3] =
     [("put-100k", "100,000"), ("put-1m", "1,000,000"), ("put-10m", "10,000,000")];

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
 
 use crate::fault_injection::disks::{Kind, Mount};
 use crate::fault_injection::run::{self, Context, verify_present, wait_for_log};
@@ -25,6 +25,9 @@ const PUTS_MAX: usize = 100_000;
 
 /// Number of deletes that must succeed while the disk is full.
 const DELETES: usize = 300;
+
+/// After a minute, a node flushes in any case. Freed space must not depend on that.
+const FREEING_TIME_MAX: Duration = Duration::from_secs(45);
 
 /// A large file that takes disk space until it is removed.
 struct Ballast(PathBuf);
@@ -60,14 +63,17 @@ fn fill(node: &Node, writer: &mut Writer) -> usize {
 /// Puts new keys until the disk is full. `key` returns the number of the key for each put.
 ///
 /// A node measures free space only from time to time. So it can refuse a put although its disk is not reported as full.
+/// It also frees space by itself, so the report can end at any time.
 fn fill_keys(node: &Node, writer: &mut Writer, key: impl Fn(usize) -> usize) -> usize {
     let mut http = client(node.address());
-    let mut successful_puts = 0;
+    let (mut successful_puts, mut deadline) = (0, Deadline::default());
     while successful_puts < PUTS_MAX {
         match writer.put(&mut http, key(successful_puts), VALUE_BYTES) {
             WriteResult::Acknowledged => successful_puts += 1,
-            WriteResult::Refused(507) if is_full(node) => return successful_puts,
-            WriteResult::Refused(507) => thread::sleep(Duration::from_millis(20)),
+            WriteResult::Refused(507) if is_full(node) && is_full_in_metrics(node) => {
+                return successful_puts;
+            }
+            WriteResult::Refused(507) if deadline.pause() => {}
             other => panic!("put {successful_puts}: {other:?}\n{}", node.logs().tail()),
         }
     }
@@ -78,13 +84,17 @@ fn is_full(node: &Node) -> bool {
     node.get("/v1/status").unwrap().json().unwrap()["disk"]["full"] == true
 }
 
+fn is_full_in_metrics(node: &Node) -> bool {
+    node.get("/metrics").unwrap().text().contains("\nremex_disk_full 1\n")
+}
+
 /// Repeats a put until it succeeds. Returns the elapsed time. The node may only refuse puts with status 507.
 fn wait_for_space(node: &Node, writer: &mut Writer) -> Duration {
     let (start_time, mut http) = (Instant::now(), client(node.address()));
     loop {
         match writer.put(&mut http, 0, VALUE_BYTES) {
             WriteResult::Acknowledged => return start_time.elapsed(),
-            WriteResult::Refused(507) if start_time.elapsed() < TEST_TIMEOUT => {}
+            WriteResult::Refused(507) if start_time.elapsed() < FREEING_TIME_MAX => {}
             other => panic!("{other:?} after {:?}\n{}", start_time.elapsed(), node.logs().tail()),
         }
         thread::sleep(Duration::from_millis(20));
@@ -107,16 +117,6 @@ fn delete_in_session(node: &Node) {
     let key = format!("session={}; request=1", opened.json().unwrap()["id"].as_str().unwrap());
     let deleted = http.request("DELETE", "/v1/kv/a", &[("Idempotency-Key", &key)], b"").unwrap();
     assert_eq!(deleted.status, 200, "{}", deleted.text());
-}
-
-/// Waits until status and metrics report that the disk is full, or that it is not.
-fn wait_reported(node: &mut Node, full: bool) {
-    let is_right = |reply: &remex_testkit::http::Reply| {
-        reply.json().is_ok_and(|status| status["disk"]["full"] == full)
-    };
-    node.wait_reply("/v1/status", is_right).unwrap();
-    let line = format!("\nremex_disk_full {}\n", u8::from(full));
-    node.wait_reply("/metrics", |reply| reply.text().contains(&line)).unwrap();
 }
 
 #[test]
@@ -143,7 +143,6 @@ fn fill_disk_of_one_node(kind: Kind, disk_mib: u64) {
     node.wait_ready().unwrap();
     let mut writers = [Writer::new(0)];
     let successful_puts = fill(node, &mut writers[0]);
-    wait_reported(node, true);
     verify_present(node, &mut writers);
     delete(node, &mut writers[0], DELETES);
     delete_in_session(node);
@@ -157,7 +156,9 @@ fn fill_disk_of_one_node(kind: Kind, disk_mib: u64) {
     fill(node, &mut writers[0]);
     ballast.remove();
     let waited = wait_for_space(node, &mut writers[0]);
-    wait_reported(node, false);
+    node.wait_reply("/v1/status", |reply| reply.json().is_ok_and(|it| it["disk"]["full"] == false))
+        .unwrap();
+    node.wait_reply("/metrics", |reply| reply.text().contains("\nremex_disk_full 0\n")).unwrap();
     verify_present(node, &mut writers);
     let more = fill(node, &mut writers[0]);
     verify_present(node, &mut writers);
@@ -202,7 +203,6 @@ fn delete_on_full_disk(order: &str, factor: usize) {
     let mut writers = [Writer::new(0)];
     for round in 1..=2 {
         let successful_puts = fill_keys(node, &mut writers[0], key);
-        wait_reported(node, true);
         let deletes = writers[0].key_count() / 2;
         delete(node, &mut writers[0], deletes);
         let waited = wait_for_space(node, &mut writers[0]);

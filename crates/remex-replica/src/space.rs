@@ -68,6 +68,11 @@ impl Capacity {
         self.free_bytes < (reserve + reserve / 2).max(AMPLE_BYTES.min(self.total_bytes / 10))
     }
 
+    /// Returns whether a flush may have to wait for compaction, because the disk is so small.
+    pub fn compacts_before_flushes(self) -> bool {
+        self.total_bytes <= EARLY_DISK_BYTES_MAX
+    }
+
     /// Returns the size of the largest new file after which the disk is not full.
     pub(crate) fn file_bytes_max(self) -> u64 {
         self.free_bytes.saturating_sub(self.reserve_with_margin(RESERVE_BYTES))
@@ -123,9 +128,8 @@ pub(crate) fn measure(
     let available = |disk: &&Capacity| i128::from(disk.free_bytes) - i128::from(reserve(disk));
     let fullest = disks.iter().min_by_key(available);
     let missing = disks.iter().map(|disk| with_margin(disk).saturating_sub(disk.free_bytes)).max();
-    let is_tight = |disk: &&Capacity| {
-        disk.total_bytes <= EARLY_DISK_BYTES_MAX && disk.free_bytes < 2 * reserve(disk)
-    };
+    let is_tight =
+        |disk: &&Capacity| disk.compacts_before_flushes() && disk.free_bytes < 2 * reserve(disk);
     let tight = disks.iter().filter(is_tight);
     let free_bytes = fullest.map_or(0, |disk| disk.free_bytes);
     Space {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use remex_engine::{Engine, EngineError, LsmEngine, Scrub};
 use remex_model::NodeId;
-use remex_replica::{Ending, StorageJob};
+use remex_replica::{Capacity, Ending, Storage, StorageJob};
 use tokio::sync::oneshot;
 
 use crate::disk::replica_storage::NodeStorage;
@@ -74,7 +74,10 @@ impl BackgroundThreads {
         let mut background = Self::default();
         let compacted = Arc::clone(engine);
         let (rewrites, mut requested) = tokio::sync::mpsc::channel(REWRITES_MAX);
-        let compaction = background.spawn("remex-compact", Some(NICE), inbox, move || {
+        // On a busy machine, a flush would wait for seconds for a compaction with a low priority.
+        let disks = storage.measure().unwrap_or_default();
+        let nice = (!disks.into_iter().any(Capacity::compacts_before_flushes)).then_some(NICE);
+        let compaction = background.spawn("remex-compact", nice, inbox, move || {
             let is_disk_full = status.values().disk.full;
             let replies: Vec<_> =
                 std::iter::from_fn(|| requested.try_recv().ok()).take(REWRITES_MAX).collect();

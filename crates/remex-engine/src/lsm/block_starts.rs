@@ -13,15 +13,21 @@ pub(super) struct BlockStarts {
     keys: Vec<u8>,
     /// The place of each key in `keys`.
     places: Vec<Range<u32>>,
+    /// For each block, whether its key in `keys` is that of its only row.
+    is_only_key: Vec<bool>,
     /// The last key of all blocks.
     last: Vec<u8>,
 }
 
 impl BlockStarts {
-    /// Adds the next key of the table.
-    pub(super) fn push(&mut self, key: &[u8], starts_block: bool) {
+    /// Adds the next key of the table. `is_single` says whether its block has no other row.
+    pub(super) fn push(&mut self, key: &[u8], starts_block: bool, is_single: bool) {
         if starts_block {
-            let length = key.len().min(longest_shared_prefix_length(&self.last, key) + 1);
+            let length = match is_single && key.len() <= BYTES_PER_BLOCK_MAX {
+                true => key.len(),
+                false => key.len().min(longest_shared_prefix_length(&self.last, key) + 1),
+            };
+            self.is_only_key.push(is_single && length == key.len());
             let position = |keys: &[u8]| u32::try_from(keys.len()).unwrap_or(u32::MAX);
             let start = position(&self.keys);
             self.keys.extend_from_slice(&key[..length]);
@@ -35,12 +41,22 @@ impl BlockStarts {
     pub(super) fn finish(mut self) -> Option<Self> {
         self.keys.shrink_to_fit();
         self.places.shrink_to_fit();
+        self.is_only_key.shrink_to_fit();
         (self.keys.len() <= self.places.len() * BYTES_PER_BLOCK_MAX).then_some(self)
+    }
+
+    fn key(&self, place: &Range<u32>) -> &[u8] {
+        &self.keys[place.start as usize..place.end as usize]
+    }
+
+    /// Returns the key of a block that has only one row, unless the key is too long.
+    pub(super) fn only_key(&self, block: usize) -> Option<&[u8]> {
+        self.is_only_key[block].then(|| self.key(&self.places[block]))
     }
 
     /// Returns the numbers of the blocks that may contain keys within the bounds.
     pub(super) fn between(&self, (start, end): (Bound<&[u8]>, Bound<&[u8]>)) -> Range<usize> {
-        let key = |place: &Range<u32>| &self.keys[place.start as usize..place.end as usize];
+        let key = |place: &Range<u32>| self.key(place);
         let first = match start {
             Bound::Included(start) | Bound::Excluded(start) if start > &self.last[..] => {
                 return 0..0;
@@ -67,8 +83,10 @@ mod tests {
 
     fn starts(blocks: &[&[Vec<u8>]]) -> Option<BlockStarts> {
         let mut starts = BlockStarts::default();
-        for (position, key) in blocks.iter().flat_map(|block| block.iter().enumerate()) {
-            starts.push(key, position == 0);
+        for block in blocks {
+            for (position, key) in block.iter().enumerate() {
+                starts.push(key, position == 0, block.len() == 1);
+            }
         }
         starts.finish()
     }
@@ -98,6 +116,14 @@ mod tests {
             let is_excluded = matches!(bounds.0, Bound::Excluded(_));
             assert!(found.len() <= needed.len() + 2 || is_excluded, "{bounds:?}");
         }
+    }
+
+    #[test]
+    fn only_a_block_with_one_short_key_has_a_known_key() {
+        let keys = [&b"a1"[..], b"a2", b"b-single", &[b'c'; 300], b"d"].map(Vec::from);
+        let starts = starts(&[&keys[..2], &keys[2..3], &keys[3..4], &keys[4..]]).unwrap();
+        let known = [0, 1, 2, 3].map(|block| starts.only_key(block));
+        assert_eq!(known, [None, Some(&b"b-single"[..]), None, Some(b"d")]);
     }
 
     #[test]

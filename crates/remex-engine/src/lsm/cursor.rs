@@ -1,58 +1,23 @@
 //! Reads the rows of all sorted runs in the order of their keys.
 //!
-//! The iterators of the storage library search, cache and copy more than a listing needs. So a forward
-//! scan of indexed keys finds its blocks in the `key_index`, and reads many of them with one system
-//! call. It does not use the block cache, whose lookups would cost as much as these reads.
+//! A forward scan of indexed keys finds its blocks in the `key_index`, and reads them with `block_rows`. Other scans use
+//! the iterators of the storage library.
 
 use std::cmp::Ordering;
-use std::ops::{Bound, Range, RangeBounds};
-use std::os::unix::fs::FileExt;
+use std::ops::{Bound, Range};
 
-use bytes::Bytes;
-use lsm_tree::table::Block;
-use lsm_tree::table::data_block::DataBlockParsedItem;
-use lsm_tree::{InternalValue, SeqNo, Slice, UserKey};
+use lsm_tree::{InternalValue, UserKey};
 
-use super::key_index::{IndexedTable, Indexing, data_block, write_key};
-use super::view::{View, to_bytes};
+use super::block_rows::BlockRows;
+use super::key_index::IndexedTable;
+use super::version::Version;
+use super::view::View;
 use crate::Direction;
-
-/// The first read of a long range has this size, because the scan may stop early. Each further read is twice as long.
-const READ_BYTES_MIN: u64 = 8 * 1024;
-const READ_BYTES_MAX: u64 = 64 * 1024;
 
 /// The first and the last key of a scan.
 pub(super) type Bounds = (Bound<UserKey>, Bound<UserKey>);
 
-/// A row or a tombstone in one table.
-#[derive(Default)]
-pub(super) struct Version {
-    pub(super) key: Vec<u8>,
-    /// The highest number belongs to the newest version of a key.
-    pub(super) seqno: SeqNo,
-    /// The place of the value in `data`. A tombstone has none.
-    value: Option<Range<usize>>,
-    data: Slice,
-}
-
-impl Version {
-    fn set(&mut self, row: InternalValue) {
-        row.key.user_key[..].clone_into(&mut self.key);
-        self.value = (!row.is_tombstone()).then(|| 0..row.value.len());
-        (self.seqno, self.data) = (row.key.seqno, row.value);
-    }
-
-    pub(super) fn value_bytes(&self) -> usize {
-        self.value.as_ref().map_or(0, Range::len)
-    }
-
-    /// Returns `None` for a tombstone.
-    pub(super) fn value(&self) -> Option<Bytes> {
-        Some(to_bytes(&self.data, self.value.clone()?))
-    }
-}
-
-/// All versions of the keys in a range. Each call must get the same view.
+/// All versions of the keys in a range, with the newest version of a key first. Each call must get the same view.
 pub(super) struct Versions {
     bounds: Bounds,
     direction: Direction,
@@ -83,6 +48,16 @@ impl Versions {
 
     pub(super) fn first(&self) -> Option<&Version> {
         Some(&self.cursors[*self.order.first()?].version)
+    }
+
+    /// Like [`Self::first`], but reads the version if only its key is known.
+    pub(super) fn read_first(&mut self, view: &View) -> lsm_tree::Result<Option<&Version>> {
+        let Some(&first) = self.order.first() else { return Ok(None) };
+        let Cursor { run, source, version, .. } = &mut self.cursors[first];
+        if let (true, Some(Source::Blocks(table, rows))) = (version.is_unread, source) {
+            rows.complete(&view.runs[*run][*table], &view.indexing, version)?;
+        }
+        Ok(Some(version))
     }
 
     /// Removes the first version.
@@ -124,14 +99,13 @@ enum Source {
 }
 
 impl Cursor {
-    /// Orders by key, and then puts the newest version first.
+    /// Orders by key, and then puts the newest run first.
     fn compare(&self, other: &Self, direction: Direction) -> Ordering {
-        let (own, other) = (&self.version, &other.version);
         match direction {
-            Direction::Forward => own.key.cmp(&other.key),
-            Direction::Backward => other.key.cmp(&own.key),
+            Direction::Forward => self.version.key.cmp(&other.version.key),
+            Direction::Backward => other.version.key.cmp(&self.version.key),
         }
-        .then(other.seqno.cmp(&own.seqno))
+        .then(self.run.cmp(&other.run))
     }
 
     /// Moves to the next version, and returns whether there is one.
@@ -145,7 +119,7 @@ impl Cursor {
         loop {
             let has_version = match &mut self.source {
                 Some(Source::Blocks(table, rows)) => {
-                    rows.advance(&tables[*table], &view.indexing, bounds, version)?
+                    rows.advance(&tables[*table], &view.indexing, as_slices(bounds), version)?
                 }
                 Some(Source::Library(rows)) => {
                     next(rows, direction).transpose()?.map(|row| version.set(row)).is_some()
@@ -173,75 +147,5 @@ fn next<I: DoubleEndedIterator>(items: &mut I, direction: Direction) -> Option<I
     match direction {
         Direction::Forward => items.next(),
         Direction::Backward => items.next_back(),
-    }
-}
-
-/// The rows of adjacent blocks of an indexed table.
-struct BlockRows {
-    /// The blocks that are not read yet.
-    blocks: Range<usize>,
-    /// Blocks as they are in the file. Those before `decoded_bytes` are used up.
-    stored: Vec<u8>,
-    decoded_bytes: usize,
-    /// The remaining rows of the current block, from the last to the first.
-    rows: Vec<DataBlockParsedItem>,
-}
-
-impl BlockRows {
-    fn new(blocks: Range<usize>) -> Self {
-        Self { blocks, stored: Vec::new(), decoded_bytes: 0, rows: Vec::new() }
-    }
-
-    /// Replaces `version` by the next one, and returns whether there is one.
-    fn advance(
-        &mut self,
-        table: &IndexedTable,
-        indexing: &Indexing,
-        bounds: &Bounds,
-        version: &mut Version,
-    ) -> lsm_tree::Result<bool> {
-        loop {
-            while let Some(row) = self.rows.pop() {
-                write_key(&row, &version.data, &mut version.key);
-                if RangeBounds::<[u8]>::contains(&as_slices(bounds), &version.key[..]) {
-                    version.seqno = row.seqno + table.table.global_seqno();
-                    version.value = row.value.map(|value| value.0..value.1);
-                    return Ok(true);
-                }
-            }
-            if self.decoded_bytes == self.stored.len() {
-                if self.blocks.is_empty() {
-                    return Ok(false);
-                }
-                self.read(table, indexing)?;
-            }
-            let mut rest = &self.stored[self.decoded_bytes..];
-            let compression = table.table.metadata.data_block_compression;
-            let block = data_block(Block::from_reader(&mut rest, compression)?)?;
-            self.decoded_bytes = self.stored.len() - rest.len();
-            // This was one large block, which should not be in memory twice.
-            if self.stored.len() as u64 > READ_BYTES_MAX {
-                (self.stored, self.decoded_bytes) = (Vec::new(), 0);
-            }
-            self.rows.extend(block.iter());
-            self.rows.reverse();
-            version.data = block.inner.data;
-        }
-    }
-
-    /// Reads the next blocks from the file.
-    fn read(&mut self, table: &IndexedTable, indexing: &Indexing) -> lsm_tree::Result<()> {
-        let offsets = &table.block_offsets()[self.blocks.start..=self.blocks.end];
-        let (start, end) = (offsets[0], offsets[offsets.len() - 1]);
-        let bytes_max = match end - start <= READ_BYTES_MAX {
-            true => READ_BYTES_MAX,
-            false => (2 * self.stored.len() as u64).clamp(READ_BYTES_MIN, READ_BYTES_MAX),
-        };
-        let blocks = offsets[1..].iter().take_while(|end| *end - start <= bytes_max).count().max(1);
-        let bytes = usize::try_from(offsets[blocks] - start).map_err(std::io::Error::other)?;
-        self.stored.resize(bytes, 0);
-        table.file(indexing)?.read_exact_at(&mut self.stored, start)?;
-        (self.blocks.start, self.decoded_bytes) = (self.blocks.start + blocks, 0);
-        Ok(())
     }
 }

@@ -15,7 +15,7 @@ use lsm_tree::table::block::{BlockType, Header};
 use lsm_tree::table::data_block::DataBlockParsedItem;
 use lsm_tree::table::filter::standard_bloom::Builder;
 use lsm_tree::table::{Block, BlockHandle, BlockOffset, DataBlock};
-use lsm_tree::{DescriptorTable, GlobalTableId, InternalValue, Table, TreeId};
+use lsm_tree::{Cache, DescriptorTable, GlobalTableId, InternalValue, Table, TreeId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::NEWEST;
@@ -31,8 +31,9 @@ pub(super) struct Indexing {
     /// Clients must not know it, or they could choose keys that make the hash tables slow.
     pub(super) seed: u64,
     pub(super) tree: TreeId,
-    /// The open files, which the storage library uses too.
+    /// The open files and the cached blocks, which the storage library uses too.
     pub(super) files: Arc<DescriptorTable>,
+    pub(super) cache: Arc<Cache>,
 }
 
 impl Indexing {
@@ -132,10 +133,11 @@ impl IndexedTable {
             end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
             offsets.push(end);
             let block = data_block(block)?;
+            let is_single = block.len() == 1;
             for (position, row) in block.iter().enumerate() {
                 write_key(&row, block.as_slice(), &mut key);
                 let Some(hash) = indexing.hash(&key) else { break 'blocks };
-                starts.push(&key, position == 0);
+                starts.push(&key, position == 0, is_single);
                 keys.push((hash, number));
             }
         }
@@ -193,13 +195,22 @@ impl IndexedTable {
         Some(self.index().filter(|_| is_indexed)?.starts.as_ref()?.between(bounds))
     }
 
+    /// See [`BlockStarts::only_key`].
+    pub(super) fn only_key(&self, block: usize) -> Option<&[u8]> {
+        self.index()?.starts.as_ref()?.only_key(block)
+    }
+
     /// Returns the start of each indexed block in the file, and the end of the last one.
     pub(super) fn block_offsets(&self) -> &[u64] {
         self.index().map_or(&[], |index| &index.offsets)
     }
 
+    pub(super) fn id(&self, indexing: &Indexing) -> GlobalTableId {
+        (indexing.tree, self.table.id()).into()
+    }
+
     pub(super) fn file(&self, indexing: &Indexing) -> std::io::Result<Arc<File>> {
-        let id = GlobalTableId::from((indexing.tree, self.table.id()));
+        let id = self.id(indexing);
         if let Some(file) = indexing.files.access_for_table(&id) {
             return Ok(file);
         }

@@ -8,10 +8,12 @@
 //! names the list. If the process dies earlier, the next start deletes the new tables.
 //!
 //! All rows of a sorted run have the same sequence number, which is higher than the numbers of all
-//! earlier runs. Reads always use the latest state, so compaction may remove every overwritten row.
+//! earlier runs. Reads always use the latest state, so compaction removes every overwritten row.
+//! A table therefore has one version of a key, and the first run with a key has its newest version.
 //! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
 //! of the library. `tombstones` lets scans skip deleted keys. `key_index` and `read_ahead` speed up
-//! reads of single keys. Scans merge the tables with `cursor`, and find their blocks with `block_starts`.
+//! reads of single keys. Scans merge the tables with `cursor`, find their blocks with `block_starts`, and
+//! read them with `block_rows`.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -23,6 +25,7 @@
 //! - `failed_writes` removes the files of failed writes.
 
 mod archive;
+mod block_rows;
 mod block_starts;
 mod cursor;
 mod damage;
@@ -36,6 +39,7 @@ mod scrub;
 #[cfg(test)]
 mod tests;
 mod tombstones;
+mod version;
 mod view;
 mod view_gaps;
 mod writeback;
@@ -112,7 +116,7 @@ pub struct LsmOptions {
 
 impl Default for LsmOptions {
     fn default() -> Self {
-        Self { cache_bytes: 32 << 20, pending_tables_max: 12, table_bytes: 32 << 20 }
+        Self { cache_bytes: 64 << 20, pending_tables_max: 12, table_bytes: 32 << 20 }
     }
 }
 
@@ -151,8 +155,9 @@ impl LsmEngine {
         // could decompress the whole store and fill the disk.
         let compression = CompressionPolicy::all(CompressionType::Lz4);
         let files = Arc::new(DescriptorTable::new(OPEN_FILES_MAX));
+        let cache = Arc::new(Cache::with_capacity_bytes(options.cache_bytes));
         let tree = Config::new(directory, seqno.clone(), SequenceNumberCounter::default())
-            .use_cache(Arc::new(Cache::with_capacity_bytes(options.cache_bytes)))
+            .use_cache(Arc::clone(&cache))
             .use_descriptor_table(Some(Arc::clone(&files)))
             .data_block_compression_policy(compression)
             .data_block_restart_interval_policy(RestartIntervalPolicy::all(RESTART_INTERVAL))
@@ -166,7 +171,8 @@ impl LsmEngine {
         }
         seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
         let seed = RandomState::new().hash_one(0);
-        let indexing = Arc::new(Indexing { bound: OnceLock::new(), seed, tree: tree.id(), files });
+        let indexing =
+            Arc::new(Indexing { bound: OnceLock::new(), seed, tree: tree.id(), files, cache });
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
         Ok(Self {

@@ -31,7 +31,7 @@ pub(super) struct Scan {
     has_ended: bool,
     /// The scan fails after deleted rows with this cost.
     deleted_cost_left: u64,
-    /// The sum of the [`row_cost`] of all rows that were read.
+    /// The sum of the [`row_cost`] of all rows that were passed. An unread value costs nothing.
     pub(super) cost: u64,
 }
 
@@ -104,15 +104,10 @@ impl Scan {
             self.versions = Some(Versions::new(&self.view, bounds, self.direction)?);
         }
         let versions = self.versions.as_mut().expect("the tables were just opened");
-        let Some(first) = versions.first() else { return Ok(None) };
-        let (key, mut seqno, mut value) =
-            (Bytes::copy_from_slice(&first.key), first.seqno, first.value());
-        // An unreadable row could be a newer version of this key, so an error hides the key.
+        let Some(first) = versions.read_first(&self.view)? else { return Ok(None) };
+        let (key, value) = (Bytes::copy_from_slice(&first.key), first.value());
         while let Some(version) = versions.first().filter(|it| it.key == key) {
             self.cost += row_cost(version.value_bytes());
-            if version.seqno > seqno {
-                (seqno, value) = (version.seqno, version.value());
-            }
             versions.advance(&self.view)?;
         }
         let passed = match self.direction {

@@ -100,10 +100,14 @@ fn keys_below_the_bound_are_indexed_after_a_write_and_after_a_start() {
 
 /// The last range of each round ends above the indexed keys, so the storage library reads it.
 #[test]
-fn indexed_scans_find_the_newest_rows_without_the_block_cache() {
+fn indexed_scans_find_the_newest_rows_with_no_some_or_all_blocks_in_the_cache() {
+    [0, 1 << 20, 64 << 20].into_iter().for_each(check_indexed_scans);
+}
+
+fn check_indexed_scans(cache_bytes: u64) {
     let (mut rng, mut expected) = (fastrand::Rng::with_seed(1), BTreeMap::new());
     let directory = tempfile::tempdir().unwrap();
-    let options = LsmOptions { pending_tables_max: 4, table_bytes: 300_000, ..Default::default() };
+    let options = LsmOptions { cache_bytes, pending_tables_max: 4, table_bytes: 300_000 };
     let engine = LsmEngine::open(directory.path(), options).unwrap();
     engine.expect_gets_below(&900_u32.to_be_bytes());
     for _ in 0..10 {
@@ -118,9 +122,7 @@ fn indexed_scans_find_the_newest_rows_without_the_block_cache() {
         expected.extend(rows.clone());
         write(&engine, rows);
         while engine.maintain().unwrap() {}
-        let cached_bytes = engine.tree.tree_config().cache.size();
         for (start, end) in [(0, 900), (rng.u32(..450), rng.u32(450..900)), (0, 901)] {
-            assert_eq!(engine.tree.tree_config().cache.size(), cached_bytes);
             let (first, last) = (start.to_be_bytes(), u32::to_be_bytes(end));
             let rows =
                 engine.scan(Bound::Included(&first), Bound::Excluded(&last), Direction::Forward);
@@ -128,8 +130,53 @@ fn indexed_scans_find_the_newest_rows_without_the_block_cache() {
                 Some((Bytes::from(key.to_be_bytes().to_vec()), Bytes::from(value.clone()?)))
             });
             assert!(rows.map(Result::unwrap).eq(existing), "{start} to {end}");
+            assert!(engine.indexing.cache.size() <= cache_bytes);
         }
     }
+}
+
+/// Empties the files of all but the newest runs, so that each read of them fails.
+fn empty_files(engine: &LsmEngine, kept_runs: usize) {
+    for table in engine.views.current().runs[kept_runs..].iter().flatten() {
+        fs::write(&*table.table.path, []).unwrap();
+    }
+}
+
+#[test]
+fn repeated_scan_reads_no_file() {
+    let (_directory, engine) = open();
+    engine.expect_gets_below(&KEYS.to_be_bytes());
+    put(&engine, 0..KEYS);
+    let first = scan(&engine, 0..KEYS, Direction::Forward).0;
+    empty_files(&engine, 0);
+    assert!(first.iter().copied().eq(0..KEYS));
+    assert_eq!(scan(&engine, 0..KEYS, Direction::Forward).0, first);
+}
+
+#[test]
+fn scan_does_not_read_large_rows_that_are_replaced_or_deleted() {
+    let (_directory, engine) = open();
+    engine.expect_gets_below(&KEYS.to_be_bytes());
+    for value in [1, 2] {
+        write(&engine, (0..40).map(|key| (key, Some(vec![value; 4096]))));
+    }
+    write(&engine, (0..40).map(|key| (key, (key >= 10).then(|| vec![3; 4096]))));
+    empty_files(&engine, 1);
+    let rows = engine.scan(Bound::Unbounded, Bound::Excluded(&[0, 0, 0, 40]), Direction::Forward);
+    let values: Vec<_> = rows.map(|row| row.unwrap().1).collect();
+    assert_eq!(values, vec![vec![3; 4096]; 30]);
+}
+
+#[test]
+fn damaged_large_row_is_an_error_and_does_not_reveal_the_replaced_one() {
+    let (_directory, engine) = open();
+    engine.expect_gets_below(&KEYS.to_be_bytes());
+    for value in [1, 2] {
+        write(&engine, [(0, Some(vec![value; 4096]))]);
+    }
+    fs::write(&*engine.views.current().runs[0][0].table.path, []).unwrap();
+    let rows = engine.scan(Bound::Unbounded, Bound::Excluded(&[0, 0, 0, 1]), Direction::Forward);
+    assert!(matches!(rows.collect::<Vec<_>>()[..], [Err(EngineError::Corrupt(_))]));
 }
 
 #[test]

@@ -110,7 +110,14 @@ fn random<E: Engine>(seed: u64, steps: u32, reopen: &mut dyn FnMut(Option<E>) ->
     let mut map = Map::new();
     let mut engine = reopen(None);
     for number in 0..steps {
-        ingest(&engine, &run(&mut rng, &mut map, number));
+        let mut rows = run(&mut rng, &mut map, number);
+        // A block ends after a large value, so some blocks get only one row.
+        for (key, value) in &mut rows {
+            let Some(value) = value.as_mut().filter(|_| rng.u8(..3) == 0) else { continue };
+            value.resize(4096, rng.u8(..));
+            map.insert(key.clone(), value.clone());
+        }
+        ingest(&engine, &rows);
         match rng.u8(..6) {
             0 => engine = reopen(Some(engine)),
             1 => while engine.maintain().unwrap() {},

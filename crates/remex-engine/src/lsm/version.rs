@@ -1,0 +1,41 @@
+//! The row at which a scan stands in one sorted run.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+use lsm_tree::{InternalValue, Slice};
+
+use super::view::to_bytes;
+
+/// A row or a tombstone in one table.
+#[derive(Default)]
+pub(super) struct Version {
+    pub(super) key: Vec<u8>,
+    /// The place of the value in `data`. A tombstone has none.
+    pub(super) value: Option<Range<usize>>,
+    pub(super) data: Slice,
+    /// Whether only the key is known.
+    pub(super) is_unread: bool,
+}
+
+impl Version {
+    pub(super) fn set(&mut self, row: InternalValue) {
+        row.key.user_key[..].clone_into(&mut self.key);
+        self.value = (!row.is_tombstone()).then(|| 0..row.value.len());
+        (self.data, self.is_unread) = (row.value, false);
+    }
+
+    pub(super) fn set_unread(&mut self, key: &[u8]) {
+        key.clone_into(&mut self.key);
+        (self.value, self.is_unread) = (None, true);
+    }
+
+    pub(super) fn value_bytes(&self) -> usize {
+        self.value.as_ref().map_or(0, Range::len)
+    }
+
+    /// Returns `None` for a tombstone.
+    pub(super) fn value(&self) -> Option<Bytes> {
+        Some(to_bytes(&self.data, self.value.clone()?))
+    }
+}

@@ -11,6 +11,7 @@ use http::uri::{Authority, Scheme};
 use http::{HeaderMap, HeaderName, HeaderValue, Request, Uri};
 use percent_encoding::percent_decode;
 use remex_tls::{ClientTls, connect_tcp};
+use tokio::io::BufReader;
 
 use crate::frame::{self, Encode, PREFIX_BYTES};
 use crate::proto::Message;
@@ -25,6 +26,9 @@ const STREAM_WINDOW_BYTES: u32 = 2 << 20;
 
 /// Like [`STREAM_WINDOW_BYTES`], for all streams together.
 const CONNECTION_WINDOW_BYTES: u32 = 256 << 20;
+
+/// Size of one read from the socket. The HTTP library would need a system call for each frame of a long response.
+const READ_BYTES: usize = 64 * 1024;
 
 /// A connection to one server. Clones share it, and it closes after the last clone and the last stream.
 #[derive(Clone, Debug)]
@@ -54,7 +58,7 @@ impl Client {
         let handshake = h2::client::Builder::new()
             .initial_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
-            .handshake(stream);
+            .handshake(BufReader::with_capacity(READ_BYTES, stream));
         let (sender, connection) = handshake.await.map_err(unavailable)?;
         // The requests report the error of a connection.
         tokio::spawn(connection);

@@ -137,6 +137,7 @@ impl Generation {
         let (background, jobs, rewrites) = BackgroundThreads::start(
             cluster.local_member.id,
             parts.storage,
+            &parts.sizes,
             &parts.engine,
             Arc::clone(&snapshot_server),
             Arc::clone(status),

@@ -11,10 +11,11 @@ use std::time::{Duration, Instant};
 
 use remex_engine::{Engine, EngineError, LsmEngine, Scrub};
 use remex_model::NodeId;
-use remex_replica::{Capacity, Ending, Storage, StorageJob};
+use remex_replica::{Ending, StorageJob};
 use tokio::sync::oneshot;
 
 use crate::disk::replica_storage::NodeStorage;
+use crate::replica::recovery::StorageSizes;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::status::PublishedStatus;
@@ -66,6 +67,7 @@ impl BackgroundThreads {
     pub(crate) fn start(
         node: NodeId,
         storage: NodeStorage,
+        sizes: &StorageSizes,
         engine: &Arc<LsmEngine>,
         snapshot_server: Arc<SnapshotServer>,
         status: Arc<PublishedStatus>,
@@ -75,8 +77,7 @@ impl BackgroundThreads {
         let compacted = Arc::clone(engine);
         let (rewrites, mut requested) = tokio::sync::mpsc::channel(REWRITES_MAX);
         // On a busy machine, a flush would wait for seconds for a compaction with a low priority.
-        let disks = storage.measure().unwrap_or_default();
-        let nice = (!disks.into_iter().any(Capacity::compacts_before_flushes)).then_some(NICE);
+        let nice = (!sizes.compacts_before_flushes).then_some(NICE);
         let compaction = background.spawn("remex-compact", nice, inbox, move || {
             let is_disk_full = status.values().disk.full;
             let replies: Vec<_> =

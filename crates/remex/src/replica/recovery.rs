@@ -71,6 +71,8 @@ pub(crate) struct StorageSizes {
     pub(crate) history_bytes: u64,
     /// Settings of the engine's compaction.
     pub(crate) engine: LsmOptions,
+    /// Whether a flush may have to wait for compaction.
+    pub(crate) compacts_before_flushes: bool,
 }
 
 /// Size of the segments of a new log. Later segments grow up to the configured size.
@@ -102,6 +104,7 @@ impl StorageSizes {
             log_keep_bytes: log.scale(config.log_keep_bytes, 0),
             history_bytes: engine.history(u64::MAX),
             engine: options,
+            compacts_before_flushes: [log, engine].iter().any(|it| it.compacts_before_flushes()),
         })
     }
 }

@@ -66,7 +66,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT, wait_for_log_line};
 use remex_testkit::http::{HttpClient, Reply};
 
 fn binary() -> &'static Path {
@@ -177,16 +177,6 @@ fn restart_all(cluster: &mut Cluster) {
 
 fn node_id(node: &Node) -> String {
     text_at(&node.get("/v1/node").unwrap(), "/id")
-}
-
-/// Waits until any of these nodes has logged a line that contains all parts.
-fn wait_for_log_line(nodes: &[&Node], parts: &[&str]) {
-    wait_for(&format!("log line with {parts:?}"), || {
-        nodes.iter().any(|node| {
-            let log = node.logs().stderr().unwrap();
-            log.lines().any(|line| parts.iter().all(|part| line.contains(part)))
-        })
-    });
 }
 
 /// Writes 7.5 MB through a node, and waits until the node has removed old log segments.

@@ -7,10 +7,10 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT, wait_for_log_line};
 
 use crate::fault_injection::disks::{Kind, Mount};
-use crate::fault_injection::run::{self, Context, verify_present, wait_for_log};
+use crate::fault_injection::run::{self, Context, verify_present};
 use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::{WriteResult, Writer, client};
 
@@ -275,7 +275,7 @@ fn follower_without_space_for_snapshot_keeps_its_data() {
 
     let follower = cluster.node(0);
     follower.start().unwrap();
-    wait_for_log(follower, "no disk space to install a snapshot");
+    wait_for_log_line(&[follower], &["no disk space to install a snapshot"]);
     assert_eq!(follower.get("/readyz/applied").unwrap().status, 503);
     assert_eq!(follower.get("/v1/kv/w0/k000000?consistency=stale").unwrap().status, 200);
     for node in cluster.nodes_mut() {
@@ -319,7 +319,7 @@ fn follower_fetches_from_another_member_if_leader_has_no_space_for_snapshot() {
     follower.start().unwrap();
     follower.wait_reply("/v1/kv/w0/k000499", |reply| reply.status == 200).unwrap();
     verify_present(follower, &mut writers);
-    wait_for_log(follower, "the disk has no space for a snapshot");
+    wait_for_log_line(&[follower], &["the disk has no space for a snapshot"]);
     drop(cluster);
     drop(mount);
 }

@@ -5,7 +5,7 @@ use std::process::ExitStatus;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT};
 
 use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::{WriteResult, Writer, client, revision};
@@ -188,12 +188,4 @@ pub(crate) fn in_parallel<T: Sync>(items: &[T], jobs: usize, work: impl Fn(&T) +
             });
         }
     });
-}
-
-/// Waits until a node has logged a text. A separate thread writes the lines, so they can appear after a response.
-pub(crate) fn wait_for_log(node: &Node, text: &str) {
-    let mut deadline = Deadline::default();
-    while !node.logs().stderr().unwrap().contains(text) {
-        assert!(deadline.pause(), "no {text:?} in the log\n{}", node.logs().tail());
-    }
 }

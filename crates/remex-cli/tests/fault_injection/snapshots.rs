@@ -6,11 +6,11 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, wait_for_log_line};
 use remex_testkit::http::Reply;
 
 use crate::fault_injection::run::{
-    Context, in_parallel, load, prepare, verify, wait_for_log, wait_ready_or_exit, writers,
+    Context, in_parallel, load, prepare, verify, wait_ready_or_exit, writers,
 };
 use crate::fault_injection::settings::{number, print, spread};
 use crate::fault_injection::writer::Writer;
@@ -122,7 +122,7 @@ fn node_killed_while_installing_snapshot_recovers() {
         let trace = test.round(&shim, None);
         check_sync_order(&trace);
         let calls = trace.calls();
-        wait_for_log(&test.cluster.nodes()[VICTIM], "installed a snapshot");
+        wait_for_log_line(&[&test.cluster.nodes()[VICTIM]], &["installed a snapshot"]);
         let (mut reached, points) = (0, spread(calls, wanted));
         for point in &points {
             let fault = if point % 2 == 0 { Fault::Before } else { Fault::Half };

@@ -14,7 +14,7 @@ mod process;
 mod signals;
 
 pub use deadline::Deadline;
-pub use node::Node;
+pub use node::{Node, wait_for_log_line};
 pub use nodes::{Cluster, Plan};
 pub use peer_network::PeerNetwork;
 pub use ports::free_address;

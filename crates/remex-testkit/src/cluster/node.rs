@@ -311,3 +311,19 @@ impl Node {
         HttpClient::new(self.address, REQUEST_TIMEOUT)
     }
 }
+
+/// Waits until any of these nodes has logged a line that contains all parts. A line can appear after a response.
+///
+/// # Panics
+/// Panics after the [`Deadline`], or if a log cannot be read.
+pub fn wait_for_log_line(nodes: &[&Node], parts: &[&str]) {
+    let has_line = |node: &&Node| {
+        let log = node.logs.stderr().expect("the log of a node is readable");
+        log.lines().any(|line| parts.iter().all(|part| line.contains(part)))
+    };
+    let mut deadline = Deadline::default();
+    while !nodes.iter().any(has_line) {
+        let tails = || nodes.iter().map(|node| node.logs.tail()).collect::<Vec<_>>().join("\n");
+        assert!(deadline.pause(), "no log line with {parts:?}\n{}", tails());
+    }
+}

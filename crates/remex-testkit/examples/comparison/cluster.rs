@@ -27,7 +27,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 /// The nodes are quiet if they use less than a fifth of a core in this time.
 const QUIET_INTERVAL: Duration = Duration::from_millis(400);
 
-/// A quiet node of Remex flushes a write buffer of this size within seconds.
+/// A quiet node of Remex flushes a write buffer of this size within seconds (`maintenance.rs` of `remex-replica`).
 const FLUSH_BYTES_MIN: u64 = 4 << 20;
 
 /// After the fill of the largest store, compaction needs up to a minute.

@@ -77,13 +77,21 @@ pub(crate) fn large_values(run: &mut Run) {
     run.attempt("the clusters", |run| {
         let keys = large_keys(run);
         let clusters = filled(run, &run.stores(), None, &keys)?;
-        let list = format!("list --clients 8 --list-keys 500 {keys}");
-        measure(run, &loads(&clusters, "list-large", &list), 2);
+        let list = |run: &mut Run, name, keys: &str| {
+            let arguments = format!("list --clients 8 --list-keys 500 {keys}");
+            measure(run, &loads(&clusters, name, &arguments), 2);
+        };
+        list(run, "list-large", &keys);
         let limit = without_history(run, &keys)?;
         let put = format!("put --clients 64 {keys}");
         let mut puts = loads(&clusters, "put-large", &put);
         puts.extend(loads(&limit, "limit.put-large", &put));
         measure(run, &puts, 4);
+        list(run, "list-overwritten", &keys);
+        // These values do not fit into the block cache of Remex.
+        let many = format!("--keys {} --value-bytes 4KiB --prefix many/", run.scale(50_000));
+        clusters.iter().try_for_each(|cluster| run.fill(cluster, &many))?;
+        list(run, "list-uncached", &many);
         check_running(clusters.into_iter().chain(limit))
     });
 }
@@ -129,7 +137,9 @@ pub(crate) fn sizes(run: &mut Run) {
             }
         }
         let [_, (_, _, clusters), _] = &mut sizes;
-        measure(run, &loads(clusters, "get-1m", &format!("get {medium}")), 2);
+        let mut gets = loads(clusters, "get-1m", &format!("get {medium}"));
+        gets.extend(loads(&limit, "limit.get-1m", "get --clients 128 --keys 100"));
+        measure(run, &gets, 2);
         clusters.iter_mut().try_for_each(|cluster| restart(run, cluster))?;
         check_running(sizes.into_iter().flat_map(|(_, _, clusters)| clusters).chain(limit))
     });

@@ -75,11 +75,12 @@ impl Results {
         Some(self.get(figure, target)? / self.get(of_etcd, Target::Etcd).filter(|it| *it > 0.0)?)
     }
 
-    /// Returns the lowest and the highest of these multiples in a single round.
+    /// Returns the lowest and the highest of these multiples in a single round. `None` if the numbers of rounds differ.
     pub(crate) fn spread(&self, figure: &str, target: Target, of_etcd: &str) -> Option<(f64, f64)> {
-        let rounds = self.rounds(figure, target).iter().zip(self.rounds(of_etcd, Target::Etcd));
-        let ratios = rounds.map(|(own, etcd)| own / etcd);
-        ratios.clone().reduce(f64::min).zip(ratios.reduce(f64::max))
+        let (own, etcd) = (self.rounds(figure, target), self.rounds(of_etcd, Target::Etcd));
+        let ratios = own.iter().zip(etcd).map(|(own, etcd)| own / etcd);
+        let spread = ratios.clone().reduce(f64::min).zip(ratios.reduce(f64::max));
+        spread.filter(|_| own.len() == etcd.len())
     }
 
     pub(crate) fn add_failure(&mut self, what: &str) {
@@ -108,5 +109,7 @@ mod tests {
         assert_eq!(results.ratio("rate", Target::Grpc, "rate"), Some(3.0));
         assert_eq!(results.spread("rate", Target::Grpc, "rate"), Some((1.0, 9.0)));
         assert_eq!(results.ratio("rate", Target::Http, "rate"), None);
+        results.add("rate", Target::Etcd, 40.0);
+        assert_eq!(results.spread("rate", Target::Grpc, "rate"), None);
     }
 }

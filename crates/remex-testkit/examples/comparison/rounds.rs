@@ -20,9 +20,14 @@ pub(crate) fn loads<'a>(clusters: &'a [Cluster], name: &str, arguments: &str) ->
 
 /// Sends each load through each API of its store, and records its rate, processor time and longest gap in each round.
 pub(crate) fn measure(run: &mut Run, loads: &[Load<'_>], seconds: u64) {
-    for _ in 0..run.rounds() {
+    for round in 0..run.rounds() {
         for load in loads {
-            for &target in load.cluster.store.targets() {
+            let mut targets = load.cluster.store.targets().to_vec();
+            // A node compacts in about every second turn, which must not always be that of the same API.
+            if round % 2 == 1 {
+                targets.reverse();
+            }
+            for target in targets {
                 let what = format!("{}, {}", load.name, target.name());
                 run.attempt(&what, |run| measure_once(run, load, target, seconds));
             }

@@ -6,7 +6,7 @@ use crate::results::Results;
 const TARGETS: [Target; 3] = [Target::Etcd, Target::Grpc, Target::Http];
 
 /// The loads whose rates the first table and the chart compare.
-pub(crate) const RATES: [(&str, &str); 11] = [
+pub(crate) const RATES: [(&str, &str); 13] = [
     ("put-100k", "put, 100,000 keys"),
     ("put-1m", "put, 1,000,000 keys"),
     ("get-1m", "get, 1,000,000 keys"),
@@ -14,6 +14,8 @@ pub(crate) const RATES: [(&str, &str); 11] = [
     ("put-one", "put, one client"),
     ("list-small", "list 100 keys"),
     ("list-large", "list 500, 4 KiB"),
+    ("list-overwritten", "list 500, after puts"),
+    ("list-uncached", "list 500, beyond the cache"),
     ("watch", "events, 1,000 watchers"),
     ("slow-put", "slow disk: put"),
     ("slow-put-large", "slow disk: 4 KiB"),
@@ -21,8 +23,11 @@ pub(crate) const RATES: [(&str, &str); 11] = [
 ];
 
 /// The loads of the first table that are repeated with less work for the engine.
-const LIMITS: [(&str, &str); 2] =
-    [("put-100k", "put, 100 keys, no history"), ("put-large", "put, 4 KiB, no history")];
+const LIMITS: [(&str, &str); 3] = [
+    ("put-100k", "put, 100 keys, no history"),
+    ("put-large", "put, 4 KiB, no history"),
+    ("get-1m", "get, 100 keys"),
+];
 
 const SIZES: [(&str, &str); 3] =
     [("put-100k", "100,000"), ("put-1m", "1,000,000"), ("put-10m", "10,000,000")];
@@ -100,11 +105,12 @@ fn rates(results: &Results, loads: &[(&str, &str)], prefix: &str) -> String {
         let figure = format!("{load}.rate");
         let [grpc, http] = [Target::Grpc, Target::Http].map(|target| {
             let own = format!("{prefix}{figure}");
-            let ratios =
-                results.ratio(&own, target, &figure).zip(results.spread(&own, target, &figure));
-            let ratios =
-                ratios.map(|(it, (low, high))| format!(": **{it:.1}×** ({low:.1}–{high:.1})"));
-            number(results.get(&own, target)) + &ratios.unwrap_or_default()
+            let ratio = results.ratio(&own, target, &figure).map(|it| format!(": **{it:.1}×**"));
+            let spread = results.spread(&own, target, &figure);
+            let spread = spread.map(|(low, high)| format!(" ({low:.1}–{high:.1})"));
+            number(results.get(&own, target))
+                + &ratio.unwrap_or_default()
+                + &spread.unwrap_or_default()
         });
         row(label, &[number(results.get(&figure, Target::Etcd)), grpc, http])
     });

@@ -8,6 +8,7 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::ops::{Bound, Range, RangeBounds};
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::Ordering;
 
 use lsm_tree::coding::Decode;
 use lsm_tree::table::block::Header;
@@ -24,6 +25,10 @@ use super::version::Version;
 const READ_BYTES_MIN: u64 = 8 * 1024;
 const READ_BYTES_MAX: u64 = 64 * 1024;
 
+/// A full cache takes the blocks of only one in this many reads. If scans exceed the cache, replacing its blocks costs more
+/// than it saves.
+const READS_PER_ADMISSION: u64 = 8;
+
 pub(super) struct BlockRows {
     /// The blocks after the current one.
     blocks: Range<usize>,
@@ -31,13 +36,22 @@ pub(super) struct BlockRows {
     stored: Vec<u8>,
     stored_start: u64,
     used_bytes: u64,
+    /// Whether the cache takes the blocks of this part.
+    is_admitted: bool,
     /// The remaining rows of the current block, from the last to the first.
     rows: Vec<DataBlockParsedItem>,
 }
 
 impl BlockRows {
     pub(super) fn new(blocks: Range<usize>) -> Self {
-        Self { blocks, stored: Vec::new(), stored_start: 0, used_bytes: 0, rows: Vec::new() }
+        Self {
+            blocks,
+            stored: Vec::new(),
+            stored_start: 0,
+            used_bytes: 0,
+            is_admitted: false,
+            rows: Vec::new(),
+        }
     }
 
     /// Replaces `version` by the next one, and returns whether there is one. If the index knows its key, it stays
@@ -123,6 +137,7 @@ impl BlockRows {
         }
         if end > self.stored_start + self.stored.len() as u64 {
             self.read(&*table.file(indexing)?, offsets)?;
+            self.is_admitted = admits(indexing);
         }
         let skipped = usize::try_from(start - self.stored_start).map_err(io::Error::other)?;
         let compression = table.table.metadata.data_block_compression;
@@ -132,7 +147,9 @@ impl BlockRows {
         if self.stored.len() as u64 > READ_BYTES_MAX {
             self.stored = Vec::new();
         }
-        indexing.cache.insert_block(id, BlockOffset(start), block.inner.clone());
+        if self.is_admitted {
+            indexing.cache.insert_block(id, BlockOffset(start), block.inner.clone());
+        }
         Ok(block)
     }
 
@@ -148,6 +165,13 @@ impl BlockRows {
         (self.stored_start, self.used_bytes) = (start, 0);
         file.read_exact_at(&mut self.stored, start)
     }
+}
+
+/// Returns whether the cache takes the blocks of one more read.
+fn admits(Indexing { cache, reads_with_full_cache, .. }: &Indexing) -> bool {
+    // The shards of the cache do not fill evenly.
+    cache.size() < cache.capacity() / 8 * 7
+        || reads_with_full_cache.fetch_add(1, Ordering::Relaxed).is_multiple_of(READS_PER_ADMISSION)
 }
 
 /// Decodes the block at the start of `stored`. The storage library would first copy it, so it only handles errors.

@@ -9,6 +9,7 @@
 use std::fs::File;
 use std::io::BufReader;
 use std::ops::{Bound, Range};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
 use lsm_tree::table::block::{BlockType, Header};
@@ -34,6 +35,7 @@ pub(super) struct Indexing {
     /// The open files and the cached blocks, which the storage library uses too.
     pub(super) files: Arc<DescriptorTable>,
     pub(super) cache: Arc<Cache>,
+    pub(super) reads_with_full_cache: AtomicU64,
 }
 
 impl Indexing {

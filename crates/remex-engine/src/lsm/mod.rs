@@ -171,8 +171,14 @@ impl LsmEngine {
         }
         seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
         let seed = RandomState::new().hash_one(0);
-        let indexing =
-            Arc::new(Indexing { bound: OnceLock::new(), seed, tree: tree.id(), files, cache });
+        let indexing = Arc::new(Indexing {
+            bound: OnceLock::new(),
+            seed,
+            tree: tree.id(),
+            files,
+            cache,
+            reads_with_full_cache: AtomicU64::new(0),
+        });
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
         Ok(Self {

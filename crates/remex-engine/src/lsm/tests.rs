@@ -154,6 +154,22 @@ fn repeated_scan_reads_no_file() {
 }
 
 #[test]
+fn full_cache_still_takes_the_blocks_of_a_repeated_scan() {
+    let directory = tempfile::tempdir().unwrap();
+    let options = LsmOptions { cache_bytes: 16 << 20, ..LsmOptions::default() };
+    let engine = LsmEngine::open(directory.path(), options).unwrap();
+    engine.expect_gets_below(&KEYS.to_be_bytes());
+    write(&engine, (0..6000).map(|key| (key, Some(vec![1; 4096]))));
+    scan(&engine, 10..6000, Direction::Forward);
+    for _ in 0..100 {
+        scan(&engine, 0..10, Direction::Forward);
+    }
+    assert!(engine.indexing.reads_with_full_cache.load(Ordering::Relaxed) > 0);
+    empty_files(&engine, 0);
+    assert!(scan(&engine, 0..10, Direction::Forward).0.into_iter().eq(0..10));
+}
+
+#[test]
 fn scan_does_not_read_large_rows_that_are_replaced_or_deleted() {
     let (_directory, engine) = open();
     engine.expect_gets_below(&KEYS.to_be_bytes());

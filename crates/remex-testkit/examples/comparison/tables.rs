@@ -15,7 +15,7 @@ pub(crate) const RATES: [(&str, &str); 13] = [
     ("list-small", "list 100 keys"),
     ("list-large", "list 500, 4 KiB"),
     ("list-overwritten", "list 500, after puts"),
-    ("list-uncached", "list 500, beyond the cache"),
+    ("list-uncached", "list 500, not cached"),
     ("watch", "events, 1,000 watchers"),
     ("slow-put", "slow disk: put"),
     ("slow-put-large", "slow disk: 4 KiB"),

@@ -10,6 +10,7 @@ use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
 use crate::api::Api;
+use crate::frame::Encoding;
 use crate::proto::ResponseHeader;
 use crate::services::maintenance::space;
 use crate::status::Status;
@@ -24,13 +25,19 @@ pub(crate) struct Context {
     /// Has the deadline of the request. A stream needs [`Call::restarted`] for each step.
     pub(crate) call: Call,
     pub(crate) connection: Connection,
+    pub(crate) encoding: Encoding,
     /// The memory of a request that has a single response.
     memory: Mutex<Option<Reservation>>,
 }
 
 impl Context {
-    pub(crate) fn new(api: Arc<Api>, call: Call, connection: Connection) -> Self {
-        Self { api, call, connection, memory: Mutex::new(None) }
+    pub(crate) fn new(
+        api: Arc<Api>,
+        call: Call,
+        connection: Connection,
+        encoding: Encoding,
+    ) -> Self {
+        Self { api, call, connection, encoding, memory: Mutex::new(None) }
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {

@@ -6,7 +6,7 @@ use remex_model::Limits;
 use remex_server::{Class, Memory, SHORT_BYTES_MAX};
 
 /// Memory for the response to a listing or a transaction. It has at most 4 MiB of values, and their JSON is usually longer.
-const PAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
+pub(crate) const PAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Memory for the response to a write of one key.
 const WRITTEN_BYTES_MAX: usize = 1024;

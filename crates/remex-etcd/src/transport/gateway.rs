@@ -75,7 +75,7 @@ impl Protocol for Gateway {
     }
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
-        let context = Context::new(Arc::clone(&self.api), call, body.connection());
+        let context = Context::new(Arc::clone(&self.api), call, body.connection(), Encoding::Json);
         let Some(path) = rpc_path(head.uri.path()) else {
             return match head.method {
                 Method::GET | Method::HEAD => Box::pin(health(context, head.uri)),
@@ -93,23 +93,15 @@ impl Protocol for Gateway {
         Box::pin(async move {
             let result = match rpc.function {
                 Function::Unary(function) => {
-                    let result =
-                        unary::run(&context, (rpc, function), body, Encoding::Json, needs_leader)
-                            .await;
+                    let result = unary::run(&context, (rpc, function), body, needs_leader).await;
                     result.map_err(|status| context.explain(status))
                 }
                 // The status of the response reports an error that precedes the first message.
                 Function::Streaming(function) => {
                     async {
                         let stream = streaming::open(&context, rpc, needs_leader).await?;
-                        let mut running = Running::new(
-                            context,
-                            function,
-                            body,
-                            Encoding::Json,
-                            needs_leader,
-                            last_line,
-                        );
+                        let mut running =
+                            Running::new(context, function, body, needs_leader, last_line);
                         running.begin().await?;
                         Ok(running.into_body(stream))
                     }

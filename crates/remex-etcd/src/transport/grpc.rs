@@ -79,12 +79,11 @@ impl Protocol for Grpc {
             return Box::pin(ready(failure(&Status::new(Code::Unimplemented, message))));
         };
         let needs_leader = head.headers.get(HAS_LEADER).is_some_and(|value| value == "true");
-        let context = Context::new(Arc::clone(&self.api), call, body.connection());
+        let context =
+            Context::new(Arc::clone(&self.api), call, body.connection(), Encoding::Protobuf);
         match rpc.function {
             Function::Unary(function) => Box::pin(async move {
-                match unary::run(&context, (rpc, function), body, Encoding::Protobuf, needs_leader)
-                    .await
-                {
+                match unary::run(&context, (rpc, function), body, needs_leader).await {
                     Ok(body) => response(body),
                     Err(status) => failure(&context.explain(status)),
                 }
@@ -94,14 +93,7 @@ impl Protocol for Grpc {
                     Ok(stream) => {
                         let end =
                             |result: Result<(), Status>| Some(trailers(result.err().as_ref()));
-                        let running = Running::new(
-                            context,
-                            function,
-                            body,
-                            Encoding::Protobuf,
-                            needs_leader,
-                            end,
-                        );
+                        let running = Running::new(context, function, body, needs_leader, end);
                         response(running.into_body(stream))
                     }
                     Err(status) => failure(&status),

@@ -35,7 +35,12 @@ impl InProcess {
         };
         let encoded = |bytes| Encoded { encoding: Encoding::Protobuf, bytes };
         let call = self.0.server.call(Caller::Node);
-        let context = Context::new(Arc::clone(&self.0), call, self.0.server.local_connection());
+        let context = Context::new(
+            Arc::clone(&self.0),
+            call,
+            self.0.server.local_connection(),
+            Encoding::Protobuf,
+        );
         let reply = function(&context, encoded(request.encode_to_vec().into())).await?;
         let Reply::Whole(message) = reply else {
             return Err(Status::new(Code::Unimplemented, method.path));

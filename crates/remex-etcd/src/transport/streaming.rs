@@ -15,7 +15,6 @@ use remex_server::{RequestBody, Stream};
 use super::admit;
 use super::table::{Rpc, Streaming};
 use crate::context::Context;
-use crate::frame::Encoding;
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
 
@@ -62,11 +61,11 @@ impl Running {
         context: Context,
         function: Streaming,
         body: RequestBody,
-        encoding: Encoding,
         needs_leader: bool,
         end: End,
     ) -> Self {
         let (server, connection) = (Arc::clone(&context.api.server), context.connection.clone());
+        let encoding = context.encoding;
         let responses = Arc::new(Responses::new(server, connection, encoding));
         let shared = Arc::clone(&responses);
         let function = async move {

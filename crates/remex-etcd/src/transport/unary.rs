@@ -29,9 +29,9 @@ pub(super) async fn run(
     context: &Context,
     (rpc, function): (&Rpc, Unary),
     mut body: RequestBody,
-    encoding: Encoding,
     needs_leader: bool,
 ) -> Result<Body, Status> {
+    let encoding = context.encoding;
     if let Err(refusal) = admit(context, rpc, needs_leader).await {
         Box::pin(discard(body, encoding, context.call.deadline())).await;
         return Err(refusal);

@@ -13,5 +13,6 @@ mod maintenance;
 mod members;
 mod range;
 mod transport;
+mod unread;
 mod watch;
 mod write;

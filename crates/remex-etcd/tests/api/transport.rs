@@ -17,7 +17,7 @@ use crate::cluster::{Cluster, bytes, soon};
 const MIB: usize = 1024 * 1024;
 
 /// Allows values of 1 MiB, and little memory: one connection may use 2 MiB.
-async fn cluster_with_little_memory() -> Cluster {
+pub(crate) async fn cluster_with_little_memory() -> Cluster {
     Cluster::start_with(1, |settings| {
         settings.node.limits.value_bytes_max = MIB;
         (settings.http.memory_bytes_max, settings.http.request_timeout_ms) = (16 * MIB, 30_000);

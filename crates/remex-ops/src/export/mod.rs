@@ -62,6 +62,11 @@ impl Export {
         self.revision
     }
 
+    /// Returns whether [`Self::next`] has returned the last line.
+    pub fn has_ended(&self) -> bool {
+        self.first_part.is_none() && self.list.is_none()
+    }
+
     /// Returns the next whole lines, or `None` after the last line.
     ///
     /// # Errors

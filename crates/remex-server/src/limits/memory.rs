@@ -237,21 +237,22 @@ impl Reservation {
         Bytes::from_owner(ReservedBytes { data, _reservation: self })
     }
 
-    /// Keeps the memory reserved until the HTTP library has sent the body.
-    pub(crate) fn attach(self, response: Response) -> Response {
-        // The length is unknown for a stream, which produces its bytes only when the client reads.
-        let Some(length) = response.body().size_hint().exact() else { return response };
-        let length = usize::try_from(length).unwrap_or(usize::MAX);
-        if length == 0 {
+    /// Keeps the memory reserved until the HTTP library has sent the bytes that the body has now. A stream produces its further
+    /// bytes only when the client reads.
+    pub(crate) fn attach(mut self, response: Response) -> Response {
+        let bytes_left = usize::try_from(response.body().size_hint().lower()).unwrap_or(usize::MAX);
+        if bytes_left == 0 {
             return response;
         }
-        response.map(|body| self.hold_body(body, length))
+        self.begin_response(bytes_left);
+        let reservation = Some(Arc::new(self));
+        response.map(|body| Body::new(ReservedBody { body, reservation, bytes_left }))
     }
 
     /// Keeps this much memory reserved until the HTTP library has sent the body.
     pub fn hold_body(mut self, body: Body, bytes: usize) -> Body {
         self.begin_response(bytes);
-        Body::new(ReservedBody { body, reservation: Arc::new(self) })
+        Body::new(ReservedBody { body, reservation: Some(Arc::new(self)), bytes_left: usize::MAX })
     }
 
     fn begin_response(&mut self, bytes: usize) {
@@ -275,11 +276,12 @@ impl Drop for Reservation {
     }
 }
 
-/// A response body. Its memory stays reserved until its last byte is sent.
+/// A response body. Its memory stays reserved until `bytes_left` more bytes are sent, or all of them.
 #[derive(Debug)]
 struct ReservedBody {
     body: Body,
-    reservation: Arc<Reservation>,
+    reservation: Option<Arc<Reservation>>,
+    bytes_left: usize,
 }
 
 impl HttpBody for ReservedBody {
@@ -291,8 +293,12 @@ impl HttpBody for ReservedBody {
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         let frame = ready!(Pin::new(&mut self.body).poll_frame(context));
-        let reserve = |data| {
-            let reservation = Arc::clone(&self.reservation);
+        let reserve = |data: Bytes| {
+            self.bytes_left = self.bytes_left.saturating_sub(data.len());
+            let reservation = match self.bytes_left {
+                0 => self.reservation.take(),
+                _ => self.reservation.clone(),
+            };
             Bytes::from_owner(ReservedBytes { data, _reservation: reservation })
         };
         Poll::Ready(frame.map(|frame| frame.map(|frame| frame.map_data(reserve))))

@@ -6,7 +6,8 @@
 //!   connect.
 //! - While users are enabled, each user gets only its share of this limit.
 //! - The source of a stream produces more bytes only after the client has read most of the earlier ones. So this
-//!   process has at most [`UNREAD_BYTES_MAX`] unsent bytes of a stream.
+//!   process has at most [`UNREAD_BYTES_MAX`] unsent bytes of a stream, and the last part of its source. A source with
+//!   long parts must [reserve](crate::Server::reserve) their memory.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -22,6 +23,7 @@ use remex_model::{Error, ErrorCode, Metric};
 use remex_ops::pool::Pool;
 
 use super::activity::Activity;
+use crate::Connection;
 
 /// Maximum number of unsent bytes of a response before hyper asks the body for more. It applies to an HTTP/1.1
 /// connection, and to each request on an HTTP/2 connection. One part of a body may be larger.
@@ -124,7 +126,17 @@ pub struct Stream {
 impl Stream {
     /// Returns the body of the response. The bytes come from `source`.
     pub fn body(self, source: Body) -> Body {
-        Body::new(StreamBody { source, part: Bytes::new(), is_waiting: false, stream: self })
+        self.body_after(Bytes::new(), source)
+    }
+
+    /// Returns a body that begins with `part`. The memory of the request stays reserved for this part until it is sent.
+    pub fn body_after(self, part: Bytes, source: Body) -> Body {
+        Body::new(StreamBody { source, part, is_waiting: false, stream: self })
+    }
+
+    /// Returns `None` if another server accepted the connection.
+    pub fn connection(&self) -> Option<Connection> {
+        self.activity.clone().map(|activity| Connection { activity })
     }
 }
 

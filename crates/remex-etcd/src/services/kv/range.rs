@@ -9,7 +9,7 @@ use remex_ops::range::{self, LongRange, Query, Selection, SortField};
 use super::range_response::{self, item_bytes};
 use crate::context::Context;
 use crate::convert;
-use crate::frame::{Encoded, Encoding, Reply};
+use crate::frame::{Encoded, Reply};
 use crate::proto::{RangeRequest, RangeResponse, sort_order, sort_target};
 use crate::status::Status;
 
@@ -22,7 +22,6 @@ const RESPONSE_BYTES_MAX: usize = (2 << 30) - 1024;
 /// A valid request.
 struct Read<'a> {
     context: &'a Context,
-    encoding: Encoding,
     keys: KeyRange,
     at: Option<Revision>,
     query: Query,
@@ -30,14 +29,14 @@ struct Read<'a> {
 }
 
 pub(crate) async fn range(context: &Context, request: Encoded) -> Result<Reply, Status> {
-    let (encoding, request) = (request.encoding, request.decode::<RangeRequest>()?);
+    let request = request.decode::<RangeRequest>()?;
     let consistency = match request.serializable {
         true => Consistency::Stale,
         false => context.check_voter().map(|()| Consistency::Linearizable)?,
     };
     let (query, at) = (validate(&request)?, revision(&request));
     let keys = convert::range(&request.key, &request.range_end);
-    let read = Read { context, encoding, keys, at, query, consistency };
+    let read = Read { context, keys, at, query, consistency };
     let bytes_max = match read.query.is_in_key_order() {
         true => context.api.server.memory_bytes_max() / MEMORY_DIVISOR,
         false => usize::MAX,
@@ -80,11 +79,11 @@ impl Read<'_> {
             && !range.has_history().await
         {
             // The next writes could remove the revision before its keys are sent.
-            context.reserve(extent.memory_bytes, call.deadline()).await?;
+            context.reserve(context.encoding.bytes(extent.memory_bytes), call.deadline()).await?;
             return self.in_memory(&call, usize::MAX).await;
         }
         let header = self.check_compaction().map(|()| context.header(extent.newest))?;
-        Ok(range_response::of_long_range(header, (range, extent), self.encoding))
+        Ok(range_response::of_long_range(header, (range, extent), context.encoding))
     }
 
     /// After a linearizable read, this node knows every `Compact` that was acknowledged before the request.
@@ -96,12 +95,14 @@ impl Read<'_> {
     }
 }
 
-/// Reserves memory for the keys of a response, like [`Context::claim`].
+/// Reserves memory for the keys of a response, like [`Context::claim`]. It also covers their encoding, because the transport
+/// would wait for more memory while it holds the keys.
 pub(super) fn claim(context: &Context, bytes: usize) -> Result<(), Status> {
+    let bytes_max = context.api.server.memory_bytes_max();
     // A reservation of all memory covers any size, so a larger range must end here.
-    match bytes > context.api.server.memory_bytes_max() {
+    match bytes > bytes_max {
         true => Err(Status::needs_memory(bytes)),
-        false => context.claim(bytes),
+        false => context.claim(context.encoding.bytes(bytes).min(bytes_max)),
     }
 }
 

@@ -3,6 +3,7 @@
 use axum::Extension;
 use axum::extract::{Request, State};
 use axum::response::Response;
+use bytes::Bytes;
 use http::header::VARY;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode};
@@ -11,6 +12,7 @@ use remex_model::{Error, ErrorCode, Key, KeyRange};
 use remex_ops::export::Export;
 use remex_ops::import::{self, BODY_BYTES_MAX, Batch, ImportOptions};
 use remex_ops::{Call, history};
+use remex_server::{Connection, Server};
 use serde::Serialize;
 
 use super::collection;
@@ -21,6 +23,7 @@ use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
 use crate::native::watch::{Format, written_body};
 use crate::native::{convert, idempotency, media, precondition};
+use crate::route::PAGE_BYTES_MAX;
 
 const EXPORT_PARAMETERS: [&str; 8] =
     ["prefix", "start", "end", "keys", "rev", "at", "consistency", "min_revision"];
@@ -69,9 +72,11 @@ pub(crate) async fn export_or_list(
     }
     let stream = shared.server.open_stream(&parts.extensions)?;
     let mut export = Export::open(&call, range, options, query.flag("keys")?, consistency).await?;
-    let revision = export.revision();
-    let mut response = Response::new(stream.body(written_body(|out| async move {
-        while let Some(part) = export.next().await.transpose() {
+    let (revision, connection) = (export.revision(), stream.connection());
+    let first = export.next().await?.unwrap_or_default();
+    let rest = written_body(|out| async move {
+        while !export.has_ended() {
+            let part = next_part(&mut export, &shared.server, connection.as_ref(), &call).await;
             match part {
                 Ok(lines) => out.write(lines).await,
                 Err(Error { code, detail, hint, .. }) => {
@@ -81,11 +86,31 @@ pub(crate) async fn export_or_list(
                 }
             }
         }
-    })));
+    });
+    let mut response = Response::new(stream.body_after(first.into(), rest));
     Format::Ndjson.add_headers(response.headers_mut());
     response.headers_mut().append(VARY, HeaderValue::from_static("accept"));
     response::add_revision(&mut response, revision);
     Ok(response)
+}
+
+/// Returns the next lines of an export, which keep their memory reserved. One line can have several megabytes.
+async fn next_part(
+    export: &mut Export,
+    server: &Server,
+    connection: Option<&Connection>,
+    call: &Call,
+) -> Result<Bytes, Error> {
+    let deadline = call.restarted().deadline();
+    let memory = match connection {
+        Some(connection) => Some(server.reserve(connection, PAGE_BYTES_MAX, deadline).await?),
+        None => None,
+    };
+    let lines = Bytes::from(export.next().await?.unwrap_or_default());
+    Ok(match memory {
+        Some(memory) => memory.hold(lines),
+        None => lines,
+    })
 }
 
 pub(crate) async fn import(

@@ -17,6 +17,9 @@ const BACKLOG_PAUSE: Duration = Duration::from_millis(10);
 /// The shortest sleep of the thread. At a high rate, a wake-up for each request would cost more than the request.
 const PAUSE_MIN: Duration = Duration::from_micros(200);
 
+/// A request that is due later is never sent. The limit keeps a tiny rate from overflowing the clock.
+const SECONDS_MAX: f64 = 1e10;
+
 /// The times at which a benchmark must send its requests, at a constant rate.
 #[derive(Debug)]
 pub(crate) struct Arrivals {
@@ -86,7 +89,7 @@ impl Arrivals {
     fn moment(&self, number: u64) -> Instant {
         #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^53 requests")]
         let seconds = number as f64 / self.rate;
-        self.start + Duration::from_secs_f64(seconds)
+        self.start + Duration::from_secs_f64(seconds.min(SECONDS_MAX))
     }
 }
 

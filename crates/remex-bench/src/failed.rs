@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::connection::Head;
 
 /// Pause of a client before it connects again.
-const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
+pub(super) const RECONNECT_PAUSE: Duration = Duration::from_millis(50);
 
 const DEFAULT_HINT: &str = "check the options: remex bench --help";
 

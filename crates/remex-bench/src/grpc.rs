@@ -36,7 +36,7 @@ impl Connections {
             return Ok(Arc::clone(client));
         }
         // Without the box, the future of every request would have the size of a TLS handshake.
-        let client = Box::pin(connect(&plan.endpoints[position % plan.endpoints.len()])).await?;
+        let client = Box::pin(connect(plan.endpoint(position))).await?;
         Ok(Arc::clone(slot.insert(Arc::new(client))))
     }
 

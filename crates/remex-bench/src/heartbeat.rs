@@ -72,9 +72,10 @@ impl Heartbeats {
         self.filled.fetch_max(revision, Relaxed);
     }
 
-    /// Returns the revision with which the watches begin.
-    pub(super) fn first_revision(&self) -> u64 {
-        self.filled.load(Relaxed).saturating_add(1)
+    /// Returns the revision with which the next watch of this watcher begins.
+    pub(super) fn next_revision(&self, watcher: usize) -> u64 {
+        let received = self.watchers[watcher].revision.load(Relaxed);
+        self.filled.load(Relaxed).max(received).saturating_add(1)
     }
 
     fn revision(&self, key: u64) -> &AtomicU64 {

@@ -14,7 +14,7 @@ use tokio::time::{sleep, sleep_until};
 
 use super::arrivals::Arrivals;
 use super::client::{Client, in_time};
-use super::failed::Failed;
+use super::failed::{Failed, RECONNECT_PAUSE};
 use super::fill::fill;
 use super::grpc::{Connections, GrpcWatcher};
 use super::heartbeat::Heartbeats;
@@ -206,6 +206,8 @@ async fn client(run: Arc<Run>, number: usize) {
             Err(failed) => {
                 if is_measured {
                     run.recorder().failed(failed.code, failed.detail, end - sent);
+                } else if end < run.measured.start {
+                    run.recorder().warmup_error = Some(failed.detail);
                 }
                 if !failed.has_response {
                     sender.client.use_next_node();
@@ -220,41 +222,53 @@ async fn client(run: Arc<Run>, number: usize) {
     }
 }
 
-/// Counts the events of one watch until the task is canceled.
+/// Counts the events of one watcher until the task is canceled. After a failure, a watcher of heartbeats continues on the next
+/// node, as the API server does.
 async fn watcher(run: Arc<Run>, number: usize) {
-    let (endpoint, begin) =
-        (&run.plan.endpoints[number % run.plan.endpoints.len()], Instant::now());
+    for position in number.. {
+        let begin = Instant::now();
+        let Err(error) = watch(&run, number, position).await;
+        let endpoint = run.plan.endpoint(position);
+        let detail = format!("a watch on {endpoint} failed: {error}");
+        run.recorder().failed("watch_failed".to_owned(), detail, begin.elapsed());
+        if run.heartbeats.is_none() {
+            return;
+        }
+        sleep(RECONNECT_PAUSE).await;
+    }
+}
+
+/// Counts the events of one watch. `position` selects its node.
+async fn watch(run: &Run, number: usize, position: usize) -> io::Result<Infallible> {
     let count = |events| {
         if run.measured.contains(&Instant::now()) {
             run.recorder().events += events;
         }
     };
-    let from = run.heartbeats.as_ref().map(Heartbeats::first_revision);
+    let from = run.heartbeats.as_ref().map(|it| it.next_revision(number));
     let receive = |event: Event<'_>| {
-        let due = run.heartbeats.as_ref().and_then(|it| it.receive(number, event));
-        if let Some(due) = due.filter(|due| run.measured.contains(due)) {
-            record(&mut run.recorder().deliveries, due.elapsed());
+        let Some(due) = run.heartbeats.as_ref().and_then(|it| it.receive(number, event)) else {
+            return;
+        };
+        let now = Instant::now();
+        if run.is_measured(due, now) {
+            record(&mut run.recorder().deliveries, now - due);
         }
     };
-    let count_events = async || -> io::Result<Infallible> {
-        if run.plan.protocol == Protocol::Grpc {
-            let mut watcher = GrpcWatcher::open(&run.plan, &run.connections, number, from).await?;
-            loop {
-                count(watcher.next_events(receive).await?);
-            }
-        }
-        let mut watcher = Watcher::open(endpoint, &run.plan, from).await?;
+    if run.plan.protocol == Protocol::Grpc {
+        let mut watcher = GrpcWatcher::open(&run.plan, &run.connections, position, from).await?;
         loop {
-            let line = watcher.next_put().await?;
-            if let Some(event) = from.and_then(|_| parse_put(line)) {
-                receive(event);
-            }
-            count(1);
+            count(watcher.next_events(receive).await?);
         }
-    };
-    let Err(error) = count_events().await;
-    let detail = format!("a watch on {endpoint} failed: {error}");
-    run.recorder().failed("watch_failed".to_owned(), detail, begin.elapsed());
+    }
+    let mut watcher = Watcher::open(run.plan.endpoint(position), &run.plan, from).await?;
+    loop {
+        let line = watcher.next_put().await?;
+        if let Some(event) = from.and_then(|_| parse_put(line)) {
+            receive(event);
+        }
+        count(1);
+    }
 }
 
 /// Shows the progress on standard error until the task is canceled.

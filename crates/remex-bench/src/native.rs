@@ -46,7 +46,7 @@ pub(super) struct NativeClient<'a> {
 
 impl<'a> NativeClient<'a> {
     pub(super) fn new(plan: &'a Plan, position: usize) -> Self {
-        let endpoint = &plan.endpoints[position % plan.endpoints.len()];
+        let endpoint = plan.endpoint(position);
         Self {
             plan,
             position,

@@ -16,6 +16,9 @@ pub(super) const STAMP_BYTES: usize = 32;
 /// With heartbeats, the benchmark keeps the revision of each key in memory.
 const LEASES_MAX: u64 = 10_000_000;
 
+/// The benchmark keeps a value in memory for each client. No store accepts values of this size.
+const VALUE_MIB_MAX: usize = 64;
+
 /// The requests of a benchmark.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Operation {
@@ -145,6 +148,10 @@ impl Plan {
         if self.protocol == Protocol::Http && self.connections.is_some() {
             return Err(("--connections needs gRPC".to_owned(), "add --protocol grpc"));
         }
+        if self.value_bytes > VALUE_MIB_MAX << 20 {
+            let problem = format!("a value can have at most {VALUE_MIB_MAX} MiB");
+            return Err((problem, "lower --value-bytes"));
+        }
         self.list_keys = self.list_keys.min(self.keys);
         if self.operation != Operation::Heartbeat {
             return Ok(self);
@@ -171,6 +178,11 @@ impl Plan {
             Operation::Get | Operation::List => true,
             Operation::Mixed => random.f64() < self.read_ratio,
         }
+    }
+
+    /// Returns the node of the client or connection at this position.
+    pub(super) fn endpoint(&self, position: usize) -> &Endpoint {
+        &self.endpoints[position % self.endpoints.len()]
     }
 
     pub(crate) fn key(&self, number: u64) -> String {

@@ -34,6 +34,8 @@ pub(crate) struct Recorder {
     last_success: Instant,
     /// Detail of the last failed request.
     pub(crate) last_error: Option<String>,
+    /// Detail of the last request that failed before the measurement.
+    pub(crate) warmup_error: Option<String>,
 }
 
 impl Recorder {
@@ -52,6 +54,7 @@ impl Recorder {
             gap_max: Duration::ZERO,
             last_success: begin,
             last_error: None,
+            warmup_error: None,
         }
     }
 

@@ -59,6 +59,9 @@ pub struct Report {
     /// Detail of the last failed request.
     #[serde(skip)]
     pub last_error: Option<String>,
+    /// Detail of the last request that failed before the measurement. Its client may have moved to another node.
+    #[serde(skip)]
+    pub warmup_error: Option<String>,
 }
 
 /// The results that only heartbeats have.
@@ -68,7 +71,7 @@ pub struct HeartbeatPart {
     conflicts: u64,
     /// Acknowledged updates that a watcher did not receive in order and with the replaced record.
     pub missing_events: u64,
-    /// Events of the measured updates, to all watchers together.
+    /// Events that arrived or were due during the measurement, to all watchers together.
     deliveries: u64,
     /// Times from when an update was due until a watcher received it.
     delivery_ms: Latency,
@@ -179,6 +182,7 @@ impl Report {
             reads: part(&recorder.reads),
             writes: part(&recorder.writes),
             last_error: recorder.last_error.clone(),
+            warmup_error: recorder.warmup_error.clone(),
         }
     }
 
@@ -210,7 +214,7 @@ impl Report {
         if let Some(ServerCost { cpu_us_per_op, thread_switches_per_op }) = &self.servers {
             text.push_str(&format!(
                 "cost of a request on all nodes: {cpu_us_per_op} µs of CPU time, \
-                 {thread_switches_per_op} thread switches\n"
+                 {thread_switches_per_op} thread switches (only the nodes of --endpoint)\n"
             ));
         }
         let errors = self.errors.iter().map(|(code, count)| format!("{count} {code}"));

@@ -29,7 +29,8 @@ const NO_RESPONSE: &str = "no node responded during the measurement";
 #[command(after_help = "\
 Without --rate, each client sends its next request after the last response (closed loop). With
 --rate, requests are due at that rate, and their latency includes the time that they wait for a
-client (open loop). The keys are chosen at random, and remain in the store afterwards.
+client (open loop). The keys are the prefix and eight digits, chosen at random. Writes and --fill
+replace such keys, and leave them in the store.
 
 heartbeat first writes its keys under bench/registry/leases/kube-node-lease/. Its defaults are
 gRPC, 512 clients, one watcher and values of 500 bytes. With --prefix / it writes among the
@@ -82,11 +83,12 @@ impl Bench {
         } else {
             output::write(report.table(output::table).as_bytes())?;
         }
+        if let Some(error) = report.warmup_error.as_ref().filter(|_| report.ops > 0) {
+            output::note_line(&format!("warning: a request failed during the warm-up: {error}"));
+        }
         if report.ops == 0 && protocol == Protocol::Grpc {
             // The server can be etcd, which has no native API that could explain the reason.
-            let why = report.last_error.as_deref().unwrap_or(NO_RESPONSE);
-            return Err(Failure::new(Exit::Unavailable, format!("no request succeeded: {why}"))
-                .hint(check_endpoints(globals)));
+            return Err(no_success(report.last_error.as_deref(), &check_endpoints(globals)));
         }
         if report.ops == 0 {
             return Err(no_result(globals, report.last_error.as_deref()).await);
@@ -134,21 +136,24 @@ fn failure(failed: Failed, globals: &Globals) -> Failure {
     Failure::new(Exit::Failure, message).hint(hint)
 }
 
-/// Returns the error for a benchmark without any successful request. The state of the cluster explains the reason
-/// better than a timeout does.
+/// Returns the error for a benchmark without any successful request. If none has failed either, the measurement may be too short.
+fn no_success(cause: Option<&str>, hint: &str) -> Failure {
+    let message = format!("no request succeeded: {}", cause.unwrap_or(NO_RESPONSE));
+    let longer = if cause.is_none() { "raise --duration, or " } else { "" };
+    Failure::new(Exit::Unavailable, message).hint(format!("{longer}{hint}"))
+}
+
+/// Like [`no_success`], but the state of the cluster explains the reason better than a timeout does.
 async fn no_result(globals: &Globals, last_error: Option<&str>) -> Failure {
-    let failed = |why: &str| {
-        Failure::new(Exit::Unavailable, format!("no request succeeded: {why}"))
-            .hint(format!("check the cluster: {}", globals.suggest("status")))
-    };
+    let hint = format!("check the cluster: {}", globals.suggest("status"));
     let cluster = match Session::open(globals) {
         Ok(session) => session.client.send_within(&Call::read("/v1/cluster"), STATE_TIMEOUT).await,
         Err(failure) => return failure,
     };
     let cluster = cluster.and_then(|response| response.json());
     match cluster.map(|cluster| status::check(&cluster, &Cause::default(), globals)) {
-        Ok(Ok(())) => failed(last_error.unwrap_or(NO_RESPONSE)),
-        Ok(Err(state)) => Failure { hint: state.hint, ..failed(&state.message) },
-        Err(error) => failed(&error.problem.detail),
+        Ok(Ok(())) => no_success(last_error, &hint),
+        Ok(Err(state)) => Failure { hint: state.hint, ..no_success(Some(&state.message), &hint) },
+        Err(error) => no_success(Some(&error.problem.detail), &hint),
     }
 }

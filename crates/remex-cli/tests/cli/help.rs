@@ -48,6 +48,7 @@ fn usage_errors_have_one_line_and_one_hint() {
         (&["get", ""], "the key is empty", "at least one character"),
         (&["get", "a", "-o", "table"], "no output format 'table'", "value, json"),
         (&["bench", "put", "--prefix", "a b"], "can only contain", "remex bench --help"),
+        (&["bench", "put", "--value-bytes", "1GiB"], "at most 64 MiB", "lower --value-bytes"),
         (&["bench", "erase"], "'erase'", "remex bench --help"),
         (&["cluster", "remove"], "<NAME>", "remex cluster remove --help"),
         (&["cluster", "ad", "h:1"], "'ad'", "'add'"),

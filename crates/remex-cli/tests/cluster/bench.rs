@@ -1,20 +1,28 @@
 //! `remex bench` against real nodes.
 
-use std::process::Command;
+use std::process::{Command, Output};
 
 use remex_testkit::cluster::Cluster;
 use serde_json::{Value, json};
 
 use super::{binary, start};
 
+/// Runs a benchmark, and returns its exit code, its report and its messages.
+fn run(line: &str) -> (Option<i32>, Value, String) {
+    let Output { status, stdout, stderr } =
+        Command::new(binary()).arg("bench").args(line.split(' ')).output().unwrap();
+    let report = serde_json::from_slice(&stdout).unwrap_or_default();
+    (status.code(), report, String::from_utf8(stderr).unwrap())
+}
+
 /// Runs a benchmark against all nodes, and returns its report. No request may fail.
 fn bench(cluster: &Cluster, load: &str) -> Value {
     let addresses: Vec<String> =
         cluster.nodes().iter().map(|it| it.address().to_string()).collect();
-    let line = format!("bench {load} --warmup 0 --timeout 60s -e {}", addresses.join(","));
-    let output = Command::new(binary()).args(line.split(' ')).output().unwrap();
-    assert!(output.status.success(), "{line}: {}", String::from_utf8_lossy(&output.stderr));
-    let report: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let warmup = if load.contains("--warmup") { "" } else { " --warmup 0" };
+    let line = format!("{load}{warmup} --timeout 60s -e {}", addresses.join(","));
+    let (code, report, messages) = run(&line);
+    assert_eq!(code, Some(0), "{line}: {messages}");
     assert_eq!(report["errors"], json!({}), "{report}");
     report
 }
@@ -69,8 +77,48 @@ fn heartbeats_update_every_key_in_turn_and_reach_every_watcher() {
 
 #[test]
 fn heartbeats_without_a_connection_suggest_the_status() {
-    let line = "bench heartbeat --keys 1 --timeout 100ms -e 127.0.0.1:1";
-    let output = Command::new(binary()).args(line.split(' ')).output().unwrap();
-    let error = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(6) && error.contains(" status -e "), "{error}");
+    let (code, _, error) = run("heartbeat --keys 1 --timeout 100ms -e 127.0.0.1:1");
+    assert!(code == Some(6) && error.contains(" status -e "), "{error}");
+}
+
+#[test]
+fn heartbeats_that_wait_since_the_warmup_have_a_delivery_time() {
+    // One client cannot send the 200,000 updates of the warm-up.
+    let load = "heartbeat --keys 1 --rate 1000000 --warmup 200ms --duration 2s";
+    let report = bench(&start(1), load);
+    assert!(report["heartbeats"]["delivery_ms"]["p99"].as_f64() > Some(0.0), "{report}");
+}
+
+#[test]
+fn watcher_of_heartbeats_moves_to_a_node_that_responds() {
+    let cluster = start(1);
+    let options = format!("--timeout 60s -e 127.0.0.1:1,{}", cluster.nodes()[0].address());
+    for protocol in ["grpc", "http"] {
+        let load = format!("heartbeat --protocol {protocol} --keys 20 --rate 100 --duration 1s");
+        let (code, report, messages) = run(&format!("{load} {options}"));
+        assert_eq!(code, Some(0), "{messages}");
+        assert_eq!(report["heartbeats"]["missing_events"], 0, "{report}");
+        assert_eq!(report["errors"]["watch_failed"], 1, "{report}");
+    }
+}
+
+#[test]
+fn bench_reports_a_dead_endpoint_although_its_clients_leave_it_at_once() {
+    let cluster = start(1);
+    let endpoints = format!("127.0.0.1:1,{}", cluster.nodes()[0].address());
+    let (code, report, messages) = run(&format!("get --clients 2 --duration 2s -e {endpoints}"));
+    // On a busy machine, the request can fail after the warm-up.
+    let is_reported =
+        messages.contains("reach http://127.0.0.1:1") || report["errors"]["unreachable"] == 1;
+    assert!(code == Some(0) && is_reported, "{messages}");
+}
+
+#[test]
+fn bench_without_a_due_request_suggests_a_longer_duration() {
+    let cluster = start(1);
+    for protocol in ["grpc", "http"] {
+        let options = format!("--protocol {protocol} -e {}", cluster.nodes()[0].address());
+        let (code, _, error) = run(&format!("get --rate 1e-300 --duration 1ms {options}"));
+        assert!(code == Some(6) && error.contains("raise --duration"), "{error}");
+    }
 }

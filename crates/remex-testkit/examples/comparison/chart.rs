@@ -18,7 +18,7 @@ svg{--back:#fff;--text:#1f2328;--grid:#d8dee4;--grpc:#0b62c4;--http:#e08a1e}
 @media(prefers-color-scheme:dark){svg{--back:#0d1117;--text:#e6edf3;--grid:#30363d;--grpc:#4493f8;--http:#f0b35a}}
 text{font:13px system-ui,sans-serif;fill:var(--text)}
 .title{font-size:16px;font-weight:600}.value{font-size:12px}.end{text-anchor:end}.middle{text-anchor:middle}
-.back{fill:var(--back)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}
+.back{fill:var(--back)}.spread{fill:var(--text)}.grpc{fill:var(--grpc)}.http{fill:var(--http)}
 .grid{stroke:var(--grid)}.etcd{stroke:var(--text);stroke-width:1.5;stroke-dasharray:4 3}";
 
 const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "http")];
@@ -28,9 +28,13 @@ const TITLE: &str = "Rate of Remex as a multiple of etcd's rate (higher is bette
 pub(crate) fn draw(results: &Results) -> String {
     let ratios = RATES.map(|(load, _)| {
         let figure = format!("{load}.rate");
-        SERIES.map(|(target, _)| results.ratio(&figure, target, &figure))
+        SERIES.map(|(target, _)| {
+            let median = results.ratio(&figure, target, &figure)?;
+            Some((median, results.spread(&figure, target, &figure).unwrap_or((median, median))))
+        })
     });
-    let highest = ratios.as_flattened().iter().flatten().copied().fold(2.0, f64::max);
+    let highest = ratios.as_flattened().iter().flatten().map(|(_, (_, high))| *high);
+    let highest = highest.fold(2.0, f64::max);
     let step = (highest / 10.0).ceil();
     let end = (highest / step).ceil() * step;
     let x = |ratio: f64| LEFT + (RIGHT - LEFT) * ratio / end;
@@ -48,7 +52,12 @@ pub(crate) fn draw(results: &Results) -> String {
         rectangle("back", 0.0, 0.0, WIDTH, height),
         text("title", 16.0, 28.0, TITLE),
         text("middle", x(1.0), TOP - 6.0, "etcd"),
-        text("middle", x(end / 2.0), bottom + 40.0, "times etcd's rate through gRPC"),
+        text(
+            "middle",
+            x(end / 2.0),
+            bottom + 40.0,
+            "times etcd's rate through gRPC; lines span the single rounds",
+        ),
     ];
     for (left, (target, class)) in [16.0, 140.0].into_iter().zip(SERIES) {
         parts.push(rectangle(class, left, 43.0, BAR_HEIGHT, BAR_HEIGHT));
@@ -64,11 +73,12 @@ pub(crate) fn draw(results: &Results) -> String {
         for (top, ((_, class), ratio)) in
             [middle - BAR_HEIGHT, middle + 1.0].into_iter().zip(SERIES.into_iter().zip(ratios))
         {
-            let right = x(ratio.unwrap_or(0.0));
-            let value = ratio.map_or("not measured".to_owned(), |ratio| format!("{ratio:.1}×"));
-            parts.push(rectangle(class, LEFT, top, right - LEFT, BAR_HEIGHT));
+            let (median, (low, high)) = ratio.unwrap_or_default();
+            let value = ratio.map_or("not measured".to_owned(), |_| format!("{median:.1}×"));
+            parts.push(rectangle(class, LEFT, top, x(median) - LEFT, BAR_HEIGHT));
+            parts.push(rectangle("spread", x(low), top + 6.0, x(high) - x(low), 1.0));
             // The text must not cross the line of etcd.
-            parts.push(text("value", right.max(x(1.0)) + 5.0, top + 11.0, &value));
+            parts.push(text("value", x(high.max(1.0)) + 5.0, top + 11.0, &value));
         }
     }
     parts.extend([line("etcd", x(1.0)), "</svg>\n".to_owned()]);
@@ -80,5 +90,5 @@ fn text(class: &str, x: f64, y: f64, content: &str) -> String {
 }
 
 fn rectangle(class: &str, x: f64, y: f64, width: f64, height: f64) -> String {
-    format!(r#"<rect class="{class}" x="{x}" y="{y}" width="{width:.1}" height="{height}"/>"#)
+    format!(r#"<rect class="{class}" x="{x:.1}" y="{y}" width="{width:.1}" height="{height}"/>"#)
 }

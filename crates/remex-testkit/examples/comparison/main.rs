@@ -38,7 +38,8 @@ const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
   --only PART,...    run these parts, and keep the other results if the programs are the same
   --quick            test the command with few keys; its figures mean nothing
   --page FILE        where to write the tables, and the chart beside them
-                     [default: docs/performance.md; with --quick or without etcd, in target/comparison]
+                     [default: docs/performance.md; with --quick, without etcd or if parts
+                     lack results, in target/comparison]
 The data is in TMPDIR [default: /var/tmp], and needs 25 GB. The parts are:";
 
 /// Has the results as JSON, and the page of a run that is not for the documentation.
@@ -100,7 +101,7 @@ fn main() -> anyhow::Result<()> {
         [first, directory] if first == slow_disk::PROBE => {
             return slow_disk::print_sync_times(Path::new(directory));
         }
-        [first, ..] if first == "--help" => {
+        all if all.iter().any(|it| it == "--help" || it == "-h") => {
             println!("{}", usage());
             return Ok(());
         }
@@ -109,19 +110,20 @@ fn main() -> anyhow::Result<()> {
     let options = Options::read(arguments.into_iter())?;
     wait::catch_signals()?;
     let mut run = prepare(&options)?;
-    let is_for_docs = !run.is_quick && run.etcd.is_some();
-    let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
-    let page = options.page.unwrap_or_else(|| folder.join("performance.md"));
     let file = Path::new(SCRATCH).join(if run.is_quick { "quick.json" } else { "results.json" });
-    fs::create_dir_all(SCRATCH)?;
-    let opened = fs::OpenOptions::new().create(true).append(true).open(&page);
-    opened.with_context(|| format!("opening {}", page.display()))?;
     if options.only.is_some() {
         run.results.resume(&file);
     }
-    run.show(&run.results.setup);
     let is_chosen =
         |part: &&Part| options.only.iter().all(|only| only.iter().any(|it| it == part.0));
+    let is_whole = PARTS.iter().all(|part| is_chosen(&part) || run.results.has_part(part.0));
+    let is_for_docs = is_whole && !run.is_quick && run.etcd.is_some();
+    let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
+    let page = options.page.clone().unwrap_or_else(|| folder.join("performance.md"));
+    fs::create_dir_all(SCRATCH)?;
+    let opened = fs::OpenOptions::new().create(true).append(true).open(&page);
+    opened.with_context(|| format!("opening {}", page.display()))?;
+    run.show(&run.results.setup);
     let parts: Vec<&Part> = PARTS.iter().filter(is_chosen).collect();
     for (number, (name, measure)) in parts.iter().enumerate() {
         run.show(&format!("part {} of {}: {name}", number + 1, parts.len()));

@@ -44,6 +44,10 @@ impl Results {
         }
     }
 
+    pub(crate) fn has_part(&self, name: &str) -> bool {
+        self.parts.iter().any(|part| part.name == name)
+    }
+
     /// Replaces the earlier results of this part.
     pub(crate) fn begin_part(&mut self, name: &str) {
         self.parts.retain(|part| part.name != name);

@@ -127,11 +127,11 @@ fn sizes(results: &Results) -> String {
     let kept = |size: usize, target| {
         Some(100.0 * get("rate", size, target)? / get("rate", size.checked_sub(1)?, target)?)
     };
-    let mut text = heading("keys; Remex (etcd)", &SIZES.map(|(_, label)| label));
+    let mut text = heading("keys; gRPC: Remex (etcd)", &SIZES.map(|(_, label)| label));
     text += &row("puts per second", &cells(&|size, target| get("rate", size, target)));
     text += &row("% of previous", &cells(&kept));
     text += &row("HTTP: puts", &[0, 1, 2].map(|size| number(get("rate", size, Target::Http))));
-    text += &row("HTTP: %", &[0, 1, 2].map(|size| number(kept(size, Target::Http))));
+    text += &row("HTTP: % of previous", &[0, 1, 2].map(|size| number(kept(size, Target::Http))));
     let gap = |size: usize, target| {
         results.rounds(&format!("{}.gap", SIZES[size].0), target).iter().copied().reduce(f64::max)
     };

@@ -4,9 +4,9 @@ use crate::cluster::Target;
 use crate::results::Results;
 use crate::tables::RATES;
 
-const WIDTH: f64 = 720.0;
+const WIDTH: f64 = 780.0;
 /// The edges of the area that has the bars.
-const LEFT: f64 = 180.0;
+const LEFT: f64 = 240.0;
 const RIGHT: f64 = WIDTH - 56.0;
 const TOP: f64 = 84.0;
 const ROW_HEIGHT: f64 = 36.0;

@@ -5,59 +5,62 @@ use crate::results::Results;
 
 const TARGETS: [Target; 3] = [Target::Etcd, Target::Grpc, Target::Http];
 
-/// The loads whose rates the first table and the chart compare.
+/// The loads whose rates the first tables and the chart compare.
 pub(crate) const RATES: [(&str, &str); 13] = [
     ("put-100k", "put, 100,000 keys"),
     ("put-1m", "put, 1,000,000 keys"),
     ("get-1m", "get, 1,000,000 keys"),
-    ("put-large", "put, 4 KiB"),
+    ("put-large", "put, large values"),
     ("put-one", "put, one client"),
     ("list-small", "list 100 keys"),
-    ("list-large", "list 500, 4 KiB"),
-    ("list-overwritten", "list 500, after puts"),
-    ("list-uncached", "list 500, not cached"),
-    ("watch", "events, 1,000 watchers"),
-    ("slow-put", "slow disk: put"),
-    ("slow-put-large", "slow disk: 4 KiB"),
-    ("slow-put-one", "slow disk: one client"),
+    ("list-large", "list 500 large values"),
+    ("list-overwritten", "list 500 large values, after puts"),
+    ("list-uncached", "list 500 large values, not cached"),
+    ("watch", "events for 1,000 watchers"),
+    ("slow-put", "put on a slow disk"),
+    ("slow-put-large", "put on a slow disk, large values"),
+    ("slow-put-one", "put on a slow disk, one client"),
 ];
 
-/// The loads of the first table that are repeated with less work for the engine.
+/// The loads of [`RATES`] that are repeated with less work for the engine.
 const LIMITS: [(&str, &str); 3] = [
     ("put-100k", "put, 100 keys, no history"),
-    ("put-large", "put, 4 KiB, no history"),
+    ("put-large", "put, large values, no history"),
     ("get-1m", "get, 100 keys"),
 ];
 
 const SIZES: [(&str, &str); 3] =
-    [("put-100k", "100,000"), ("put-1m", "1,000,000"), ("put-10m", "10,000,000")];
+    [("put-100k", "100,000 keys"), ("put-1m", "1,000,000 keys"), ("put-10m", "10,000,000 keys")];
 
-/// The figures and the label of a row. A cell has the figures after the first one in parentheses.
-type Row = (&'static [&'static str], &'static str);
+/// The figure and the label of a row.
+type Row = (&'static str, &'static str);
 
-const HEARTBEATS: [Row; 3] = [
-    (&["heartbeat.rate"], "updates per second"),
-    (&["heartbeat.p99", "heartbeat.delivery"], "p99 (delivery), ms"),
-    (&["heartbeat.highest"], "highest rate under 50 ms"),
+const HEARTBEATS: [Row; 4] = [
+    ("heartbeat.rate", "updates per second"),
+    ("heartbeat.p99", "p99 latency of an update, ms"),
+    ("heartbeat.delivery", "p99 latency of its delivery, ms"),
+    ("heartbeat.highest", "highest sustained rate, per second"),
 ];
 
-const LISTING: [Row; 3] = [
-    (&["listing.time"], "duration, ms"),
-    (&["listing.memory", "listing.memory-before"], "peak memory (before), MB"),
-    (&["listing.put-median", "listing.put-longest"], "median put (longest), ms"),
+const LISTING: [Row; 5] = [
+    ("listing.time", "duration, ms"),
+    ("listing.memory", "peak memory, MB"),
+    ("listing.memory-before", "memory before the listing, MB"),
+    ("listing.put-median", "median latency of a put, ms"),
+    ("listing.put-longest", "highest latency of a put, ms"),
 ];
 
 const FOOTPRINT: [Row; 4] = [
-    (&["memory"], "memory after 100,000 keys, MB"),
-    (&["idle.memory"], "Kubernetes: memory, MB"),
-    (&["idle.cpu"], "Kubernetes: CPU, ms/s"),
-    (&["idle.disk"], "Kubernetes: disk, MB"),
+    ("memory", "memory after writing 100,000 keys, MB"),
+    ("idle.memory", "memory with idle Kubernetes, MB"),
+    ("idle.cpu", "CPU time with idle Kubernetes, ms per second"),
+    ("idle.disk", "disk space with idle Kubernetes, MB"),
 ];
 
 const FAILURES: [Row; 3] = [
-    (&["failover.killed"], "leader killed"),
-    (&["failover.paused"], "leader paused"),
-    (&["restart"], "restart, 1,000,000 keys"),
+    ("failover.killed", "leader killed"),
+    ("failover.paused", "leader paused"),
+    ("restart", "restart with 1,000,000 keys"),
 ];
 
 /// Returns the name and the text of each generated block of the page.
@@ -66,11 +69,14 @@ pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 8] {
         ("setup", setup(results)),
         ("rates", rates(results, &RATES, "")),
         ("limits", rates(results, &LIMITS, "limit.")),
-        ("sizes", sizes(results)),
-        ("heartbeats", figures(results, "10,000 heartbeats offered", &TARGETS, &HEARTBEATS)),
+        ("sizes", TARGETS.map(|target| sizes(results, target)).join("\n")),
+        (
+            "heartbeats",
+            figures(results, "with 10,000 updates due per second", &TARGETS, &HEARTBEATS),
+        ),
         ("listing", figures(results, "listing 1 GB", &TARGETS, &LISTING)),
         ("footprint", figures(results, "one node", &TARGETS, &FOOTPRINT)),
-        ("failures", figures(results, "ms without writes", &TARGETS[..2], &FAILURES)),
+        ("failures", figures(results, "time without writes, ms", &TARGETS[..2], &FAILURES)),
     ]
 }
 
@@ -90,7 +96,7 @@ fn setup(results: &Results) -> String {
         let [etcd, remex] =
             [Target::Etcd, Target::Grpc].map(|it| number(results.get("slow.sync", it)));
         text += &format!(
-            "A sync of the slow disk takes {probe:.1} ms; under load, etcd measures {etcd} and Remex {remex}.\n"
+            "A sync of the slow disk takes {probe:.1} ms. Under load, etcd measures {etcd} ms and Remex {remex} ms.\n"
         );
     }
     if !results.failures().is_empty() {
@@ -99,47 +105,53 @@ fn setup(results: &Results) -> String {
     text
 }
 
-/// The figures of Remex have this prefix, and those of etcd have none.
+/// Returns one table for each API of Remex. The figures of Remex have this prefix, and those of etcd have none.
 fn rates(results: &Results, loads: &[(&str, &str)], prefix: &str) -> String {
-    let rows = loads.iter().map(|(load, label)| {
-        let figure = format!("{load}.rate");
-        let [grpc, http] = [Target::Grpc, Target::Http].map(|target| {
-            let own = format!("{prefix}{figure}");
-            let ratio = results.ratio(&own, target, &figure).map(|it| format!(": **{it:.1}×**"));
-            let spread = results.spread(&own, target, &figure);
-            let spread = spread.map(|(low, high)| format!(" ({low:.1}–{high:.1})"));
-            number(results.get(&own, target))
-                + &ratio.unwrap_or_default()
-                + &spread.unwrap_or_default()
-        });
-        row(label, &[number(results.get(&figure, Target::Etcd)), grpc, http])
-    });
-    heading("per second", &TARGETS.map(Target::name)) + &rows.collect::<String>()
+    [Target::Grpc, Target::Http].map(|target| rates_of(results, target, loads, prefix)).join("\n")
 }
 
-/// The sizes are columns, because this needs fewer words. A cell has Remex through gRPC, and etcd in parentheses.
-fn sizes(results: &Results) -> String {
-    let cells = |value: &dyn Fn(usize, Target) -> Option<f64>| {
-        [0, 1, 2].map(|size| pair(value(size, Target::Grpc), value(size, Target::Etcd)))
-    };
+fn rates_of(results: &Results, target: Target, loads: &[(&str, &str)], prefix: &str) -> String {
+    let rows = loads.iter().map(|(load, label)| {
+        let figure = format!("{load}.rate");
+        let own = format!("{prefix}{figure}");
+        let (lowest, highest) = results.spread(&own, target, &figure).unzip();
+        let cells = [
+            number(results.get(&figure, Target::Etcd)),
+            number(results.get(&own, target)),
+            format!("**{}**", multiple(results.ratio(&own, target, &figure))),
+            multiple(lowest),
+            multiple(highest),
+        ];
+        row(label, &cells)
+    });
+    let names =
+        ["etcd", target.name(), "multiple of etcd's rate", "lowest multiple", "highest multiple"];
+    heading("rate per second", &names) + &rows.collect::<String>()
+}
+
+/// Returns the table of one target, with a column for each size of the store.
+fn sizes(results: &Results, target: Target) -> String {
+    let cells = |value: &dyn Fn(usize) -> Option<f64>| [0, 1, 2].map(|size| number(value(size)));
     let get =
-        |figure, size: usize, target| results.get(&format!("{}.{figure}", SIZES[size].0), target);
-    let kept = |size: usize, target| {
-        Some(100.0 * get("rate", size, target)? / get("rate", size.checked_sub(1)?, target)?)
-    };
-    let mut text = heading("keys; gRPC: Remex (etcd)", &SIZES.map(|(_, label)| label));
-    text += &row("puts per second", &cells(&|size, target| get("rate", size, target)));
-    text += &row("% of previous", &cells(&kept));
-    text += &row("HTTP: puts", &[0, 1, 2].map(|size| number(get("rate", size, Target::Http))));
-    text += &row("HTTP: % of previous", &[0, 1, 2].map(|size| number(kept(size, Target::Http))));
-    let gap = |size: usize, target| {
+        |figure: &str, size: usize| results.get(&format!("{}.{figure}", SIZES[size].0), target);
+    let kept = |size: usize| Some(100.0 * get("rate", size)? / get("rate", size.checked_sub(1)?)?);
+    let mut text = heading(target.name(), &SIZES.map(|(_, label)| label));
+    text += &row("puts per second", &cells(&|size| get("rate", size)));
+    text += &row("rate, % of the next smaller store", &cells(&kept));
+    // Both APIs of Remex use the same cluster, whose resources are in the table of gRPC.
+    if target == Target::Http {
+        return text;
+    }
+    let gap = |size: usize| {
         results.rounds(&format!("{}.gap", SIZES[size].0), target).iter().copied().reduce(f64::max)
     };
-    text += &row("longest gap, ms", &cells(&gap));
-    for (figure, label) in
-        [("cpu", "CPU, µs/put"), ("memory", "peak memory, MB"), ("disk", "disk, MB")]
-    {
-        text += &row(label, &cells(&|size, target| get(figure, size, target)));
+    text += &row("longest time without a response, ms", &cells(&gap));
+    for (figure, label) in [
+        ("cpu", "CPU time for each put, µs"),
+        ("memory", "peak memory, MB"),
+        ("disk", "disk space, MB"),
+    ] {
+        text += &row(label, &cells(&|size| get(figure, size)));
     }
     text
 }
@@ -149,9 +161,8 @@ fn figures(results: &Results, title: &str, targets: &[Target], rows: &[Row]) -> 
     if let [_, remex] = &mut names[..] {
         *remex = "Remex";
     }
-    let rows = rows.iter().map(|(figures, label)| {
-        let get = |position: usize, target| results.get(figures.get(position)?, target);
-        let cells: Vec<_> = targets.iter().map(|&it| pair(get(0, it), get(1, it))).collect();
+    let rows = rows.iter().map(|(figure, label)| {
+        let cells: Vec<_> = targets.iter().map(|&it| number(results.get(figure, it))).collect();
         row(label, &cells)
     });
     heading(title, &names) + &rows.collect::<String>()
@@ -165,8 +176,8 @@ fn row(label: &str, cells: &[String]) -> String {
     format!("{label} | {}\n", cells.join(" | "))
 }
 
-fn pair(first: Option<f64>, second: Option<f64>) -> String {
-    number(first) + &second.map(|_| format!(" ({})", number(second))).unwrap_or_default()
+fn multiple(value: Option<f64>) -> String {
+    value.map_or_else(|| number(None), |it| format!("{it:.1}×"))
 }
 
 /// Rounds to three digits, and separates the thousands. A dash stands for a missing figure.

@@ -6,8 +6,8 @@
 //! - network: messages that are lost, duplicated, reordered, delayed or repeated; partitions, also
 //!   in one direction
 //! - processes: crashes and pauses at any moment; clocks that jump or run at a wrong rate
-//! - disks: power failures during a write, failed syncs, full and slow disks, lost disks, restored
-//!   backups, corruption
+//! - disks: power failures during a write, failed syncs, full and slow disks, lost disks, disks that
+//!   return to an older copy, corruption
 //! - membership: nodes that are added, removed, promoted and replaced
 //!
 //! # Invariants
@@ -22,7 +22,7 @@
 //!
 //! # Missing
 //!
-//! The simulator does not cover two nodes that use copies of one disk, and the creation of a cluster.
+//! `docs/explanation/testing.md` lists what the simulator leaves out.
 
 /// Defines an enum, and the list `ALL` of its values.
 macro_rules! listed_enum {

@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::{Duration, Instant};
+
+use remex_testkit::cluster::new_command;
 
 use crate::cli::{CommandOutput, remex_command, run};
 
@@ -27,7 +29,7 @@ fn run_within_limit(arguments: &[&str]) -> CommandOutput {
 }
 
 fn make_pipe(path: &Path) {
-    assert!(Command::new("mkfifo").arg(path).status().unwrap().success());
+    assert!(new_command("mkfifo").arg(path).status().unwrap().success());
 }
 
 #[test]

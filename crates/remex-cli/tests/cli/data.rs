@@ -1,8 +1,9 @@
 //! Commands for keys, status and benchmarks, with a scripted server.
 
 use std::io::Read;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
+use remex_testkit::cluster::new_command;
 use remex_testkit::cluster::ports::free_address;
 
 use crate::cli::scripted_server::{ScriptedServer, Step, reply};
@@ -293,7 +294,7 @@ fn ctrl_c_exits_with_130() {
     let mut command = remex_command(&["get", "a", "-e", &server.url, "--timeout", "1h"]);
     let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
     server.wait_arrival();
-    let kill = Command::new("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
+    let kill = new_command("kill").args(["-INT", &child.id().to_string()]).status().unwrap();
     assert!(kill.success());
     assert_eq!(child.wait().unwrap().code(), Some(130));
     server.finish();

@@ -20,13 +20,15 @@ mod watch;
 use std::io::Write;
 use std::process::{Command, Output, Stdio};
 
+use remex_testkit::cluster::new_command;
+
 fn binary() -> &'static str {
     env!("CARGO_BIN_EXE_remex")
 }
 
 /// Returns a command for the program `remex` without the `REMEX_` variables of the environment.
 fn remex_command(arguments: &[&str]) -> Command {
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(arguments).stdin(Stdio::null()).env_remove("NO_COLOR");
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("REMEX_")) {
         command.env_remove(name);

@@ -4,10 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
+use remex_testkit::cluster::new_command;
 use remex_testkit::http::HttpClient;
 
 use crate::cli::{binary, remex_command, run, run_with_input};
@@ -57,7 +58,7 @@ impl Node {
     /// Stops the node gracefully and returns its log.
     pub(super) fn stop(mut self) -> String {
         let pid = self.child.id().to_string();
-        assert!(Command::new("kill").args(["-TERM", &pid]).status().unwrap().success());
+        assert!(new_command("kill").args(["-TERM", &pid]).status().unwrap().success());
         let logged = self.log.take().unwrap().join().unwrap();
         assert!(self.child.wait().unwrap().success(), "{logged}");
         logged

@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::time::Duration;
+
+use remex_testkit::cluster::new_command;
 
 use crate::cli::remex_command;
 
@@ -57,7 +59,7 @@ impl ServiceManager {
     /// Stops the service. Returns its last message and its exit code.
     fn stop(mut self) -> (BTreeSet<String>, Option<i32>) {
         let pid = self.service.id().to_string();
-        assert!(Command::new("kill").args(["-TERM", &pid]).status().unwrap().success());
+        assert!(new_command("kill").args(["-TERM", &pid]).status().unwrap().success());
         let code = self.service.wait().unwrap().code();
         let last = self.receive_until("STOPPING=1");
         self.socket.set_nonblocking(true).unwrap();

@@ -4,9 +4,9 @@ use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::process::{Child, Command};
+use std::process::Child;
 
-use remex_testkit::cluster::TEST_TIMEOUT;
+use remex_testkit::cluster::{TEST_TIMEOUT, new_command};
 use serde_json::Value;
 
 use crate::cluster::users::User;
@@ -33,7 +33,7 @@ fn audit_file_and_follower_miss_no_record_when_a_node_dies() {
         .set_variables(vec![("REMEX_AUDIT_FILE".to_owned(), file.display().to_string())]);
     restart_all(&mut cluster);
     let endpoints: Vec<_> = cluster.nodes().iter().map(|node| node.address().to_string()).collect();
-    let mut follow = Command::new(binary());
+    let mut follow = new_command(binary());
     follow.args([
         "audit",
         "--follow",

@@ -4,12 +4,14 @@ use std::fs;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
-use remex_testkit::cluster::{Cluster, Logs, Node, Process, TEST_TIMEOUT, free_address};
+use remex_testkit::cluster::{
+    Cluster, Logs, Node, Process, TEST_TIMEOUT, free_address, new_command,
+};
 use remex_testkit::http::HttpClient;
 use serde_json::json;
 
@@ -47,7 +49,7 @@ impl Seaweed {
     }
 
     fn start(&mut self) {
-        let mut command = Command::new("weed");
+        let mut command = new_command("weed");
         command.current_dir(&self.folder).args(
             "server -dir=. -ip=127.0.0.1 -ip.bind=127.0.0.1 -master.telemetry=false -master.peers=none \
              -master.volumeSizeLimitMB=256 -volume.max=30 -volume.minFreeSpace=0 -s3 -s3.config=s3.json \
@@ -91,7 +93,7 @@ impl Seaweed {
 
     /// Runs `remex backup` without a cluster, and returns its output.
     fn run(&self, line: &str) -> String {
-        let mut command = Command::new(binary());
+        let mut command = new_command(binary());
         command.arg("backup").args(line.split(' ')).envs(variables(self.addresses[3], KEY));
         let output = command.stdin(Stdio::null()).output().unwrap();
         assert!(output.status.success(), "{output:?}");

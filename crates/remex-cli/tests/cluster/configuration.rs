@@ -3,9 +3,9 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, ports};
+use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
 use tempfile::TempDir;
 
@@ -41,7 +41,7 @@ impl FileCluster {
     /// Starts a node with its name, the cluster file and these options.
     fn start(&mut self, index: usize, options: &[&str]) {
         let name = format!("node-{}", index + 1);
-        let mut command = Command::new(binary());
+        let mut command = new_command(binary());
         command.current_dir(self.directory.path()).stdin(Stdio::null());
         command.args(["serve", "--name", &name, "--data-dir", &name]);
         command.args(["--cluster-file", "cluster.json"]).args(options);
@@ -142,7 +142,7 @@ fn log_directory_is_remembered_and_required_at_start() {
 fn dialect_port_is_printed_and_serves_only_the_dialect() {
     let directory = tempfile::tempdir().unwrap();
     let (native, dialect) = (ports::free_address().unwrap(), ports::free_address().unwrap());
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.current_dir(directory.path()).stdin(Stdio::null());
     command.args(["serve", "--listen", &native.to_string(), "--peer-listen", "127.0.0.1:0"]);
     command.args(["--dialect", &format!("hraftd={dialect}")]);

@@ -7,10 +7,10 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Logs, Process, Signal, TEST_TIMEOUT, ports};
+use remex_testkit::cluster::{Logs, Process, Signal, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
 use tempfile::TempDir;
 
@@ -422,7 +422,7 @@ fn fake_tmux(directory: &TempDir, code: u8) -> String {
 }
 
 fn run_with_path(path: &str, variables: &[(&str, &str)], arguments: &[&str]) -> CommandOutput {
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(arguments).env("PATH", path).envs(variables.iter().copied());
     // `remex dev` must not see `TMUX`, although the test itself may run in a tmux session.
     command.env_remove("TMUX").stdin(Stdio::null());
@@ -503,7 +503,7 @@ fn u13_make_clean_deletes_nothing_before_nodes_have_exited() {
     let directory = tempfile::tempdir().unwrap();
     // This process stands for a node, which needs some time to stop.
     let stopping = "until [ -e stop ]; do sleep 0.05; done; sleep 0.5; touch exited";
-    let mut command = Command::new("sh");
+    let mut command = new_command("sh");
     command.args(["-c", &format!("echo $$ > pid; {stopping}")]).current_dir(&directory);
     let mut node = Process::launch(command, &Logs::new(directory.path(), "node")).unwrap();
     wait_for("process id", || {
@@ -517,7 +517,7 @@ fn u13_make_clean_deletes_nothing_before_nodes_have_exited() {
         fs::write(&path, format!("#!/bin/sh\n{script}\n")).unwrap();
         fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let mut command = Command::new("make");
+    let mut command = new_command("make");
     command.arg("-f").arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../Makefile"));
     let path = format!("{}:{}", directory.path().display(), std::env::var("PATH").unwrap());
     command.arg("clean").env("PATH", path).current_dir(&directory);

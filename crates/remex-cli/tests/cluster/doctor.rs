@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use remex_client::{Diagnosis, Finding};
-use remex_testkit::cluster::{Cluster, Deadline, Logs, Node, Process};
+use remex_testkit::cluster::{Cluster, Deadline, Logs, Node, Process, new_command};
 use remex_testkit::shim::{Shim, SlowDisk};
 
 use crate::cluster::events::Events;
@@ -48,7 +48,7 @@ impl Doctor {
 /// Returns a shell that runs a command as it was printed.
 fn shell(command: &str, cluster: &Cluster) -> Command {
     let path = format!("{}:{}", binary().parent().unwrap().display(), env!("PATH"));
-    let mut shell = Command::new("sh");
+    let mut shell = new_command("sh");
     shell.args(["-c", &format!("exec {command}")]).env("PATH", path).stdin(Stdio::null());
     shell.current_dir(cluster.directory());
     shell
@@ -265,7 +265,9 @@ fn upgrade_and_downgrade_show_as_mixed_versions() {
     let (doctor, before) = (Doctor::of(&cluster.nodes()[0]), log(&cluster).len());
     let diagnosis = doctor.wait(&["mixed_versions"; 2]);
     assert_eq!(diagnosis.findings[0].title, "n2 runs an earlier release");
-    assert_eq!(diagnosis.checks[1].skipped.len(), 2, "{diagnosis:?}");
+    // Releases without `remex doctor` send no reports, so their members cannot be checked.
+    let has_reports = cluster.nodes()[1].get("/v1/doctor").unwrap().status != 404;
+    assert_eq!(diagnosis.checks[1].skipped.len(), if has_reports { 0 } else { 2 }, "{diagnosis:?}");
     assert!(!log(&cluster)[before..].contains("refused"), "{}", log(&cluster));
     for (node, finding) in (1..3).zip(&diagnosis.findings) {
         cluster.node(node).set_binary(binary());

@@ -1,8 +1,6 @@
 //! Runs the examples of the documents against real processes.
 
-use std::process::Command;
-
-use remex_testkit::cluster::{Cluster, Logs, Process};
+use remex_testkit::cluster::{Cluster, Logs, Process, new_command};
 use serde_json::{Map, Value};
 
 use crate::cluster::{expect_success, get, put, run_on, start, wait_for, wait_for_settings};
@@ -31,7 +29,7 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
         let seconds = if arguments.starts_with("-N") { 3 } else { 60 };
         let command = format!("curl -s -m {seconds} -w '%{{stderr}}%{{http_code}}' {arguments}");
         let command = ids.iter().fold(command, |text, (printed, real)| text.replace(printed, real));
-        let output = Command::new("sh")
+        let output = new_command("sh")
             .args(["-c", &command])
             .current_dir(cluster.directory())
             .output()
@@ -122,7 +120,7 @@ fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
     let wait_output =
         |worker: &Process, text: &str| wait_for(text, || output(worker).contains(text));
     let launch = |name: &str| {
-        let mut command = Command::new("python3");
+        let mut command = new_command("python3");
         command.args(["-u", "-c", &program, name]);
         Process::launch(command, &Logs::new(cluster.directory(), name)).unwrap()
     };

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::cluster::{Cluster, Node, new_command};
 
 use crate::cluster::users::User;
 use crate::cluster::{binary, expect_success, run, start, wait_for, wait_for_settings};
@@ -103,7 +103,7 @@ const DENIED: [&str; 13] = [
 
 /// Runs a command in a folder. Returns its exit code, and both outputs.
 fn run_in(folder: &Path, User(node, token): &User<'_>, line: &str) -> (i32, String) {
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command
         .args(line.split(' '))
         .args(["--timeout", "60s"])

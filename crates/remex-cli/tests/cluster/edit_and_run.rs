@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
-use std::process::{Command, Output};
+use std::process::Output;
 
-use remex_testkit::cluster::Cluster;
+use remex_testkit::cluster::{Cluster, new_command};
 
 use crate::cluster::{binary, get, put, restart_all, start, text_at};
 
 /// Runs a shell script in which `remex` is the tested program, and contacts the first node.
 fn shell(cluster: &Cluster, script: &str) -> Output {
     let path = format!("{}:{}", binary().parent().unwrap().display(), env!("PATH"));
-    let mut command = Command::new("sh");
+    let mut command = new_command("sh");
     command.args(["-c", script]).current_dir(cluster.directory()).env_remove("VISUAL");
     command.env("PATH", path).env("TMPDIR", cluster.directory());
     command.env("REMEX_ENDPOINTS", cluster.nodes()[0].address().to_string()).output().unwrap()

@@ -1,10 +1,9 @@
 //! The Rust client and the command line deliver values as they are stored, but never let them control a terminal.
 
 use std::fs;
-use std::process::Command;
 
 use remex_client::{Batch, Client, ExactValue, List, Operations, Transaction, Watch};
-use remex_testkit::cluster::{Logs, Process};
+use remex_testkit::cluster::{Logs, Process, new_command};
 use serde_json::{Value, json};
 
 use crate::cluster::{binary, expect_success, put, run_on, start, wait_for, wait_for_settings};
@@ -68,7 +67,7 @@ async fn commands_deliver_exact_values() {
     let (node, directory) = (&cluster.nodes()[0], cluster.directory());
     Client::connect(&node.address().to_string()).unwrap().batch(&batch()).await.unwrap();
     let remex = |arguments: &[&str]| {
-        let mut command = Command::new(binary());
+        let mut command = new_command(binary());
         command.args(arguments).args(["-e", &node.address().to_string()]).current_dir(directory);
         command
     };
@@ -123,7 +122,7 @@ fn text_of_users_cannot_forge_rows() {
     ] {
         fs::write(cluster.directory().join("read.txt"), "then\nget a\n").unwrap();
         let line = format!("\"$PROGRAM\" {arguments} -e {}", node.address());
-        let mut script = Command::new("script");
+        let mut script = new_command("script");
         script.args(["-qec", &line, "/dev/null"]).env("PROGRAM", binary());
         let output = script.current_dir(cluster.directory()).output().unwrap();
         assert!(String::from_utf8_lossy(&output.stdout).contains(shown), "{output:?}");

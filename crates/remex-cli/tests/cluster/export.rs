@@ -2,13 +2,12 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_client::{Client, Export, Import};
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::cluster::{Logs, Node, Process};
+use remex_testkit::cluster::{Logs, Node, Process, new_command};
 use serde_json::{Value, json};
 
 use crate::cluster::browsing::etcd_put;
@@ -200,11 +199,11 @@ fn import_reads_the_export_of_consul() {
         serf.port(),
         server.port()
     );
-    let (mut agent, host) = (Command::new("consul"), http.ip().to_string());
+    let (mut agent, host) = (new_command("consul"), http.ip().to_string());
     agent.args(["agent", "-dev", "-bind", &host, "-client", &host, "-hcl", &settings]);
     let _agent = Process::launch(agent, &Logs::new(folder, "consul")).unwrap();
     let consul = |arguments: &[&str]| {
-        let mut command = Command::new("consul");
+        let mut command = new_command("consul");
         command.arg("kv").args(arguments).env("CONSUL_HTTP_ADDR", http.to_string());
         let output = command.output().unwrap();
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap())

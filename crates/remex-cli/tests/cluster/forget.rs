@@ -2,9 +2,8 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Command;
 
-use remex_testkit::cluster::Node;
+use remex_testkit::cluster::{Node, new_command};
 use serde_json::json;
 
 use crate::cluster::browsing::etcd_put;
@@ -128,7 +127,7 @@ fn forget_ends_with_a_warning_while_the_key_has_a_value() {
     let node = &cluster.nodes()[0];
     put(node, "-key", LEAK);
     for options in [&["--yes"][..], &["--yes", "--quiet"]] {
-        let mut forget = Command::new(binary());
+        let mut forget = new_command(binary());
         forget.env("REMEX_ENDPOINTS", node.address().to_string());
         let output = forget.arg("forget").args(options).args(["--", "-key"]).output().unwrap();
         let notes = String::from_utf8(output.stderr).unwrap();

@@ -3,10 +3,9 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::cluster::{Deadline, Logs, Process, TEST_TIMEOUT};
+use remex_testkit::cluster::{Deadline, Logs, Process, TEST_TIMEOUT, new_command};
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -26,7 +25,7 @@ impl Etcd {
     fn start_at(folder: &Path, name: &str, address: SocketAddr) -> Self {
         let (client, peer) =
             (format!("http://{address}"), format!("http://{}", free_address().unwrap()));
-        let mut command = Command::new("etcd");
+        let mut command = new_command("etcd");
         command.arg("--data-dir").arg(folder.join(name));
         command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
@@ -45,7 +44,7 @@ fn wait_until(subject: &str, condition: impl Fn() -> bool) {
 }
 
 fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
-    let mut command = Command::new("etcdctl");
+    let mut command = new_command("etcdctl");
     command.args([format!("--endpoints={address}"), "--command-timeout=30s".into()]);
     let output = command.args(line.split(' ')).output().unwrap();
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
@@ -126,7 +125,7 @@ fn import_follows_etcd_until_the_switch() {
     etcdctl(remex, "put /old 1");
     let url = format!("http://{source}");
     assert_eq!(run_on(node, &["import", "--from", "etcd", &url]).code, Some(9));
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args([
         "import",
         "--from",
@@ -195,7 +194,7 @@ fn etcdctl_saves_and_mirrors_remex() {
     assert!(refused.stderr.contains(" snapshot restore "), "{refused:?}");
 
     let etcd = Etcd::start(folder, "etcd");
-    let mut command = Command::new("etcdctl");
+    let mut command = new_command("etcdctl");
     command.args([format!("--endpoints={remex}"), "make-mirror".into(), etcd.address.to_string()]);
     let _mirror = Process::launch(command, &Logs::new(folder, "mirror")).unwrap();
     wait_until("the copy", || etcdctl(etcd.address, "get /a") == "/a\n1\n");

@@ -4,9 +4,9 @@ use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Logs, Node, Process, Signal, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Logs, Node, Process, Signal, TEST_TIMEOUT, new_command};
 use remex_testkit::http::HttpClient;
 use serde_json::Value;
 
@@ -16,7 +16,7 @@ use crate::cluster::{CommandOutput, binary, expect_success, run, start, wait_for
 fn spawn(cluster: &Cluster, name: &str, arguments: &[&str]) -> Process {
     let endpoints: Vec<String> =
         cluster.nodes().iter().map(|node| node.address().to_string()).collect();
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(["--endpoint", &endpoints.join(",")]).args(arguments).stdin(Stdio::null());
     Process::launch(command, &Logs::new(cluster.directory(), name)).unwrap()
 }
@@ -217,7 +217,7 @@ fn only_one_client_holds_lock_while_leaders_are_killed() {
         cluster.nodes().iter().map(|node| node.address().to_string()).collect();
     let mut clients: Vec<Process> = (0..CLIENTS)
         .map(|client| {
-            let mut shell = Command::new("sh");
+            let mut shell = new_command("sh");
             shell
                 .args(["-c", &script])
                 .env("REMEX_ENDPOINTS", endpoints.join(","))
@@ -357,7 +357,7 @@ fn all_processes_of_command_end_before_next_holder_starts() {
     // The program `script` provides a terminal.
     for (shell, option) in [("sh", "-c"), ("script", "-qec")] {
         for signal in [Some(Signal::KILL), Some(Signal::TERM), None] {
-            let mut command = Command::new(shell);
+            let mut command = new_command(shell);
             command.args([option, script, "/dev/null"]).stdin(Stdio::piped());
             command.env("SHELL", "/bin/sh").env("PROGRAM", binary()).env("WORK", work);
             command.env("REMEX_ENDPOINTS", node.address().to_string());

@@ -1,6 +1,5 @@
 //! Log levels of normal operation, and signals from a closed terminal.
 
-use std::process::Command;
 #[cfg(target_os = "linux")]
 use std::{
     fs::File,
@@ -10,7 +9,7 @@ use std::{
     thread,
 };
 
-use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, new_command};
 #[cfg(target_os = "linux")]
 use remex_testkit::{
     cluster::{Logs, Process, ports},
@@ -130,7 +129,7 @@ fn sighup_does_not_stop_node() {
     let node = &cluster.nodes()[0];
     let pid = node.process_id().unwrap().to_string();
     for round in ["1", "2"] {
-        assert!(Command::new("kill").args(["-HUP", &pid]).status().unwrap().success());
+        assert!(new_command("kill").args(["-HUP", &pid]).status().unwrap().success());
         wait_for("log line about SIGHUP", || {
             let log = node.logs().stderr().unwrap();
             log.matches("SIGHUP").count() >= round.parse().unwrap()
@@ -159,7 +158,7 @@ fn is_ready(address: SocketAddr) -> bool {
 #[cfg(target_os = "linux")]
 fn signal(directory: &Path, name: &str) -> bool {
     let pid = std::fs::read_to_string(directory.join("pid")).unwrap();
-    Command::new("kill").args([name, pid.trim()]).output().unwrap().status.success()
+    new_command("kill").args([name, pid.trim()]).output().unwrap().status.success()
 }
 
 #[test]

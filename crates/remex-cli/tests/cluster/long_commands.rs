@@ -2,9 +2,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Logs, Process, Signal, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Logs, Process, Signal, TEST_TIMEOUT, new_command};
 use serde_json::Value;
 
 use super::users::User;
@@ -12,7 +12,7 @@ use crate::cluster::{binary, start, wait_for};
 
 /// Starts a program in the directory of the cluster, with the words of a line as arguments.
 fn spawn(cluster: &Cluster, program: &Path, name: &str, line: &str) -> Process {
-    let mut command = Command::new(program);
+    let mut command = new_command(program);
     command.env("REMEX_ENDPOINTS", cluster.nodes()[0].address().to_string());
     command.args(line.split(' ')).current_dir(cluster.directory()).stdin(Stdio::null());
     Process::launch(command, &Logs::new(cluster.directory(), name)).unwrap()

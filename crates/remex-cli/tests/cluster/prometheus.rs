@@ -5,7 +5,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use remex_testkit::cluster::{Cluster, Logs, Process, TEST_TIMEOUT, ports};
+use remex_testkit::cluster::{Cluster, Logs, Process, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
@@ -184,7 +184,7 @@ fn run_to_success(command: &mut Command) -> String {
 #[ignore = "needs promtool"]
 fn alert_rules_pass_their_tests() {
     let arguments = ["test", "rules", "alerts.test.yaml"];
-    run_to_success(Command::new("promtool").args(arguments).current_dir(folder()));
+    run_to_success(new_command("promtool").args(arguments).current_dir(folder()));
 }
 
 /// Enables users, and follows the guide to write the files of Prometheus into the directory of the certificates.
@@ -193,7 +193,7 @@ fn configure_prometheus(cluster: &Cluster, dir: &str) {
     let root_token = expect_success(remex_on(node, dir, "auth enable --timeout 60s"));
     let commands = GUIDE.split("```sh").nth(1).unwrap().split("```").next().unwrap();
     let script = format!("remex() {{ \"$0\" \"$@\" --timeout 60s; }}{commands}");
-    let mut shell = Command::new("sh");
+    let mut shell = new_command("sh");
     shell.args(["-ec", &script]).arg(binary()).current_dir(dir);
     shell.env("REMEX_ENDPOINTS", node.address().to_string()).env("REMEX_CACERT", "ca.crt");
     run_to_success(shell.env("REMEX_TOKEN", root_token.trim()));
@@ -207,7 +207,7 @@ fn configure_prometheus(cluster: &Cluster, dir: &str) {
     fs::write(format!("{dir}/prometheus.yaml"), configuration).unwrap();
     fs::write(format!("{dir}/alerts.yaml"), read("alerts.yaml")).unwrap();
     let arguments = ["check", "config", "prometheus.yaml"];
-    run_to_success(Command::new("promtool").args(arguments).current_dir(dir));
+    run_to_success(new_command("promtool").args(arguments).current_dir(dir));
 }
 
 /// Waits until an expression has a result. Replaces the variables as Grafana does.
@@ -237,7 +237,7 @@ fn prometheus_scrapes_with_users_and_tls_and_notices_killed_nodes() {
     assert_eq!(run_as("remex", "get color").code, Some(5));
 
     let address = ports::free_address().unwrap();
-    let mut command = Command::new("prometheus");
+    let mut command = new_command("prometheus");
     command.args(["--config.file=prometheus.yaml", "--storage.tsdb.path=prometheus-data"]);
     command.arg(format!("--web.listen-address={address}")).current_dir(&dir);
     let _server = Process::launch(command, &Logs::new(cluster.directory(), "prometheus")).unwrap();

@@ -3,10 +3,10 @@
 use std::fs;
 use std::io::Read;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::thread;
 
-use remex_testkit::cluster::Node;
+use remex_testkit::cluster::{Node, new_command};
 
 use crate::cluster::{binary, expect_success, get, put, run, start, wait_for};
 
@@ -126,7 +126,7 @@ fn ctrl_c_at_confirmation_exits_and_changes_nothing() {
         cluster.node(node).kill().unwrap();
     }
     let directory = cluster.nodes()[0].data_directory().to_owned();
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(["cluster", "recover", "--data-dir"]).arg(&directory);
     let piped = command.stdin(Stdio::piped()).stderr(Stdio::piped());
     let mut command_process = piped.spawn().unwrap();
@@ -138,7 +138,7 @@ fn ctrl_c_at_confirmation_exits_and_changes_nothing() {
     }
     let before = files(&directory);
     let pid = command_process.id().to_string();
-    assert!(Command::new("kill").args(["-INT", &pid]).status().unwrap().success());
+    assert!(new_command("kill").args(["-INT", &pid]).status().unwrap().success());
     // `wait` closes the standard input of the process, which would also end the command. So the input is taken out
     // before.
     let open_input = command_process.stdin.take();

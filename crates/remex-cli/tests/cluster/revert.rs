@@ -1,9 +1,8 @@
 //! Reverts on real nodes.
 
-use std::process::Command;
 use std::thread;
 
-use remex_testkit::cluster::Node;
+use remex_testkit::cluster::{Node, new_command};
 use remex_testkit::http::Reply;
 use serde_json::{Value, json};
 
@@ -44,7 +43,7 @@ fn run_printed(message: &str, node: &Node) -> String {
     let command = &message[message.rfind("remex revert").unwrap() + "remex".len()..];
     let yes = if command.contains("--yes") { "" } else { " --yes" };
     let script = format!("\"$0\"{yes} --timeout 60s{} 2>&1", command.trim_end());
-    let mut shell = Command::new("bash");
+    let mut shell = new_command("bash");
     shell.args(["-c", &script]).arg(binary()).env("REMEX_ENDPOINTS", node.address().to_string());
     let output = shell.output().unwrap();
     assert!(output.status.success(), "{script}: {output:?}");

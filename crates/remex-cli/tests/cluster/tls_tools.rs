@@ -1,6 +1,8 @@
 //! TLS as other programs see it: curl, openssl and sslyze.
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
+
+use remex_testkit::cluster::new_command;
 
 use super::prepare;
 use super::tls::{init, start_with};
@@ -8,7 +10,7 @@ use super::tls::{init, start_with};
 /// Runs a shell script in a directory. Checks its success, and that its output contains a text.
 #[track_caller]
 fn check(dir: &str, script: &str, succeeds: bool, text: &str) {
-    let output = Command::new("sh")
+    let output = new_command("sh")
         .args(["-ec", script])
         .current_dir(dir)
         .stdin(Stdio::null())

@@ -2,13 +2,13 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 
 use remex_client::{Client, Endpoint, Options, Put};
-use remex_testkit::cluster::{Node, TEST_TIMEOUT};
+use remex_testkit::cluster::{Node, TEST_TIMEOUT, new_command};
 use remex_testkit::http::Reply;
 
 use crate::cluster::{CommandOutput, binary, expect_success, put, start, text_at, wait_for};
@@ -18,7 +18,7 @@ pub(crate) struct User<'a>(pub(crate) &'a Node, pub(crate) &'a str);
 
 impl User<'_> {
     pub(crate) fn run(&self, line: &str, input: &str) -> CommandOutput {
-        let mut command = Command::new(binary());
+        let mut command = new_command(binary());
         command
             .args(line.split(' '))
             .args(["--timeout", "60s"])

@@ -1,14 +1,14 @@
 //! Clients that watch keys get every change once, even if nodes fail.
 
 use std::io::{BufRead, BufReader};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::thread;
 
 use remex::{Config, Node};
 use remex_client::{Batch, Client, Options, Watch};
 use remex_http::ServerConfig;
-use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT, new_command};
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
@@ -49,7 +49,7 @@ async fn read_events(endpoints: String, endpoint: Endpoint) -> Vec<Seen> {
 
 /// Returns the lines that `remex watch` prints up to the write of [`LAST_KEY`].
 fn read_command_output(endpoints: &str) -> Vec<String> {
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(["watch", "--prefix", "", "--from", "2", "-o", "json", "-q", "-e", endpoints]);
     let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).spawn().unwrap();
     let mut seen = Vec::new();

@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Deadline, Signal, TEST_TIMEOUT, ports};
+use remex_testkit::cluster::{Deadline, Signal, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::{HttpClient, Reply};
 
 use crate::dialects::Sandbox;
@@ -81,7 +81,7 @@ impl Sandbox {
         let stderr = self.stderr(node);
         let mut lines = stderr.lines().filter_map(|line| line.strip_prefix("native: "));
         let line = lines.next().unwrap_or_else(|| panic!("no native line in:\n{stderr}"));
-        let mut command = Command::new("sh");
+        let mut command = new_command("sh");
         command.args(["-c", &format!("exec {line}")]);
         command.current_dir(self.path()).stdin(Stdio::null());
         command

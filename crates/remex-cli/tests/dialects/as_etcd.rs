@@ -3,7 +3,6 @@
 use std::fs;
 use std::net::SocketAddr;
 use std::path::Path;
-use std::process::Command;
 
 use base64::Engine;
 use rcgen::ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
@@ -11,6 +10,7 @@ use rcgen::{BasicConstraints, CertificateParams, DnType, IsCa, Issuer, KeyPair};
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{Member, MemberListRequest, method};
+use remex_testkit::cluster::new_command;
 use remex_tls::ClientTls;
 use serde_json::{Value, json};
 
@@ -92,7 +92,7 @@ fn program_called_etcd_has_its_version_and_help() {
     let etcd = sandbox.path().join("etcd");
     std::os::unix::fs::symlink(binary(), &etcd).unwrap();
     for (option, text) in [("--version", "etcd Version: 3.6."), ("-h", "--unsafe-no-fsync")] {
-        let output = Command::new(&etcd).arg(option).output().unwrap();
+        let output = new_command(&etcd).arg(option).output().unwrap();
         assert!(output.status.success());
         assert!(String::from_utf8(output.stdout).unwrap().contains(text), "{option}");
     }

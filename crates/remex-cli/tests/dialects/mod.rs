@@ -30,7 +30,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Cluster, Deadline, Logs, Plan, Process, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Deadline, Logs, Plan, Process, TEST_TIMEOUT, new_command};
 use remex_testkit::http::{HttpClient, Reply};
 use tempfile::TempDir;
 
@@ -75,7 +75,7 @@ impl Sandbox {
 
     /// Returns a command that runs remex in the directory.
     fn command(&self, arguments: &[&str]) -> Command {
-        let mut command = Command::new(binary());
+        let mut command = new_command(binary());
         command.args(arguments).current_dir(self.path()).stdin(Stdio::null());
         command
     }

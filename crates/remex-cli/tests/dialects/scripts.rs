@@ -2,16 +2,16 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use remex_testkit::cluster::ports;
+use remex_testkit::cluster::{new_command, ports};
 
 use crate::dialects::{Sandbox, binary};
 
 /// Runs a script in the directory.
 fn script(sandbox: &Sandbox, name: &str, arguments: &[&str]) -> Output {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../scripts");
-    let mut command = Command::new(scripts.join(name));
+    let mut command = new_command(scripts.join(name));
     command.args(arguments).env("REMEX", binary()).current_dir(sandbox.path()).stdin(Stdio::null());
     command.output().unwrap()
 }
@@ -54,7 +54,7 @@ fn u14_scripts_print_commands_that_start_a_cluster() {
         .lines()
         .enumerate()
         .map(|(at, line)| {
-            let mut command = Command::new("sh");
+            let mut command = new_command("sh");
             command.args(["-c", &format!("exec {line}")]);
             command.current_dir(sandbox.path()).stdin(Stdio::null());
             sandbox.launch(&format!("node-{}", at + 1), command)

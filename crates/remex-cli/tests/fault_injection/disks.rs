@@ -2,7 +2,8 @@
 
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
-use std::process::Command;
+
+use remex_testkit::cluster::new_command;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -83,7 +84,7 @@ fn text(path: &Path) -> &str {
 }
 
 fn run(program: &str, arguments: &[&str]) -> Result<(), String> {
-    let output = Command::new(program)
+    let output = new_command(program)
         .args(arguments)
         .output()
         .map_err(|error| format!("cannot start {program}: {error}"))?;

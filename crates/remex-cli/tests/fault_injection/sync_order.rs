@@ -8,9 +8,9 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Deadline};
+use remex_testkit::cluster::{Cluster, Deadline, new_command};
 use remex_testkit::shim::{Plan, Shim, Trace};
 
 use crate::fault_injection::run::prepare;
@@ -20,7 +20,7 @@ use crate::fault_injection::settings::binary;
 fn record(shim: &Shim, cluster: &Cluster, root: &Path, arguments: &str) -> String {
     let trace = cluster.directory().join("trace");
     fs::remove_file(&trace).ok();
-    let output = Command::new(binary())
+    let output = new_command(binary())
         .args(arguments.split(' ').map(|word| word.replace("ROOT", &root.display().to_string())))
         .env("REMEX_ENDPOINTS", cluster.nodes()[0].address().to_string())
         .envs(shim.variables(root, &trace, Plan::COUNT))

@@ -3,9 +3,9 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::{Command, Output, Stdio};
+use std::process::{Output, Stdio};
 
-use remex_testkit::cluster::Cluster;
+use remex_testkit::cluster::{Cluster, new_command};
 use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 
 use crate::fault_injection::run::{
@@ -22,7 +22,7 @@ fn run_and_cut_power(
     variables: Vec<(String, String)>,
 ) -> Output {
     let synced = SyncedFiles::new(directory);
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     command.args(arguments).envs(variables).envs(synced.variables(shim)).stdin(Stdio::null());
     let output = command.output().unwrap();
     synced.cut_power();
@@ -108,7 +108,7 @@ fn recovery_can_be_repeated_after_power_failure() {
         let output = run_and_cut_power(&shim, Path::new(&data), &arguments, variables);
         assert_eq!(output.status.success(), fault.is_none(), "{output:?}");
         if fault.is_some() {
-            let output = Command::new(binary()).args(arguments).output().unwrap();
+            let output = new_command(binary()).args(arguments).output().unwrap();
             assert!(output.status.success(), "{output:?}");
         }
         start_and_verify(&mut cluster, &mut writers);

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use remex_testkit::cluster::Deadline;
+use remex_testkit::cluster::{Deadline, new_command};
 
 /// A shell in a session of tmux. Dropping the value ends the session.
 pub(crate) struct Terminal(PathBuf);
@@ -30,7 +30,7 @@ impl Terminal {
     }
 
     fn tmux(&self) -> Command {
-        let mut command = Command::new("tmux");
+        let mut command = new_command("tmux");
         command.args(["-f", "/dev/null", "-S"]).arg(self.0.join("tmux"));
         command
     }

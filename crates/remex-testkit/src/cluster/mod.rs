@@ -20,6 +20,7 @@ pub use peer_network::PeerNetwork;
 pub use ports::free_address;
 pub use process::{Logs, Process};
 pub use rustix::process::Signal;
+pub use signals::new_command;
 
 use std::time::Duration;
 

@@ -10,6 +10,7 @@ use rustix::process::Signal;
 
 use super::Deadline;
 use super::process::{Logs, Process};
+use super::signals::new_command;
 use crate::http::{Failure, HttpClient, Reply};
 
 /// Time limit for one request to a node.
@@ -142,7 +143,7 @@ impl Node {
     /// # Errors
     /// Fails if the node runs already, or the process cannot be started.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        self.launch(Command::new(&self.binary))
+        self.launch(new_command(&self.binary))
     }
 
     fn launch(&mut self, mut command: Command) -> anyhow::Result<()> {
@@ -169,7 +170,7 @@ impl Node {
     /// See [`Node::start`].
     pub fn start_after(&mut self, commands: &str) -> anyhow::Result<()> {
         let script = format!("{commands}; exec \"$0\" \"$@\"");
-        let mut shell = Command::new("/bin/sh");
+        let mut shell = new_command("/bin/sh");
         shell.args(["-c", &script]).arg(&self.binary);
         self.launch(shell)
     }

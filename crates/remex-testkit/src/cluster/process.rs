@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use rustix::process::{Pid, Signal, kill_process};
 
+use super::signals::new_command;
+
 /// Pause between two checks whether the process has exited.
 const POLL_PAUSE: Duration = Duration::from_millis(10);
 
@@ -43,18 +45,17 @@ impl Process {
         arguments: &[A],
         logs: &Logs,
     ) -> anyhow::Result<Self> {
-        let mut command = Command::new(program);
+        let mut command = new_command(program);
         command.args(arguments).stdin(Stdio::null());
         Self::launch(command, logs)
     }
 
-    /// Starts a command. Removes all `REMEX_*` variables that the command does not set. The process does not inherit
-    /// ignored signals from the test run, and a node gets small log segments unless the command chooses their size.
+    /// Starts a command of [`new_command`]. Removes all `REMEX_*` variables that the command does not set. A node gets
+    /// small log segments unless the command chooses their size.
     ///
     /// # Errors
     /// See [`Process::start`].
     pub fn launch(mut command: Command, logs: &Logs) -> anyhow::Result<Self> {
-        super::signals::stop_inheritance();
         if command.get_envs().all(|(name, _)| name != SEGMENT_BYTES.0) {
             command.env(SEGMENT_BYTES.0, SEGMENT_BYTES.1);
         }

@@ -6,9 +6,9 @@
 mod site;
 mod users;
 
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::TEST_TIMEOUT;
+use remex_testkit::cluster::{TEST_TIMEOUT, new_command};
 use serde_json::{Value, json};
 
 use crate::dialects::across::AllDialects;
@@ -27,7 +27,7 @@ fn open(sandbox: &mut Sandbox, url: &str) {
 /// Opens a URL with further rules for host names.
 fn open_with(sandbox: &mut Sandbox, url: &str, rules: &str) {
     let profile = tempfile::tempdir_in(sandbox.path()).unwrap();
-    let mut command = Command::new("chromium");
+    let mut command = new_command("chromium");
     command
         .args(["--headless", "--no-sandbox", "--disable-gpu", "--disable-background-networking"])
         .args([

@@ -19,6 +19,8 @@ REPOSITORY = Path(__file__).resolve().parent.parent
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
 # These judges use the native API, which etcd does not have.
 REMEX_JUDGES = ["python-client", "schemathesis"]
+# The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
+SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
 JUDGE_SECONDS_MAX = 900
 LOG_LINES_SHOWN = 10
 
@@ -52,6 +54,7 @@ def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
     logs = Path(tempfile.mkdtemp(prefix=f"remex-{judge}-"))
     seconds = JUDGE_SECONDS_MAX + 2 * (options.fuzz or 0)
     command = [
+        *(["nice", "--adjustment=-10"] if judge in SUITES else []),
         *[".ci/isolated", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"],
         # The shell stays the first process of the namespace, and collects the orphans.
         *["bash", "-c", f'timeout --foreground --verbose {seconds} "$@"; exit', "bash"],

@@ -1,26 +1,22 @@
 """The test suite of the Python library etcd3, which uses gRPC."""
 
 import tempfile
-from collections.abc import Sequence
 from pathlib import Path
 
 from acceptance import tools
 from acceptance.cluster import Cluster
-from acceptance.suites import Results, judge_suite, run_pytest
+from acceptance.suites import judge_suite, run_pytest
 from acceptance.trial import Trial
 
 
 def judge(trial: Trial) -> None:
-    def run_tests(names: Sequence[str]) -> Results:
-        # The suite expects these names. It pauses two of the nodes, and finds them by their command lines.
-        with Cluster(trial.store, prefix="pifpaf"):
-            return run_pytest(
-                tools.ETCD3_SOURCE,
-                ["-p", "acceptance.hypothesis_profile", "tests/test_etcd3.py"],
-                names,
-                PYTHONPATH=str(Path(__file__).parents[2]),
-                HYPOTHESIS_STORAGE_DIRECTORY=tempfile.mkdtemp(),
-                TEST_ETCD_VERSION="v3.5",
-            )
-
-    judge_suite(trial, 82, run_tests)
+    # The suite expects these names. It pauses two of the nodes, and finds them by their command lines.
+    with Cluster(trial.store, prefix="pifpaf"):
+        results = run_pytest(
+            tools.ETCD3_SOURCE,
+            ["-p", "acceptance.hypothesis_profile", "tests/test_etcd3.py"],
+            PYTHONPATH=str(Path(__file__).parents[2]),
+            HYPOTHESIS_STORAGE_DIRECTORY=tempfile.mkdtemp(),
+            TEST_ETCD_VERSION="v3.5",
+        )
+    judge_suite(trial, 82, results)

@@ -2,7 +2,6 @@
 
 import re
 import subprocess
-from collections.abc import Sequence
 from pathlib import Path
 
 from acceptance import tools
@@ -13,21 +12,17 @@ from acceptance.trial import Trial
 
 
 def judge(trial: Trial) -> None:
-    def run_tests(names: Sequence[str]) -> Results:
-        # The suite waits 4 s for a token to expire, and expects this user.
-        with Cluster(trial.store, options=["--auth-token-ttl=2"]) as cluster:
-            cluster.etcdctl("user", "add", "root:rootpwd")
-            cluster.etcdctl("user", "grant-role", "root", "root")
-            results: Results = {}
-            for program, name in list_tests():
-                if name in names or not names:
-                    # The suite is written for one node, so it expects to talk to the leader.
-                    if name == "test_move_leader":
-                        cluster.make_leader(cluster.nodes[0])
-                    results[name] = run_test(program, name)
-            return results
-
-    judge_suite(trial, 26, run_tests)
+    # The suite waits 4 s for a token to expire, and expects this user.
+    with Cluster(trial.store, options=["--auth-token-ttl=2"]) as cluster:
+        cluster.etcdctl("user", "add", "root:rootpwd")
+        cluster.etcdctl("user", "grant-role", "root", "root")
+        results: Results = {}
+        for program, name in list_tests():
+            # The suite is written for one node, so it expects to talk to the leader.
+            if name == "test_move_leader":
+                cluster.make_leader(cluster.nodes[0])
+            results[name] = run_test(program, name)
+    judge_suite(trial, 26, results)
 
 
 def list_tests() -> list[tuple[Path, str]]:

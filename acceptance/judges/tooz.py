@@ -1,19 +1,16 @@
 """The test suite of OpenStack's tooz: groups, locks and elections through the JSON gateway."""
 
-from collections.abc import Sequence
 from pathlib import Path
 
 from acceptance.cluster import Cluster
-from acceptance.suites import Results, judge_suite, run_pytest
+from acceptance.suites import judge_suite, run_pytest
 from acceptance.trial import Trial
 
 MODULES = ["tooz.tests.test_coordination", "tooz.tests.test_partitioner::TestPartitioner"]
 
 
 def judge(trial: Trial) -> None:
-    def run_tests(names: Sequence[str]) -> Results:
-        with Cluster(trial.store) as cluster:
-            url = f"etcd3+{cluster.nodes[0].client_url}"
-            return run_pytest(Path(), ["--pyargs", *MODULES], names, TOOZ_TEST_URL=url)
-
-    judge_suite(trial, 70, run_tests)
+    with Cluster(trial.store) as cluster:
+        url = f"etcd3+{cluster.nodes[0].client_url}"
+        results = run_pytest(Path(), ["--pyargs", *MODULES], TOOZ_TEST_URL=url)
+    judge_suite(trial, 70, results)

@@ -70,20 +70,27 @@ fn planned_power_failure_interrupts_change() {
     disk.open("a").unwrap();
 }
 
-/// A file was created and removed without a sync, the process was killed, and then the power
-/// failed. Its name could return without its content (seed 3601 of the simulator).
+/// A file is created and removed without a sync of its directory, and the process is killed. If a
+/// power failure then brings the name back, the file must have its synced content.
 #[test]
 fn undone_removal_restores_file_content() {
+    let mut undone = 0;
     for seed in 0..50 {
         let disk = MemoryDisk::new(seed);
-        drop(disk.create("a").unwrap());
+        let file = disk.create("a").unwrap();
+        file.write_all_at(b"content", 0).unwrap();
+        file.sync().unwrap();
+        drop(file);
         disk.remove("a").unwrap();
         disk.kill_process();
         disk.power_cut();
         for name in disk.list().unwrap() {
-            disk.open(&name).unwrap().size().unwrap();
+            assert_eq!(disk.open(&name).unwrap().size().unwrap(), 7);
+            assert_eq!(disk.bytes(&name).unwrap(), b"content");
+            undone += 1;
         }
     }
+    assert!(undone > 0, "no power failure has undone the removal");
 }
 
 #[test]

@@ -98,10 +98,5 @@ fn new_files_have_version_1() {
     write(&disk);
     let text = to_text(&disk);
     // This file may only be rewritten for a new format version, and the old file must be kept too.
-    if std::env::var_os("REMEX_GOLDEN").is_some() {
-        let path = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/log/format-1.hex");
-        std::fs::write(path, &text).unwrap();
-        return;
-    }
     assert!(text == FIXTURE, "the bytes differ from format-1.hex:\n{text}");
 }

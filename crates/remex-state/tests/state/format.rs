@@ -1,12 +1,10 @@
 //! The row format of version 1. `format-1.hex` contains one row per line: key and value in
 //! hexadecimal. The current code must write exactly these rows, and must be able to read them.
 //!
-//! `REMEX_GOLDEN=1 cargo test -p remex-state` rewrites the file. A different file means a new
-//! format, which needs a new version.
+//! The format is released, so the file never changes. Other rows need a new version and a new file.
 
 use std::fmt::Write as _;
 use std::ops::Bound;
-use std::path::Path;
 use std::sync::Arc;
 
 use remex_engine::{Direction, Engine, MemoryEngine};
@@ -60,7 +58,6 @@ pub(crate) fn remove_stamps(engine: &MemoryEngine) -> Vec<(bytes::Bytes, bytes::
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the fixture is a file")]
 fn rows_of_version_1_are_unchanged() {
     let engine = Arc::new(MemoryEngine::new());
     let initial_members = Membership::initial([member(1), member(2)]);
@@ -81,11 +78,7 @@ fn rows_of_version_1_are_unchanged() {
         let (key, value) = row.unwrap();
         writeln!(actual, "{key:x} {value:x}").unwrap();
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state/format-1.hex");
-    if std::env::var_os("REMEX_GOLDEN").is_some() {
-        std::fs::write(&path, &actual).unwrap();
-    }
-    assert_eq!(actual, std::fs::read_to_string(path).unwrap());
+    assert_eq!(actual, include_str!("format-1.hex"));
 }
 
 fn unhex(text: &str) -> Vec<u8> {

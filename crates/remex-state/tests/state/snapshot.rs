@@ -1,7 +1,6 @@
 //! Snapshots: their format, damaged files, and exports during writes.
 
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -71,10 +70,9 @@ fn large(seed: u8) -> (Vec<u8>, Summary) {
     export(&*engine)
 }
 
-/// `snapshot-1.hex` is a complete snapshot of version 1. `REMEX_GOLDEN=1 cargo test -p remex-state`
-/// rewrites it. A different file means a new format, which needs a new version.
+/// `snapshot-1.hex` is a complete snapshot of version 1. The format is released, so the file never
+/// changes. Other bytes need a new version and a new file.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "the fixture is a file")]
 fn snapshot_of_version_1_is_unchanged() {
     let (bytes, summary) = small();
     let mut actual = String::new();
@@ -85,11 +83,7 @@ fn snapshot_of_version_1_is_unchanged() {
         }
         actual.push('\n');
     }
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/state/snapshot-1.hex");
-    if std::env::var_os("REMEX_GOLDEN").is_some() {
-        std::fs::write(&path, &actual).unwrap();
-    }
-    assert_eq!(actual, std::fs::read_to_string(path).unwrap());
+    assert_eq!(actual, include_str!("snapshot-1.hex"));
     assert_eq!(verify(&bytes).unwrap(), summary);
     let header = &summary.header;
     assert_eq!((header.cluster, header.index, header.term), (CLUSTER, Index(3), Term(3)));

@@ -15,17 +15,19 @@ COPY Cargo.toml Cargo.lock ./
 COPY crates crates
 COPY patches patches
 COPY xtask xtask
+# The commit that `remex --version` prints: --build-arg REVISION=$(git rev-parse HEAD)
+ARG REVISION=unknown
 # The cache mounts let the next build compile only changed crates. Without debug information, the program
 # is a quarter of the size.
 RUN --mount=type=cache,target=/usr/local/cargo/registry \
     --mount=type=cache,target=/src/target \
-    cargo build --locked --profile dist --features s3 --package remex-cli \
+    REMEX_COMMIT=${REVISION} cargo build --locked --release --package remex-cli \
     && install --directory --mode 0755 /image/usr/local/bin \
-    && strip --strip-debug -o /image/usr/local/bin/remex target/dist/remex \
+    && strip --strip-debug -o /image/usr/local/bin/remex target/release/remex \
     && install --directory --mode 0700 /image/var/lib/remex
 
 FROM gcr.io/distroless/cc-debian12:nonroot
-ARG VERSION=0.1.0
+ARG VERSION=0.4.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Remex" \
       org.opencontainers.image.description="Highly available key/value store" \

@@ -1,6 +1,7 @@
 # The make targets of the imitated store `raft`. `make` lists them. See docs/reference/dialects/raft.md.
 
-REMEX = cargo run --release --package remex-cli --
+# After `make build`, the targets use that program. Otherwise they use the build of `cargo dev`, which compiles faster.
+REMEX = cargo run $(if $(wildcard target/release/remex),--release,--features tokio/test-util) --package remex-cli --
 
 # The cluster in the documentation of `raft`: node-1 to node-3, clients on 7777 to 7779, peers on 6666 to 6668.
 CLUSTER_DIR = local-cluster
@@ -22,6 +23,7 @@ REGISTRY =
 # Kubernetes replaces the pods only if the tag changes.
 TAG := $(shell git describe --always --dirty 2> /dev/null || echo latest)
 IMAGE = $(if $(REGISTRY),$(REGISTRY:/=)/)remex:$(TAG)
+BUILD_ARGS = --build-arg REVISION=$(shell git rev-parse HEAD 2> /dev/null || echo unknown)
 
 # The command that makes the image available to the cluster of kubectl.
 CONTEXT = $(shell kubectl config current-context 2> /dev/null)
@@ -60,7 +62,7 @@ stop-local-cluster: ## Stop the nodes that run in tmux
 		for node in $$nodes; do while kill -0 $$node 2> /dev/null; do sleep 0.1; done; done
 
 build-docker-container: ## Build the image
-	docker compose build node-1
+	docker compose build $(BUILD_ARGS) node-1
 
 run-docker-cluster: ## Run three nodes in containers
 	docker compose up --build --detach --wait
@@ -69,7 +71,7 @@ destroy-docker-cluster: ## Remove the containers, their network and their data
 	docker compose down --volumes
 
 k8s-deploy: ## Build the image, push it to REGISTRY, and run three nodes on Kubernetes
-	docker build --tag $(IMAGE) .
+	docker build --tag $(IMAGE) $(BUILD_ARGS) .
 	$(PUBLISH)
 	kubectl kustomize deploy/raft-k8s | sed 's|image: remex:.*|image: $(IMAGE)|' | \
 		kubectl --namespace $(NAMESPACE) apply --filename -

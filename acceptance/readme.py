@@ -1,8 +1,8 @@
 """Runs the commands of README.md, and compares their output with the page. Needs root, curl and etcdctl.
 
-The commands are the lines of `sh` blocks, and the cells of table columns with the heading "command". A `text`
-block is the output of the `sh` block before it. Any other block fails the check. Commands in sentences are
-only checked with `--help`. All nodes run in a private network.
+The commands are the lines of `sh` blocks. A `text` block is the output of the `sh` block before it. Any other
+block fails the check. A node of `remex as` must listen on the addresses in its row of the table. Commands in
+sentences are only checked with `--help`. All nodes run in a private network.
 """
 
 import argparse
@@ -21,34 +21,31 @@ from pathlib import Path
 from acceptance.processes import Failure, Process, expect, run, wait_for
 
 REPOSITORY = Path(__file__).resolve().parent.parent
-CARGO_RUN = "cargo run --release --"
-CARGO_INSTALL = 'cargo install --locked --git "file://$PWD" remex-cli --features s3'
+CARGO_DEV = "cargo dev"
+CARGO_INSTALL = 'cargo install --locked --git "file://$PWD" remex-cli'
 # Other steps of .ci/run have these commands.
 ELSEWHERE = ["cargo xtask dist", "cargo test --workspace"]
-SERVER = re.compile(rf"(^{CARGO_RUN}|\bremex) (dev|serve|as)\b")
+SERVER = re.compile(rf"^{CARGO_DEV}|\bremex (dev|serve|as)\b")
 
 
 @dataclass
 class Step:
     commands: list[str]
     output: str | None = None
-    # The addresses on which a server must listen, if the page names them.
-    addresses: set[str] | None = None
+
+
+def parse_addresses(page: str) -> dict[str, set[str]]:
+    """Returns the addresses on which each imitated system listens, by its name after `remex as`."""
+    rows = re.findall(r"^\|.+\| `([a-z-]+)` \| (`[0-9].+?) \|", page, re.MULTILINE)
+    return {name: set(re.findall("`(.+?)`", addresses)) for name, addresses in rows}
 
 
 def parse(page: str) -> list[Step]:
     steps: list[Step] = []
-    headings: list[str] = []
-    lines = iter(page.splitlines())
+    lines = iter(page.replace("\\\n", "").splitlines())
     for line in lines:
-        cells = [cell.strip() for cell in line.strip("|").split("|")] if line.startswith("|") else []
-        headings = (headings or cells) if cells else []
-        if "command" in headings and cells != headings and not line.startswith("|---"):
-            row = dict(zip(headings, cells, strict=True))
-            addresses = set(re.findall("`(.+?)`", row["listens on"]))
-            steps.append(Step([row["command"].strip("`")], addresses=addresses))
-        elif line == "```sh":
-            steps.append(Step(list(iter(lines.__next__, "```"))))
+        if line == "```sh":
+            steps.append(Step([command for command in iter(lines.__next__, "```") if command]))
         elif line == "```text" and steps and steps[-1].output is None:
             steps[-1].output = "\n".join(iter(lines.__next__, "```"))
         elif line.lstrip().startswith(("```", "~~~")) or line.startswith(("    ", "\t")):
@@ -57,7 +54,7 @@ def parse(page: str) -> list[Step]:
         # By default, an interactive zsh passes a comment to the command.
         if re.search(r"^\$ |…|(^| )#", command):
             raise Failure(f"cannot be pasted, because it has a prompt, a gap or a comment: {command}")
-        if command.startswith("cargo ") and not command.startswith((CARGO_RUN, CARGO_INSTALL, *ELSEWHERE)):
+        if command.startswith("cargo ") and not command.startswith((CARGO_DEV, CARGO_INSTALL, *ELSEWHERE)):
             raise Failure(f"cannot run {command!r}, because the nodes have no network for cargo")
     return steps
 
@@ -97,7 +94,7 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
 
     try:
         # The time includes the build.
-        seconds = 1800 if command.startswith(CARGO_RUN) else 60
+        seconds = 1800 if command.startswith(CARGO_DEV) else 60
         wait_for("a ready node", lambda: server.poll() is not None or has_started(), seconds)
         expect(server.poll(), None)
     except Failure as failure:
@@ -105,9 +102,9 @@ def start_server(command: str, log: Path, servers: ExitStack) -> set[str]:
     return listeners() - before
 
 
-def run_steps(steps: list[Step], directory: Path, builds: bool) -> None:
+def run_steps(steps: list[Step], listed: dict[str, set[str]], directory: Path, builds: bool) -> None:
     with ExitStack() as servers:
-        for number, step in enumerate(steps):
+        for step in steps:
             printed = []
             for command in step.commands:
                 if command in ELSEWHERE:
@@ -116,15 +113,16 @@ def run_steps(steps: list[Step], directory: Path, builds: bool) -> None:
                 if command.startswith(CARGO_INSTALL):
                     print(f"{'ran before' if builds else 'REPLACED by --program'}: {command}")
                     continue
-                if command.startswith(CARGO_RUN) and not builds:
-                    print(f"REPLACED by --program: {CARGO_RUN}")
-                    command = command.replace(CARGO_RUN, "remex")
+                if command.startswith(CARGO_DEV) and not builds:
+                    print(f"REPLACED by --program: {CARGO_DEV}")
+                    command = command.replace(CARGO_DEV, "remex dev")
                 print(command)
                 if SERVER.search(command):
                     started = time.monotonic()
-                    addresses = start_server(command, directory / f"{number}.log", servers)
+                    addresses = start_server(command, Path(tempfile.mkdtemp(dir=directory), "log"), servers)
                     print(f"ready after {time.monotonic() - started:.0f} s")
-                    expect(addresses, step.addresses or addresses)
+                    if system := re.search(r"remex as (\S+)", command):
+                        expect(addresses, listed.get(system[1]))
                 else:
                     printed += run("bash", "-o", "pipefail", "-c", command).splitlines()
             if step.output is not None:
@@ -146,6 +144,8 @@ def prepare(steps: list[Step], directory: Path, program: Path | None) -> None:
         environment = {**os.environ, "CARGO_INSTALL_ROOT": str(directory)}
         if subprocess.run(["bash", "-c", command], cwd=clone, env=environment).returncode != 0:
             raise Failure(f"{command} failed")
+    commit = run("git", "-C", clone, "rev-parse", "HEAD")[:8]
+    expect(run(directory / "bin/remex", "--version").split()[-1], f"({commit})")
 
 
 def main() -> int:
@@ -155,20 +155,22 @@ def main() -> int:
     mode.add_argument("--build", action="store_true", help="build and install in a clone of the last commit")
     parser.add_argument("--prepared", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
+    # The nodes have their own process groups, so a stopped run must end them.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     page = (REPOSITORY / "README.md").read_text(encoding="utf-8")
     steps = parse(page)
 
     if directory := options.prepared:
         os.chdir(directory / "clone")
         os.environ["PATH"] = f"{directory}/bin:{os.environ['PATH']}"
-        run_steps(steps, directory, options.build)
+        run_steps(steps, parse_addresses(page), directory, options.build)
         for mention in re.findall(r"`(remex(?: [a-z]+)+)`", page):
             run(*shlex.split(mention), "--help")
         print("README.md: passed")
         return 0
 
     with tempfile.TemporaryDirectory(prefix="remex-readme-") as name:
-        settings = ("REMEX_", "ETCDCTL_", "CARGO_TARGET", "CARGO_PROFILE", "RUSTC_WORKSPACE_WRAPPER")
+        settings = ("REMEX_", "ETCDCTL_", "CARGO_TARGET", "CARGO_PROFILE", "CARGO_INCREMENTAL")
         for variable in [it for it in os.environ if it.startswith(settings)]:
             del os.environ[variable]
         prepare(steps, Path(name), options.program)

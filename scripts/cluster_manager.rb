@@ -9,7 +9,7 @@ require 'optparse'
 require 'shellwords'
 
 ROOT = File.expand_path('..', __dir__)
-IMAGE = 'remex:0.1.0'
+IMAGE = 'remex:0.4.0'
 # Options of `remex dev`, with the options of this script that replace them in messages.
 OPTIONS = { '--client-port' => '--api-port', '--peer-port' => '--rpc-port', '--name-prefix' => '--node-prefix',
             '--write' => '--cluster-dir', '--nodes' => '--cluster-size' }.freeze
@@ -51,8 +51,8 @@ def remex
   return [built] if File.executable?(built)
   return ['remex'] if installed?('remex')
 
-  ['cargo', 'run', '--release', '--quiet', '--manifest-path', File.join(ROOT, 'Cargo.toml'),
-   '--package', 'remex-cli', '--']
+  ['cargo', 'run', '--quiet', '--manifest-path', File.join(ROOT, 'Cargo.toml'),
+   '--package', 'remex-cli', '--features', 'tokio/test-util', '--']
 end
 
 def installed?(program)

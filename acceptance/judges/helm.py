@@ -134,7 +134,9 @@ def deploy_with_make(api: ControlPlane, pods: StatefulSet) -> None:
     run(*make, "k8s-deploy", "REGISTRY=registry.test/team", "TAG=1")
     image = pods.read()["spec"]["template"]["spec"]["containers"][0]["image"]
     expect(image, "registry.test/team/remex:1")
-    expect(Path("docker.calls").read_text(), f"build --tag {image} .\npush {image}\n")
+    commit = run("git", "-C", REPOSITORY, "rev-parse", "HEAD").strip()
+    build = f"build --tag {image} --build-arg REVISION={commit} ."
+    expect(Path("docker.calls").read_text(), f"{build}\npush {image}\n")
     run(*make, "k8s-undeploy")
     pods.wait_for_pods(0)
     api.kubectl("get", "validatingadmissionpolicybinding/remex-upgrade-guard")

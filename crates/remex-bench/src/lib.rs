@@ -1,4 +1,4 @@
-//! The load generator of `remex bench`. It is a crate of its own, so that it is optimized even if the command line is not.
+//! The load generator of `remex bench`.
 //!
 //! The load generator runs on the same CPU cores as the tested servers, so it must use little CPU. It has one thread,
 //! writes requests into one buffer, and parses only the necessary part of each response.

@@ -21,7 +21,7 @@ use super::heartbeat::Heartbeats;
 use super::plan::{Operation, Plan, Protocol, Values};
 use super::recorder::{Recorder, record};
 use super::report::Report;
-use super::servers::ServerUsage;
+use super::servers::{ServerUsage, has_debug_node};
 use super::watchers::{Event, Watcher, parse_put};
 
 /// Interval of the checks whether the watchers have received the last heartbeats.
@@ -106,13 +106,14 @@ async fn run_plan(plan: Plan, show_progress: bool) -> Result<Report, Failed> {
     };
     run.wait_for_deliveries().await;
     background.shutdown().await;
+    let has_debug_node = has_debug_node(&run.plan.endpoints).await;
     let mut recorder = run.recorder();
     if let Some((arrivals, thread)) = clock {
         thread.join().expect("the thread does not panic");
         arrivals.unsent().for_each(|due| record(&mut recorder.unsent, end - due));
     }
     recorder.end_gap(end);
-    Ok(Report::new(&run.plan, &recorder, usage, run.heartbeats.as_ref()))
+    Ok(Report::new(&run.plan, &recorder, usage, has_debug_node, run.heartbeats.as_ref()))
 }
 
 impl Run {

@@ -52,6 +52,9 @@ pub struct Report {
     /// `None` if a node did not send its metrics.
     #[serde(skip_serializing_if = "Option::is_none")]
     servers: Option<ServerCost>,
+    /// Whether a node runs a debug build, whose speed says nothing about a release.
+    #[serde(skip)]
+    pub has_debug_node: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     reads: Option<Part>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -127,6 +130,7 @@ impl Report {
         plan: &Plan,
         recorder: &Recorder,
         usage: Option<(ServerUsage, ServerUsage)>,
+        has_debug_node: bool,
         heartbeats: Option<&Heartbeats>,
     ) -> Self {
         let operation = plan.operation.to_possible_value().expect("no operation is hidden");
@@ -169,6 +173,7 @@ impl Report {
                 delivery_ms: Latency::of(&recorder.deliveries),
             }),
             gap_max_ms: (recorder.gap_max.as_secs_f64() * 1e4).round() / 10.0,
+            has_debug_node,
             servers: usage.filter(|_| ops > 0).map(|(before, after)| {
                 let per_op = |used: f64, digits: f64| (used / ops_count * digits).round() / digits;
                 ServerCost {

@@ -1,7 +1,8 @@
-//! CPU time and thread switches of the tested servers, from their metrics.
+//! CPU time, thread switches and kind of build of the tested servers, from their metrics.
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use remex_client::Endpoint;
 
 use super::connection::Connection;
@@ -27,6 +28,15 @@ impl ServerUsage {
         }
         Some(total)
     }
+}
+
+/// Returns whether a node that sends its metrics runs a debug build.
+pub(crate) async fn has_debug_node(endpoints: &[Endpoint]) -> bool {
+    let requests =
+        endpoints.iter().map(|endpoint| tokio::time::timeout(TIMEOUT, metrics(endpoint)));
+    let is_debug =
+        |line: &str| line.starts_with("remex_build_info{") && line.contains(r#"build="debug""#);
+    join_all(requests).await.iter().flatten().flatten().any(|text| text.lines().any(is_debug))
 }
 
 async fn metrics(endpoint: &Endpoint) -> Option<String> {

@@ -17,6 +17,7 @@
 //! | [`session`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`terminal`] | output, messages and exit codes |
+//! | [`version`] | the version and the commit of the program |
 
 mod cli;
 mod commands;
@@ -27,6 +28,7 @@ mod server;
 mod session;
 mod stop;
 mod terminal;
+mod version;
 
 use std::process::ExitCode;
 

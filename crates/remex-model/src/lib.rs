@@ -77,3 +77,6 @@ pub use settings::limits::Limits;
 pub use settings::stored::ClusterSettings;
 pub use settings::unit::Unit;
 pub use settings::{quota, units};
+
+/// The version of Remex. The crates have lower numbers, because programs depend on them with `version = "0.1"`.
+pub const VERSION: &str = "0.4.0";

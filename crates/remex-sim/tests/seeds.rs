@@ -3,6 +3,10 @@
 use remex_replica::Bug;
 use remex_sim::{Campaign, PlantedBug, Summary, run};
 
+/// The allocator of the simulator's program, which is faster than that of the system.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
 const THREADS: usize = 2;
 
 /// Number of seeds in which the simulator must find a known bug.
@@ -11,18 +15,21 @@ const SEEDS_MAX: u64 = 1_000;
 /// Seeds that reveal the bugs that few seeds reveal. They only shorten the search: if a change of the simulator outdates
 /// one, `cargo sim --plant NAME --seeds 1000` prints another.
 const REVEALING_SEEDS: &[(&str, u64)] = &[
-    ("read-without-quorum", 24),
-    ("old-disk-admitted", 74),
-    ("removed-not-told", 22),
-    ("sessions-left-out", 42),
-    ("snapshot-fills-disk", 39),
-    ("unused-snapshot-kept", 106),
-    ("engine-removed-too-early", 27),
-    ("false-ack-believed", 51),
-    ("lagging-forgotten", 112),
-    ("snapshot-outrun", 43),
-    ("full-leader-stays", 64),
-    ("leases-use-wall-clock", 26),
+    ("requests-left-out", 19),
+    ("old-disk-admitted", 57),
+    ("repaired-keeps-id", 42),
+    ("rejoined-too-early", 79),
+    ("sessions-left-out", 21),
+    ("settings-left-out", 22),
+    ("hung-leader-stays", 19),
+    ("snapshot-fills-disk", 104),
+    ("unused-snapshot-kept", 44),
+    ("false-ack-believed", 36),
+    ("snapshot-outrun", 126),
+    ("read-before-applied", 24),
+    ("flush-not-repeated", 24),
+    ("full-leader-stays", 44),
+    ("leases-use-wall-clock", 20),
 ];
 
 fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {

@@ -133,6 +133,7 @@ pub use config::settings::{Config, host_name};
 pub use error::OpenError;
 pub use node::handle::Node;
 pub use peers::protocol::enroll::enroll;
+pub use peers::protocol::handshake::COMMIT;
 pub use peers::protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;
@@ -141,7 +142,7 @@ pub use remex_model::{
     MemberRole, MemberView, Moment, NodeId, NodeInfo, NodeRole, NodeStatus, PastChange, Relation,
     Retry, Revision, Setting, Settings, Value,
 };
-pub use remex_model::{ExtendedError, Reason};
+pub use remex_model::{ExtendedError, Reason, VERSION};
 pub use remex_ops::browse::{Browse, Excerpt};
 pub use remex_ops::diff::{
     ChangeType, Detail as DiffDetail, Difference, Digest, Hunk, KeyDifference, PathChange,

@@ -18,6 +18,7 @@ use crate::runtime;
 use crate::session::{REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
+use crate::version::DEBUG_BUILD_REMEDY;
 
 /// Time limit for requesting the state of the cluster after a benchmark without results.
 const STATE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -83,6 +84,11 @@ impl Bench {
         } else {
             output::write(report.table(output::table).as_bytes())?;
         }
+        if let Some(warning) =
+            debug_warning(cfg!(debug_assertions), report.has_debug_node).filter(|_| report.ops > 0)
+        {
+            output::note_line(&warning);
+        }
         if let Some(error) = report.warmup_error.as_ref().filter(|_| report.ops > 0) {
             output::note_line(&format!("warning: a request failed during the warm-up: {error}"));
         }
@@ -103,6 +109,16 @@ impl Bench {
         }
         Ok(())
     }
+}
+
+fn debug_warning(is_debug_build: bool, has_debug_node: bool) -> Option<String> {
+    let cause = match (is_debug_build, has_debug_node) {
+        (true, true) => "this program and a node are debug builds",
+        (true, false) => "this program is a debug build",
+        (false, true) => "a node runs a debug build",
+        (false, false) => return None,
+    };
+    Some(format!("warning: the rates are too low, because {cause}; {DEBUG_BUILD_REMEDY}"))
 }
 
 async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {

@@ -26,7 +26,7 @@ use crate::terminal::front_page::FRONT_PAGE;
 #[derive(Debug, Parser)]
 #[command(
     name = "remex",
-    version,
+    version = crate::version::describe_own(),
     help_template = FRONT_PAGE,
     disable_help_subcommand = true,
     subcommand_required = true,

@@ -5,11 +5,12 @@ use clap::Args;
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
+use crate::version;
 
 /// Print the version
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Prints the version of this program. For the version of a node: remex status
+Prints the version and the Git commit of this program. For those of the nodes: remex status
 
 Output formats: value (default), json.
 
@@ -20,11 +21,12 @@ pub(crate) struct Version {}
 
 impl Version {
     pub(crate) fn run(self, globals: &Globals) -> Result<(), Failure> {
-        let version = env!("CARGO_PKG_VERSION");
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         match format {
-            Format::Json => output::json(&serde_json::json!({ "version": version })),
-            _ => output::line(&format!("remex {version}")),
+            Format::Json => output::json(
+                &serde_json::json!({ "version": remex::VERSION, "commit": remex::COMMIT }),
+            ),
+            _ => output::line(&format!("remex {}", version::describe_own())),
         }
     }
 }

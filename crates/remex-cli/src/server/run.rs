@@ -28,6 +28,7 @@ use crate::runtime;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
+use crate::version::DEBUG_BUILD_REMEDY;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::commands::serve";
@@ -178,6 +179,9 @@ async fn serve(
         // Printing fails only if the parent process has closed standard output.
         Some(greeting) => drop(output::write(greeting.as_bytes())),
         None => announce(&mut announcing, &node, &config, is_member, &addresses),
+    }
+    if cfg!(debug_assertions) {
+        tracing::info!(target: LOG_TARGET, "this is a slow debug build; {DEBUG_BUILD_REMEDY}");
     }
     let notifier = Notifier::ready(node.admin());
     let background = options.background.unwrap_or_else(|| Box::pin(future::pending()));

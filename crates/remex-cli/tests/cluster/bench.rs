@@ -1,8 +1,8 @@
 //! `remex bench` against real nodes.
 
-use std::process::{Command, Output};
+use std::process::Output;
 
-use remex_testkit::cluster::Cluster;
+use remex_testkit::cluster::{Cluster, new_command};
 use serde_json::{Value, json};
 
 use super::{binary, start};
@@ -10,7 +10,7 @@ use super::{binary, start};
 /// Runs a benchmark, and returns its exit code, its report and its messages.
 fn run(line: &str) -> (Option<i32>, Value, String) {
     let Output { status, stdout, stderr } =
-        Command::new(binary()).arg("bench").args(line.split(' ')).output().unwrap();
+        new_command(binary()).arg("bench").args(line.split(' ')).output().unwrap();
     let report = serde_json::from_slice(&stdout).unwrap_or_default();
     (status.code(), report, String::from_utf8(stderr).unwrap())
 }

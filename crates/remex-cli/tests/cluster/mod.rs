@@ -60,13 +60,16 @@ mod tls_tools;
 mod top;
 mod transactions;
 mod users;
+mod version;
 mod watch;
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT, wait_for_log_line};
+use remex_testkit::cluster::{
+    Cluster, Deadline, Node, Plan, TEST_TIMEOUT, new_command, wait_for_log_line,
+};
 use remex_testkit::http::{HttpClient, Reply};
 
 fn binary() -> &'static Path {
@@ -126,7 +129,7 @@ fn run_on(node: &Node, arguments: &[&str]) -> CommandOutput {
 
 /// Runs the program `remex` until it exits.
 fn run(arguments: &[&str]) -> CommandOutput {
-    let mut command = Command::new(binary());
+    let mut command = new_command(binary());
     let output = command.args(arguments).stdin(Stdio::null()).output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     CommandOutput {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use remex_model::{
-    ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
+    Admin, ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
     MemberView, NodeInfo, NodeStatus, QuorumView, Record,
 };
 use serde::de::Deserializer;
@@ -258,6 +258,9 @@ body! {
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(crate) struct VersionBody<'a> {
     pub(crate) version: &'static str,
+    /// Git commit of the program, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) commit: Option<String>,
     /// Supported versions of the native API.
     #[cfg_attr(test, schema(value_type = Vec<String>))]
     pub(crate) api: [&'static str; 1],
@@ -315,22 +318,22 @@ body! {
 
 body! {
     /// Response to `GET /v1/cluster`.
-    ClusterBody from view: ClusterView {
+    ClusterBody from (view, admin): (ClusterView, &dyn Admin) {
         id: Option<String> = view.id.map(|id| id.to_string()),
         term: u64 = view.term.get(),
         leader: Option<String> = view.leader.map(|id| id.to_string()),
         cluster_version: u32 = view.version.0,
         changing: bool = view.changing,
         quorum: QuorumBody = view.quorum.into(),
-        members: Vec<MemberBody> = view.members.into_iter().map(MemberBody::from).collect(),
+        members: Vec<MemberBody> = view.members.into_iter().map(|it| (it, admin).into()).collect(),
         #[serde(skip_serializing_if = "Vec::is_empty")]
         problems: Vec<ClusterProblemBody> = Vec::new(),
     }
 }
 
 impl ClusterBody {
-    pub(crate) fn new(view: ClusterView, problems: Vec<ClusterProblem>) -> Self {
-        Self { problems: problems.into_iter().map(Into::into).collect(), ..view.into() }
+    pub(crate) fn new(view: ClusterView, problems: Vec<ClusterProblem>, admin: &dyn Admin) -> Self {
+        Self { problems: problems.into_iter().map(Into::into).collect(), ..(view, admin).into() }
     }
 }
 
@@ -357,7 +360,7 @@ body! {
 
 body! {
     /// A member of the cluster. Response to all requests for a single member.
-    MemberBody from member: MemberView {
+    MemberBody from (member, admin): (MemberView, &dyn Admin) {
         id: String = member.id.to_string(),
         name: String = member.name,
         role: &'static str = member.role.as_str(),
@@ -368,6 +371,9 @@ body! {
         client_url: String = member.client_url,
         peer_address: String = member.peer_address,
         version: Option<String> = member.version,
+        /// Git commit of the program, if it is known.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        commit: Option<String> = admin.program_commit(member.id),
         match_index: Option<u64> = member.match_index.map(Index::get),
         lag: Option<u64> = member.lag,
         last_contact_ms: Option<u64> = member.last_contact_ms,

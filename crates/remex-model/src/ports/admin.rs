@@ -67,6 +67,10 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     }
     /// Returns the cluster as this node sees it.
     fn cluster(&self) -> ClusterView;
+    /// Returns the Git commit of the program that this node or another member runs. By default, it is unknown.
+    fn program_commit(&self, _node: NodeId) -> Option<String> {
+        None
+    }
     /// Returns why members cannot take log entries, and what restores a lost quorum. By default, the list is empty.
     fn problems(&self) -> Vec<ClusterProblem> {
         Vec::new()

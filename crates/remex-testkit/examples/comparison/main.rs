@@ -33,7 +33,7 @@ use run::Run;
 
 const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
   --etcd PATH        etcd [default: the one in PATH; without it, only Remex is measured]
-  --program PATH     remex [default: build it with the profile dist]
+  --program PATH     remex [default: build it with --release]
   --api-server PATH  kube-apiserver [default: that of `acceptance/install kubernetes`]
   --only PART,...    run these parts, and keep the other results if the programs are the same
   --quick            test the command with few keys; its figures mean nothing

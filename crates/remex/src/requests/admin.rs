@@ -15,7 +15,7 @@ use remex_model::{
     Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, EngineUsage, Error,
     ErrorCode, HealthCheck, KeyRange, LogUsage, Maintenance, Member, MemberRequest, MemberRole,
     MemberView, Membership, Metric, NodeId, NodeInfo, NodeRole, NodeStatus, QuorumView,
-    ResultFuture, Revision, SnapshotSource, Term, VotingRole,
+    ResultFuture, Revision, SnapshotSource, Term, VERSION, VotingRole,
 };
 
 use crate::config::settings::host_name;
@@ -24,7 +24,7 @@ use crate::membership::changes::ChangedMember;
 use crate::peers::cluster::Cluster;
 use crate::peers::no_leader::lost_quorum;
 use crate::peers::protocol::ca_request::CaRequest;
-use crate::peers::protocol::handshake::VERSION;
+use crate::peers::protocol::handshake::COMMIT;
 use crate::peers::protocol::request::PeerResponse;
 use crate::replica::handle::ReplicaHandle;
 use crate::replica::snapshots::SnapshotUnavailable;
@@ -234,6 +234,13 @@ impl Admin for NodeContext {
             quorum: cluster.quorum(&membership),
             members: sorted(members),
         }
+    }
+
+    fn program_commit(&self, node: NodeId) -> Option<String> {
+        if node == self.id() {
+            return COMMIT.map(str::to_owned);
+        }
+        self.requests.replica()?.cluster.peers().get(&node)?.info().program_commit
     }
 
     fn problems(&self) -> Vec<ClusterProblem> {

@@ -9,9 +9,9 @@ use std::time::SystemTime;
 use remex_consensus::Role;
 use remex_engine::Engine;
 use remex_model::backup::{BackupAdmin, Backups, Job};
-use remex_model::{Metric, MetricKind, MetricValue, NodeId, Series};
+use remex_model::{Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
-use crate::peers::protocol::handshake::VERSION;
+use crate::peers::protocol::handshake::COMMIT;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
 use crate::shared::measurements::{Measurements, REPAIRS};
@@ -21,12 +21,13 @@ use crate::unpoisoned::{lock, read};
 
 pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
     let mut metrics = Vec::with_capacity(48);
-    let version = vec![("version", VERSION.to_owned())];
+    let build = if cfg!(debug_assertions) { "debug" } else { "release" };
+    let labels = [("version", VERSION), ("commit", COMMIT.unwrap_or("unknown")), ("build", build)];
     metrics.push(labelled(
         "remex_build_info",
-        "Always 1; the label names the version of the program.",
+        "Always 1; the labels name the version, the commit and the kind of build of the program.",
         MetricKind::Gauge,
-        vec![(version, 1.0)],
+        vec![(labels.map(|(name, value)| (name, value.to_owned())).into(), 1.0)],
     ));
     push_counters(&node_context.measurements, &mut metrics);
     let replica = node_context.requests.replica();

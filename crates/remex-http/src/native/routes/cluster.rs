@@ -21,13 +21,15 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 }
 
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let body = ClusterBody::new(shared.admin().cluster(), shared.admin().problems());
+    let admin = shared.admin();
+    let body = ClusterBody::new(admin.cluster(), admin.problems(), admin);
     response::info(&uri, &with_extras(&shared, body))
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let version = shared.admin().node().version;
-    response::info(&uri, &VersionBody { version, api: ["v1"], others: &shared.versions })
+    let node = shared.admin().node();
+    let (version, commit) = (node.version, shared.admin().program_commit(node.id));
+    response::info(&uri, &VersionBody { version, commit, api: ["v1"], others: &shared.versions })
 }
 
 pub(crate) async fn front(State(shared): Shared, parts: Parts) -> HandlerResult {

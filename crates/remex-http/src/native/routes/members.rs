@@ -21,14 +21,14 @@ const TRANSFER_HINT: &str = r#"the body is {"to":"n2"}, or empty to let the node
 
 pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
     let view = shared.admin().cluster();
-    let members = view.members.into_iter().map(MemberBody::from).collect();
+    let members = view.members.into_iter().map(|it| (it, shared.admin()).into()).collect();
     response::info(&uri, &MembersBody { changing: view.changing, members })
 }
 
 pub(crate) async fn get(State(shared): Shared, uri: Uri) -> HandlerResult {
     let is_pretty = response::is_pretty(&uri)?;
     let member = membership::find(shared.admin().cluster(), &membership::named(uri.path())?)?;
-    Ok(response::json(StatusCode::OK, &MemberBody::from(member), is_pretty))
+    Ok(response::json(StatusCode::OK, &MemberBody::from((member, shared.admin())), is_pretty))
 }
 
 pub(crate) async fn add(
@@ -44,7 +44,11 @@ pub(crate) async fn add(
     let request = MemberRequest { action: membership::add(body)?, force: is_forced };
     let member = change(&shared, &call, request).await?;
     let location = HeaderValue::try_from(format!("/v1/cluster/members/{}", member.id));
-    let mut response = response::json(StatusCode::ACCEPTED, &MemberBody::from(member), is_pretty);
+    let mut response = response::json(
+        StatusCode::ACCEPTED,
+        &MemberBody::from((member, shared.admin())),
+        is_pretty,
+    );
     let location = location.expect("an id has hexadecimal digits");
     response.headers_mut().insert(LOCATION, location);
     Ok(response)
@@ -106,7 +110,7 @@ async fn change_one(
     let action = action(membership::named(parts.uri.path())?);
     let request = MemberRequest { action, force: is_forced };
     let member = change(shared, call, request).await?;
-    Ok(response::json(StatusCode::OK, &MemberBody::from(member), is_pretty))
+    Ok(response::json(StatusCode::OK, &MemberBody::from((member, shared.admin())), is_pretty))
 }
 
 async fn change(

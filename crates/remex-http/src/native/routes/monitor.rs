@@ -110,7 +110,7 @@ fn encode(format: Format, kind: &'static str, body: impl Serialize) -> Vec<u8> {
 
 /// Returns the response to `GET /v1/cluster`, with the further fields of the event.
 fn live(shared: &NativeState, cluster: &LiveCluster) -> serde_json::Value {
-    let body = ClusterBody::new(cluster.view.clone(), cluster.problems.clone());
+    let body = ClusterBody::new(cluster.view.clone(), cluster.problems.clone(), shared.admin());
     let mut body = json!(with_extras(shared, body));
     (body["node"], body["summary"]) = (json!(shared.server.node_name()), json!(cluster.summary));
     let members = body["members"].as_array_mut().into_iter().flatten();

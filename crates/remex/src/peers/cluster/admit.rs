@@ -184,6 +184,7 @@ mod tests {
             session: 1000 * id,
             position: Mark { term: Term(4), index: Index(50) },
             version: "0.1.0".to_owned(),
+            program_commit: None,
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,

@@ -46,6 +46,7 @@ pub(crate) struct PeerInfo {
     pub(crate) supports: Option<SupportedVersions>,
     pub(crate) reads_reports: bool,
     pub(crate) is_observable: bool,
+    pub(crate) program_commit: Option<String>,
 }
 
 #[derive(Clone, Debug)]
@@ -79,6 +80,7 @@ impl Peer {
                 supports: None,
                 reads_reports: false,
                 is_observable: false,
+                program_commit: None,
             }),
             provisional: AtomicBool::new(provisional),
             is_retired: AtomicBool::new(false),
@@ -198,6 +200,7 @@ impl Peer {
         info.supports = Some(handshake.supports);
         info.reads_reports = handshake.reads_reports;
         info.is_observable = handshake.is_observable;
+        info.program_commit.clone_from(&handshake.program_commit);
     }
 
     pub(crate) fn received_vitals(&self) -> Option<ReceivedVitals> {

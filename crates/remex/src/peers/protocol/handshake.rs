@@ -21,12 +21,12 @@ use bytes::Bytes;
 use remex_consensus::Mark;
 use remex_model::{
     ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Index, Member, SupportedVersions,
-    Term,
+    Term, VERSION,
 };
 use thiserror::Error;
 
-/// Version of this program.
-pub(crate) const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The first digits of the Git commit from which Remex was built. `None` if the build could not find it.
+pub const COMMIT: Option<&str> = option_env!("COMMIT_OF_REMEX");
 
 /// First bytes of every handshake. If peers and clients use the same port, these bytes distinguish the peers
 /// ([`super::port`]).
@@ -37,6 +37,9 @@ const READS_REPORTS: u32 = 1;
 
 /// The extension without data by which a node announces that it responds to [`super::request::PeerRequest::Report`].
 const IS_OBSERVABLE: u32 = 2;
+
+/// The extension whose data is the text of [`COMMIT`].
+const PROGRAM_COMMIT: u32 = 3;
 
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -81,6 +84,7 @@ pub(crate) struct Handshake {
     /// term or acknowledged a later entry.
     pub(crate) position: Mark,
     pub(crate) version: String,
+    pub(crate) program_commit: Option<String>,
     pub(crate) supports: SupportedVersions,
     /// Whether the node reads [`crate::peers::cluster::Report`]s. Other nodes would close the connection.
     pub(crate) reads_reports: bool,
@@ -108,6 +112,7 @@ impl Handshake {
             session: 0,
             position: Mark::default(),
             version: VERSION.to_owned(),
+            program_commit: COMMIT.map(str::to_owned),
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,
@@ -152,12 +157,16 @@ impl Handshake {
         encoder.bytes(self.version.as_bytes());
         if format == Format::Extensible {
             self.supports.encode(&mut encoder);
-            let all = [(READS_REPORTS, self.reads_reports), (IS_OBSERVABLE, self.is_observable)];
-            let extensions = all.iter().filter(|(_, is_present)| *is_present);
+            let all = [
+                self.reads_reports.then_some((READS_REPORTS, "")),
+                self.is_observable.then_some((IS_OBSERVABLE, "")),
+                self.program_commit.as_deref().map(|commit| (PROGRAM_COMMIT, commit)),
+            ];
+            let extensions = all.into_iter().flatten();
             encoder.count(extensions.clone().count());
-            for (kind, _) in extensions {
-                encoder.u32(*kind);
-                encoder.bytes(&[]);
+            for (kind, data) in extensions {
+                encoder.u32(kind);
+                encoder.bytes(data.as_bytes());
             }
         }
     }
@@ -188,6 +197,7 @@ impl Handshake {
             session: decoder.u64("session")?,
             position: decode_mark(&mut decoder)?,
             version: decoder.text("version")?,
+            program_commit: None,
             supports: SupportedVersions::FIRST,
             reads_reports: false,
             is_observable: false,
@@ -198,7 +208,11 @@ impl Handshake {
                 let kind = decoder.u32("kind of extension")?;
                 handshake.reads_reports |= kind == READS_REPORTS;
                 handshake.is_observable |= kind == IS_OBSERVABLE;
-                decoder.bytes("extension")?;
+                if kind == PROGRAM_COMMIT {
+                    handshake.program_commit = Some(decoder.text("commit")?);
+                } else {
+                    decoder.bytes("extension")?;
+                }
             }
         }
         decoder.finish()?;
@@ -353,6 +367,7 @@ mod tests {
             session: 5,
             position: Mark { term: Term(7), index: Index(9) },
             version: "0.1.0".to_owned(),
+            program_commit: None,
             supports: SupportedVersions::OWN,
             reads_reports: false,
             is_observable: false,
@@ -415,6 +430,15 @@ mod tests {
             b"0.1.0",
         ];
         assert_eq!(out, expected.concat());
+    }
+
+    #[test]
+    fn commit_is_sent_as_an_extension() {
+        let sent = Handshake { program_commit: Some("1a2b3c4d".to_owned()), ..handshake() };
+        let mut out = Vec::new();
+        sent.encode(Format::Extensible, &mut out);
+        assert!(out.ends_with(b"\x03\0\0\0\x08\0\0\x001a2b3c4d"));
+        assert_eq!(Handshake::decode(out.into()).unwrap(), (sent, Format::Extensible));
     }
 
     #[test]

@@ -83,6 +83,7 @@ mod tests {
             session: 5,
             position: remex_consensus::Mark::default(),
             version: "0.1.0".to_owned(),
+            program_commit: None,
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,

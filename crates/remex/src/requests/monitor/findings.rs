@@ -2,7 +2,9 @@
 
 use remex_model::backup::BackupAdmin;
 use remex_model::monitor::{CheckResult, Finding, LiveCluster, MemberState};
-use remex_model::{ClusterProblem, ClusterView, MemberRole, MemberView, NodeId, SupportedVersions};
+use remex_model::{
+    ClusterProblem, ClusterView, MemberRole, MemberView, NodeId, SupportedVersions, VERSION,
+};
 
 use super::backups;
 use super::checks::{
@@ -10,7 +12,6 @@ use super::checks::{
 };
 use super::members::{Sources, is_absent};
 use crate::peers::no_leader::has_no_leader_for_long;
-use crate::peers::protocol::handshake::VERSION;
 use crate::requests::context::NodeContext;
 use crate::shared::observation::Examination;
 

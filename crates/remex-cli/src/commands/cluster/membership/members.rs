@@ -1,12 +1,16 @@
 //! `remex cluster members`, and the table of members that `remex status` shows too.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
-use remex_client::{Call, Member, Members as List};
+use remex_client::{Call, Member, Members as List, Response};
+use serde_json::Value;
 
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
+use crate::version;
 
 /// List the members
 #[derive(Debug, Args)]
@@ -29,12 +33,22 @@ impl Members {
             return output::document(&response.body);
         }
         let list: List = response.json()?;
-        output::write(table(&list.members).as_bytes())
+        output::write(table(&list.members, &read_commits(&response)).as_bytes())
     }
 }
 
+/// The Git commit of each member's program, by the id of the member. The released type [`Member`] cannot get this field.
+pub(crate) type Commits = BTreeMap<String, String>;
+
+pub(crate) fn read_commits(response: &Response) -> Commits {
+    let body: Value = response.json().unwrap_or_default();
+    let members = body["members"].as_array().into_iter().flatten();
+    let text = |value: &Value| value.as_str().map(str::to_owned);
+    members.filter_map(|member| text(&member["id"]).zip(text(&member["commit"]))).collect()
+}
+
 /// Formats the members in columns.
-pub(crate) fn table(members: &[Member]) -> String {
+pub(crate) fn table(members: &[Member], commits: &Commits) -> String {
     let heading = [
         "MEMBER",
         "ID",
@@ -48,10 +62,11 @@ pub(crate) fn table(members: &[Member]) -> String {
         "FREE",
         "VERSION",
     ];
-    output::table(&heading, members.iter().map(row).collect())
+    output::table(&heading, members.iter().map(|member| row(member, commits)).collect())
 }
 
-fn row(member: &Member) -> Vec<String> {
+fn row(member: &Member, commits: &Commits) -> Vec<String> {
+    let commit = commits.get(&member.id).map(String::as_str);
     let text = |text: &str| match text {
         "" => "-".to_owned(),
         text => output::on_a_line(text, 80),
@@ -75,7 +90,7 @@ fn row(member: &Member) -> Vec<String> {
         },
         member.disk.map_or("-".to_owned(), |disk| output::size(disk.used_bytes)),
         member.disk.map_or("-".to_owned(), free),
-        text(member.version.as_deref().unwrap_or_default()),
+        text(&version::describe(member.version.as_deref().unwrap_or_default(), commit)),
     ]
 }
 
@@ -107,10 +122,10 @@ mod tests {
         ]))
         .unwrap();
         assert_eq!(
-            table(&members),
+            table(&members, &[("a1".to_owned(), "1a2b3c4d".to_owned())].into()),
             "\
 MEMBER  ID  ROLE     CLIENTS     PEERS  MATCH  LAG  LAST CONTACT  DISK USED  FREE          VERSION
-n1      a1  leader   http://h:1  h:2    90     0    0 ms ago      64.0 MiB   1.0 KiB FULL  0.1.0
+n1      a1  leader   http://h:1  h:2    90     0    0 ms ago      64.0 MiB   1.0 KiB FULL  0.1.0 (1a2b3c4d)
 n2      a2  learner  -           h:4    80     10   never         -          -             -
 n3      a3  learner  -           h:6    -      -    pending       -          -             -
 "

@@ -13,7 +13,7 @@ use self::preview::Action;
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 
-pub(crate) use members::{ago, table};
+pub(crate) use members::{Commits, ago, read_commits, table};
 
 /// Manage members and leadership
 #[derive(Debug, Args)]

@@ -13,7 +13,7 @@ use remex_model::QuorumView;
 
 pub(crate) use self::cause::Cause;
 use super::backup;
-use super::membership::{ago, table};
+use super::membership::{Commits, ago, read_commits, table};
 use crate::options::Globals;
 use crate::session::{REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::{Exit, Failure};
@@ -86,7 +86,9 @@ impl Status {
             warnings.iter().for_each(|line| globals.note(line));
             output::document(&response.body)?;
         } else {
-            let mut text = describe(&cluster, &cause, &response.endpoint, backups, globals);
+            let commits = read_commits(&response);
+            let mut text =
+                describe(&cluster, &commits, &cause, &response.endpoint, backups, globals);
             text.extend(warnings.iter().map(|line| format!("! {line}\n")));
             output::write(shell::runnable(&text).as_bytes())?;
         }
@@ -171,6 +173,7 @@ fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
 
 fn describe(
     cluster: &Cluster,
+    commits: &Commits,
     cause: &Cause,
     endpoint: &str,
     backups: Option<String>,
@@ -189,7 +192,7 @@ fn describe(
     let mut text =
         output::fields(fields.into_iter().chain(tls).chain(backups.map(|it| ("backups", it))));
     text.push('\n');
-    text.push_str(&table(&cluster.members));
+    text.push_str(&table(&cluster.members, commits));
     let problems = problems(cluster, cause, globals);
     if !problems.is_empty() {
         text.push('\n');
@@ -402,7 +405,14 @@ mod tests {
         cluster.id = None;
         cluster.leader = None;
         cluster.members.remove(0);
-        let text = describe(&cluster, &Cause::default(), "http://h:3", None, &globals(&[]));
+        let text = describe(
+            &cluster,
+            &Commits::new(),
+            &Cause::default(),
+            "http://h:3",
+            None,
+            &globals(&[]),
+        );
         assert!(text.contains("quorum   none\n"), "{text}");
         assert!(text.contains("\n! this node belongs to no cluster yet: add it"), "{text}");
         assert!(text.contains("remex cluster add h:4 -e URL"), "{text}");
@@ -416,7 +426,14 @@ mod tests {
 
     #[test]
     fn describe_shows_leader_members_and_problems() {
-        let text = describe(&cluster(3, 3), &Cause::default(), "http://h:1", None, &globals(&[]));
+        let text = describe(
+            &cluster(3, 3),
+            &Commits::new(),
+            &Cause::default(),
+            "http://h:1",
+            None,
+            &globals(&[]),
+        );
         assert!(text.contains("leader   n1\n"), "{text}");
         assert!(text.contains("n2      a2  learner  -"), "{text}");
         assert!(

@@ -59,7 +59,7 @@ pub(super) fn text() -> String {
         "openapi": "3.1.0",
         "info": {
             "title": "Remex",
-            "version": env!("CARGO_PKG_VERSION"),
+            "version": remex_model::VERSION,
             "description": INTRODUCTION,
             "license": { "name": env!("CARGO_PKG_LICENSE"), "identifier": env!("CARGO_PKG_LICENSE") },
         },

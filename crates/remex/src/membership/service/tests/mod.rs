@@ -48,6 +48,7 @@ fn handshake(cluster: ClusterId) -> Handshake {
         session: 1,
         position: Mark { term: Term(1), ..Mark::default() },
         version: "0.1.0".to_owned(),
+        program_commit: None,
         supports: remex_model::SupportedVersions::OWN,
         reads_reports: true,
         is_observable: true,

@@ -1,6 +1,6 @@
 //! Checks that new public types can grow (docs/explanation/decisions/010-growing-public-types.md).
 
-use super::{Finding, Tree, has_phrase};
+use super::{Finding, Tree};
 
 /// The crates whose public items stay compatible. Each comes after the crates that it re-exports.
 pub const PUBLIC_CRATES: &[&str] =
@@ -68,6 +68,15 @@ fn is_released(tree: &Tree, owner: &str, name: &str) -> bool {
         let mut types =
             uses.filter_map(|line| line.strip_prefix("fn f() where ")?.split_once(": "));
         types.any(|(of_type, _)| has_phrase(of_type, name))
+    })
+}
+
+/// Returns whether a line has a phrase that is not part of a longer word.
+fn has_phrase(line: &str, phrase: &str) -> bool {
+    line.match_indices(phrase).any(|(start, _)| {
+        let before = line[..start].chars().next_back();
+        let after = line[start + phrase.len()..].chars().next();
+        [before, after].into_iter().flatten().all(|neighbor| !neighbor.is_alphanumeric())
     })
 }
 

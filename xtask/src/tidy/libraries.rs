@@ -1,4 +1,6 @@
 //! Checks that external libraries are used only by the allowed crates.
+//!
+//! `deny.toml` has the rules that also hold for the dependencies of libraries.
 
 use super::{Finding, Tree, manifests};
 
@@ -12,7 +14,7 @@ struct LibraryRule {
 
 const LIBRARY_RULES: &[LibraryRule] = &[
     LibraryRule {
-        libraries: &["raft", "raft-proto", "slog"],
+        libraries: &["raft-proto", "slog"],
         crates: &["remex-consensus"],
         allowed_in_tests: false,
         reason: "the Raft library is known to remex-consensus alone",
@@ -22,12 +24,6 @@ const LIBRARY_RULES: &[LibraryRule] = &[
         crates: &["raft-proto"],
         allowed_in_tests: false,
         reason: "only the messages of the Raft library have a protobuf encoding",
-    },
-    LibraryRule {
-        libraries: &["lsm-tree"],
-        crates: &["remex-engine"],
-        allowed_in_tests: false,
-        reason: "the storage library is known to remex-engine alone",
     },
     LibraryRule {
         libraries: &["rustls", "tokio-rustls", "x509-parser", "yasna"],
@@ -79,13 +75,6 @@ const LIBRARY_RULES: &[LibraryRule] = &[
     },
 ];
 
-/// Libraries that no dependency may use. They need more than a C compiler to build, or duplicate
-/// `ring` and `rustls`.
-const BANNED: &[&str] = &["aws-lc-rs", "aws-lc-sys", "native-tls", "openssl", "openssl-sys"];
-
-/// The registry of all dependencies.
-const REGISTRY: &str = "registry+https://github.com/rust-lang/crates.io-index";
-
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     // The check in `crates` has already reported the manifests that cannot be read.
     let (manifests, _) = manifests::read(tree);
@@ -105,30 +94,6 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
             }
         }
     }
-    findings.extend(check_lock_file(tree));
-    findings
-}
-
-fn check_lock_file(tree: &Tree) -> Vec<Finding> {
-    let Some(text) = tree.text("Cargo.lock") else {
-        return vec!["Cargo.lock: it is missing; it belongs to the repository".to_owned()];
-    };
-    let table: toml::Table = match text.parse() {
-        Ok(table) => table,
-        Err(error) => return vec![format!("Cargo.lock: {error}")],
-    };
-    let packages = table.get("package").and_then(toml::Value::as_array);
-    let mut findings = Vec::new();
-    for package in packages.into_iter().flatten() {
-        let field = |name: &str| package.get(name).and_then(toml::Value::as_str);
-        let name = field("name").unwrap_or_default();
-        if BANNED.contains(&name) {
-            findings.push(format!("Cargo.lock: {name} is banned; find who brings it in with `cargo tree -i {name}` and turn that feature off"));
-        }
-        if field("source").is_some_and(|source| source != REGISTRY) {
-            findings.push(format!("Cargo.lock: {name} does not come from crates.io"));
-        }
-    }
     findings
 }
 
@@ -136,41 +101,29 @@ fn check_lock_file(tree: &Tree) -> Vec<Finding> {
 mod tests {
     use super::*;
 
-    fn findings(name: &str, rest: &str, lock: &str) -> Vec<Finding> {
+    fn findings(name: &str, rest: &str) -> Vec<Finding> {
         let manifest = format!("[package]\nname = \"{name}\"\n{rest}");
         let path = format!("crates/{name}/Cargo.toml");
-        check(&Tree::of(&[(&path, &manifest), ("Cargo.lock", lock)]))
+        check(&Tree::of(&[(&path, &manifest)]))
     }
 
     const LINTS: &str = "[lints]\nworkspace = true\n";
 
     #[test]
     fn library_in_forbidden_crate_is_found() {
-        let raft = format!("{LINTS}[dependencies]\nraft.workspace = true");
-        assert_eq!(findings("remex-consensus", &raft, ""), Vec::<Finding>::new());
-        assert_eq!(findings("remex", &raft, "").len(), 1);
-        let dev = format!("{LINTS}[dev-dependencies]\nraft = \"1\"\ntokio = \"1\"");
-        assert_eq!(findings("remex-state", &dev, "").len(), 1);
+        let raft = format!("{LINTS}[dependencies]\nraft-proto.workspace = true");
+        assert_eq!(findings("remex-consensus", &raft), Vec::<Finding>::new());
+        assert_eq!(findings("remex", &raft).len(), 1);
+        let dev = format!("{LINTS}[dev-dependencies]\nraft-proto = \"1\"\ntokio = \"1\"");
+        assert_eq!(findings("remex-state", &dev).len(), 1);
         let tokio = format!("{LINTS}[dependencies]\ntokio = \"1\"");
-        assert_eq!(findings("remex-state", &tokio, "").len(), 1);
+        assert_eq!(findings("remex-state", &tokio).len(), 1);
     }
 
     #[test]
     fn crate_without_lints_is_found() {
-        assert_eq!(findings("remex", "", "").len(), 1);
-        assert_eq!(findings("remex", "[lints]\nworkspace = false", "").len(), 1);
-        assert_eq!(findings("remex", "lints.workspace = true", "").len(), 1);
-    }
-
-    #[test]
-    fn banned_library_and_foreign_registry_are_found() {
-        let package = |name: &str, source: &str| {
-            let lock = format!("[[package]]\nname = \"{name}\"\nsource = \"{source}\"\n");
-            findings("remex", LINTS, &lock).len()
-        };
-        assert_eq!(package("bytes", REGISTRY), 0);
-        assert_eq!(package("openssl-sys", REGISTRY), 1);
-        assert_eq!(package("bytes", "registry+https://mirror.example/index"), 1);
-        assert_eq!(package("bytes", "git+https://example.com/bytes"), 1);
+        assert_eq!(findings("remex", "").len(), 1);
+        assert_eq!(findings("remex", "[lints]\nworkspace = false").len(), 1);
+        assert_eq!(findings("remex", "lints.workspace = true").len(), 1);
     }
 }

@@ -1,4 +1,4 @@
-//! Checks of the repository that the compiler and clippy do not make.
+//! Checks of the structure of the repository that the compiler, clippy and `cargo deny` do not make.
 //!
 //! - `crates`: dependencies between crates match the list in `ARCHITECTURE.md`
 //! - `layers`: each folder of the crate `remex` imports only the folders below it
@@ -6,12 +6,8 @@
 //! - `libraries`: only allowed crates use a library; every crate uses the lints of the workspace
 //! - `sizes`: a file has at most 500 lines, without tests
 //! - `exhaustive`: new public types can grow without breaking programs
-//! - `documents`: links and paths in documents exist
-//! - `dialects`: tests that the dialect pages name exist
-//! - `limits`: the table of limits has the numbers of the code
-//! - `symptoms`: the program has the messages that the page of symptoms quotes
-//! - `sources`: modules start with a description; no forgotten markers and unused files
-//! - `machine_paths`: no file contains a path of one machine
+//! - `links`: links between documents lead to a file and a heading
+//! - `sources`: modules start with a description; no file is unused
 //! - `packaging`: the files in `deploy` use existing settings and the current version
 //!
 //! Each check reads a [`Tree`], which contains all files in memory, and returns its findings. The
@@ -19,19 +15,15 @@
 
 mod crates;
 mod cycles;
-mod dialects;
-mod documents;
 mod exhaustive;
 mod imports;
 mod layers;
 mod libraries;
-mod limits;
-mod machine_paths;
+mod links;
 mod manifests;
 mod packaging;
 mod sizes;
 mod sources;
-mod symptoms;
 mod tree;
 
 pub use exhaustive::{PUBLIC_CRATES, RELEASES};
@@ -49,12 +41,8 @@ pub fn check(tree: &Tree) -> Vec<Finding> {
         libraries::check,
         sizes::check,
         exhaustive::check,
-        documents::check,
-        dialects::check,
-        limits::check,
-        symptoms::check,
+        links::check,
         sources::check,
-        machine_paths::check,
         packaging::check,
     ];
     checks.iter().flat_map(|check| check(tree)).collect()
@@ -68,15 +56,6 @@ fn code_block<'a>(document: &'a str, name: &str) -> Option<impl Iterator<Item = 
             .is_some_and(|info| info.split_whitespace().any(|word| word == name))
     })?;
     Some(lines.take_while(|line| !line.starts_with("```")))
-}
-
-/// Returns whether a line has a phrase that is not part of a longer word.
-fn has_phrase(line: &str, phrase: &str) -> bool {
-    line.match_indices(phrase).any(|(start, _)| {
-        let before = line[..start].chars().next_back();
-        let after = line[start + phrase.len()..].chars().next();
-        [before, after].into_iter().flatten().all(|neighbor| !neighbor.is_alphanumeric())
-    })
 }
 
 #[cfg(test)]

@@ -11,12 +11,17 @@ use super::{Finding, Tree};
 const PACKAGES: &[&str] = &["deploy/", "Dockerfile", "compose.yaml"];
 /// The page with the generated table of all settings of `remex serve`.
 const REFERENCE: &str = "docs/reference/cli.md";
-/// Environment variables of the program that are not settings of the server.
-const OTHER_VARIABLES: &[&str] = &["REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT"];
+/// Environment variables of the program and its build that are not settings of the server.
+const OTHER_VARIABLES: &[&str] =
+    &["REMEX_COMMIT", "REMEX_CONFIG", "REMEX_ENDPOINTS", "REMEX_OUTPUT"];
+/// The manifest with the version of the program.
+const PROGRAM: &str = "crates/remex-cli/Cargo.toml";
 /// Texts that the version of the program must follow in the packaging files.
 const VERSIONS: &[(&str, &str)] = &[
     ("Dockerfile", "ARG VERSION="),
     ("compose.yaml", "image: remex:"),
+    ("deploy/kubernetes/extra/backup.yaml", "image: remex:"),
+    ("deploy/kubernetes/extra/restore.yaml", "image: remex:"),
     ("deploy/kubernetes/kustomization.yaml", "newTag: "),
     ("deploy/helm/remex/Chart.yaml", "appVersion: "),
     ("deploy/helm/remex/Chart.yaml", "version: "),
@@ -45,13 +50,12 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
 }
 
 fn check_versions(tree: &Tree, findings: &mut Vec<Finding>) {
-    let manifest = tree.text("Cargo.toml").unwrap_or_default();
-    let field = |name: &str| {
+    let field = |manifest: &str, name: &str| {
         let begin = format!("{name} = \"");
-        manifest.lines().find_map(|line| line.strip_prefix(&begin)?.strip_suffix('"'))
+        tree.text(manifest)?.lines().find_map(|line| line.strip_prefix(&begin)?.strip_suffix('"'))
     };
-    let expected = VERSIONS.iter().map(|&(path, begin)| (path, begin, field("version")));
-    let rust = [("Dockerfile", "ARG RUST_VERSION=", field("rust-version"))];
+    let expected = VERSIONS.iter().map(|&(path, begin)| (path, begin, field(PROGRAM, "version")));
+    let rust = [("Dockerfile", "ARG RUST_VERSION=", field("Cargo.toml", "rust-version"))];
     for (path, begin, version) in expected.chain(rust) {
         // The unit tests of this check have only some of the packaging files.
         let (Some(text), Some(version)) = (tree.text(path), version) else { continue };
@@ -120,8 +124,9 @@ mod tests {
 
     #[test]
     fn wrong_versions_are_found() {
-        let manifest = ("Cargo.toml", "version = \"1.2.3\"\nrust-version = \"1.95\"\n");
-        let check = |text| check(&Tree::of(&[LIST, manifest, ("Dockerfile", text)])).len();
+        let program = (PROGRAM, "version = \"1.2.3\"\n");
+        let manifest = ("Cargo.toml", "version = \"0.1.0\"\nrust-version = \"1.95\"\n");
+        let check = |text| check(&Tree::of(&[LIST, program, manifest, ("Dockerfile", text)])).len();
         assert_eq!(check("ARG RUST_VERSION=1.95\nARG VERSION=1.2.3"), 0);
         assert_eq!(check("ARG RUST_VERSION=1.94\nARG VERSION=1.2.3"), 1);
         assert_eq!(check("ARG VERSION=1.2.4"), 2);

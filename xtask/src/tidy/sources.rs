@@ -1,31 +1,20 @@
-//! Checks source files for missing module descriptions, markers of unfinished work, unused files,
-//! and includes from other crates.
+//! Checks source files for missing module descriptions, unused files, and includes from other crates.
 
 use std::path::Path;
 
-use super::{Finding, Tree, has_phrase};
-
-/// Markers of unfinished work. They are split so that this file does not contain them.
-const LEFTOVERS: &[&str] = &[concat!("FIX", "ME"), concat!("XX", "X")];
+use super::{Finding, Tree};
 
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     let mut findings = Vec::new();
-    for (path, text) in tree.files() {
-        let rust = path.ends_with(".rs");
+    for (path, text) in tree.files_ending(".rs") {
         for (number, line) in text.lines().enumerate() {
-            for leftover in LEFTOVERS.iter().filter(|word| has_phrase(line, word)) {
-                findings.push(format!("{path}:{}: {leftover} was left over", number + 1));
-            }
-            if rust && includes_from_outside(path, line) {
+            if includes_from_outside(path, line) {
                 let number = number + 1;
                 findings.push(format!(
                     "{path}:{number}: the included file is outside of the crate, so that the crate \
                      does not build once it is packaged or vendored"
                 ));
             }
-        }
-        if !rust {
-            continue;
         }
         if is_front_page(path) && !text.starts_with("//!") {
             findings.push(format!(
@@ -83,13 +72,6 @@ mod tests {
     fn missing_module_description_is_found() {
         let tree = Tree::of(&[("crates/a/src/lib.rs", "mod b;"), ("crates/a/src/b.rs", "")]);
         assert_eq!(check(&tree).len(), 1);
-    }
-
-    #[test]
-    fn forgotten_markers_are_found() {
-        let marker = LEFTOVERS[1];
-        let text = format!("//! Front.\n// {marker}: later\nlet x = \"{marker}{marker}\";\n");
-        assert_eq!(check(&Tree::of(&[("crates/a/src/lib.rs", &text)])).len(), 1);
     }
 
     #[test]

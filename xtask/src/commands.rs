@@ -13,6 +13,9 @@ use crate::{mutations, rehearse};
 /// Golden tests rewrite their expected output if this environment variable is set.
 pub const GOLDEN_VARIABLE: &str = "REMEX_GOLDEN";
 
+/// With this option, the libraries have the features that the tests give them, so cargo does not compile them again.
+const FEATURES_OF_TESTS: &str = "--features=tokio/test-util";
+
 /// Returns the root directory of the repository.
 ///
 /// # Panics
@@ -30,14 +33,18 @@ pub fn root() -> PathBuf {
 pub fn verify(with_tests: bool) -> anyhow::Result<()> {
     cargo("format", &["fmt", "--all", "--check"], &[])?;
     tidy()?;
-    let clippy = ["clippy", "--workspace", "--all-targets", "--features=s3", "--locked"];
+    let clippy = ["clippy", "--workspace", "--all-targets", "--locked"];
     cargo("clippy", &[clippy.as_slice(), &["--", "-D", "warnings"]].concat(), &[])?;
     if with_tests {
-        cargo("tests", &["test", "--workspace", "--features=s3", "--locked"], &[])?;
+        cargo("tests", &["test", "--workspace", "--locked"], &[])?;
     }
     // Most links are in the documentation of private items, so these are included.
     let rustdoc = ["doc", "--workspace", "--no-deps", "--locked", "--document-private-items"];
-    cargo("rustdoc", &rustdoc, &[("RUSTDOCFLAGS", "-D warnings")])
+    cargo(
+        "rustdoc",
+        &[rustdoc.as_slice(), &[FEATURES_OF_TESTS]].concat(),
+        &[("RUSTDOCFLAGS", "-D warnings")],
+    )
 }
 
 /// Applies the automatic fixes of clippy and rustfmt.
@@ -51,7 +58,7 @@ pub fn fix_all() -> anyhow::Result<()> {
 }
 
 /// Rewrites the expected output of golden tests. Passes all arguments to `cargo test`, for example
-/// `-p remex-state`.
+/// `-p remex-state`. No test rewrites the fixture of a released format.
 ///
 /// # Errors
 /// Fails if a test still fails after its expected output was rewritten.
@@ -65,9 +72,9 @@ pub fn golden(arguments: &[&str]) -> anyhow::Result<()> {
 /// # Errors
 /// Fails if a seed violates an invariant. The simulator prints how to replay it.
 pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
-    let run = ["run", "--profile", "dist", "--locked", "--package", "remex-sim", "--"];
+    let run = ["run", "--release", "--locked", "--package", "remex-sim", "--"];
     // A panic must end only its seed, so that `--keep-going` can run the other seeds.
-    let variables = [("CARGO_PROFILE_DIST_PANIC", "unwind")];
+    let variables = [("CARGO_PROFILE_RELEASE_PANIC", "unwind")];
     cargo("simulator", &[run.as_slice(), arguments].concat(), &variables)
 }
 
@@ -82,21 +89,29 @@ pub fn example(name: &str, arguments: &[&str]) -> anyhow::Result<()> {
     if arguments.contains(&"--program") || arguments.contains(&"--help") {
         return cargo(name, &run, &[]);
     }
-    let program = build_profile("dist")?.display().to_string();
+    let program = build_release()?.display().to_string();
     cargo(name, &[run.as_slice(), &["--program", &program]].concat(), &[])
 }
 
-/// Builds `remex` and returns the path of the program.
-pub(crate) fn build() -> anyhow::Result<PathBuf> {
-    build_profile("release")
+/// Returns the folder in which cargo builds.
+pub(crate) fn target() -> PathBuf {
+    root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
-pub(crate) fn build_profile(profile: &str) -> anyhow::Result<PathBuf> {
-    let build = ["build", "--profile", profile, "--locked", "--package", "remex-cli"];
-    cargo("the program", &build, &[])?;
-    let target =
-        env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), PathBuf::from);
-    Ok(target.join(profile).join("remex"))
+/// Builds `remex` as `cargo dev` and the tests do, and returns the path of the program.
+pub(crate) fn build() -> anyhow::Result<PathBuf> {
+    build_with(FEATURES_OF_TESTS, "debug")
+}
+
+/// Builds `remex` with full optimization, and returns the path of the program.
+pub(crate) fn build_release() -> anyhow::Result<PathBuf> {
+    build_with("--release", "release")
+}
+
+fn build_with(option: &str, folder: &str) -> anyhow::Result<PathBuf> {
+    let build = ["build", "--locked", "--package=remex-cli", option];
+    cargo("the program", &build, &[("CARGO_TARGET_DIR", &target().display().to_string())])?;
+    Ok(target().join(folder).join("remex"))
 }
 
 /// Runs the pods of the manifests and of the chart. The arguments are `[PART] [--binary PROGRAM]`. Builds `remex`
@@ -124,7 +139,7 @@ pub fn rehearse(arguments: &[&str]) -> anyhow::Result<()> {
 /// Fails if an argument is not a number, or the last commit cannot be checked out or built.
 pub fn mutations(count: &str, seeds: &str) -> anyhow::Result<()> {
     let (count, seeds) = (count.parse()?, seeds.parse()?);
-    let folder = root().join("target").join("mutations");
+    let folder = target().join("mutations");
     let source = folder.join("source");
     let path = source.display().to_string();
     run("git", &["worktree", "add", "--force", "--detach", &path, "HEAD"], &[])?;
@@ -163,17 +178,31 @@ pub(crate) fn run(
     arguments: &[&str],
     variables: &[(&str, &str)],
 ) -> anyhow::Result<()> {
+    let status = command(program).args(arguments).envs(variables.iter().copied()).status();
+    let status = status.with_context(|| format!("starting {program}"))?;
+    ensure!(status.success(), "{program} {}: {status}", arguments.join(" "));
+    Ok(())
+}
+
+/// Returns a command that runs in the root directory of the repository.
+pub(crate) fn command(program: &str) -> Command {
     let mut command = Command::new(program);
-    command.args(arguments).envs(variables.iter().copied()).current_dir(root());
+    command.current_dir(root());
     // `cargo run` has set these for xtask. The build script of `ring` watches them, so an inner cargo would build again.
     let is_of_xtask =
         |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
     for (name, _) in env::vars_os().filter(|(name, _)| is_of_xtask(&name.to_string_lossy())) {
         command.env_remove(name);
     }
-    let status = command.status().with_context(|| format!("starting {program}"))?;
-    ensure!(status.success(), "{program} {}: {status}", arguments.join(" "));
-    Ok(())
+    command
+}
+
+/// Runs a tool, and returns its standard output.
+pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
+    let done = command.output().with_context(|| format!("starting {command:?}"))?;
+    let errors = String::from_utf8_lossy(&done.stderr);
+    ensure!(done.status.success(), "{command:?}: {}\n{errors}", done.status);
+    Ok(String::from_utf8(done.stdout)?)
 }
 
 pub(crate) fn print_heading(heading: &str) -> anyhow::Result<()> {

@@ -2,6 +2,7 @@
 //!
 //! - [`commands`]: checks, fixes and benchmarks
 //! - [`long_tests`]: long repetitions, outside judges, and tests that need other programs
+//! - [`nightly`]: all checks that are too slow for CI
 //! - [`tidy`]: checks of the repository that the compiler and clippy do not make; `cargo test` runs
 //!   them too
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
@@ -9,14 +10,16 @@
 //! - [`freeze`]: records the API, the programs and the data of a release
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
 //!
-//! Only three of these commands change files of the working tree: `fix-all` applies automatic fixes,
-//! `golden` rewrites the expected output of tests, and `freeze` adds the files of a release.
+//! Only four of these commands change files of the working tree: `fix-all` applies automatic fixes,
+//! `golden` rewrites the expected output of tests, `freeze` adds the files of a release, and `nightly`
+//! records which builds have passed.
 
 pub mod commands;
 pub mod dist;
 pub mod freeze;
 pub mod long_tests;
 pub mod mutations;
+pub mod nightly;
 pub mod packages;
 pub mod rehearse;
 pub mod tidy;

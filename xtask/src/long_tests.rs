@@ -2,46 +2,19 @@
 //!
 //! They need root and the programs that `.ci/install-tools` installs.
 
+use std::fs;
 use std::path::PathBuf;
-use std::time::SystemTime;
-use std::{env, fs};
+use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
 
-use crate::commands::{self, cargo, print, print_heading, root, run};
-
-/// The release from which [`nightly`] upgrades. `.ci/run` upgrades from the newest release.
-const OLDEST_RELEASE: &str = "e368541c";
-
-/// Number of simulator seeds in one run of [`nightly`].
-const NIGHTLY_SEEDS: u64 = 50_000;
+use crate::commands::{self, cargo, output, print_heading, root, run};
 
 /// Number of operations that the differential fuzzer sends to Remex and to etcd.
-const FUZZER_OPERATIONS: &str = "100000";
+pub(crate) const FUZZER_OPERATIONS: &str = "100000";
 
 /// The test that needs the program of an earlier commit.
 const UPGRADE_TEST: &str = "upgrade_and_downgrade";
-
-/// Runs all long repetitions. This takes hours.
-///
-/// # Errors
-/// Fails if a step fails. The later steps still run, and the error names all failed steps.
-pub fn nightly() -> anyhow::Result<()> {
-    let day = SystemTime::UNIX_EPOCH.elapsed()?.as_secs() / (24 * 60 * 60);
-    let (first, seeds) = ((day * NIGHTLY_SEEDS).to_string(), NIGHTLY_SEEDS.to_string());
-    print(&format!("the seeds of today start at {first}"))?;
-    let steps = [
-        commands::sim(&["--first", &first, "--seeds", &seeds, "--keep-going"]),
-        crash(&["--points", "all", "--power-cuts", "100", "--minutes", "10"]),
-        acceptance(&["--seed", &first]),
-        test("false frames", &["false_frames::"], &[("REMEX_FUZZ_SEEDS", "200")]),
-        upgrade(OLDEST_RELEASE),
-    ];
-    let errors = steps.into_iter().filter_map(Result::err);
-    let failed: String = errors.map(|error| format!("\n  {error:#}")).collect();
-    ensure!(failed.is_empty(), "these steps failed:{failed}");
-    Ok(())
-}
 
 /// Runs the fault injection tests with more faults than `cargo test`. The arguments are the name of
 /// a test and options with their values.
@@ -125,7 +98,9 @@ fn is_for_etcd(arguments: &[&str]) -> bool {
 
 fn run_judges(arguments: Vec<&str>) -> anyhow::Result<()> {
     let needs_program = !is_for_etcd(&arguments) && !arguments.contains(&"--program");
-    let built = needs_program.then(commands::build).transpose()?;
+    let build =
+        if arguments.contains(&"--timed") { commands::build_release } else { commands::build };
+    let built = needs_program.then(build).transpose()?;
     let built = built.map(|path| format!("--program={}", path.display()));
     let arguments: Vec<&str> = arguments.into_iter().chain(built.as_deref()).collect();
     print_heading("outside judges")?;
@@ -152,11 +127,19 @@ pub fn upgrade(commit: &str) -> anyhow::Result<()> {
     test("upgrade", &["--ignored", UPGRADE_TEST], &[("REMEX_PREVIOUS", &program)])
 }
 
-/// Builds `remex` of a commit without optimization, and returns the path of the program.
-fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
-    let target = env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    let target = root().join(target).join("earlier");
-    fs::create_dir_all(&target)?;
+/// Builds `remex` of a commit without optimization, and returns the path of the program. Later calls reuse it.
+///
+/// # Errors
+/// Fails if the commit does not exist or cannot be built.
+pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
+    let target = commands::target().join("earlier");
+    let hash =
+        output(Command::new("git").args(["rev-parse", "--verify", commit]).current_dir(root()))?;
+    let program = target.join(hash.trim()).join("remex");
+    if program.exists() {
+        return Ok(program);
+    }
+    fs::create_dir_all(target.join(hash.trim()))?;
     let source = tempfile::tempdir()?;
     let [archive, manifest, folder] = ["source.tar", "Cargo.toml", "."]
         .map(|name| source.path().join(name).display().to_string());
@@ -165,25 +148,39 @@ fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
     run("tar", &["-xmf", &archive, "-C", &folder], &[])?;
     let build = ["build", "--locked", "--package", "remex-cli", "--manifest-path", &manifest];
     let built = target.display().to_string();
-    let variables = [("CARGO_TARGET_DIR", built.as_str()), ("CARGO_PROFILE_DEV_OPT_LEVEL", "0")];
+    let variables = [
+        ("CARGO_TARGET_DIR", built.as_str()),
+        ("CARGO_PROFILE_DEV_OPT_LEVEL", "0"),
+        ("CARGO_PROFILE_DEV_DEBUG", "0"),
+    ];
     cargo("earlier program", &build, &variables)?;
-    Ok(target.join("debug").join("remex"))
+    fs::rename(target.join("debug/remex"), &program)?;
+    Ok(program)
 }
 
 /// Runs `cargo test` with arguments for the test executables. Selecting single packages would
 /// change the features of dependencies, and build them again.
-fn test(heading: &str, arguments: &[&str], variables: &[(&str, &str)]) -> anyhow::Result<()> {
-    let test = [
-        "test",
-        "--workspace",
-        "--features=s3",
-        "--locked",
-        "--tests",
-        "--no-fail-fast",
-        "--quiet",
-        "--",
-    ];
-    cargo(heading, &[&test, arguments].concat(), variables)
+pub(crate) fn test(
+    heading: &str,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> anyhow::Result<()> {
+    test_in(&["--workspace", "--tests"], heading, arguments, variables)
+}
+
+/// Runs tests of the executables that `scope` selects. Unlike cargo, it fails if the arguments match no test.
+pub(crate) fn test_in(
+    scope: &[&str],
+    heading: &str,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> anyhow::Result<()> {
+    let test =
+        [&["test", "--locked", "--no-fail-fast", "--quiet"], scope, &["--"], arguments].concat();
+    cargo(heading, &test, variables)?;
+    let list = output(commands::command("cargo").args(test).arg("--list"))?;
+    ensure!(list.contains(": test"), "no test matches: {}", arguments.join(" "));
+    Ok(())
 }
 
 /// Names of tests, and environment variables with their values.

@@ -1,12 +1,12 @@
 //! Command `cargo xtask packages`: checks the files in `deploy`, the `Dockerfile` and
-//! `compose.yaml` with all tools that are installed.
+//! `compose.yaml` with the tools that `.ci/install-tools` installs.
 //!
 //! The checks need no network, no cluster and no container engine. Checks that need no tool are in
 //! [`crate::tidy`]. The judge `helm` in the folder `acceptance` uses a real API server.
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Output};
 
 use anyhow::{Context, bail, ensure};
 use yaml_rust2::{Yaml, YamlLoader, yaml::Hash};
@@ -28,45 +28,30 @@ const VALID_VALUES: &[&str] = &[
 /// Values that the Helm chart must reject.
 const INVALID_VALUES: &[&str] = &["replicas=0", "replica=3", "settings={\"name\":\"n1\"}"];
 
-/// Runs every installed tool, and reports which tools are missing.
+/// Runs every tool.
 ///
 /// # Errors
-/// Fails if a tool finds a problem, or the Helm chart and the plain manifests differ.
+/// Fails if a tool is missing or finds a problem, or the Helm chart and the plain manifests differ.
 pub fn check(root: &Path) -> anyhow::Result<()> {
-    let folder = tempfile::tempdir().context("making a folder")?;
-    let plain = folder.path().join("kubernetes.yaml");
-    let chart = folder.path().join("helm.yaml");
-    let variant = folder.path().join("helm-variant.yaml");
-    let document = folder.path().join("raft-k8s.yaml");
-    let has_plain = render(&plain, root, "kubectl", &["kustomize", "deploy/kubernetes"])?;
-    if render(&document, root, "kubectl", &["kustomize", "deploy/raft-k8s"])? {
-        check_api_service(&fs::read_to_string(&document)?)?;
-        print("deploy/raft-k8s offers the service of the document: ok")?;
-    }
+    let plain = tool(root, "kubectl", &["kustomize", "deploy/kubernetes"])?;
+    check_api_service(&tool(root, "kubectl", &["kustomize", "deploy/raft-k8s"])?)?;
+    print("deploy/raft-k8s offers the service of the document: ok")?;
     let template = ["template", "remex", "deploy/helm/remex", "--namespace=default"];
-    let has_chart = render(&chart, root, "helm", &template)?;
-    if has_chart {
-        let set = VALID_VALUES.iter().flat_map(|value| ["--set-json", *value]);
-        let arguments: Vec<&str> = template.into_iter().chain(set).collect();
-        render(&variant, root, "helm", &arguments)?;
-        for wrong in INVALID_VALUES {
-            let arguments = [&template[..], &["--set-json", wrong]].concat();
-            ensure!(
-                output(root, "helm", &arguments)?.is_some_and(|done| !done.0),
-                "the Helm chart accepts {wrong}"
-            );
-        }
-        tool(root, "helm", &["lint", "deploy/helm/remex"])?;
+    compare(&plain, &tool(root, "helm", &template)?)?;
+    print("the chart renders to the plain manifests: ok")?;
+    let set = VALID_VALUES.iter().flat_map(|value| ["--set-json", *value]);
+    tool(root, "helm", &template.into_iter().chain(set).collect::<Vec<_>>())?;
+    for wrong in INVALID_VALUES {
+        let done = output(root, "helm", &[&template[..], &["--set-json", wrong]].concat())?;
+        ensure!(!done.status.success(), "the Helm chart accepts {wrong}");
     }
-    if has_plain && has_chart {
-        compare(&fs::read_to_string(&plain)?, &fs::read_to_string(&chart)?)?;
-        print("the chart renders to the plain manifests: ok")?;
-    }
+    tool(root, "helm", &["lint", "deploy/helm/remex"])?;
     tool(root, "hadolint", &["Dockerfile"])?;
     let compose = ["--builtin-schema", "vendor.compose-spec", "compose.yaml"];
     tool(root, "check-jsonschema", &[&["--default-filetype", "yaml"], &compose[..]].concat())?;
+    let folder = tempfile::tempdir().context("making a folder")?;
     let unit = unit(root, folder.path())?.display().to_string();
-    tool(root, "systemd-analyze", &["verify", "--man=no", &unit])
+    tool(root, "systemd-analyze", &["verify", "--man=no", &unit]).map(drop)
 }
 
 /// Writes a copy of the systemd unit with an existing program, because `systemd-analyze` checks
@@ -78,34 +63,19 @@ fn unit(root: &Path, folder: &Path) -> anyhow::Result<PathBuf> {
     Ok(unit)
 }
 
-/// Writes the output of a tool to a file. Returns false if the tool is not installed.
-fn render(file: &Path, root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<bool> {
-    let Some((good, text)) = output(root, tool, arguments)? else {
-        print(&format!("{tool}: not installed, not run"))?;
-        return Ok(false);
-    };
-    ensure!(good, "{tool} {}: failed", arguments.join(" "));
-    fs::write(file, text)?;
-    Ok(true)
+/// Returns the standard output of a tool. Fails if the tool reports a problem.
+fn tool(root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<String> {
+    let Output { status, stdout, stderr } = output(root, tool, arguments)?;
+    let (line, text) = (format!("{tool} {}", arguments.join(" ")), String::from_utf8(stdout)?);
+    ensure!(status.success(), "{line}:\n{text}{}", String::from_utf8_lossy(&stderr));
+    print(&format!("{line}: ok"))?;
+    Ok(text)
 }
 
-/// Runs a tool if it is installed. Fails if the tool reports a problem.
-fn tool(root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<()> {
-    match output(root, tool, arguments)? {
-        None => print(&format!("{tool}: not installed, not run")),
-        Some((true, _)) => print(&format!("{tool} {}: ok", arguments.join(" "))),
-        Some((false, text)) => bail!("{tool} {}:\n{text}", arguments.join(" ")),
-    }
-}
-
-/// Returns whether a tool succeeded, and its standard output. Returns `None` if the tool is not
-/// installed.
-fn output(root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<Option<(bool, String)>> {
-    match Command::new(tool).args(arguments).current_dir(root).output() {
-        Ok(output) => Ok(Some((output.status.success(), String::from_utf8(output.stdout)?))),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
-        Err(error) => Err(error).with_context(|| format!("starting {tool}")),
-    }
+fn output(root: &Path, tool: &str, arguments: &[&str]) -> anyhow::Result<Output> {
+    Command::new(tool).args(arguments).current_dir(root).output().with_context(|| {
+        format!("cannot start {tool}; run `.ci/install-tools DIR`, and add DIR/bin to PATH")
+    })
 }
 
 /// Checks that the Helm chart with default values creates the same objects as the plain manifests,
@@ -208,6 +178,12 @@ mod tests {
     use super::*;
 
     const PLAIN: &str = "kind: Service\nmetadata: {name: a, labels: {x: y}}\nspec: {ports: [1, 2]}";
+
+    #[test]
+    fn missing_tool_fails_the_check() {
+        let error = tool(Path::new("."), "no-such-linter", &[]).unwrap_err();
+        assert!(error.to_string().starts_with("cannot start no-such-linter; run"), "{error}");
+    }
 
     #[test]
     fn comparison_ignores_field_order_and_chart_labels() {

@@ -10,9 +10,9 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::{env, fs};
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, bail};
 
-use crate::commands::{cargo, print, print_heading, root};
+use crate::commands::{build_release, output, print, print_heading, root, target};
 
 const UNIT: &str = "lib/systemd/system/remex.service";
 const SYSTEM_USER: &str = "lib/sysusers.d/remex.conf";
@@ -31,6 +31,7 @@ const COPIES: &[(&str, &str)] = &[
     ("deploy/systemd/remex.env", VARIABLES),
     ("LICENSE", LICENSE),
     ("README.md", "share/doc/remex/README.md"),
+    ("CHANGELOG.md", "share/doc/remex/CHANGELOG.md"),
     ("SECURITY.md", "share/doc/remex/SECURITY.md"),
     ("docs", "share/doc/remex/docs"),
     ("deploy/monitoring", "share/doc/remex/deploy/monitoring"),
@@ -49,8 +50,7 @@ const COMPLETIONS: &[(&str, &str)] = &[
 /// # Errors
 /// Fails if an argument is unknown, or the build or a tool fails.
 pub fn run(arguments: &[&str]) -> anyhow::Result<()> {
-    let target = root().join(env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()));
-    let (mut program, mut folder) = (None, target.join("packages"));
+    let (mut program, mut folder) = (None, target().join("packages"));
     for option in arguments.chunks(2) {
         match option {
             ["--program", path] => program = Some(PathBuf::from(path)),
@@ -59,7 +59,7 @@ pub fn run(arguments: &[&str]) -> anyhow::Result<()> {
         }
     }
     fs::create_dir_all(&folder).with_context(|| format!("creating {}", folder.display()))?;
-    let program = program.map_or_else(|| build(&target), Ok)?;
+    let program = program.map_or_else(build_release, Ok)?;
 
     print_heading("packages")?;
     let scratch = tempfile::tempdir()?;
@@ -79,13 +79,6 @@ pub fn run(arguments: &[&str]) -> anyhow::Result<()> {
     write(&folder.join("SHA256SUMS"), &sums)?;
     let mut written = packages.iter().map(String::as_str).chain(["SHA256SUMS"]);
     written.try_for_each(|file| print(&format!("wrote {}", folder.join(file).display())))
-}
-
-fn build(target: &Path) -> anyhow::Result<PathBuf> {
-    let build = ["build", "--locked", "--profile=dist", "--package=remex-cli", "--features=s3"];
-    let folder = target.display().to_string();
-    cargo("the program", &build, &[("CARGO_TARGET_DIR", &folder)])?;
-    Ok(target.join("dist/remex"))
 }
 
 /// Adds the program without its symbols, and the files that it generates. Returns its version.
@@ -140,12 +133,4 @@ fn create_parent(file: &Path) -> anyhow::Result<()> {
 fn write(file: &Path, text: &str) -> anyhow::Result<()> {
     create_parent(file)?;
     fs::write(file, text).with_context(|| format!("writing {}", file.display()))
-}
-
-/// Runs a tool, and returns its standard output.
-fn output(command: &mut Command) -> anyhow::Result<String> {
-    let done = command.output().with_context(|| format!("starting {command:?}"))?;
-    let errors = String::from_utf8_lossy(&done.stderr);
-    ensure!(done.status.success(), "{command:?}: {}\n{errors}", done.status);
-    Ok(String::from_utf8(done.stdout)?)
 }

@@ -4,19 +4,21 @@
 //! only in the log, as after a crash: the fixture has the engine from before these writes.
 
 use std::fmt::Write;
-use std::fs;
+use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Command};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
 
+use crate::commands::run;
+
 /// A node flushes small changes after a minute.
 const WAIT_MAX: Duration = Duration::from_secs(150);
 
-/// The time to live of leases, and the retention of the audit log: a hundred years.
+/// The time to live of leases, and the retention of the history and the audit log: a hundred years.
 const FOREVER: &str = "876000h";
 
 /// The longest time to live of a token. A fixture with users must be recorded again after it.
@@ -24,15 +26,16 @@ const TOKEN_TTL: &str = "3650d";
 
 const PASSWORD: &str = "only an example";
 
-/// The content of the files of a fixture.
-#[derive(Debug)]
-pub(super) struct Fixture {
-    pub(super) directory: String,
-    pub(super) snapshot: Vec<u8>,
-    pub(super) responses: String,
-}
+/// The bcrypt hash of [`PASSWORD`] in Base64, as an import from etcd brings it.
+const HASHED_PASSWORD: &str =
+    "JDJiJDA0JEJwTEtpUEhrNVRGSm5ZZkUveGpXUy5TRy5KYkozMnNtYUR5TlJCTGRpc1lVVFZxU1ZSRldL";
 
-pub(super) fn record(program: &Path) -> anyhow::Result<Fixture> {
+/// The destination of the backups. The standard input of the recorded node is a folder. That of a node in a test is not,
+/// so the schedule in the fixture can never write to the machine that runs the tests.
+const DESTINATION: &str = "/dev/stdin/backups";
+
+/// Returns the names and the content of the files of a fixture. Needs `curl` and `etcdctl`.
+pub(super) fn record(program: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let addresses = {
         let free = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
         [free[0].local_addr()?, free[1].local_addr()?]
@@ -41,9 +44,7 @@ pub(super) fn record(program: &Path) -> anyhow::Result<Fixture> {
     let data = folder.path().join("data");
     let mut client = Client { address: addresses[0], token: None, checks: Vec::new() };
     let node = Node::start(program, &data, addresses)?;
-    // Leases, sessions, settings, quotas, users and the audit log came with cluster version 3.
-    let has_leases = client.send(&request("GET", "/v1/leases", "")).is_ok();
-    client.write_all("engine", has_leases)?;
+    client.write_all("engine")?;
     let current = || fs::read(data.join("engine").join("current")).ok();
     let before = current();
     wait("the flush", || current() != before)?;
@@ -52,14 +53,30 @@ pub(super) fn record(program: &Path) -> anyhow::Result<Fixture> {
     let engine = dump(&data, is_engine)?;
 
     let node = Node::start(program, &data, addresses)?;
-    client.write_all("log", has_leases)?;
-    let responses = client.check_all(has_leases)?;
+    client.write_all("log")?;
+    let responses = client.check_all()?;
     drop(node);
     let directory = engine + &dump(&data, |path| !is_engine(path))?;
 
     let _node = Node::start(program, &data, addresses)?;
     let snapshot = curl(client.address, &client.authorized(request("GET", "/v1/snapshot", "")))?;
-    Ok(Fixture { directory, snapshot, responses })
+    client.back_up()?;
+    let backup = files(&folder.path().join("backups"))?.pop().context("no backup")?;
+    let files = [
+        ("directory.hex", directory.into()),
+        ("responses.ndjson", responses.into()),
+        ("backup.snapshot", snapshot),
+        // The name of a backup is a part of its format.
+        (&backup.file_name().unwrap_or_default().to_string_lossy(), fs::read(&backup)?),
+        ("etcdctl.snapshot", save_with_etcdctl(client.address, &folder.path().join("etcdctl"))?),
+    ];
+    Ok(files.map(|(name, content)| (name.to_owned(), content)).into())
+}
+
+fn save_with_etcdctl(address: SocketAddr, file: &Path) -> anyhow::Result<Vec<u8>> {
+    let (endpoint, user) = (format!("--endpoints={address}"), format!("--user=admin:{PASSWORD}"));
+    run("etcdctl", &[&endpoint, &user, "snapshot", "save", &file.display().to_string()], &[])?;
+    Ok(fs::read(file)?)
 }
 
 /// A running node, which is killed when it is dropped.
@@ -68,7 +85,8 @@ struct Node(Child);
 impl Node {
     fn start(program: &Path, data: &Path, [listen, peer]: [SocketAddr; 2]) -> anyhow::Result<Self> {
         let mut command = Command::new(program);
-        command.args(["serve", "--name", "n1", "--data-dir"]).arg(data).stdin(Stdio::null());
+        command.args(["serve", "--name", "n1", "--data-dir"]).arg(data);
+        command.stdin(File::open(data.parent().context("no folder for the backups")?)?);
         command.args([format!("--listen={listen}"), format!("--peer-listen={peer}")]);
         let node =
             Self(command.spawn().with_context(|| format!("starting {}", program.display()))?);
@@ -122,21 +140,79 @@ impl Client {
         self.checks.push(request("GET", path, ""));
     }
 
+    /// Adds a check of which only these fields of the response are stable.
+    fn expect(&mut self, mut request: Value, fields: Value) {
+        request["response"] = fields;
+        self.checks.push(request);
+    }
+
     /// Sends a write whose retry must return the same result.
-    fn write_once(&mut self, path: &str, idempotency_key: &str) -> anyhow::Result<()> {
-        let mut write = request("PUT", path, "once");
+    fn write_once(&mut self, mut write: Value, idempotency_key: &str) -> anyhow::Result<()> {
         write["headers"]["Idempotency-Key"] = json!(idempotency_key);
         self.send(&write)?;
         self.checks.push(write);
         Ok(())
     }
 
-    fn write_all(&mut self, part: &str, has_leases: bool) -> anyhow::Result<()> {
-        if has_leases {
-            self.write_rules(part)?;
-            self.write_leases(part)?;
+    fn write_all(&mut self, part: &str) -> anyhow::Result<()> {
+        self.write_rules(part)?;
+        self.write_leases(part)?;
+        self.write_keys(part)?;
+        self.write_updates(part)?;
+        self.write_through_etcd(part)?;
+        self.write_backups(part)
+    }
+
+    /// Patches, reverts and forgets keys, which came with cluster version 5.
+    fn write_updates(&mut self, part: &str) -> anyhow::Result<()> {
+        let [counter, secret] = ["counter", "secret"].map(|name| format!("{part}/{name}"));
+        let first = &self.write("PUT", &format!("/v1/kv/{counter}"), r#"{"n":1}"#)?["revision"];
+        let increment = request("PATCH", &format!("/v1/kv/{counter}?incr=2&path=/n"), "");
+        self.write_once(increment, &counter)?;
+        self.post("/v1/revert", &json!({"key": counter, "to": first}))?;
+        for value in ["forgotten", "current"] {
+            self.write("PUT", &format!("/v1/kv/{secret}"), value)?;
         }
-        self.write_keys(part)
+        self.post("/v1/forget", &json!({"key": secret}))?;
+        for key in [counter, secret] {
+            let history = request("GET", &format!("/v1/history/{key}"), "");
+            let page = self.send(&history)?;
+            // The revision of the store is another one after a restore.
+            self.expect(history, json!({"items": page["items"]}));
+        }
+        Ok(())
+    }
+
+    /// Writes a password of bcrypt, a sliding token and the compaction mark, which came with cluster version 4.
+    fn write_through_etcd(&mut self, part: &str) -> anyhow::Result<()> {
+        let name = format!("{part}-etcd");
+        self.post("/v3/auth/user/add", &json!({"name": name, "hashedPassword": HASHED_PASSWORD}))?;
+        self.post("/v3/auth/authenticate", &json!({"name": name, "password": PASSWORD}))?;
+        let status = self.send(&request("GET", "/v1/status", ""))?;
+        let revision = status["revision"].as_u64().context("no revision")?;
+        self.post("/v3/kv/compaction", &json!({"revision": revision}))?;
+        let range = json!({"key": "YQ==", "revision": revision - 1}).to_string();
+        let refusal = json!({"message": "etcdserver: mvcc: required revision has been compacted"});
+        self.expect(request("POST", "/v3/kv/range", &range), refusal);
+        Ok(())
+    }
+
+    /// Writes a schedule and a job, which came with cluster version 6.
+    fn write_backups(&mut self, part: &str) -> anyhow::Result<()> {
+        let keep = if part == "engine" { 7 } else { 8 };
+        let schedule = json!({"to": DESTINATION, "every": "366d", "keep": keep});
+        self.write("PUT", "/v1/backups/schedule", &schedule.to_string())?;
+        let job = self.back_up()?;
+        self.check(&job);
+        Ok(())
+    }
+
+    /// Waits for a new backup, and returns the path of its job.
+    fn back_up(&self) -> anyhow::Result<String> {
+        let path = format!("/v1/backups/jobs/{}", self.write("POST", "/v1/backups", "")?["id"]);
+        let job = || self.send(&request("GET", &path, ""));
+        wait("the backup", || job().is_ok_and(|job| job["state"] == "succeeded"))?;
+        Ok(path)
     }
 
     fn write_keys(&mut self, part: &str) -> anyhow::Result<()> {
@@ -153,7 +229,7 @@ impl Client {
         self.write("PUT", &format!("/v1/kv/{part}/json"), r#"{"replicas":5}"#)?;
         self.write("DELETE", &format!("/v1/kv/{part}/deleted"), "")?;
         self.write("DELETE", &format!("/v1/kv?prefix={part}/range/"), "")?;
-        self.write_once(&format!("/v1/kv/{part}/once"), part)?;
+        self.write_once(request("PUT", &format!("/v1/kv/{part}/once"), "once"), part)?;
         self.check(&format!("/v1/kv?prefix={part}/&rev={first}"));
         Ok(())
     }
@@ -166,7 +242,7 @@ impl Client {
         self.post(&format!("/v1/locks/{part}-lock"), &json!({"lease": lease, "value": "holder"}))?;
         let session = &self.post("/v1/sessions", &json!({"ttl": "2h"}))?["id"];
         let key = format!("session={}; request=1", session.as_str().context("no session")?);
-        self.write_once(&format!("/v1/kv/{part}/session"), &key)?;
+        self.write_once(request("PUT", &format!("/v1/kv/{part}/session"), "once"), &key)?;
         self.check(&format!("/v1/leases/{}", lease.as_str().context("no lease")?));
         self.check(&format!("/v1/locks/{part}-lock"));
         Ok(())
@@ -181,9 +257,12 @@ impl Client {
             Ok(created["token"].as_str().context("no token")?.to_owned())
         };
         if self.token.is_none() {
-            let settings = json!({"audit-age": FOREVER, "max-txn-ops": 64});
+            let settings = json!({"audit-age": FOREVER, "history-age": FOREVER, "max-txn-ops": 64});
             self.write("PUT", "/v1/settings", &settings.to_string())?;
-            self.post("/v1/auth/users", &json!({"name": "admin", "roles": ["root"]}))?;
+            self.post(
+                "/v1/auth/users",
+                &json!({"name": "admin", "password": PASSWORD, "roles": ["root"]}),
+            )?;
             self.token = Some(token(self, "admin")?);
             self.write("POST", "/v1/auth/enable", "")?;
         }
@@ -200,24 +279,23 @@ impl Client {
     }
 
     /// Sends the checks, and returns one line for each, with its request and its response.
-    fn check_all(&mut self, has_leases: bool) -> anyhow::Result<String> {
+    fn check_all(&mut self) -> anyhow::Result<String> {
         self.check("/v1/kv");
-        let mut cluster = request("GET", "/v1/cluster", "");
-        if let Some(version) = self.send(&cluster)?.get("cluster_version") {
-            cluster["response"] = json!({"cluster_version": version});
-            self.checks.push(cluster);
+        let cluster = request("GET", "/v1/cluster", "");
+        let version = &self.send(&cluster)?["cluster_version"];
+        self.expect(cluster, json!({"cluster_version": version}));
+        let backups = request("GET", "/v1/backups", "");
+        let schedule = &self.send(&backups)?["schedule"];
+        // A restore pauses the schedule.
+        let stable = ["to", "every_ms", "keep"].map(|field| (field, schedule[field].clone()));
+        self.expect(backups, json!({"schedule": Value::from_iter(stable)}));
+        for path in ["leases", "settings", "quotas", "auth/users", "auth/roles", "audit"] {
+            self.check(&format!("/v1/{path}"));
         }
-        if has_leases {
-            for path in ["leases", "settings", "quotas", "auth/users", "auth/roles", "audit"] {
-                self.check(&format!("/v1/{path}"));
-            }
-            // A login is the only way to check a password. It adds to the audit log, so it is last.
-            for user in ["engine", "log"] {
-                let login = json!({"user": user, "password": PASSWORD}).to_string();
-                let mut login = request("POST", "/v1/auth/login", &login);
-                login["response"] = json!({"user": user});
-                self.checks.push(login);
-            }
+        // A login is the only way to check a password. It adds to the audit log, so it is last.
+        for user in ["engine", "engine-etcd", "log", "log-etcd"] {
+            let login = json!({"user": user, "password": PASSWORD}).to_string();
+            self.expect(request("POST", "/v1/auth/login", &login), json!({"user": user}));
         }
         let mut lines = String::new();
         for check in &self.checks {

@@ -2,7 +2,7 @@
 //!
 //! - `api`: a use of every public item
 //! - `programs`: the examples, and the programs in documents
-//! - `data`: a data directory and a snapshot, and the responses that they must give
+//! - `data`: a data directory and each kind of snapshot, and the responses that they must give
 
 mod api;
 mod data;
@@ -10,7 +10,8 @@ mod exports;
 mod programs;
 mod syntax;
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::Write;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, bail};
@@ -22,7 +23,7 @@ use crate::tidy::{RELEASES, Tree};
 /// rustdoc's JSON (`api`), a checkout (`programs`) or a program (`data`).
 ///
 /// # Errors
-/// Fails if the part is unknown, or its input cannot be built or read.
+/// Fails if the part is unknown or already frozen, or its input cannot be built or read.
 pub fn run(part: &str, release: &str, from: Option<&str>) -> anyhow::Result<()> {
     let from = from.map(PathBuf::from);
     let folder = root().join(RELEASES).join(release);
@@ -33,10 +34,8 @@ pub fn run(part: &str, release: &str, from: Option<&str>) -> anyhow::Result<()> 
             write(&folder, "programs.rs", programs::collect(&tree))
         }
         "data" => {
-            let fixture = data::record(&from.map_or_else(commands::build, Ok)?)?;
-            write(&folder, "directory.hex", fixture.directory)?;
-            write(&folder, "backup.snapshot", fixture.snapshot)?;
-            write(&folder, "responses.ndjson", fixture.responses)
+            let files = data::record(&from.map_or_else(commands::build, Ok)?)?;
+            files.into_iter().try_for_each(|(name, content)| write(&folder, &name, content))
         }
         _ => bail!("the part is `{part}`; it must be `api`, `programs` or `data`"),
     }
@@ -58,6 +57,6 @@ fn document() -> anyhow::Result<PathBuf> {
 fn write(folder: &Path, name: &str, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
     let path = folder.join(name);
     fs::create_dir_all(folder)
-        .and_then(|()| fs::write(&path, content))
-        .with_context(|| format!("writing {}", path.display()))
+        .and_then(|()| File::create_new(&path)?.write_all(content.as_ref()))
+        .with_context(|| format!("creating {}, which is never replaced", path.display()))
 }

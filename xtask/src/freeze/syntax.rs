@@ -189,6 +189,10 @@ fn foreign(definition: &[&str]) -> String {
         ["serde_core", module, .., name] => format!("serde::{module}::{name}"),
         ["serde_json", .., "RawValue"] => "serde_json::value::RawValue".to_owned(),
         ["http", module, "Parts"] => format!("http::{module}::Parts"),
+        // The functions of `remex-http` take types and traits of these crates.
+        ["remex_server", .., name] => format!("remex_server::{name}"),
+        ["remex_ops", "call", name] => format!("remex_ops::{name}"),
+        ["remex_ops", module, .., name] => format!("remex_ops::{module}::{name}"),
         // Users can receive a type of an internal crate, but cannot name it.
         [library, ..] if library.starts_with("remex") => "_".to_owned(),
         ["futures_core", .., name] => format!("futures_util::{name}"),

@@ -7,7 +7,8 @@
 //! (`chart`), which needs `helm` and `openssl`.
 //!
 //! Everything runs in Linux namespaces that disappear with the process, so the machine does not
-//! change. `cargo xtask rehearse` needs Linux, root and `curl`. CI runs only the part `chart`.
+//! change. `cargo xtask rehearse` needs Linux, root and `curl`. CI runs the part `chart`, and
+//! `cargo xtask nightly` the part `manifests`.
 //!
 //! `cargo xtask rehearse` tests the Kubernetes manifests, but not the container runtime, the
 //! scheduler, kube-proxy, volume drivers or seccomp. The name of the client service resolves to all
@@ -56,6 +57,7 @@ pub fn run(root: &Path, program: &Path, part: &str) -> anyhow::Result<()> {
     let program_path: PathBuf = env::current_exe().context("finding this program")?;
     let status = Command::new("unshare")
         .args(["--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", "--"])
+        .args(["env", "--default-signal"])
         .arg(program_path)
         .args(["rehearse", part, "--binary"])
         .arg(program)

@@ -4,10 +4,9 @@
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
-use remex_testkit::cluster::{Cluster, Node, Plan};
-use serde_json::Value;
+use remex_testkit::cluster::{Cluster, Node, Plan, new_command};
+use serde_json::{Value, json};
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_remex");
 
@@ -15,35 +14,60 @@ const PROGRAM: &str = env!("CARGO_BIN_EXE_remex");
 /// an audit record, which is new after a restore.
 const VARYING: &[&str] = &["remaining_ms", "cluster"];
 
+/// The releases that had neither backups nor the API of etcd.
+const WITHOUT_BACKUPS: [&str; 3] = ["e368541c", "e61fdbbc", "8e65259d"];
+
+/// Whether the node belongs to the recorded cluster. A restore creates a new cluster, which has no backup jobs.
+#[derive(Clone, Copy, PartialEq)]
+enum Identity {
+    Same,
+    New,
+}
+
 #[test]
 fn data_directory_of_each_release_opens_whole() {
     for release in releases() {
-        check(&release, |directory| unpack(&release.join("directory.hex"), directory));
+        check(&release, Identity::Same, |directory| {
+            unpack(&release.join("directory.hex"), directory)
+        });
     }
 }
 
 #[test]
 fn snapshot_of_each_release_is_restored_whole() {
-    for release in releases() {
-        check(&release, |directory| {
-            let mut restore = Command::new(PROGRAM);
-            restore.args(["snapshot", "restore"]).arg(release.join("backup.snapshot"));
-            let output = restore.args(["--name", "n1", "--data-dir"]).arg(directory).output();
-            assert!(output.as_ref().unwrap().status.success(), "{release:?}: {output:?}");
-        });
+    releases()
+        .iter()
+        .for_each(|release| check_restore(release, "snapshot", &release.join("backup.snapshot")));
+}
+
+#[test]
+fn backup_and_file_of_etcdctl_are_restored_whole() {
+    let is_new = |release: &&PathBuf| !WITHOUT_BACKUPS.iter().any(|old| release.ends_with(old));
+    for release in releases().iter().filter(is_new) {
+        check_restore(release, "backup", release);
+        check_restore(release, "snapshot", &release.join("etcdctl.snapshot"));
     }
+}
+
+fn check_restore(release: &Path, command: &str, source: &Path) {
+    check(release, Identity::New, |directory| {
+        let mut restore = new_command(PROGRAM);
+        restore.args([command, "restore"]).arg(source);
+        let output = restore.args(["--name", "n1", "--data-dir"]).arg(directory).output();
+        assert!(output.as_ref().unwrap().status.success(), "{source:?}: {output:?}");
+    });
 }
 
 fn releases() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let releases: Vec<PathBuf> = paths.filter(|path| path.is_dir()).collect();
-    assert!(releases.len() >= 3, "a release is missing: {releases:?}");
+    assert!(releases.len() >= 4, "a release is missing: {releases:?}");
     releases
 }
 
 /// Starts a node in the data directory that `fill` creates, and compares its responses.
-fn check(release: &Path, fill: impl FnOnce(&Path)) {
+fn check(release: &Path, identity: Identity, fill: impl FnOnce(&Path)) {
     let plan = Plan { binary: PROGRAM.into(), nodes: 1, arguments: Vec::new() };
     let mut cluster = Cluster::prepare(&plan).unwrap();
     let node = cluster.node(0);
@@ -54,7 +78,11 @@ fn check(release: &Path, fill: impl FnOnce(&Path)) {
     let lines = fs::read_to_string(release.join("responses.ndjson")).unwrap();
     assert!(!lines.is_empty(), "{release:?} has no responses");
     for line in lines.lines() {
-        let recorded: Value = serde_json::from_str(line).unwrap();
+        let mut recorded: Value = serde_json::from_str(line).unwrap();
+        let is_job = recorded["path"].as_str().unwrap().starts_with("/v1/backups/jobs/");
+        if is_job && identity == Identity::New {
+            recorded["response"] = json!({"code": "not_found"});
+        }
         let response = send(node, &recorded);
         assert!(contains(&response, &recorded["response"]), "{release:?}\n{line}\nnow: {response}");
     }

@@ -1,12 +1,14 @@
 //! The promises to the users of each release: their programs compile, and their data opens whole.
 //!
-//! Each release has a folder, which `cargo xtask freeze` has written:
+//! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, and `172ec683` is 0.3.
+//! `cargo xtask freeze` has written these files:
 //!
 //! | file | content |
 //! |---|---|
 //! | `api.rs` | a use of every public item, with its fields, variants and signature |
 //! | `programs.rs` | the examples, and the programs in documents and comments |
 //! | `directory.hex`, `backup.snapshot` | the data directory of a killed node, and a snapshot of it |
+//! | `remex-*.snapshot`, `etcdctl.snapshot` | its backup, and its file of `etcdctl snapshot save` |
 //! | `responses.ndjson` | requests, and what the release responded before it was killed |
 //!
 //! If one of these files no longer compiles or opens, fix the product and not the file. The only
@@ -50,4 +52,16 @@ mod e368541c {
 mod _8e65259d {
     include!("8e65259d/api.rs");
     include!("8e65259d/programs.rs");
+}
+
+#[expect(clippy::allow_attributes, reason = "`expect` cannot cover all warnings")]
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::restriction,
+    reason = "frozen code, which only has to compile"
+)]
+mod _172ec683 {
+    include!("172ec683/api.rs");
+    include!("172ec683/programs.rs");
 }

@@ -3,7 +3,7 @@
 //! They need root and the programs that `.ci/install-tools` installs.
 
 use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Context, bail, ensure};
@@ -146,16 +146,32 @@ pub fn build_commit(commit: &str) -> anyhow::Result<PathBuf> {
     run("git", &["archive", "--output", &archive, commit], &[])?;
     // With the times of the commit, cargo would take the build of another commit as up to date.
     run("tar", &["-xmf", &archive, "-C", &folder], &[])?;
-    let build = ["build", "--locked", "--package", "remex-cli", "--manifest-path", &manifest];
+    copy_libraries(&target.join("debug"))?;
+    // An example turns on the features of the tests, which the copied libraries have.
+    let targets = ["--workspace", "--all-features", "--bin=remex", "--example=ten_lines"];
+    let build = [&["build", "--locked", "--manifest-path", &manifest], &targets[..]].concat();
     let built = target.display().to_string();
     let variables = [
         ("CARGO_TARGET_DIR", built.as_str()),
         ("CARGO_PROFILE_DEV_OPT_LEVEL", "0"),
         ("CARGO_PROFILE_DEV_DEBUG", "0"),
+        ("CARGO_PROFILE_DEV_CODEGEN_UNITS", "16"),
+        ("CARGO_PROFILE_DEV_LTO", "off"),
     ];
     cargo("earlier program", &build, &variables)?;
     fs::rename(target.join("debug/remex"), &program)?;
     Ok(program)
+}
+
+/// Starts a new build folder with the libraries of the current one, because an earlier commit uses most of them too.
+fn copy_libraries(folder: &Path) -> anyhow::Result<()> {
+    if folder.exists() {
+        return Ok(());
+    }
+    fs::create_dir_all(folder)?;
+    let parts =
+        [".fingerprint", "build", "deps"].map(|it| commands::target().join("debug").join(it));
+    output(Command::new("cp").arg("-a").args(parts).arg(folder)).map(drop)
 }
 
 /// Runs `cargo test` with arguments for the test executables. Selecting single packages would

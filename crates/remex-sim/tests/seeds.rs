@@ -12,9 +12,10 @@ const THREADS: usize = 2;
 /// Number of seeds in which the simulator must find a known bug.
 const SEEDS_MAX: u64 = 1_000;
 
-/// Seeds that reveal the bugs that few seeds reveal. They only shorten the search: if a change of the simulator outdates
+/// Seeds that reveal the bugs whose search is slow. They only shorten the search: if a change of the simulator outdates
 /// one, `cargo sim --plant NAME --seeds 1000` prints another.
 const REVEALING_SEEDS: &[(&str, u64)] = &[
+    ("learner-counts", 5),
     ("requests-left-out", 19),
     ("old-disk-admitted", 57),
     ("repaired-keeps-id", 42),

@@ -5,7 +5,9 @@ use std::path::Path;
 use remex_testkit::cluster::{Cluster, Node};
 use serde_json::{Value, json};
 
-use crate::cluster::{expect_success, get, put, run_on, start, text_at, wait_for};
+use crate::cluster::{
+    expect_success, get, put, run_on, start, text_at, wait_for, wait_for_settings,
+};
 
 fn send(node: &Node, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
     let reply = node.client().request("POST", "/v1/txn", headers, body.as_bytes()).unwrap();
@@ -61,7 +63,8 @@ fn transaction_through_follower_applies_one_branch_at_one_revision() {
 fn transaction_without_writes_needs_no_log_entry_and_returns_acknowledged_writes() {
     let cluster = start(3);
     let (follower, other) = two_nodes(&cluster);
-    // A new leader also appends an entry, but in another term.
+    // The leader appends entries for the first settings. A new leader also appends one, but in another term.
+    wait_for_settings(other);
     let term_and_last_index = || {
         let status = cluster.nodes()[cluster.wait_leader().unwrap()].get("/v1/status").unwrap();
         let status = status.json().unwrap();

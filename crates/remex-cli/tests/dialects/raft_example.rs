@@ -178,11 +178,9 @@ fn e8_set_rejects_an_invalid_body_before_the_log() {
     let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
     let status = || send(node.native, "GET", "/v1/status", "").json().unwrap();
     let index = || (status()["revision"].clone(), status()["commit_index"].clone());
-    // A new leader appends an entry, which would change the commit index later.
-    eventually("the first entry of the leader", || {
-        let status = status();
-        let is_committed = status["commit_index"] == status["log"]["last_index"];
-        (status["role"] == "leader" && is_committed).then_some(())
+    // They are the last entry that a new leader appends by itself.
+    eventually("the first settings", || {
+        (send(node.native, "GET", "/v1/settings/max-key-chars", "").status == 200).then_some(())
     });
     let before = index();
     let large = format!(r#"{{"key":"x","value":"{}"}}"#, "v".repeat(1536 * 1024 + 1));

@@ -24,6 +24,7 @@ const VALID_VALUES: &[&str] = &[
     "storage.storageClassName=\"fast\"",
     "listenHost=\"[::]\"",
     "tls.secretName=\"tls\"",
+    "serviceAccount.annotations={\"role\":\"backups\"}",
 ];
 /// Values that the Helm chart must reject.
 const INVALID_VALUES: &[&str] = &["replicas=0", "replica=3", "settings={\"name\":\"n1\"}"];
@@ -40,7 +41,11 @@ pub fn check(root: &Path) -> anyhow::Result<()> {
     compare(&plain, &tool(root, "helm", &template)?)?;
     print("the chart renders to the plain manifests: ok")?;
     let set = VALID_VALUES.iter().flat_map(|value| ["--set-json", *value]);
-    tool(root, "helm", &template.into_iter().chain(set).collect::<Vec<_>>())?;
+    let changed = tool(root, "helm", &template.into_iter().chain(set).collect::<Vec<_>>())?;
+    ensure!(
+        changed.contains("  annotations:\n    role: backups\n"),
+        "the ServiceAccount lacks its annotations"
+    );
     for wrong in INVALID_VALUES {
         let done = output(root, "helm", &[&template[..], &["--set-json", wrong]].concat())?;
         ensure!(!done.status.success(), "the Helm chart accepts {wrong}");

@@ -149,9 +149,17 @@ impl<'a> Session<'a> {
     pub(crate) fn print_verbose(&self, call: &Call) {
         if self.globals.verbose {
             let endpoint = self.client.endpoints().next().map(ToString::to_string);
-            let token = self.token().map_or("", |_| r#" -H "Authorization: Bearer $REMEX_TOKEN""#);
+            let has_basic_auth = self.globals.target().is_ok_and(|it| it.has_basic_auth);
+            let credentials = match (has_basic_auth, self.token()) {
+                (false, None) => "",
+                (false, Some(_)) => r#" -H "Authorization: Bearer $REMEX_TOKEN""#,
+                (true, None) => r#" -u "$REMEX_BASIC_AUTH""#,
+                (true, Some(_)) => r#" -u "$REMEX_BASIC_AUTH" -H "Remex-Token: $REMEX_TOKEN""#,
+            };
             output::note_command(
-                &(call.curl(&endpoint.unwrap_or_default()) + token + &self.globals.tls_arguments()),
+                &(call.curl(&endpoint.unwrap_or_default())
+                    + credentials
+                    + &self.globals.tls_arguments()),
             );
         }
     }

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use crate::error::UNKNOWN_OUTCOME_HINT;
 use crate::pool::{Cause, Failure, Pool, ResponseHead, UnknownHost};
 use crate::response::check_status;
-use crate::{Call, Client, Code, Endpoint, Error, Outcome, Response};
+use crate::{Call, Client, Code, Endpoint, Error, Outcome, Response, Token};
 
 /// The node must respond before the client's timeout. This is the maximum difference between the two limits.
 const RESPONSE_TIME: Duration = Duration::from_millis(500);
@@ -21,7 +21,7 @@ const PORT_HINT: &str =
     "check the port: a node has one port for clients (7480 by default) and one for other nodes";
 
 impl Client {
-    pub(crate) async fn attempt(
+    pub(crate) async fn attempt_unchanged(
         &self,
         pool: &Pool,
         call: &Call,
@@ -151,12 +151,16 @@ pub(crate) fn request(
     let timeout_ms = left.saturating_sub((left / 5).min(RESPONSE_TIME)).as_millis();
     let mut builder = Request::builder()
         .method(call.method.clone())
-        .uri(&call.path)
+        .uri([endpoint.path_prefix(), &call.path].concat())
         .header("host", endpoint.authority())
         .header("user-agent", concat!("remex-client/", env!("CARGO_PKG_VERSION")))
         .header("remex-timeout-ms", timeout_ms.min(u32::MAX.into()).to_string());
-    if let Some(token) = endpoint.token() {
-        builder = builder.header("authorization", &*token.current());
+    let token = endpoint.token().map(Token::current);
+    if let Some(value) = endpoint.basic_auth().or(token.as_deref()) {
+        builder = builder.header("authorization", value);
+    }
+    if let (Some(_), Some(token)) = (endpoint.basic_auth(), token) {
+        builder = builder.header("remex-token", token.trim_start_matches("Bearer "));
     }
     for (name, value) in &call.headers {
         builder = builder.header(*name, value);

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use http::Method;
 
+use crate::names::with_name_in_query;
 use crate::{Error, Outcome};
 
 /// A request to the HTTP API. [`Client::send`](crate::Client::send) sends it.
@@ -191,7 +192,8 @@ impl Call {
                 Err(_) => add(" --data-binary ", "@VALUE"),
             }
         }
-        add(" ", &format!("{endpoint}{}", self.path));
+        let moved = with_name_in_query(&self.path);
+        add(" ", &format!("{endpoint}{}", moved.as_ref().unwrap_or(&self.path)));
         command
     }
 

@@ -75,6 +75,7 @@ mod list;
 mod lock;
 mod members;
 mod monitor;
+mod names;
 mod nodes;
 mod patch;
 mod pool;

@@ -14,6 +14,7 @@ use hyper_util::rt::TokioIo;
 use tokio::net::lookup_host;
 use tokio::time::timeout;
 
+use crate::names::NameSupport;
 use crate::{Endpoint, Outcome, Response};
 
 /// Maximum number of idle connections to an endpoint.
@@ -49,6 +50,7 @@ pub(crate) struct ResponseHead {
 #[derive(Debug)]
 pub(crate) struct Pool {
     pub(crate) endpoint: Endpoint,
+    pub(crate) names: NameSupport,
     connect_timeout: Duration,
     idle: Mutex<Vec<SendRequest<Full<Bytes>>>>,
     /// The result of the last successful lookup of the host name.
@@ -57,7 +59,13 @@ pub(crate) struct Pool {
 
 impl Pool {
     pub(crate) fn new(endpoint: Endpoint, connect_timeout: Duration) -> Self {
-        Self { endpoint, connect_timeout, idle: Mutex::default(), addresses: Mutex::default() }
+        Self {
+            endpoint,
+            names: NameSupport::default(),
+            connect_timeout,
+            idle: Mutex::default(),
+            addresses: Mutex::default(),
+        }
     }
 
     /// Sends the request and reads the whole response.

@@ -84,6 +84,10 @@ pub(crate) fn check_status(call: &Call, response: Response) -> Result<Response, 
     // The JSON of a proxy can have a field `code` too, but no node sends status 502.
     let is_proxy_failure = status == 502 || (!is_remex && is_temporary_status(status));
     let foreign_hint = match (is_proxy_failure, outcome) {
+        (false, _) if status == 401 => "check the user and the password for the proxy",
+        (false, _) if matches!(status, 413 | 414) => {
+            "if the endpoint is a proxy, raise its limit for the size of a request"
+        }
         (false, _) => NODE_HINT,
         (true, Outcome::NotApplied) => PROXY_HINT,
         (true, Outcome::Unknown) => UNKNOWN_OUTCOME_HINT,

@@ -108,6 +108,7 @@ impl Route {
 
 /// Returns whether the query may have one of these parameters, also with escaped letters.
 pub(crate) fn may_have(head: &Parts, names: &[&str]) -> bool {
-    let has = |query: &str| query.contains('%') || names.iter().any(|name| query.contains(name));
-    head.uri.query().is_some_and(has)
+    let Some(query) = head.uri.query() else { return false };
+    let mut present = query.split('&').filter_map(|pair| pair.split('=').next());
+    present.any(|name| name.contains('%') || names.contains(&name))
 }

@@ -49,6 +49,11 @@ backup:
   # An existing volume claim, which all pods mount at /backups. It needs the access mode ReadWriteMany.
   claimName: ""
 
+serviceAccount:
+  # For example {eks.amazonaws.com/role-arn: ARN}, which gives the nodes a role for backups in S3.
+  # After a change, restart the pods with `kubectl rollout restart`.
+  annotations: {}
+
 # A PodMonitor for the Prometheus Operator.
 podMonitor:
   enabled: false

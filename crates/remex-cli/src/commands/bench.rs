@@ -62,7 +62,7 @@ impl Bench {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
         let plan = Plan {
-            endpoints: globals.endpoints()?,
+            endpoints: crate::options::without_prefix(globals.endpoints()?)?,
             stale: globals.consistency == Consistency::Stale,
             timeout: globals.timeout.unwrap_or(REQUEST_TIMEOUT),
             ..self.plan

@@ -15,9 +15,9 @@ use remex_client::{Consistency, Endpoint, Moment};
 use remex_model::{Error, units};
 use remex_ops::json::Pointer;
 
-use self::target::Target;
+use self::target::{BASIC_AUTH, Target};
 use self::tls::TlsFiles;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{BASIC_AUTH_HINT, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::{self, shell};
 
@@ -121,10 +121,20 @@ impl Globals {
     /// Returns the nodes with their credentials. With a TLS file, every endpoint uses TLS.
     pub(crate) fn endpoints(&self) -> Result<Vec<Endpoint>, Failure> {
         let target = self.target()?;
-        let list = Endpoint::parse_list(&target.list).map_err(|error| {
-            Failure::usage(error)
-                .hint("add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS")
+        let mut list = Endpoint::parse_list(&target.list).map_err(|error| {
+            Failure::usage(error).hint(match target.list.contains('@') {
+                true => BASIC_AUTH_HINT,
+                false => {
+                    "add -e http://HOST:PORT with the address of a node, or set REMEX_ENDPOINTS"
+                }
+            })
         })?;
+        if let Some(text) = variables::variable(BASIC_AUTH).filter(|_| target.has_basic_auth) {
+            let (user, password) = text.split_once(':').ok_or_else(|| {
+                Failure::usage(format!("{BASIC_AUTH} has no colon")).hint(BASIC_AUTH_HINT)
+            })?;
+            list = list.into_iter().map(|it| it.with_basic_auth(user, password)).collect();
+        }
         let token = credentials::token(target.token.as_ref())?;
         let tls = target.tls.load().map_err(|failure| match &target.context {
             Some(name) => failure.hint(format!(
@@ -134,6 +144,15 @@ impl Globals {
         })?;
         let list = list.into_iter().map(|endpoint| endpoint.with_optional_tls(tls.clone()));
         Ok(list.map(|endpoint| endpoint.with_token(token.clone())).collect())
+    }
+}
+
+/// Refuses the path prefix of a proxy, for a command that would otherwise ignore it.
+pub(crate) fn without_prefix(endpoints: Vec<Endpoint>) -> Result<Vec<Endpoint>, Failure> {
+    match endpoints.iter().find(|it| !it.path_prefix().is_empty()) {
+        Some(url) => Err(Failure::usage(format!("this command cannot use the path in {url}"))
+            .hint("use the URL of a node, such as http://HOST:PORT")),
+        None => Ok(endpoints),
     }
 }
 

@@ -20,6 +20,9 @@ use super::variables::{path_variable, variable};
 use crate::terminal::exit::Failure;
 use crate::terminal::shell::DEFAULT_ENDPOINT;
 
+/// The variable with `USER:PASSWORD` for a reverse proxy.
+pub(super) const BASIC_AUTH: &str = "REMEX_BASIC_AUTH";
+
 /// The cluster of a command.
 #[derive(Debug)]
 pub(crate) struct Target {
@@ -29,6 +32,8 @@ pub(crate) struct Target {
     pub(super) list: String,
     pub(super) token: Option<TokenSource>,
     pub(super) tls: TlsFiles,
+    /// Whether the command uses the variable [`BASIC_AUTH`].
+    pub(crate) has_basic_auth: bool,
 }
 
 /// The credentials in one source.
@@ -36,28 +41,37 @@ pub(crate) struct Target {
 struct Credentials {
     token: Option<TokenSource>,
     tls: TlsFiles,
+    has_basic_auth: bool,
 }
 
 impl Credentials {
     fn of_options(globals: &Globals) -> Self {
         let token = globals.token_file.clone().map(|it| TokenSource::file(it, "--token-file"));
-        Self { token, tls: globals.tls.clone() }
+        Self { token, tls: globals.tls.clone(), has_basic_auth: false }
     }
 
     fn of_variables() -> Self {
         let [cacert, cert, key_file] =
             ["REMEX_CACERT", "REMEX_CERT", "REMEX_KEY"].map(path_variable);
-        Self { token: TokenSource::of_variables(), tls: TlsFiles { cacert, cert, key_file } }
+        Self {
+            token: TokenSource::of_variables(),
+            tls: TlsFiles { cacert, cert, key_file },
+            has_basic_auth: variable(BASIC_AUTH).is_some(),
+        }
     }
 
     fn of_context(name: &str, context: Context) -> Self {
         let Context { endpoints: _, token_file, cacert, cert, key } = context;
         let token = token_file.map(|it| TokenSource::file(it, &format!("the context {name}")));
-        Self { token, tls: TlsFiles { cacert, cert, key_file: key } }
+        Self { token, tls: TlsFiles { cacert, cert, key_file: key }, has_basic_auth: false }
     }
 
     fn or(self, other: Self) -> Self {
-        Self { token: self.token.or(other.token), tls: self.tls.or(other.tls) }
+        Self {
+            token: self.token.or(other.token),
+            tls: self.tls.or(other.tls),
+            has_basic_auth: self.has_basic_auth || other.has_basic_auth,
+        }
     }
 }
 
@@ -95,17 +109,17 @@ impl Target {
         let (options, variables) = (Credentials::of_options(globals), Credentials::of_variables());
         let Some((name, context)) = selected else {
             let list = option.or_else(endpoints_variable).unwrap_or(DEFAULT_ENDPOINT.to_owned());
-            let Credentials { token, tls } = options.or(variables);
-            return Ok(Self { context: None, list, token, tls });
+            let Credentials { token, tls, has_basic_auth } = options.or(variables);
+            return Ok(Self { context: None, list, token, tls, has_basic_auth });
         };
         let list = option.unwrap_or_else(|| context.urls().join(","));
         let stored = Credentials::of_context(&name, context);
-        let Credentials { token, tls } = options.or(match globals.context {
+        let Credentials { token, tls, has_basic_auth } = options.or(match globals.context {
             Some(_) if endpoints_variable().is_some() => stored,
             Some(_) => stored.or(variables),
             None => variables.or(stored),
         });
-        Ok(Self { context: Some(name), list, token, tls })
+        Ok(Self { context: Some(name), list, token, tls, has_basic_auth })
     }
 }
 

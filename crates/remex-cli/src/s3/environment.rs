@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::error::Error;
 use std::io;
+use std::path::Path;
 use std::time::Duration;
 
-use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::{ClientConfigKey, RetryConfig};
+use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey, Checksum};
+use object_store::{Certificate, ClientConfigKey, ClientOptions, RetryConfig};
 
 /// The sets of variables that each select a source of credentials. Without one, `object_store` would contact the metadata
 /// address of a cloud.
@@ -18,16 +19,17 @@ const CREDENTIALS: [&[&str]; 5] = [
     &["AWS_METADATA_ENDPOINT"],
 ];
 
-/// The `AWS_*` variables that `object_store` knows, without empty ones and without the white space around their values.
-pub(super) struct Environment(BTreeMap<String, (AmazonS3ConfigKey, String)>);
+/// The bundle of a Linux system has about 200 kB.
+const CA_BUNDLE_BYTES_MAX: u64 = 4 << 20;
+
+/// The `AWS_*` variables, without empty ones and without the white space around their values.
+pub(super) struct Environment(BTreeMap<String, String>);
 
 impl Environment {
     pub(super) fn new(variables: impl Iterator<Item = (String, String)>) -> Self {
         let known = variables.filter_map(|(name, value)| {
-            let key =
-                name.to_ascii_lowercase().parse().ok().filter(|_| name.starts_with("AWS_"))?;
             let value = remex_input::variable::unquoted(value.trim()).to_owned();
-            (!value.is_empty()).then_some((name, (key, value)))
+            (name.starts_with("AWS_") && !value.is_empty()).then_some((name, value))
         });
         Self(known.collect())
     }
@@ -40,12 +42,19 @@ impl Environment {
             ));
         }
         let retries = RetryConfig { max_retries: 2, retry_timeout: timeout, ..Default::default() };
-        let mut builder = AmazonS3Builder::new().with_retry(retries).with_config(
-            AmazonS3ConfigKey::Client(ClientConfigKey::Timeout),
-            format!("{}s", timeout.as_secs()),
-        );
+        let mut builder = AmazonS3Builder::new()
+            .with_retry(retries)
+            .with_client_options(self.client_options()?.with_timeout(timeout))
+            // Some servers lack `DeleteObjects`.
+            .with_disable_bulk_delete(true);
+        let checksums = self.0.get("AWS_REQUEST_CHECKSUM_CALCULATION");
+        if !checksums.is_some_and(|it| it.eq_ignore_ascii_case("when_required")) {
+            // A bucket with Object Lock refuses a put without a checksum.
+            builder = builder.with_checksum_algorithm(Checksum::SHA256);
+        }
         let invalid = |name: &str, why: &str| Err(io::Error::other(format!("{name} {why}")));
-        for (name, (key, value)) in &self.0 {
+        for (name, value) in &self.0 {
+            let Ok(key) = name.to_ascii_lowercase().parse::<AmazonS3ConfigKey>() else { continue };
             let is_word = |it: char| it.is_ascii_alphanumeric() || "-_".contains(it);
             if name.contains("ENDPOINT") {
                 let url = reqwest::Url::parse(value).ok().filter(is_plain_url);
@@ -57,16 +66,29 @@ impl Environment {
                     let key = AmazonS3ConfigKey::Client(ClientConfigKey::NoSystemCertificates);
                     builder = builder.with_allow_http(true).with_config(key, "true");
                 }
-                builder = builder.with_config(*key, url.as_str().trim_end_matches('/'));
+                builder = builder.with_config(key, url.as_str().trim_end_matches('/'));
             } else if (is_secret(name) && !value.chars().all(|it| it.is_ascii_graphic()))
                 || (name.ends_with("REGION") && !value.chars().all(is_word))
             {
                 return invalid(name, "contains a space or another invalid character");
             } else {
-                builder = builder.with_config(*key, value);
+                builder = builder.with_config(key, value);
             }
         }
         Ok(builder)
+    }
+
+    /// As in the tools of AWS, the CAs in `AWS_CA_BUNDLE` replace those of the system.
+    fn client_options(&self) -> io::Result<ClientOptions> {
+        let Some(path) = self.0.get("AWS_CA_BUNDLE") else { return Ok(ClientOptions::new()) };
+        let invalid = |why: String| io::Error::other(format!("AWS_CA_BUNDLE is invalid: {why}"));
+        let text = remex_input::text::read_lossy(Path::new(path), CA_BUNDLE_BYTES_MAX)
+            .map_err(|error| invalid(error.message()))?;
+        let bundle = Certificate::from_pem_bundle(text.as_bytes()).ok().filter(|it| !it.is_empty());
+        let bundle = bundle
+            .ok_or_else(|| invalid(format!("{path} must have certificates in PEM format")))?;
+        let options = ClientOptions::new().with_no_system_certificates(true);
+        Ok(bundle.into_iter().fold(options, ClientOptions::with_root_certificate))
     }
 
     /// Describes an error. A response of the server can repeat credentials, so only its status and its code are kept.
@@ -83,7 +105,7 @@ impl Environment {
     fn redact(&self, cause: &str) -> String {
         let secrets = self.0.iter().filter(|(name, _)| is_secret(name));
         let hide = |text: &str| {
-            secrets.clone().fold(text.to_owned(), |text, (_, (_, value))| text.replace(value, "…"))
+            secrets.clone().fold(text.to_owned(), |text, (_, value)| text.replace(value, "…"))
         };
         let Some((_, response)) = cause.split_once("Server returned ") else {
             // The errors of parsers quote the response.
@@ -125,6 +147,8 @@ mod tests {
             ("AWS_ENDPOINT_URL", "hidden:9000"),
             ("AWS_SESSION_TOKEN", "hidden\nline"),
             ("AWS_REGION", "hidden one"),
+            ("AWS_CA_BUNDLE", "missing.pem"),
+            ("AWS_CA_BUNDLE", "Cargo.toml"),
         ] {
             let error =
                 environment(&[(name, value)]).builder(Duration::ZERO).unwrap_err().to_string();

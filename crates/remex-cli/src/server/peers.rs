@@ -36,6 +36,10 @@ pub(super) fn look_up_peer(
         let endpoint: Endpoint = url.parse().map_err(|error: EndpointError| {
             Error::new(ErrorCode::BadRequest, format!("{url} is not the URL of a node: {error}"))
         })?;
+        if !endpoint.path_prefix().is_empty() {
+            let detail = format!("{url} is not the URL of a node: it has a path");
+            return Err(Error::new(ErrorCode::BadRequest, detail));
+        }
         let left = deadline.saturating_duration_since(Instant::now());
         peer_address(&endpoint.with_optional_tls(tls), left).await.map_err(|failure| {
             let (code, what) = match failure.exit {

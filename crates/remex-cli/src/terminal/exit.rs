@@ -130,11 +130,17 @@ impl From<remex_input::text::Error> for Failure {
     }
 }
 
+pub(crate) const BASIC_AUTH_HINT: &str =
+    "for a proxy with Basic authentication, set REMEX_BASIC_AUTH=USER:PASSWORD";
+
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
         let failure = Self::new(exit_of(&error), &error.problem.detail);
         if error.code == Code::CERTIFICATE_REFUSED {
             return failure.hint("use --cacert with the file ca.crt of the cluster, and --cert and --key for a client certificate");
+        }
+        if error.code == Code::BAD_RESPONSE && error.status == Some(401) {
+            return failure.hint(BASIC_AUTH_HINT);
         }
         let is_unknown = error.outcome == Outcome::Unknown;
         match &error.problem.hint {

@@ -305,7 +305,7 @@ fn verbose_prints_request_as_curl_command() {
     let server = ScriptedServer::start(vec![reply("200 OK", "1")]);
     let output = run(&["-v", "get", "a b", "-e", &server.url]);
     output.expect(0, "1");
-    assert_eq!(output.stderr, format!("curl {}/v1/kv/a%20b\n", server.url));
+    assert_eq!(output.stderr, format!("curl '{}/v1/kv/-?name=a%20b'\n", server.url));
     server.finish();
 }
 

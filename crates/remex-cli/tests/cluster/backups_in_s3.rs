@@ -16,6 +16,7 @@ use remex_testkit::http::HttpClient;
 use serde_json::json;
 
 use super::backups::{backup, expect_failure, gauge, state, wait_for_state};
+use super::nginx::Nginx;
 use crate::cluster::{binary, expect_success, prepare, put, run_on, wait_for};
 
 const KEY: &str = "AKIAOFTHETEST";
@@ -216,6 +217,53 @@ fn interrupted_uploads_never_look_complete_and_are_removed() {
     cluster.nodes_mut().iter_mut().filter(|it| it.is_started()).for_each(|it| it.kill().unwrap());
     let restored = cluster.directory().join("restored");
     server.run(&format!("restore s3://backups/remex --at 2 --data-dir {}", restored.display()));
+}
+
+/// nginx adds TLS to the server, removes `DeleteObjects`, and requires checksums as AWS does with Object Lock.
+#[test]
+#[ignore = "needs `weed` of SeaweedFS, `nginx` and `openssl`"]
+fn backups_work_with_private_ca_required_checksums_and_single_deletes() {
+    let mut cluster = prepare(1);
+    let folder = cluster.directory().to_owned();
+    let server = Seaweed::new(&folder);
+    for name in ["s3", "other"] {
+        let line = format!(
+            "req -x509 -newkey ed25519 -nodes -subj /CN={name} -keyout {name}.key -out {name}.crt \
+             -addext subjectAltName=IP:127.0.0.1 -addext basicConstraints=CA:FALSE"
+        );
+        let output =
+            new_command("openssl").current_dir(&folder).args(line.split(' ')).output().unwrap();
+        assert!(output.status.success(), "{output:?}");
+    }
+    let settings = format!(
+        "ssl_certificate s3.crt; ssl_certificate_key s3.key;
+         set $method_and_checksum $request_method$http_x_amz_checksum_sha256;
+         if ($method_and_checksum = PUT) {{ return 400; }}
+         if ($args ~ ^delete) {{ return 501; }}
+         location / {{ proxy_set_header Host $http_host; proxy_pass http://{}; }}",
+        server.addresses[3]
+    );
+    let proxy = Nginx::start(&folder, "ssl", &settings);
+    let bundle = folder.join("bundle.pem");
+    let trust = |names: &[&str]| {
+        let files: Vec<_> = names.iter().map(|it| fs::read(folder.join(it)).unwrap()).collect();
+        fs::write(&bundle, files.concat()).unwrap();
+    };
+    let plain = variables(proxy.address, KEY).into_iter();
+    let mut variables: Vec<_> = plain.map(|it| (it.0, it.1.replace("http:", "https:"))).collect();
+    variables.push(("AWS_CA_BUNDLE".into(), bundle.display().to_string()));
+    cluster.node(0).set_variables(variables);
+    cluster.node(0).start().unwrap();
+    cluster.wait_ready().unwrap();
+
+    let (node, schedule) = (&cluster.nodes()[0], "schedule --to s3://backups/remex");
+    trust(&["other.crt"]);
+    expect_failure(backup(node, schedule), 8, "certificate");
+    trust(&["other.crt", "s3.crt"]);
+    expect_success(backup(node, schedule));
+    wait_for_state(node, "ok");
+    assert_eq!(server.names("remex").len(), 2, "the file that tests the access is deleted");
+    server.run("verify s3://backups/remex");
 }
 
 #[test]

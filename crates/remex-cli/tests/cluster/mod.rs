@@ -39,6 +39,7 @@ mod lost_quorum;
 mod many_clients;
 mod members;
 mod monitoring;
+mod nginx;
 mod openapi;
 mod partitions;
 mod prometheus;

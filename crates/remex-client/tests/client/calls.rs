@@ -32,7 +32,7 @@ async fn put_sends_conditions_and_parses_response() {
     client.put("a", "v2", &Put { if_absent: true, ..Put::default() }).await.unwrap();
 
     let seen = script.seen().await;
-    assert!(seen[0].head.starts_with("PUT /v1/kv/a/b%20c HTTP/1.1\r\n"), "{}", seen[0].head);
+    assert!(seen[0].head.starts_with("PUT /v1/kv/-?name=a/b%20c HTTP/1.1\r\n"), "{}", seen[0].head);
     assert_eq!(header(&seen[0].head, "if-match"), Some("\"6\""));
     assert_eq!(header(&seen[0].head, "content-type"), Some("text/plain"));
     assert_eq!(header(&seen[0].head, "idempotency-key"), Some("k1"));

@@ -105,3 +105,42 @@ async fn maintenance_page_confirms_no_renewal() {
     let lost = tokio::time::timeout(Duration::from_secs(60), lease.lost()).await;
     lost.expect("the lease ends without a confirmed renewal");
 }
+
+/// The response of releases before 0.4 to a key in the query.
+const UNKNOWN_PARAMETER: Step = Step::Reply(
+    "400 Bad Request",
+    r#"{"code":"unknown_parameter","detail":"unknown query parameter `name`"}"#,
+);
+
+#[tokio::test]
+async fn earlier_release_gets_key_in_path_after_one_check() {
+    let kept = r#"{"code":"not_found","detail":"the path /v1/path-check/%2Fa//b/%2E%2E/c/%2E/d does not exist"}"#;
+    for (bytes, first) in [(1, "PUT /v1/kv/-?name=%2Fa "), (5000, "GET /v1/kv/-?name ")] {
+        let script = Script::start(vec![
+            UNKNOWN_PARAMETER,
+            Step::Reply("404 Not Found", kept),
+            WRITTEN,
+            WRITTEN,
+        ]);
+        let client = client(&script.address, 0);
+        for _ in 0..2 {
+            client.put("/a", "x".repeat(bytes), &Put::default()).await.unwrap();
+        }
+        let seen = script.seen().await;
+        assert!(seen[0].head.starts_with(first), "{}", seen[0].head);
+        assert!(seen[2..].iter().all(|it| it.head.starts_with("PUT /v1/kv/%2Fa ")));
+    }
+}
+
+#[tokio::test]
+async fn earlier_release_gets_no_key_that_the_proxy_would_change() {
+    let changed = r#"{"code":"not_found","detail":"the path /v1/path-check/a/c/d does not exist"}"#;
+    let changed = Step::Reply("404 Not Found", changed);
+    let script = Script::start(vec![UNKNOWN_PARAMETER, changed, UNKNOWN_PARAMETER, WRITTEN]);
+    let client = client(&script.address, 0);
+    let error = client.put("/a", "1", &Put::default()).await.unwrap_err();
+    assert_eq!(error.outcome, Outcome::NotApplied);
+    assert!(error.problem.detail.contains("would change the path"), "{error}");
+    client.put("a b", "1", &Put::default()).await.unwrap();
+    assert!(script.seen().await[3].head.starts_with("PUT /v1/kv/a%20b "));
+}

@@ -1,6 +1,7 @@
 // Requests to the HTTP API of the node that serves the page.
 //
 // The token stays in the tab and travels in a header, which browsers never add to the requests of another site.
+// That header is not `Authorization`, in which the browser may have to send the password of a proxy.
 
 import { encodeQuery } from './bytes.js';
 
@@ -23,7 +24,7 @@ export const reads = { areStale: false };
 
 const TOKEN = 'remex.token';
 
-/** An error response, or a request without a response, whose status is 0. */
+/** An error response, or a request without a response of the node, whose status is 0. */
 export class ApiError extends Error {
   /**
    * @param {number} status
@@ -62,6 +63,22 @@ export function setToken(token) {
 }
 
 /**
+ * @param {string} method
+ * @param {number} status of a response that is not in the format of Remex
+ * @returns {ApiError}
+ */
+function proxyError(method, status) {
+  const tooLarge = 'the request is too large: if you use a proxy, raise its limit';
+  /** @type {Record<number, string>} */
+  const hints = { 401: 'reload the page to log in to the proxy', 413: tooLarge, 414: tooLarge };
+  return new ApiError(0, {
+    detail: `the server at ${location.host} responded with status ${status}`,
+    hint: hints[status] ?? 'if it is a proxy, check that it reaches the node',
+    outcome: method === 'GET' || status < 500 ? 'not_applied' : 'unknown',
+  });
+}
+
+/**
  * Sends a request, and throws unless it succeeds. The window gets the event `unauthenticated` if a login is needed.
  * @param {string} method
  * @param {string} path
@@ -79,7 +96,8 @@ export async function send(method, path, { query = {}, json, body, headers, sign
       body: json === undefined ? body : JSON.stringify(json),
       headers: {
         'Remex-Same-Origin': '1',
-        ...(token !== null && { Authorization: `Bearer ${token}` }),
+        'Remex-No-Challenge': '1',
+        ...(token !== null && { 'Remex-Token': token }),
         ...(json !== undefined && { 'Content-Type': 'application/json' }),
         ...headers,
       },
@@ -93,9 +111,11 @@ export async function send(method, path, { query = {}, json, body, headers, sign
     });
   }
   if (response.ok) return response;
-  const error = new ApiError(response.status, await response.json().catch(() => ({})));
+  const problem = await response.json().catch(() => null);
+  if (!problem?.code) throw proxyError(method, response.status);
+  const error = new ApiError(problem.code === 'unauthenticated' ? 401 : response.status, problem);
   const isLogin = path === '/v1/auth/login' || path === '/v1/auth/whoami' || path.endsWith('/password');
-  if (response.status === 401 && !isLogin) dispatchEvent(new Event('unauthenticated'));
+  if (error.status === 401 && !isLogin) dispatchEvent(new Event('unauthenticated'));
   throw error;
 }
 

@@ -115,9 +115,12 @@ function compare(before, after) {
  * @returns {string}
  */
 export function forThisNode(command) {
-  // The command line accepts no prefix of a proxy.
-  const direct = ENDPOINT !== location.origin && live.cluster?.members.find((it) => it.name === live.cluster?.node)?.client_url;
-  return `${command} -e ${quote(direct || ENDPOINT)}`;
+  // The benchmark accepts no prefix of a proxy.
+  const needsNode = ENDPOINT !== location.origin && command.startsWith('remex bench');
+  const direct = needsNode && live.cluster?.members.find((it) => it.name === live.cluster?.node)?.client_url;
+  // The command line has another default port than a browser.
+  const port = location.port || (location.protocol === 'https:' ? 443 : 80);
+  return `${command} -e ${quote(direct || `${location.protocol}//${location.hostname}:${port}${ENDPOINT.slice(location.origin.length)}`)}`;
 }
 
 /** @returns {boolean} false only if the quorum is known to be lost */

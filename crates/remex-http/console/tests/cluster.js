@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
@@ -74,6 +74,17 @@ export class Cluster {
 
   startNode(node) {
     node.process = this.spawn(PROGRAM, node.command);
+  }
+
+  /** Starts one process of nginx with these settings in its block `server`, and returns its URL. */
+  async startNginx(settings) {
+    const address = `127.0.0.1:${await freePorts()}`;
+    const paths = ['client_body', 'proxy', 'fastcgi', 'scgi', 'uwsgi'].map((it) => `${it}_temp_path nginx;`).join('');
+    writeFileSync(join(this.directory, 'nginx.conf'), `daemon off; master_process off; pid nginx.pid; events {}
+      http { access_log off; gzip on; ${paths} server { listen ${address}; ${settings} } }`);
+    this.spawn('nginx', ['-p', this.directory, '-c', 'nginx.conf']);
+    await until('nginx', () => fetch(`http://${address}/`).catch(() => false));
+    return `http://${address}`;
   }
 
   async kill(child) {

@@ -169,7 +169,7 @@ test('a repeated save finds no conflict with its own first attempt', async (t) =
   await cluster.put('edit/twice', '1');
   const { page } = await openView(t, 'keys?key=edit/twice&edit');
   await page.getByLabel('Value', { exact: true }).fill('2');
-  await page.route('**/v1/kv/edit*', (route) => route.fetch().then(() => route.abort()), { times: 1 });
+  await page.route(/\/v1\/kv\/-\?name=edit/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
   await click(page, 'Save');
   await sees(page.locator('.form-error'), 'may have been applied');
   await click(page, 'Save');

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { readdirSync, readFileSync } from 'node:fs';
-import { createServer, request } from 'node:http';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:http';
 import { after, before, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 
@@ -11,11 +11,16 @@ import { addHostile, addNormal, addUsers, CONTROLS, HTML, PASSWORD } from './dat
 
 const OWN_NAMES = ['kettle', 'remex.default.svc', 'store.example'];
 
-let [browser, open, secured] = [];
+let [browser, open, secured, proxy] = [];
 before(async () => {
   const options = ['--allow-host', 'store.example'];
   [browser, open, secured] = await Promise.all([launch([...OWN_NAMES, 'other.example']), Cluster.start(1, options), Cluster.start(1, options)]);
   await addNormal(secured, await addUsers(secured));
+  writeFileSync(`${open.directory}/users`, 'ada:{PLAIN}hidden');
+  proxy = await open.startNginx(`
+    location / { proxy_pass ${open.url}; }
+    location /store/ { proxy_pass ${open.url}/; }
+    location /basic/ { proxy_pass ${secured.url}/; auth_basic store; auth_basic_user_file users; }`);
 });
 after(() => Promise.all([browser.close(), open.stop(), secured.stop()]));
 
@@ -23,6 +28,12 @@ async function logIn(page, password = PASSWORD) {
   await page.getByLabel('User').fill('deploy');
   await page.getByLabel('Password').fill(password);
   await page.keyboard.press('Enter');
+}
+
+async function create(page, key) {
+  await page.getByLabel('Key', { exact: true }).fill(key);
+  await page.getByLabel('Value', { exact: true }).fill('true');
+  await click(page, 'Save');
 }
 
 test('the program serves exactly the source, with a strict policy, in less than 200 kB', async () => {
@@ -114,26 +125,51 @@ test('the console works on every host name of the node', async (t) => {
   for (const name of ['localhost', ...OWN_NAMES]) {
     const { page } = await openFor(t, browser, secured.url.replace('127.0.0.1', name), { view: 'keys?prefix=shop/&new' });
     await logIn(page);
-    await page.getByLabel('Key', { exact: true }).fill(`shop/hosts/${name}`);
-    await page.getByLabel('Value', { exact: true }).fill('true');
-    await click(page, 'Save');
+    await create(page, `shop/hosts/${name}`);
     await sees(page.locator('.value'), 'true');
     await page.locator('.health:not(.idle, .bad)').waitFor();
   }
 });
 
-test('the console works behind a proxy with a prefix, and its commands name the node', async (t) => {
-  const proxy = createServer((incoming, response) => {
-    const forwarded = request(open.url + incoming.url.slice('/store'.length), { method: incoming.method, headers: incoming.headers },
-      (it) => it.pipe(response.writeHead(it.statusCode, it.headers)));
-    response.on('close', () => forwarded.destroy());
-    incoming.pipe(forwarded.on('error', () => response.destroy()));
-  }).listen(0, '127.0.0.1');
-  await once(proxy, 'listening');
+test('behind nginx, the console writes exactly the key that it shows', async (t) => {
+  const origin = proxy.replace('127.0.0.1', 'store.example');
+  const { page } = await openFor(t, browser, origin);
+  const count = async () => (await open.call('GET', '/v1/kv')).count;
+  const before = await count();
+  for (const [prefix, key] of [['', '/default'], ['/store', '/service/pg/new'], ['/store', 'a//../b +%2F&?#']]) {
+    await page.goto(`${origin}${prefix}/console/#/keys?new`);
+    await create(page, key);
+    await sees(page.locator('.value'), 'true');
+    assert.equal(await open.get(key), 'true');
+  }
+  await click(page, 'Delete');
+  await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click();
+  await until('the delete', async () => await count() === before + 2);
+  await open.call('POST', '/v1/locks/%2Fjobs', { value: 'worker-9', ttl: '10m' });
+  await visit(page, 'leases?lock=/jobs');
+  await sees(page.locator('main'), 'worker-9');
+  await visit(page, 'snapshot');
+  await sees(page.locator('.command'), `backup.snapshot -e ${origin}/store`);
+});
+
+test('the browser needs the password of nginx only once, also with users', async (t) => {
+  const origin = proxy.replace('127.0.0.1', 'store.example');
   const page = await browser.newPage();
-  t.after(() => page.close().then(() => proxy.close().closeAllConnections()));
-  await page.goto(`http://127.0.0.1:${proxy.address().port}/store/console/#/snapshot`);
-  await sees(page.locator('.command'), `backup.snapshot -e ${open.url}`);
+  t.after(() => page.close());
+  await page.goto(`${origin.replace('//', '//ada:hidden@')}/basic/livez`);
+  await page.goto(`${origin}/basic/console/#/keys?prefix=shop/&new`);
+  await logIn(page, 'a wrong password');
+  await sees(page.getByRole('alert'), /password/i);
+  await logIn(page);
+  await create(page, 'shop//basic');
+  await sees(page.locator('.value'), 'true');
+  await page.locator('.health:not(.idle, .bad)').waitFor();
+});
+
+test('a name that another party could point at nginx cannot write', async (t) => {
+  const { page } = await openFor(t, browser, proxy.replace('127.0.0.1', 'other.example'), { view: 'keys?new' });
+  await create(page, 'forged/name');
+  await sees(page.getByRole('alert'), 'REMEX_ALLOW_HOST=other.example');
 });
 
 test('a name that another party could point at loopback gets no data, but the remedy', async (t) => {
@@ -142,7 +178,7 @@ test('a name that another party could point at loopback gets no data, but the re
 });
 
 test('another site can link to the console, but can neither frame it nor write', async (t) => {
-  const site = createServer((_, response) => response.setHeader('Content-Type', 'text/html').end(`
+  const site = createServer(({ url }, response) => response.setHeader('Content-Type', 'text/html').end(url === '/empty' ? '' : `
     <a href="${open.url}/console/#/keys">link</a><iframe src="${open.url}/console/"></iframe>`)).listen(0, '127.0.0.1');
   await once(site, 'listening');
   const page = await browser.newPage();
@@ -150,13 +186,18 @@ test('another site can link to the console, but can neither frame it nor write',
   await page.goto(`http://other.example:${site.address().port}/`);
   assert.equal(await page.frames()[1].locator('script[src="main.js"]').count(), 0);
 
-  for (const url of [open.url, open.url.replace('127.0.0.1', 'kettle')]) {
+  const proxied = proxy.replace('127.0.0.1', 'store.example');
+  const targets = [open.url, open.url.replace('127.0.0.1', 'kettle'), proxied];
+  // Another port of an allowed host is another site, too.
+  for (const [host, url] of [['store.example', proxied], ...targets.map((it) => ['other.example', it])]) {
+    await page.goto(`http://${host}:${site.address().port}/empty`);
     await page.evaluate((node) => Promise.allSettled([
       fetch(`${node}/v1/batch`, { method: 'POST', mode: 'no-cors', body: '[{"put":{"key":"forged/simple","value":1}}]' }),
       fetch(`${node}/v1/kv/forged/header`, { method: 'PUT', body: '1', headers: { 'Remex-Same-Origin': '1' } }),
     ]), url);
   }
   assert.deepEqual((await open.call('GET', '/v1/kv?prefix=forged/')).items, []);
+  await page.goto(`http://other.example:${site.address().port}/`);
   await click(page, 'link');
   await page.getByRole('heading', { name: 'Keys', exact: true }).waitFor();
 });

@@ -1,6 +1,6 @@
 //! The conventions of the native API, which the protocols of [`mount`](crate::mount) share.
 //!
-//! - The token is in the header `Authorization: Bearer`.
+//! - The token is in the header `Authorization: Bearer`, or in `Remex-Token` if a proxy needs that header.
 //! - A client with a short timeout sends the header `Remex-Timeout-Ms`. The node then responds earlier, so that the
 //!   client learns why the request failed and whether a write was applied.
 //! - An error is a `problem`, unless its handler has another format: see `final_response`.
@@ -26,6 +26,7 @@ pub use problem::retry_after;
 pub(crate) use problem::{CheckBody, Problem, entity_tag, retry_pause_ms};
 
 const TIMEOUT: HeaderName = HeaderName::from_static("remex-timeout-ms");
+const TOKEN: HeaderName = HeaderName::from_static("remex-token");
 const NO_SNIFF: HeaderValue = HeaderValue::from_static("nosniff");
 const NO_CACHE: HeaderValue = HeaderValue::from_static("no-cache");
 
@@ -34,7 +35,7 @@ pub(crate) struct NativeConventions;
 
 impl Conventions for NativeConventions {
     fn token<'a>(&self, headers: &'a HeaderMap) -> Option<&'a [u8]> {
-        bearer_token(headers)
+        headers.get(TOKEN).map(HeaderValue::as_bytes).or_else(|| bearer_token(headers))
     }
 
     fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error> {

@@ -1,8 +1,11 @@
 //! Paths of the native API.
 
+use std::borrow::Cow;
+
 use http::Uri;
 use remex_model::{Error, ErrorCode, Key};
 
+use super::query::{Query, invalid};
 use crate::parse::{PlusSign, decode, key_text};
 use crate::route::Route;
 
@@ -69,26 +72,53 @@ pub(crate) fn is_public(path: &str) -> bool {
         || route_of(path) == Some(Route::Health)
 }
 
-/// Returns the key in a path. Dot segments and double slashes are part of the key.
-pub(crate) fn key(path: &str) -> Result<Key, Error> {
-    let key = any_key(path)?;
+/// Returns the name of a key or a lock, given the end of its path. Proxies normalize paths but not queries, so the path can end
+/// with `-`, and the parameter `name` then has the name.
+pub(crate) fn name<'a>(encoded: &'a str, query: &'a Query<'_>) -> Result<Cow<'a, [u8]>, Error> {
+    match query.text("name") {
+        None => decode(encoded, PlusSign::Literal),
+        Some(name) if encoded == "-" => Ok(name.as_bytes().into()),
+        Some(name) => {
+            Err(invalid("name", name, "the path must then have `-` in place of the name"))
+        }
+    }
+}
+
+/// Returns the key of a request. Dot segments and double slashes are part of the key.
+pub(crate) fn key(path: &str, query: &Query<'_>) -> Result<Key, Error> {
+    let key = any_key(path, query)?;
     key_text(key.as_bytes())?;
     Ok(key)
 }
 
 /// Like [`key`], but also accepts the keys that only other APIs can create.
-pub(crate) fn any_key(path: &str) -> Result<Key, Error> {
-    let encoded = path.strip_prefix(KEY_PATH).unwrap_or_default();
-    if encoded.is_empty() {
+pub(crate) fn any_key(path: &str, query: &Query<'_>) -> Result<Key, Error> {
+    let key = name(path.strip_prefix(KEY_PATH).unwrap_or_default(), query)?;
+    if key.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the key is empty")
             .hint("add a key, as in /v1/kv/app/config, or list keys with /v1/kv?prefix="));
     }
-    Ok(Key::new(decode(encoded, PlusSign::Literal)?.into_owned()))
+    Ok(Key::new(key.into_owned()))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn key(target: &str) -> Result<Key, Error> {
+        let (path, query) = target.split_once('?').unwrap_or((target, ""));
+        super::key(path, &Query::parse(Some(query), &["name"])?)
+    }
+
+    #[test]
+    fn parameter_replaces_only_a_dash() {
+        assert_eq!(key("/v1/kv/-?name=/a/../b%2B"), Ok(Key::from("/a/../b+")));
+        assert_eq!(key("/v1/kv/-"), Ok(Key::from("-")));
+        assert_eq!(key("/v1/kv/a?name=b").unwrap_err().code, ErrorCode::BadRequest);
+        for target in ["/v1/kv/-?name=", "/v1/kv/-?name=%0A"] {
+            assert_eq!(key(target).unwrap_err().code, ErrorCode::InvalidKey, "{target}");
+        }
+    }
 
     #[test]
     fn key_decodes_path_without_normalization() {

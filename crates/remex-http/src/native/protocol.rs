@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use axum::Router;
-use http::Method;
+use axum::response::Response;
+use http::header::WWW_AUTHENTICATE;
 use http::request::Parts;
-use remex_model::Limits;
+use http::{HeaderName, Method, StatusCode};
+use remex_model::{Error, Limits};
 use remex_ops::Call;
 use remex_server::{Class, Conventions, Handler, Protocol, RequestBody, RewriteError};
 
@@ -14,6 +16,8 @@ use super::watch::Reconnect;
 use super::{path, routes};
 use crate::conventions::NativeConventions;
 use crate::route::{Route, may_have};
+
+const NO_CHALLENGE: HeaderName = HeaderName::from_static("remex-no-challenge");
 
 /// The native API.
 #[derive(Debug)]
@@ -67,6 +71,9 @@ impl Protocol for Native {
     }
 
     fn error_rewrite(&self, head: &Parts) -> Option<Box<dyn RewriteError>> {
+        if head.headers.contains_key(NO_CHALLENGE) {
+            return Some(Box::new(NoChallenge));
+        }
         Some(Box::new(Reconnect::of(head)?))
     }
 
@@ -77,6 +84,18 @@ impl Protocol for Native {
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
         let connection = reserves_late(&head).then(|| body.connection());
         routes::handle_key(&self.state, call, head, body, connection)
+    }
+}
+
+/// Replaces the status 401 by 403, because a browser forgets the password of a proxy after each 401.
+#[derive(Debug)]
+struct NoChallenge;
+
+impl RewriteError for NoChallenge {
+    fn rewrite(&self, _: &Error, response: &mut Response) {
+        if response.headers_mut().remove(WWW_AUTHENTICATE).is_some() {
+            *response.status_mut() = StatusCode::FORBIDDEN;
+        }
     }
 }
 
@@ -98,7 +117,7 @@ mod tests {
             let request = http::Request::builder().method(method).uri(format!("/v1/kv/a?{query}"));
             request.body(()).unwrap().into_parts().0
         };
-        let reads = ["meta", "path=/a", "p%61th=/a"];
+        let reads = ["meta&name=%2Fpath", "path=/a", "p%61th=/a"];
         assert_eq!(reads.map(|query| reserves_late(&head("GET", query))), [true, false, false]);
         let limits = Limits::default();
         let value = Memory::new(limits.value_bytes_max, limits.value_bytes_max);

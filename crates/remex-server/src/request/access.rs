@@ -15,7 +15,8 @@
 //! with GET are served only if an option turns them on.
 //!
 //! The console shows its site with the header `Remex-Same-Origin`. A page of another site can add a header only after a
-//! preflight request, which has `Origin` and is rejected. The header does not exclude DNS rebinding.
+//! preflight request, which has `Origin` and is rejected. So with this header, `Origin` may differ from `Host`, which a proxy
+//! often replaces. The header does not exclude DNS rebinding, so that origin must have a name that no other party can register.
 
 use std::borrow::Cow;
 use std::net::{Ipv4Addr, Ipv6Addr};
@@ -47,7 +48,7 @@ pub(crate) fn check_access(
     over_loopback: bool,
 ) -> Result<(), Error> {
     let (uri, headers) = (&head.uri, &head.headers);
-    check_site(uri, headers)?;
+    check_site(uri, headers, |name| is_known(server, name))?;
     if over_loopback {
         check_host(uri, headers, |name| is_known(server, name))?;
         check_browser(uri, headers, |name| is_allowed(server, name))?;
@@ -56,7 +57,11 @@ pub(crate) fn check_access(
 }
 
 /// Rejects a request whose headers name a foreign site.
-fn check_site(uri: &Uri, headers: &HeaderMap) -> Result<(), Error> {
+fn check_site(
+    uri: &Uri,
+    headers: &HeaderMap,
+    is_known: impl Fn(&str) -> bool,
+) -> Result<(), Error> {
     let rejected = |header: String| {
         let detail = format!("a web page of another site sent the request ({header})");
         Err(Error::new(ErrorCode::Denied, detail)
@@ -74,8 +79,16 @@ fn check_site(uri: &Uri, headers: &HeaderMap) -> Result<(), Error> {
     for origin in headers.get_all(ORIGIN) {
         let origin = String::from_utf8_lossy(origin.as_bytes());
         let mut hosts = hosts(uri, headers).peekable();
-        if hosts.peek().is_none() || !hosts.all(|host| is_same_origin(&origin, host)) {
+        if hosts.peek().is_some() && hosts.all(|host| is_same_origin(&origin, host)) {
+            continue;
+        }
+        let page = origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://"));
+        let Some(page) = page.filter(|_| is_from_own_script(headers)) else {
             return rejected(format!("Origin: {origin}"));
+        };
+        if !is_trusted(page, &is_known) {
+            let detail = format!("a web page of the unknown host `{page}` sent the request");
+            return Err(unknown_host(page, detail));
         }
     }
     Ok(())
@@ -92,6 +105,10 @@ fn check_host(
         return Ok(());
     };
     let detail = format!("the request came over loopback for the unknown host `{host}`");
+    Err(unknown_host(host, detail))
+}
+
+fn unknown_host(host: &str, detail: String) -> Error {
     let hint = match name_of(host) {
         Some(name) if name.contains('.') && !is_address(&name) => format!(
             "use localhost; if `{name}` is a name of this node, start the node with \
@@ -99,7 +116,7 @@ fn check_host(
         ),
         _ => "use localhost".to_owned(),
     };
-    Err(Error::new(ErrorCode::Denied, detail).hint(hint))
+    Error::new(ErrorCode::Denied, detail).hint(hint)
 }
 
 /// Rejects a browser request that does not show the site of its page, unless the host is `localhost`, an IP address or an
@@ -279,7 +296,21 @@ mod tests {
 
     fn site(uri: &str, headers: &[(&str, &str)]) -> Result<(), Error> {
         let request = request(uri, headers);
-        check_site(request.uri(), request.headers())
+        check_site(request.uri(), request.headers(), |name| name == "n1.example.com")
+    }
+
+    #[test]
+    fn origin_may_differ_from_host_only_for_own_script_on_trusted_host() {
+        let (host, script) = (("host", "127.0.0.1:7480"), ("remex-same-origin", "1"));
+        for origin in ["http://n1.example.com", "http://n1.example.com:8080", "http://10.0.0.1"] {
+            let origin = ("origin", origin);
+            assert_eq!(site("/x", &[host, origin, script]), Ok(()));
+            assert!(site("/x", &[host, origin]).is_err(), "a form or a preflight request");
+            assert!(site("/x", &[host, origin, script, ("sec-fetch-site", "same-site")]).is_err());
+        }
+        for origin in ["http://evil.example", "http://n1.example.com.evil.example", "null", ""] {
+            assert!(site("/x", &[host, ("origin", origin), script]).is_err(), "{origin}");
+        }
     }
 
     #[test]

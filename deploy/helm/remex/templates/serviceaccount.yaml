@@ -5,4 +5,8 @@ metadata:
   name: {{ include "remex.fullname" . }}
   labels:
     {{- include "remex.labels" . | nindent 4 }}
+  {{- with (.Values.serviceAccount).annotations }}
+  annotations:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
 automountServiceAccountToken: false

@@ -22,10 +22,11 @@ use crate::terminal::exit::{Exit, Failure};
 pub(crate) const JOIN_TOKEN_VARIABLE: &str = "REMEX_JOIN_TOKEN";
 
 /// Environment variables that are not settings of a server.
-const OTHER_VARIABLES: [&str; 6] = [
+const OTHER_VARIABLES: [&str; 7] = [
     "REMEX_CONFIG",
     "REMEX_CONTEXT",
     "REMEX_ENDPOINTS",
+    "REMEX_BASIC_AUTH",
     "REMEX_LOCK_KEY",
     "REMEX_LOCK_REVISION",
     "REMEX_OUTPUT",

@@ -83,7 +83,11 @@ pub(super) fn nodes(text: &str) -> Result<Nodes, String> {
 }
 
 pub(super) fn endpoint(text: &str) -> Result<Endpoint, String> {
-    text.parse().map_err(|error: remex_client::EndpointError| error.to_string())
+    let endpoint = text.parse::<Endpoint>().map_err(|error| error.to_string())?;
+    match endpoint.path_prefix() {
+        "" => Ok(endpoint),
+        path => Err(format!("the URL of a node has no path, so leave out {path}")),
+    }
 }
 
 /// Parses the URL under which clients reach a node.

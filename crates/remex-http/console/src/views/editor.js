@@ -1,7 +1,7 @@
 // Edits the value of a key. The tab keeps the text until it is saved or discarded, also across a reload or a new login.
 
 import { call, get, hasStatus } from '../api.js';
-import { display, encode, fromText, toText, toWire } from '../bytes.js';
+import { display, fromText, toText, toWire } from '../bytes.js';
 import { showDifference } from '../difference.js';
 import { fill, h, set } from '../dom.js';
 import { ask, field, form, input, select } from '../forms.js';
@@ -61,16 +61,16 @@ addEventListener('beforeunload', (event) => {
 });
 
 /**
- * Returns whether a PUT can name the key. Browsers remove the segments `.` and `..` from a URL.
+ * Returns whether a PUT can name the key.
  * @param {Bytes} key
  * @returns {boolean}
  */
 export function isWritable(key) {
-  return !/\p{Cc}|^\.{0,2}$/u.test(toText(key) ?? '');
+  return !/\p{Cc}|^$/u.test(toText(key) ?? '');
 }
 
-/** @type {(key: Bytes) => string} */
-export const keyPath = (key) => `/v1/kv/${encode(key).replaceAll('/', '%2F')}`;
+/** The path of the key in the parameter `name`. Browsers and proxies can change a key that is in the path. */
+export const KEY_PATH = '/v1/kv/-';
 
 /**
  * Reads a key through a listing, which accepts any bytes.
@@ -170,7 +170,7 @@ export function editor({ key, item, isNew }) {
       announce(target, `Saved ${display(target)} as revision ${written.revision}.`);
     };
     try {
-      finish(await call('PUT', keyPath(target), { body, headers, query: { lease: base?.lease } }));
+      finish(await call('PUT', KEY_PATH, { body, headers, query: { name: target, lease: base?.lease } }));
     } catch (reason) {
       if (!hasStatus(reason, 412)) throw reason;
       const theirs = await readKey(target);

@@ -9,7 +9,7 @@ import { link } from '../route.js';
 import { may } from '../session.js';
 import { button, card, copy, empty, loading, notice, saveFile, toast } from '../ui.js';
 import { bytesOf, describe, showValue, valueOf } from '../value.js';
-import { announce, editor, hasDraft, isWritable, keyPath, readKey } from './editor.js';
+import { announce, editor, hasDraft, isWritable, KEY_PATH, readKey } from './editor.js';
 
 /** @import {Bytes} from '../bytes.js' */
 /** @import {Child} from '../dom.js' */
@@ -38,7 +38,7 @@ function askToDelete(key, item) {
     label: 'Delete',
     tone: 'danger',
     async action() {
-      await call('DELETE', keyPath(key), { headers: { 'If-Match': `"${item.revision}"` } });
+      await call('DELETE', KEY_PATH, { query: { name: key }, headers: { 'If-Match': `"${item.revision}"` } });
       announce(key, `Deleted ${display(key)}.`);
     },
   });

@@ -1,7 +1,7 @@
 // Leases with their keys, and the locks among them.
 
 import { call, get, hasStatus } from '../api.js';
-import { display, encode, fromText, fromWire, toText } from '../bytes.js';
+import { display, fromText, fromWire, toText } from '../bytes.js';
 import { append, fill, h } from '../dom.js';
 import { count, duration } from '../format.js';
 import { ask, field, form, input } from '../forms.js';
@@ -24,7 +24,7 @@ const keyLink = (key) => h('a', { class: 'key block', href: link('keys', { key: 
 /** @type {(lease: string) => HTMLElement} */
 const leaseLink = (lease) => h('a', { class: 'key', href: link('leases', { lease }) }, lease);
 /** @type {(name: Bytes, signal: AbortSignal) => Promise<Lock>} */
-const readLock = (name, signal) => get(`/v1/locks/${encode(name).replaceAll('/', '%2F')}`, {}, signal);
+const readLock = (name, signal) => get('/v1/locks/-', { name }, signal);
 
 /**
  * Returns null for something that has just ended, or that the user may not read.

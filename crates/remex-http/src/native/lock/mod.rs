@@ -7,8 +7,9 @@ use remex_ops::lock::{Acquisition, LockKey, LockName};
 
 pub(crate) use wire::{HINT, HeldBody, LockBody, LockKeyBody, RequestBody, WAIT_MAX};
 
-use super::lease;
-use crate::parse::{PlusSign, decode, key_text};
+use super::query::Query;
+use super::{lease, path};
+use crate::parse::key_text;
 
 /// Path prefix of a lock.
 const LOCK_PATH: &str = "/v1/locks/";
@@ -16,14 +17,14 @@ const LOCK_PATH: &str = "/v1/locks/";
 /// Maximum number of characters of the holder's value in an error message.
 const VALUE_CHARS_MAX: usize = 100;
 
-/// Returns the name of the lock in a path.
-pub(crate) fn in_path(path: &str) -> Result<LockName, Error> {
-    let encoded = path.strip_prefix(LOCK_PATH).unwrap_or_default();
-    if encoded.is_empty() {
+/// Returns the name of the lock of a request.
+pub(crate) fn name(path: &str, query: &Query<'_>) -> Result<LockName, Error> {
+    let name = path::name(path.strip_prefix(LOCK_PATH).unwrap_or_default(), query)?;
+    if name.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the name of the lock is empty")
             .hint("add a name, as in /v1/locks/jobs"));
     }
-    Ok(LockName::new(key_text(&decode(encoded, PlusSign::Literal)?)?))
+    Ok(LockName::new(key_text(&name)?))
 }
 
 /// Returns the key of the client and the revision of the store, or the reason why the client does not hold the lock.
@@ -49,6 +50,10 @@ pub(crate) fn granted(name: &LockName, result: Acquisition) -> Result<(LockKey, 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    fn in_path(path: &str) -> Result<LockName, Error> {
+        name(path, &Query::parse(None, &[])?)
+    }
 
     #[test]
     fn name_in_path_is_decoded() {

@@ -29,10 +29,10 @@ use crate::native::state::NativeState;
 use crate::native::wire::{DeleteBody, KeyBody, PutBody, RecordBody};
 use crate::native::{convert, idempotency, lease, media, path, precondition};
 
-const GET_PARAMETERS: [&str; 9] =
-    ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path"];
-const PUT_PARAMETERS: [&str; 5] = ["prev", "ttl", "lease", "pretty", "from_rev"];
-const PATCH_PARAMETERS: [&str; 6] = ["prev", "ttl", "lease", "pretty", "incr", "path"];
+const GET_PARAMETERS: [&str; 10] =
+    ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path", "name"];
+const PUT_PARAMETERS: [&str; 6] = ["prev", "ttl", "lease", "pretty", "from_rev", "name"];
+const PATCH_PARAMETERS: [&str; 7] = ["prev", "ttl", "lease", "pretty", "incr", "path", "name"];
 
 /// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
 pub(crate) fn handle(
@@ -93,7 +93,7 @@ fn put(
     body: impl Body<Data = Bytes, Error: Display> + Send + 'static,
 ) -> Result<Handler, Error> {
     let query = Query::parse(parts.uri.query(), &PUT_PARAMETERS)?;
-    let key = path::key(parts.uri.path())?;
+    let key = path::key(parts.uri.path(), &query)?;
     let media = media::of(&parts.headers);
     let from_revision = query.revision("from_rev")?;
     let mut parsed = KeyWrite::parse(parts, &query, key);
@@ -137,7 +137,7 @@ async fn change(
 
 /// Attaches a key to a lease, or detaches the key. The value stays the same.
 async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResult {
-    let mut request = KeyWrite::parse(parts, query, path::key(parts.uri.path())?)?;
+    let mut request = KeyWrite::parse(parts, query, path::key(parts.uri.path(), query)?)?;
     let lease = request.lease.ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, "the request has neither `ttl` nor `lease`")
             .hint("add ?ttl=30s, ?lease=ID, or ?lease=0 to detach the key from its lease")
@@ -148,8 +148,8 @@ async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResu
 }
 
 async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &["prev", "pretty"])?;
-    let mut request = KeyWrite::parse(parts, &query, path::key(parts.uri.path())?)?;
+    let query = Query::parse(parts.uri.query(), &["prev", "pretty", "name"])?;
+    let mut request = KeyWrite::parse(parts, &query, path::key(parts.uri.path(), &query)?)?;
     request.writes.push(Write::Delete { key: request.key.clone() });
     let written = request.execute(call).await?;
     let [WriteResult::Deleted { count, previous }] = &written.results[..] else {

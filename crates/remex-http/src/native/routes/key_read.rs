@@ -33,7 +33,7 @@ impl KeyRead {
         let path = query.text("path").map(Pointer::parse).transpose()?;
         let at = request::at(query)?;
         let key = if path.is_some() || at.is_some() { path::any_key } else { path::key };
-        let get = Get { key: key(parts.uri.path())?, options };
+        let get = Get { key: key(parts.uri.path(), query)?, options };
         let if_none_match = parts.headers.get_all(IF_NONE_MATCH).iter().cloned().collect();
         Ok(Self { get, at, consistency, if_none_match, path, is_meta, is_pretty })
     }

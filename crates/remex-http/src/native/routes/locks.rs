@@ -27,8 +27,9 @@ pub(crate) async fn acquire(
 ) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
-    let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let name = lock::in_path(parts.uri.path())?;
+    let query = Query::parse(parts.uri.query(), &["pretty", "name"])?;
+    let is_pretty = query.flag("pretty")?;
+    let name = lock::name(parts.uri.path(), &query)?;
     let body = body::json::<RequestBody>(&call, &parts, body, lock::HINT).await?;
     let request = body.unwrap_or_default().into_request(name.clone())?;
     // A client that cannot see the holder must not enter the queue.
@@ -49,9 +50,9 @@ pub(crate) async fn get(
     Extension(call): Extension<Call>,
     parts: Parts,
 ) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &["after", "wait", "pretty"])?;
+    let query = Query::parse(parts.uri.query(), &["after", "wait", "pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = lock::in_path(parts.uri.path())?;
+    let name = lock::name(parts.uri.path(), &query)?;
     let wait = query.duration("wait", (Duration::ZERO, lock::WAIT_MAX))?;
     let after = Revision(query.number("after")?.unwrap_or(0));
     if wait.is_none()
@@ -72,9 +73,9 @@ pub(crate) async fn get(
 
 pub(crate) async fn release(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     precondition::none(&parts.headers)?;
-    let query = Query::parse(parts.uri.query(), &["lease", "key", "pretty"])?;
+    let query = Query::parse(parts.uri.query(), &["lease", "key", "pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = lock::in_path(parts.uri.path())?;
+    let name = lock::name(parts.uri.path(), &query)?;
     let release = match (query.text("lease"), query.text("key")) {
         (Some(lease), None) => Release::Lease(lease::parse(lease)?),
         (None, Some(key)) => Release::Key(Key::from(key)),

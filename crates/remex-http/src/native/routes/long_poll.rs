@@ -32,7 +32,7 @@ pub(super) async fn get(
     {
         return Err(invalid(name, at, "an earlier value never changes, so omit `wait`").into());
     }
-    let key = path::key(parts.uri.path())?;
+    let key = path::key(parts.uri.path(), query)?;
     // Waiting requests do not count for the limit of connections, so that other clients can connect.
     let stream = server.open_stream(&parts.extensions)?;
     wait_for_change(server, call, query, key, after, wait).await?;

@@ -80,7 +80,7 @@ pub(super) async fn apply(
     (parts, query): (&Parts, &Query<'_>),
     patch: Patch,
 ) -> HandlerResult {
-    let (key, is_pretty) = (path::any_key(parts.uri.path())?, query.flag("pretty")?);
+    let (key, is_pretty) = (path::any_key(parts.uri.path(), query)?, query.flag("pretty")?);
     let mut conditions = precondition::of_write(&parts.headers, &key)?;
     // This API creates only keys that are text.
     if matches!(patch, Patch::Increment(..)) && key_text(key.as_bytes()).is_err() {

@@ -289,7 +289,7 @@ impl Import {
         if self.data_dir.is_some() {
             return Ok(None);
         }
-        let endpoints = globals.endpoints()?;
+        let endpoints = crate::options::without_prefix(globals.endpoints()?)?;
         let token = endpoints.iter().find_map(|endpoint| endpoint.token());
         let credentials = token.map_or(Credentials::None, |token| {
             Credentials::Authorization(token.authorization().to_owned())

@@ -41,6 +41,7 @@ impl SourceOptions {
                 "name a client URL of etcd, such as http://127.0.0.1:2379, or an existing file",
             )
         })?;
+        let endpoints = crate::options::without_prefix(endpoints)?;
         let identity = self.source_cert.as_deref().zip(self.source_key.as_deref());
         let tls = (self.source_cacert.is_some() || identity.is_some())
             .then(|| ClientTls::load(self.source_cacert.as_deref(), identity))

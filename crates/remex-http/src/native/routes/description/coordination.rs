@@ -4,7 +4,9 @@ use remex_model::ErrorCode::{LeaseNotFound, LockHeld, ValueTooLarge};
 
 use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
 use super::parameters::Kind::{Number, Opaque, Switch};
-use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LOCATION, Parameter, REPLAYED, REVISION};
+use super::parameters::{
+    CONSISTENCY, CURSOR, LIMIT, LOCATION, NAME, Parameter, REPLAYED, REVISION,
+};
 use crate::native::lock::{HeldBody, LockBody, RequestBody};
 use crate::native::routes::sessions::{OpenBody, SessionBody};
 use crate::native::wire::{DeleteBody, GrantBody, LeaseBody, LeaseKeysBody, LeasesBody};
@@ -57,6 +59,7 @@ fn locks(api: &mut Api) {
     .query(&[
         Parameter("wait", Opaque, "Wait for a holder for this duration of at most `10m`."),
         Parameter("after", Number(0), "With `wait`: the holder must have a higher `revision`."),
+        NAME,
     ])
     .json::<LockBody<'_>>(200, "The lock.")
     .response_headers(&[REVISION])
@@ -64,6 +67,7 @@ fn locks(api: &mut Api) {
     .errors(REVISION_ERRORS);
     api.add("POST /v1/locks/{lock}", "acquire_lock", "Take a lock")
         .details("The lock ends with its lease, so renew the lease in time.")
+        .query(&[NAME])
         .body::<RequestBody>()
         .or_no_body()
         .json::<HeldBody<'_>>(200, "The client holds the lock.")
@@ -75,6 +79,7 @@ fn locks(api: &mut Api) {
         .query(&[
             Parameter("lease", Opaque, "Revoke this lease with all its keys."),
             Parameter("key", Opaque, "Delete only this key of the lock."),
+            NAME,
         ])
         .json::<DeleteBody<'_>>(200, "The number of deleted keys.")
         .response_headers(&[REVISION])

@@ -10,7 +10,9 @@ use super::operation::{
     Api, BYTES, JSON, KEY_ERRORS, NDJSON, Operation, REVISION_ERRORS, TEXT, bytes, stream_of, text,
 };
 use super::parameters::Kind::{Choice, Number, Opaque, Switch, Text, Texts};
-use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, PREFIX, Parameter, REPLAYED, REVISION};
+use super::parameters::{
+    CONSISTENCY, CURSOR, LIMIT, LINK, NAME, PREFIX, Parameter, REPLAYED, REVISION,
+};
 use super::transfer;
 use crate::native::routes::browse::BrowseBody;
 use crate::native::routes::patch::PatchBody;
@@ -61,6 +63,7 @@ fn read_key(api: &mut Api) {
             Parameter("path", Opaque, "Return only this part of a JSON value, such as `/replicas` (JSON Pointer)."),
             Parameter("wait", Opaque, "Respond after the next change of the key, or after this duration of at most `10m`."),
             Parameter("after", Number(1), "With `wait`: respond at once if the key has changed after this revision."),
+            NAME,
         ])
         .headers(&[Parameter("If-None-Match", Opaque, "The `ETag` of a value that the client has.")])
         .response(200, "The value.", &[(JSON, value), (TEXT, text()), (BYTES, bytes())])
@@ -135,7 +138,7 @@ fn patch_key(api: &mut Api) {
 /// Adds what all writes of one key have.
 fn conditional<'a, 'b>(operation: &'a mut Operation<'b>) -> &'a mut Operation<'b> {
     operation
-        .query(&[PREV])
+        .query(&[PREV, NAME])
         .headers(&[
             Parameter("If-Match", Opaque, "Write only if the key has this `ETag`, such as `\"42\"`. With `*`, the key must exist."),
             Parameter("If-None-Match", Choice(&["*"]), "Write only if the key does not exist."),

@@ -74,6 +74,11 @@ pub(super) fn in_path(name: &'static str) -> Value {
     parameter
 }
 
+pub(super) const NAME: Parameter = Parameter(
+    "name",
+    Opaque,
+    "The key or the lock, if the path has `-` in its place. Proxies can change a path, but keep the query.",
+);
 pub(super) const PRETTY: Parameter = Parameter("pretty", Switch, "Indent the response.");
 pub(super) const CONSISTENCY: Parameter = Parameter(
     "consistency",

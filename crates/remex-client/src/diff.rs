@@ -61,7 +61,7 @@ pub struct DiffPage {
     pub from: u64,
     /// Revision of the new side. `None` after [`Client::diff_value`].
     pub to: Option<u64>,
-    /// The keys whose values differ, in order.
+    /// The keys whose values or leases differ, in order.
     pub items: Vec<KeyDifference>,
     /// Cursor of the next page. `None` on the last page.
     pub next: Option<String>,
@@ -103,6 +103,9 @@ pub struct KeyDifference {
     pub to_revision: Option<u64>,
     /// The difference in a few words, such as `/replicas: 3 → 30`. It may have control characters of the values.
     pub summary: String,
+    /// The changes that are not visible in the detail, such as another lease or a final line break. The summary has them too.
+    #[serde(default)]
+    pub notes: Vec<String>,
     /// Whether the detail omits changes or shortens them, because they are too large.
     pub truncated: bool,
     /// The changed parts.

@@ -55,7 +55,7 @@ impl Printer {
                 self.digests([old, new].map(|it| it.as_ref().map(|it| (it.bytes, &*it.sha256))));
             }
         }
-        self.finish(start, summary, *truncated)
+        self.finish(start, summary, &difference.notes, *truncated)
     }
 
     /// Prints a difference of [`remex_ops::diff::between`] under a heading, such as `app/config (changed)`.
@@ -76,7 +76,7 @@ impl Printer {
                 self.digests([old, new].map(|it| it.as_ref().map(|it| (it.bytes, &*it.sha256))));
             }
         }
-        self.finish(start, &difference.summary, difference.is_truncated)
+        self.finish(start, &difference.summary, &difference.notes, difference.is_truncated)
     }
 
     /// Adds a line that is printed above the next difference, such as its revision and user.
@@ -93,9 +93,17 @@ impl Printer {
         self.text.len()
     }
 
-    fn finish(&mut self, start: usize, summary: &str, is_truncated: bool) -> Result<(), Failure> {
+    fn finish(
+        &mut self,
+        start: usize,
+        summary: &str,
+        notes: &[String],
+        is_truncated: bool,
+    ) -> Result<(), Failure> {
         if self.text.len() == start {
             self.line(&[(PLAIN, "  "), (PLAIN, summary)]);
+        } else {
+            notes.iter().for_each(|note| self.line(&[(YELLOW, &format!("\\ {note}"))]));
         }
         if is_truncated {
             self.line(&[(CYAN, "… the difference is too large to show all of it")]);

@@ -137,6 +137,31 @@ fn directory_shows_its_differences_and_is_imported_as_one_revision() {
     assert_eq!(imported.stdout, "revision 5: 1 added, 1 changed, 1 removed, 0 unchanged\n");
     assert_eq!([get(node, "app/new"), get(node, "apple")], ["x", "1"]);
     assert!(expect_success(import("--quiet")).starts_with("nothing to change"));
+
+    fs::write(root.join("new"), "y\n").unwrap();
+    assert!(import("--yes").stderr.contains("`app/new`: a final line break"));
+    assert_eq!(get(node, "app/new"), "y");
+}
+
+#[test]
+fn refused_import_leaves_no_lease_behind() {
+    let cluster = start(1);
+    let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
+    wait_for_settings(node);
+    let line =
+        |id: &str| format!("{}\n", json!({"key": format!("app/{id}"), "value": 1, "lease": id}));
+    expect_success(import(node, folder, &line("a"), &[]));
+    expect_success(run_on(node, &["touch", "app/a", "--no-ttl"]));
+    let shown = expect_success(import(node, folder, &line("a"), &["--dry-run"]));
+    assert!(shown.contains("now expires with the lease 000000000000000a"), "{shown}");
+
+    expect_success(run_on(node, &["quota", "set", "small", "--prefix", "app/", "--keys", "1"]));
+    let lines = ["a", "b", "c"].map(line).concat();
+    let reply = node.client().request("POST", "/v1/import", &[], lines.as_bytes()).unwrap();
+    assert!(reply.text().contains("not_applied"), "{}", reply.text());
+    let leases = node.get("/v1/leases").unwrap().json().unwrap();
+    let ids = Vec::from_iter(leases["items"].as_array().unwrap().iter().map(|it| &it["id"]));
+    assert_eq!(ids, ["000000000000000a"]);
 }
 
 #[test]

@@ -35,11 +35,13 @@ fn history_names_users_deletes_and_expiries_after_a_node_was_killed() {
 
     let reader = User(&cluster.nodes()[1], &alice);
     wait_for("leader", || reader.send("GET /v1/kv/app/config").status == 200);
+    let session = reader.send("GET /v1/history/app/session").json().unwrap();
+    let lease = session["items"][1]["lease"].as_str().unwrap();
     assert_eq!(
         rows(&expect_success(reader.run("history --prefix app/ -o table", ""))),
         [
             "- expire app/session removed: on",
-            "alice put app/session added: on",
+            &format!("alice put app/session added: on; expires with the lease {lease}"),
             "bob delete app/color removed: blue",
             "alice put app/color added: blue",
             "bob put app/config /replicas: 3 → 30",

@@ -122,7 +122,8 @@ fn import_follows_etcd_until_the_switch() {
     let (source, remex) = (etcd.address, node.address());
     let first_lease = put_leased(source, "/first");
     etcdctl(source, "put /a 1");
-    etcdctl(remex, "put /old 1");
+    etcdctl(source, "user add early:word");
+    put_leased(remex, "/old");
     let url = format!("http://{source}");
     assert_eq!(run_on(node, &["import", "--from", "etcd", &url]).code, Some(9));
     let mut command = new_command(binary());
@@ -145,10 +146,14 @@ fn import_follows_etcd_until_the_switch() {
     wait_until("the changes", is_equal);
     wait_until("the end of the lease", || !etcdctl(remex, "lease list").contains(&first_lease));
 
+    let missed_lease = etcdctl(source, "lease grant 600").split(' ').nth(1).unwrap().to_owned();
+    wait_until("the lease", || etcdctl(remex, "lease list").contains(&missed_lease));
+
     // The import misses changes, because etcd restarts and compacts them.
     import.signal(Signal::STOP).unwrap();
     etcd.process.kill().unwrap();
     let _etcd = Etcd::start_at(folder, "etcd", source);
+    etcdctl(source, &format!("lease revoke {missed_lease}"));
     for line in ["put /b 1", "del /a", "put /b 2", "put /b 3", "compact 9"] {
         etcdctl(source, line);
     }
@@ -156,11 +161,46 @@ fn import_follows_etcd_until_the_switch() {
     wait_until("the second copy", is_equal);
 
     etcdctl(source, "put /last 1");
+    etcdctl(source, "user delete early");
+    etcdctl(source, "user add late:word");
     import.signal(Signal::TERM).unwrap();
     assert!(import.wait_exit(TEST_TIMEOUT).unwrap().success(), "{}", import.logs().tail());
     let (revision, keys) = contents(source, "");
     assert_eq!(contents(remex, ""), (revision + 1_000_000_000, keys));
     assert!(etcdctl(remex, &format!("lease timetolive {second_lease}")).contains("TTL(600s)"));
+    for line in ["lease list", "user list"] {
+        assert_eq!(etcdctl(remex, line), etcdctl(source, line));
+    }
+    let summary = import.logs().stdout().unwrap();
+    assert!(summary.contains(&format!(" 3 at revision {revision}")), "{summary}");
+}
+
+#[test]
+#[ignore = "needs etcd and etcdctl"]
+fn replacing_import_takes_back_the_access_that_etcd_does_not_grant() {
+    let cluster = start(1);
+    let (node, etcd) = (&cluster.nodes()[0], Etcd::start(cluster.directory(), "etcd"));
+    let (remex, url) = (node.address(), format!("http://{}", etcd.address));
+    for line in ["user add app --no-password", "role add old", "user grant-role app old"]
+        .into_iter()
+        .chain(["role add reader", "role grant-permission reader read /old"])
+    {
+        etcdctl(remex, line);
+    }
+    for line in ["user add app:word", "role add reader", "user grant-role app reader"]
+        .into_iter()
+        .chain(["role grant-permission reader read /a", "put /a 1"])
+        .chain(["user add root:secret", "role add root", "user grant-role root root"])
+    {
+        etcdctl(etcd.address, line);
+    }
+    let imported = run_on(node, &["import", "--from", "etcd", &url, "--replace"]);
+    assert!(imported.stderr.contains("the role `old` stays"), "{imported:?}");
+    for line in ["user get app", "role get reader"] {
+        assert_eq!(etcdctl(remex, line), etcdctl(etcd.address, line));
+    }
+    etcdctl(remex, "auth enable");
+    assert_eq!(etcdctl(remex, "get /a --user app:word"), "/a\n1\n");
 }
 
 #[test]

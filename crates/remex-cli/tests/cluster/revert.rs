@@ -233,6 +233,34 @@ fn revert_keeps_time_limits_and_leaves_locks_alone() {
 }
 
 #[test]
+fn lease_is_part_of_the_state_in_history_diff_and_revert() {
+    let cluster = start(1);
+    let (node, user) = (&cluster.nodes()[0], User(&cluster.nodes()[0], ""));
+    let run = |line: &str| expect_success(user.run(line, ""));
+    put(node, "app/k", "v");
+    run("touch app/k --ttl 1h");
+    for line in ["history app/k -o table", "diff app/k", "diff --prefix app/ 2"] {
+        assert!(run(line).contains("same value; now expires with the lease"), "{line}");
+    }
+    assert!(run("revert app/k --to 2 --yes").contains("no longer expires"));
+    assert_eq!(state(node)[0][4], Value::Null);
+
+    // The lease of revision 3 has ended with its only key, so it cannot return.
+    let ended = ok(post(&user, &json!({ "key": "app/k", "to": 3 })));
+    assert!(ended["count"] == 0 && ended["warnings"][0].is_string(), "{ended}");
+    let lease = text_at(&user.send(r#"POST /v1/leases {"ttl":"1h"}"#), "/id");
+    ok(user.send(&format!("PUT /v1/kv/app/k?lease={lease} v")));
+    let failed = user.run("revert app/k --to 3 --yes", "");
+    assert!(failed.code == Some(1) && failed.stderr.contains("--no-ttl"), "{failed:?}");
+
+    run("touch app/k --no-ttl");
+    run("revert --prefix app/ --to 5 --yes");
+    assert_eq!(state(node)[0][4], lease);
+    put(node, "app/k", "w");
+    assert!(run("diff app/k").contains(&format!("no longer expires with the lease {lease}")));
+}
+
+#[test]
 fn revert_obeys_permissions_quotas_and_the_end_of_the_history() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];

@@ -1,7 +1,7 @@
 //! [`Follower`]: repeats the changes of a running etcd in Remex.
 //!
 //! A watch delivers the keys. etcd has no watch for leases, so the follower lists them at intervals, which also shows
-//! whether the connection still works.
+//! whether the connection still works. If users or roles have changed, they come from another snapshot at the end.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::link::{Link, RETRY_PAUSE, RETRY_TIME, in_time};
 use super::target::Target;
+use super::users::Accounts;
 use super::{Error, Progress, download};
 use crate::client::Receiver;
 use crate::proto::method::{LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, WATCH};
@@ -35,6 +36,8 @@ const ALL_KEYS: Bytes = Bytes::from_static(&[0]);
 pub(super) struct Follower<'a> {
     pub(super) source: Link,
     pub(super) target: &'a mut Target,
+    /// The users and roles of the last snapshot.
+    pub(super) accounts: &'a mut Accounts,
     /// Remex has all changes of etcd up to this revision.
     pub(super) position: i64,
     pub(super) should_stop: &'a dyn Fn() -> bool,
@@ -50,7 +53,10 @@ pub(super) struct Follower<'a> {
 struct Poll {
     /// The revision of etcd. The keys of the ended leases were deleted before.
     revision: i64,
-    ended_leases: BTreeSet<i64>,
+    /// The leases that have not ended. `None` after the others have ended in Remex too.
+    live_leases: Option<BTreeSet<i64>>,
+    /// The revision of etcd before it listed its leases.
+    listed_after: i64,
     /// Whether the poll began after the request to stop.
     is_last: bool,
 }
@@ -61,7 +67,10 @@ impl Follower<'_> {
         loop {
             let result = match self.watch().await {
                 Err(Error::Source(status)) if status == Status::COMPACTED => self.copy().await,
-                Ok(()) => return Ok(None),
+                Ok(()) => match self.refresh_accounts().await {
+                    Ok(()) => return Ok(None),
+                    failed => failed,
+                },
                 failed => failed,
             };
             let status = match result {
@@ -87,8 +96,25 @@ impl Follower<'_> {
         (self.progress)(Progress::Compacted);
         let snapshot = download(&mut self.source, self.progress).await?;
         self.target.copy(&snapshot, true, self.progress).await?;
-        self.position = snapshot.revision;
+        (self.position, *self.accounts) = (snapshot.revision, snapshot.accounts);
         Ok(())
+    }
+
+    /// Reads the users and roles again unless they are unchanged. Only a snapshot has the password hashes.
+    async fn refresh_accounts(&mut self) -> Result<(), Error> {
+        if self.accounts.is_current(&mut self.source).await.map_err(Error::Source)? {
+            return Ok(());
+        }
+        let mut download = Box::pin(download(&mut self.source, self.progress));
+        loop {
+            tokio::select! {
+                snapshot = &mut download => {
+                    *self.accounts = snapshot?.accounts;
+                    return Ok(());
+                }
+                () = sleep(POLL_INTERVAL) => self.target.extend_leases().await?,
+            }
+        }
     }
 
     /// Follows one member of etcd until the last poll.
@@ -112,7 +138,9 @@ impl Follower<'_> {
                 behind: (poll.revision - self.position).max(0),
             });
             if !is_behind {
-                self.target.end_leases(&std::mem::take(&mut poll.ended_leases)).await?;
+                if let Some(live) = poll.live_leases.take() {
+                    self.target.retain_leases(&live).await?;
+                }
                 if poll.is_last {
                     return Ok(());
                 }
@@ -127,9 +155,10 @@ impl Follower<'_> {
                 () = sleep_until(next_poll), if !is_behind => continue,
             };
             let changes = self.collect(response, &mut events).map_err(Error::Source)?;
-            // A client may have granted a new lease with the id of an ended one.
-            for change in changes.iter().filter(|change| change.lease != 0) {
-                poll.ended_leases.remove(&change.lease);
+            // A client may have granted a lease after the list, even with the id of an ended one.
+            if let Some(live) = &mut poll.live_leases {
+                let later = changes.iter().filter(|it| it.mod_revision > poll.listed_after);
+                live.extend(later.map(|change| change.lease));
             }
             self.repeat(&changes).await?;
         }
@@ -174,16 +203,14 @@ impl Follower<'_> {
     async fn poll(&mut self) -> Result<Poll, Error> {
         let is_last = (self.should_stop)();
         // The list of leases is local to the member, so a linearizable read must come first.
-        self.source_revision().await?;
+        let listed_after = self.source_revision().await?;
         let listed = self.source.call_once(LEASE_LEASES, &Empty {}).await.map_err(Error::Source)?;
         let live: BTreeSet<i64> = listed.leases.iter().map(|lease| lease.id).collect();
-        let known = self.target.leases.keys().copied();
-        let ended_leases = known.filter(|id| !live.contains(id)).collect();
         let revision = self.source_revision().await?;
-        self.add_leases(live).await?;
+        self.add_leases(live.clone()).await?;
         self.target.extend_leases().await?;
         self.lost = None;
-        Ok(Poll { revision, ended_leases, is_last })
+        Ok(Poll { revision, live_leases: Some(live), listed_after, is_last })
     }
 
     async fn source_revision(&mut self) -> Result<i64, Error> {

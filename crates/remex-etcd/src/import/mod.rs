@@ -6,7 +6,7 @@
 //! - `bolt`, `snapshot`, `users`: read a file of etcd.
 //! - `link`: the connections. `target`: the writes to Remex. `follow`: the changes after the snapshot.
 //!
-//! Missing: changes of users and roles after the snapshot, and the history before it.
+//! Missing: the history before the snapshot.
 
 mod bolt;
 mod follow;
@@ -22,6 +22,7 @@ use self::link::in_time;
 pub use self::link::{Credentials, Link};
 pub use self::snapshot::EtcdSnapshot;
 use self::target::Target;
+use self::users::Accounts;
 pub use self::users::ImportedAccounts;
 use crate::proto::Empty;
 use crate::proto::method::{AUTH_ENABLE, SNAPSHOT};
@@ -75,11 +76,11 @@ pub enum Progress {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Summary {
-    /// Number of keys in the first snapshot.
+    /// Number of keys at the end.
     pub keys: u64,
     /// Number of leases at the end.
     pub leases: u64,
-    /// The revision of the first snapshot.
+    /// The revision of the snapshot whose keys were copied last.
     pub snapshot_revision: i64,
     /// The last revision of etcd that Remex has.
     pub etcd_revision: i64,
@@ -98,11 +99,12 @@ pub struct Summary {
 pub struct Importer {
     target: Target,
     summary: Summary,
-    needs_authentication: bool,
+    accounts: Accounts,
+    replace: bool,
 }
 
 impl Importer {
-    /// Copies a snapshot. With `replace`, first deletes all keys of the target.
+    /// Copies the keys and leases of a snapshot. With `replace`, first deletes all keys of the target.
     ///
     /// # Errors
     /// Fails before the first write if the target has keys or too low limits.
@@ -114,19 +116,13 @@ impl Importer {
     ) -> Result<Self, Error> {
         let mut target = Target::new(target);
         target.copy(&snapshot, replace, progress).await?;
-        let summary = Summary {
-            keys: snapshot.keys(),
-            snapshot_revision: snapshot.revision,
-            etcd_revision: snapshot.revision,
-            accounts: snapshot.accounts.import(&mut target.link).await?,
-            ..Summary::default()
-        };
-        Ok(Self { target, summary, needs_authentication: snapshot.accounts.is_enabled })
+        let summary = Summary { etcd_revision: snapshot.revision, ..Summary::default() };
+        Ok(Self { target, summary, accounts: snapshot.accounts, replace })
     }
 
     /// Returns whether [`Importer::finish`] will enable users.
     pub fn needs_authentication(&self) -> bool {
-        self.needs_authentication
+        self.accounts.is_enabled
     }
 
     /// Repeats the changes of etcd until `should_stop`, and then up to etcd's revision at that time.
@@ -140,25 +136,36 @@ impl Importer {
         progress: &dyn Fn(Progress),
     ) -> Result<(), Error> {
         let (target, position) = (&mut self.target, self.summary.etcd_revision);
-        let mut follower =
-            Follower { source, target, position, should_stop, progress, cluster_id: 0, lost: None };
+        let mut follower = Follower {
+            source,
+            target,
+            accounts: &mut self.accounts,
+            position,
+            should_stop,
+            progress,
+            cluster_id: 0,
+            lost: None,
+        };
         self.summary.unconfirmed = Box::pin(follower.run()).await?;
         self.summary.etcd_revision = follower.position;
         Ok(())
     }
 
-    /// Makes the revisions continue above those of etcd, lets the leases expire again, and enables users if etcd had.
+    /// Makes the revisions continue above those of etcd, copies the users and roles, lets the leases expire again, and
+    /// enables users if etcd had.
     ///
     /// # Errors
     /// Fails if Remex is unavailable.
     pub async fn finish(self) -> Result<Summary, Error> {
-        let Self { mut target, mut summary, needs_authentication } = self;
+        let Self { mut target, mut summary, accounts, replace } = self;
         target.skip_to(summary.etcd_revision + REVISION_MARGIN, summary.etcd_revision).await?;
+        summary.accounts = Box::pin(accounts.import(&mut target, replace)).await?;
         target.release_leases().await?;
-        if needs_authentication {
+        if accounts.is_enabled {
             summary.authentication = Some(target.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));
         }
-        Ok(Summary { leases: target.leases.len() as u64, revision: target.revision, ..summary })
+        let Target { keys, leases, snapshot_revision, revision, .. } = target;
+        Ok(Summary { keys, leases: leases.len() as u64, snapshot_revision, revision, ..summary })
     }
 }
 

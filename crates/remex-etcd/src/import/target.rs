@@ -11,8 +11,8 @@ use tokio::time::Instant;
 use super::link::Link;
 use super::snapshot::EtcdSnapshot;
 use super::{Error, Progress};
-use crate::proto::method::{IMPORT, PREPARE_IMPORT};
-use crate::proto::{ImportRequest, KeyValue, LeaseTimeToLiveResponse, PrepareImportRequest};
+use crate::proto::method::{IMPORT, LEASE_LEASES, PREPARE_IMPORT};
+use crate::proto::{Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse, PrepareImportRequest};
 
 /// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
 /// import is killed.
@@ -37,6 +37,10 @@ pub(super) struct Target {
     pub(super) leases: BTreeMap<i64, i64>,
     /// The revision of Remex after the last step.
     pub(super) revision: i64,
+    /// Number of imported keys that exist.
+    pub(super) keys: u64,
+    /// The revision of the last copied snapshot.
+    pub(super) snapshot_revision: i64,
     request_bytes_max: usize,
     extended: Instant,
 }
@@ -44,7 +48,8 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn new(link: Link) -> Self {
         let extended = Instant::now();
-        Self { link, leases: BTreeMap::new(), revision: 0, request_bytes_max: 0, extended }
+        let (leases, revision, keys, snapshot_revision, request_bytes_max) = Default::default();
+        Self { link, leases, revision, keys, snapshot_revision, request_bytes_max, extended }
     }
 
     /// Writes the keys and leases of a snapshot. Writes nothing if the cluster is not empty or its limits are too low.
@@ -63,7 +68,9 @@ impl Target {
         // Clients of the cluster must notice the copy, so it needs a revision that they have not seen.
         let is_new = prepared.revision == 1;
         let revision = snapshot.revision.max(prepared.revision + i64::from(!is_new));
+        (self.keys, self.snapshot_revision) = (snapshot.keys(), snapshot.revision);
         self.leases.clone_from(&snapshot.leases);
+        self.end_other_leases().await?;
         self.write_all_leases(HOLD_S).await?;
         let (mut step, mut keys) = (Changes::default(), 0);
         for record in snapshot.records() {
@@ -94,6 +101,9 @@ impl Target {
                 }
                 step.push(change);
                 last = change.mod_revision;
+                // A new key has the version 1, and a delete the version 0.
+                self.keys += u64::from(change.version == 1);
+                self.keys = self.keys.saturating_sub(u64::from(change.version == 0));
             }
         }
         if step.count > 0 { self.write_changes(&mut step, last, false).await } else { Ok(()) }
@@ -113,9 +123,18 @@ impl Target {
         self.write_leases(leases, Some(HOLD_S)).await
     }
 
-    pub(super) async fn end_leases(&mut self, ids: &BTreeSet<i64>) -> Result<(), Error> {
-        let leases: Vec<_> = ids.iter().filter_map(|id| self.leases.remove_entry(id)).collect();
-        self.write_leases(&leases, None).await
+    /// Ends the imported leases except these.
+    pub(super) async fn retain_leases(&mut self, live: &BTreeSet<i64>) -> Result<(), Error> {
+        let ended: Vec<_> = self.leases.extract_if(.., |id, _| !live.contains(id)).collect();
+        self.write_leases(&ended, None).await
+    }
+
+    /// Ends the leases that remain from replaced keys, or from an earlier copy.
+    async fn end_other_leases(&mut self) -> Result<(), Error> {
+        let listed = self.link.call(LEASE_LEASES, &Empty {}).await.map_err(Error::Target)?;
+        let others = listed.leases.iter().filter(|lease| !self.leases.contains_key(&lease.id));
+        let others: Vec<_> = others.map(|lease| (lease.id, TTL_MIN_S)).collect();
+        self.write_leases(&others, None).await
     }
 
     /// Extends all leases if that is due.

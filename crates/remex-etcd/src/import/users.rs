@@ -10,12 +10,20 @@ use super::Error;
 use super::bolt::Database;
 use super::link::Link;
 use super::snapshot::decode;
-use crate::proto::method::{ROLE_ADD, ROLE_GRANT_PERMISSION, USER_ADD, USER_GRANT_ROLE};
+use super::target::Target;
+use crate::proto::method::{
+    AUTH_STATUS, ROLE_ADD, ROLE_GET, ROLE_GRANT_PERMISSION, ROLE_LIST, ROLE_REVOKE_PERMISSION,
+    USER_ADD, USER_CHANGE_PASSWORD, USER_GET, USER_GRANT_ROLE, USER_LIST, USER_REVOKE_ROLE,
+};
 use crate::proto::{
-    NameRequest, Permission, RoleGrantPermissionRequest, UserAddOptions, UserAddRequest,
-    UserGrantRoleRequest,
+    Empty, NameRequest, Permission, RoleGrantPermissionRequest, RoleRequest,
+    RoleRevokePermissionRequest, UserAddOptions, UserAddRequest, UserChangePasswordRequest,
+    UserGrantRoleRequest, UserRevokeRoleRequest,
 };
 use crate::status::{Code, Status};
+
+/// The role that allows everything. It is built into Remex.
+const ROOT: &str = "root";
 
 #[derive(Clone, Message)]
 struct User {
@@ -41,6 +49,8 @@ struct Role {
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     pub(super) is_enabled: bool,
+    /// etcd increases it with each change of a user or a role.
+    revision: Option<u64>,
     users: Vec<User>,
     roles: Vec<Role>,
 }
@@ -49,12 +59,14 @@ pub(super) struct Accounts {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ImportedAccounts {
-    /// Number of users that were added.
+    /// Number of users that were added or replaced.
     pub users: u64,
-    /// Number of roles that were added or extended.
+    /// Number of roles that were added, extended or replaced.
     pub roles: u64,
     /// One sentence for each user, role or permission that was not imported.
     pub omissions: Vec<String>,
+    /// One sentence for each user or role of Remex that allows more than etcd did.
+    pub extras: Vec<String>,
 }
 
 impl ImportedAccounts {
@@ -81,6 +93,9 @@ impl Accounts {
         let mut accounts = Self::default();
         database.visit("auth", &mut |entry| {
             accounts.is_enabled |= entry.key == b"authEnabled" && entry.value != [0];
+            if entry.key == b"authRevision" {
+                accounts.revision = entry.value.try_into().ok().map(u64::from_be_bytes);
+            }
             Ok(())
         })?;
         database
@@ -90,50 +105,135 @@ impl Accounts {
         Ok(accounts)
     }
 
-    /// Adds the roles and the users. Those that exist get the additional permissions and roles.
-    pub(super) async fn import(&self, target: &mut Link) -> Result<ImportedAccounts, Error> {
-        let mut result = ImportedAccounts::default();
-        for Role { name, permissions } in &self.roles {
-            let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
-            if !result.check(&format!("the role `{name}`"), added)? {
-                continue;
+    /// Returns whether it is certain that etcd still has these accounts.
+    pub(super) async fn is_current(&self, source: &mut Link) -> Result<bool, Status> {
+        match source.call_once(AUTH_STATUS, &Empty {}).await {
+            Ok(now) => {
+                Ok(now.enabled == self.is_enabled && Some(now.auth_revision) == self.revision)
             }
-            result.roles += 1;
-            // The role root allows everything.
-            for permission in permissions.iter().filter(|_| name != "root") {
-                let key = permission.key.escape_ascii();
-                let subject = format!("the permission of the role `{name}` for `{key}`");
-                let request = RoleGrantPermissionRequest {
-                    name: name.clone(),
-                    perm: Some(permission.clone()),
-                };
-                result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
-            }
+            // etcd 3.4 does not report the revision.
+            Err(status) if status.code() == Code::Unimplemented => Ok(self.users.is_empty()
+                && self.roles.is_empty()
+                && source.call_once(USER_LIST, &Empty {}).await?.users.is_empty()
+                && source.call_once(ROLE_LIST, &Empty {}).await?.roles.is_empty()),
+            Err(status) => Err(status),
         }
-        for User { name, password, roles, options } in &self.users {
-            let no_password =
-                password.is_empty() || options.as_ref().is_some_and(|it| it.no_password);
-            let request = UserAddRequest {
-                name: name.clone(),
-                password: String::new(),
-                options: Some(UserAddOptions { no_password }),
-                hashed_password: if no_password {
-                    String::new()
-                } else {
-                    STANDARD.encode(password)
-                },
-            };
-            let added = target.call(USER_ADD, &request).await;
-            result.users += u64::from(added.is_ok());
-            if !result.check(&format!("the user `{name}`"), added)? {
-                continue;
-            }
-            for role in roles {
-                let request = UserGrantRoleRequest { user: name.clone(), role: role.clone() };
-                let subject = format!("the role `{role}` of the user `{name}`");
-                result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
-            }
+    }
+
+    /// Adds the roles and the users. With `replace`, those that exist become equal to etcd's. Otherwise they are extended.
+    pub(super) async fn import(
+        &self,
+        target: &mut Target,
+        replace: bool,
+    ) -> Result<ImportedAccounts, Error> {
+        let mut result = ImportedAccounts::default();
+        let mut users = target.link.call(USER_LIST, &Empty {}).await.map_err(Error::Target)?.users;
+        let mut roles = target.link.call(ROLE_LIST, &Empty {}).await.map_err(Error::Target)?.roles;
+        roles.retain(|name| name != ROOT);
+        for role in &self.roles {
+            roles.retain(|name| *name != role.name);
+            role.import(&mut target.link, replace, &mut result).await?;
+            target.extend_leases().await?;
+        }
+        for user in &self.users {
+            users.retain(|name| *name != user.name);
+            user.import(&mut target.link, replace, &mut result).await?;
+            target.extend_leases().await?;
+        }
+        for (kind, names) in [("user", users), ("role", roles)] {
+            let extra = |name| format!("the {kind} `{name}` stays, although etcd does not have it");
+            result.extras.extend(names.into_iter().map(extra));
         }
         Ok(result)
+    }
+}
+
+impl Role {
+    async fn import(
+        &self,
+        target: &mut Link,
+        replace: bool,
+        result: &mut ImportedAccounts,
+    ) -> Result<(), Error> {
+        let (name, subject) = (&self.name, format!("the role `{}`", self.name));
+        let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
+        if !result.check(&subject, added)? {
+            return Ok(());
+        }
+        result.roles += 1;
+        if name == ROOT {
+            return Ok(());
+        }
+        let stored = target.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
+        for Permission { key, range_end, .. } in stored.map_err(Error::Target)?.perm {
+            if self.permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
+                continue;
+            }
+            if replace {
+                let request = RoleRevokePermissionRequest { role: name.clone(), key, range_end };
+                result.check(&subject, target.call(ROLE_REVOKE_PERMISSION, &request).await)?;
+            } else {
+                let key = key.escape_ascii();
+                result.extras.push(format!("{subject} keeps its permission for `{key}`"));
+            }
+        }
+        for permission in &self.permissions {
+            let key = permission.key.escape_ascii();
+            let subject = format!("the permission of {subject} for `{key}`");
+            let request =
+                RoleGrantPermissionRequest { name: name.clone(), perm: Some(permission.clone()) };
+            result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
+        }
+        Ok(())
+    }
+}
+
+impl User {
+    async fn import(
+        &self,
+        target: &mut Link,
+        replace: bool,
+        result: &mut ImportedAccounts,
+    ) -> Result<(), Error> {
+        let (name, subject) = (&self.name, format!("the user `{}`", self.name));
+        let no_password =
+            self.password.is_empty() || self.options.as_ref().is_some_and(|it| it.no_password);
+        let request = UserAddRequest {
+            name: name.clone(),
+            password: String::new(),
+            options: Some(UserAddOptions { no_password }),
+            hashed_password: STANDARD.encode(if no_password { &[] } else { &self.password[..] }),
+        };
+        let (mut added, mut stored) = (target.call(USER_ADD, &request).await, Vec::new());
+        if added == Err(Status::USER_EXISTS) {
+            let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
+            stored = found.map_err(Error::Target)?.roles;
+        }
+        // A root user of Remex may be running this import, and must not lose its access.
+        let replace = replace && !stored.iter().any(|role| role == ROOT);
+        if replace && added == Err(Status::USER_EXISTS) {
+            let UserAddRequest { name, password, hashed_password, .. } = request;
+            let request = UserChangePasswordRequest { name, password, hashed_password };
+            added = target.call(USER_CHANGE_PASSWORD, &request).await;
+        }
+        result.users += u64::from(added.is_ok());
+        if !result.check(&subject, added)? {
+            return Ok(());
+        }
+        stored.retain(|role| !self.roles.contains(role));
+        for role in stored {
+            if replace {
+                let request = UserRevokeRoleRequest { name: name.clone(), role };
+                result.check(&subject, target.call(USER_REVOKE_ROLE, &request).await)?;
+            } else {
+                result.extras.push(format!("{subject} keeps its role `{role}`"));
+            }
+        }
+        for role in &self.roles {
+            let request = UserGrantRoleRequest { user: name.clone(), role: role.clone() };
+            let subject = format!("the role `{role}` of {subject}");
+            result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
+        }
+        Ok(())
     }
 }

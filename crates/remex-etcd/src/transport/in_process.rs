@@ -41,7 +41,9 @@ impl InProcess {
             self.0.server.local_connection(),
             Encoding::Protobuf,
         );
-        let reply = function(&context, encoded(request.encode_to_vec().into())).await?;
+        let request = Bytes::from(request.encode_to_vec());
+        let run = || function(&context, encoded(request.clone()));
+        let reply = context.repeat(&context.call, run).await?;
         let Reply::Whole(message) = reply else {
             return Err(Status::new(Code::Unimplemented, method.path));
         };

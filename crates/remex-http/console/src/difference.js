@@ -58,6 +58,6 @@ export function showDifference(difference, hasKey = true) {
     hasKey && h('div', { class: 'difference-head' },
       h('a', { class: 'key', href: link('keys', { key }) }, display(key)), badge(difference.change, TONES[difference.change])),
     ...body,
-    body.length === 0 && h('div', { class: 'place' }, difference.summary),
+    (body.length === 0 ? [difference.summary] : difference.notes ?? []).map((text) => h('div', { class: 'place' }, text)),
     difference.truncated && h('div', { class: 'place' }, 'The difference is too long to show all of it.'));
 }

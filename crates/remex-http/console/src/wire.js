@@ -10,6 +10,7 @@
  * @property {WireKey} key
  * @property {'added' | 'changed' | 'removed'} change
  * @property {string} summary
+ * @property {string[]} [notes]
  * @property {boolean} truncated
  * @property {'json' | 'text' | 'bytes'} kind
  * @property {{path: string, old?: string, new?: string}[]} [paths]

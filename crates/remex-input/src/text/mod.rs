@@ -4,6 +4,7 @@
 //! functions return the text without byte-order marks, and with `\n` at the end of each line. Other encodings are
 //! refused, because their bytes do not show which one is meant.
 
+mod edited;
 mod encoding;
 mod error;
 #[cfg(test)]
@@ -13,6 +14,7 @@ use std::fs::File;
 use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 
+pub use self::edited::without_additions;
 use self::encoding::Encoding;
 pub use self::encoding::{compression, decode, marked_encoding};
 pub use self::error::{Cause, Error};

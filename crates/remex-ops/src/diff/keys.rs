@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use remex_model::{Error, HistoryPage, HistoryPosition, Key, PastChange, Record, Revision, Value};
 
-use super::{Detail, Difference, between};
+use super::{Detail, Difference, between, invisible};
 use crate::compute::compute;
 
 /// [`describe`] begins no further key after this time, or after this size of its result.
@@ -46,6 +46,15 @@ pub struct ChangedKey {
     pub new: Option<Record>,
 }
 
+impl ChangedKey {
+    /// Returns whether the sides differ in their state, which is the value and the lease.
+    pub(crate) fn differs(&self) -> bool {
+        let [old, new] =
+            [&self.old, &self.new].map(|side| side.as_ref().map(|it| (&it.value, it.lease)));
+        old != new
+    }
+}
+
 /// How a key differs between two sides.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -58,7 +67,7 @@ pub struct KeyDifference {
     pub from_revision: Option<Revision>,
     /// The last write of the key on the new side. `None` if this side has no stored value.
     pub to_revision: Option<Revision>,
-    /// How the values differ.
+    /// How the values and the leases differ.
     pub difference: Difference,
 }
 
@@ -75,6 +84,14 @@ impl KeyDifference {
         Self { key, change, from_revision, to_revision: None, difference }
     }
 
+    /// Compares a record with a value and its lease.
+    pub(crate) fn with_state(key: Key, old: Option<&Record>, new: Option<(&Value, u64)>) -> Self {
+        let mut result = Self::with_value(key, old, new.map(|(value, _)| value));
+        let old = old.map(|record| record.lease);
+        result.difference.add_notes(new.and_then(|(_, new)| invisible::describe_lease(old, new)));
+        result
+    }
+
     fn memory_bytes(&self) -> usize {
         let text = |text: &String| size_of::<String>() + text.len();
         let detail = match &self.difference.detail {
@@ -86,15 +103,17 @@ impl KeyDifference {
             Detail::Text(hunks) => hunks.iter().flat_map(|hunk| &hunk.lines).map(text).sum(),
             Detail::Bytes { .. } => 0,
         };
-        size_of::<Self>() + self.key.bytes().len() + self.difference.summary.len() + detail
+        let Difference { summary, notes, .. } = &self.difference;
+        let words = summary.len() + notes.iter().map(text).sum::<usize>();
+        size_of::<Self>() + self.key.bytes().len() + words + detail
     }
 }
 
 impl From<ChangedKey> for KeyDifference {
     fn from(ChangedKey { key, old, new }: ChangedKey) -> Self {
         let to_revision = new.as_ref().map(|record| record.mod_revision);
-        let new = new.map(|record| record.value);
-        Self { to_revision, ..Self::with_value(key, old.as_ref(), new.as_ref()) }
+        let new = new.as_ref().map(|record| (&record.value, record.lease));
+        Self { to_revision, ..Self::with_state(key, old.as_ref(), new) }
     }
 }
 

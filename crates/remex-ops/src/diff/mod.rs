@@ -9,6 +9,7 @@
 //! - Time, memory and result are bounded for any two values. A difference that omits something is marked as truncated.
 
 mod excerpt;
+mod invisible;
 mod json;
 mod keys;
 mod range;
@@ -49,6 +50,17 @@ pub struct Difference {
     pub detail: Detail,
     /// Whether the detail omits changes or shortens them, because they are too large.
     pub is_truncated: bool,
+    /// The changes that are not visible in the detail, such as another lease or a final line break. The summary has them too.
+    pub notes: Vec<String>,
+}
+
+impl Difference {
+    fn add_notes(&mut self, notes: impl IntoIterator<Item = String>) {
+        for note in notes {
+            self.summary.extend(["; ", &note]);
+            self.notes.push(note);
+        }
+    }
 }
 
 /// The changed parts of a value.
@@ -119,12 +131,23 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
         (None, Some(_)) => format!("added: {summary}"),
         (Some(_), None) => format!("removed: {summary}"),
         _ if old == new => "same value".to_owned(),
-        (_, Some(new)) if bytes[0] == bytes[1] => {
-            format!("same bytes, {} stored as JSON", if new.json { "now" } else { "no longer" })
-        }
+        (_, Some(new)) if bytes[0] == bytes[1] => format!("same bytes, {}", describe_storage(new)),
         _ => summary,
     };
-    Difference { summary, detail, is_truncated: budget.is_truncated }
+    let (is_json, is_truncated) = (matches!(detail, Detail::Json(_)), budget.is_truncated);
+    let mut difference = Difference { summary, detail, is_truncated, notes: Vec::new() };
+    if bytes[0] != bytes[1]
+        && let Some([before, Some(after)]) = both(bytes, as_text)
+    {
+        difference.add_notes(invisible::describe_text(before, after, is_json));
+        let converted = new.filter(|new| is_json && old.is_some_and(|old| old.json != new.json));
+        difference.add_notes(converted.map(describe_storage));
+    }
+    difference
+}
+
+fn describe_storage(new: &Value) -> String {
+    format!("{} stored as JSON", if new.json { "now" } else { "no longer" })
 }
 
 /// Converts the values that are present. Returns `None` if a conversion fails.
@@ -136,7 +159,7 @@ fn both<'a, T>(
     Some([old?, new?])
 }
 
-fn as_text(bytes: &[u8]) -> Option<&str> {
+pub(crate) fn as_text(bytes: &[u8]) -> Option<&str> {
     str::from_utf8(bytes).ok().filter(|text| !text.contains('\0'))
 }
 

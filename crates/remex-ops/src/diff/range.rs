@@ -39,11 +39,11 @@ pub struct Comparison {
     pub skips_history: bool,
 }
 
-/// Keys whose values differ, in order. The work for a page is bounded, so it can be short or empty.
+/// Keys whose values or leases differ, in order. The work for a page is bounded, so it can be short or empty.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ComparisonPage {
-    /// The keys. A key that was only written again with the same value is not among them.
+    /// The keys. A key that was only written again with the same value and lease is not among them.
     pub keys: Vec<ChangedKey>,
     /// The rest of the comparison. `None` on the last page.
     pub next: Option<Comparison>,
@@ -164,7 +164,7 @@ pub async fn page(
     Ok(DifferencePage { items, next })
 }
 
-/// Reads a page of at most `limit` keys whose values differ. The caller needs the permission to read the whole range.
+/// Reads a page of at most `limit` keys that differ. The caller needs the permission to read the whole range.
 ///
 /// # Errors
 /// See [`Service::list`](remex_model::Service::list).
@@ -267,10 +267,11 @@ impl Search {
         while let Some(key) = self.keys.pop_first() {
             let old = self.record(&key, self.rest.from).await?;
             let new = self.record(&key, self.rest.to).await?;
-            if old.as_ref().map(|it| &it.value) != new.as_ref().map(|it| &it.value) {
-                let values = old.iter().chain(&new).map(|record| record.value.bytes.len());
+            let change = ChangedKey { key: key.clone(), old, new };
+            if change.differs() {
+                let values = change.old.iter().chain(&change.new).map(|it| it.value.bytes.len());
                 bytes += key.bytes().len() + values.sum::<usize>();
-                keys.push(ChangedKey { key: key.clone(), old, new });
+                keys.push(change);
             }
             let is_full = keys.len() >= self.limit || bytes >= PAGE_BYTES_MAX || now() >= end;
             if is_full && !self.keys.is_empty() {

@@ -83,7 +83,11 @@ fn summary_names_the_change() {
         ("a\nb\n", "a\nc\n", "line 2: b → c"),
         ("a\nb\n", "b\n", "line 1 removed: a"),
         ("a\nb\n", "c\nd\ne\n", "3 lines added, 2 removed"),
-        ("a\r\nb\r\n", "a\nb", "only line breaks changed"),
+        (
+            "a\r\nb\r\n",
+            "a\nb",
+            "only line breaks changed; removes a final line break; removes Windows line ends",
+        ),
         (&url(5432), &url(6432), "…example.com:5432 → …example.com:6432"),
         ("\0", "abc", "1 byte (sha256 6e340b9c) → 3 bytes (sha256 ba7816bf)"),
     ] {
@@ -141,4 +145,31 @@ fn hostile_values_have_a_bounded_difference() {
         );
         assert!(lines(&difference).concat().len() < 2 * BYTES_MAX);
     }
+}
+
+#[test]
+fn invisible_differences_are_named() {
+    for (old, new, notes) in [
+        ("db1", "db2\n", "adds a final line break"),
+        ("5432\n", "6432", "removes a final line break"),
+        ("a\nb\n", "a\r\nc\r\n", "adds Windows line ends"),
+        ("a \nb", "a \nc\t", "adds white space at the end of a line"),
+        ("a", " b", "adds white space at the start"),
+        ("a", "\u{feff}b", "adds a byte-order mark"),
+        ("a\u{a0}b", "a b", "removes the character U+00A0"),
+        ("\u{fc}", "u\u{308}", "adds the character U+0308"),
+        ("[\"a\"]", "[\"a\u{200b}\"]", "adds the character U+200B"),
+        ("a:\n\tb", "a:\n    b", "only white space changed"),
+        ("{\"a\":1}", "{\"a\":2}\r\n", ""),
+        ("a\r\n", "a\r\nb\r\n", ""),
+    ] {
+        let difference = of(old, new);
+        assert_eq!(difference.notes.join("; "), notes, "{old:?} {new:?}");
+        assert!(difference.summary.ends_with(notes), "{difference:?}");
+    }
+    let added = |text: &str| between(None, Some(&text.into())).summary;
+    assert_eq!(added("db2\n"), "added: db2; has a final line break");
+    assert_eq!(added("a\nb\n"), "added: 2 lines");
+    let (text, json) = (Value::raw("1"), Value::json("2"));
+    assert_eq!(between(Some(&text), Some(&json)).summary, "1 → 2; now stored as JSON");
 }

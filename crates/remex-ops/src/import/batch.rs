@@ -3,14 +3,14 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::try_join_all;
 use remex_model::{
-    Command, Consistency, Error, ErrorCode, Failure, Get, Key, Limits, Outcome, ReadLeases,
-    ReadOptions, Record, RequestKey, Revision, Value, Write,
+    Command, Consistency, Effect, Error, ErrorCode, Get, Key, Limits, Outcome, ReadOptions, Record,
+    RequestKey, Revision, Value, Write, Written,
 };
 
 use super::entry::{Content, Entry, located, quoted};
-use super::files::{is_saved_form, value_of_file};
+use super::file_value::{Warning, is_saved_form, value_of_file};
+use super::grants::Grants;
 use crate::Call;
 use crate::diff::{self, KeyDifference};
 
@@ -22,9 +22,6 @@ const REPLACED_BYTES_MAX: usize = 24 << 20;
 
 /// The time to live of a lease if the source does not have it.
 const DEFAULT_TTL: Duration = Duration::from_secs(3600);
-
-/// Number of leases that are granted at the same time.
-const GRANTS_MAX: usize = 64;
 
 /// Numbers of keys.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -62,6 +59,8 @@ pub struct BatchReport {
     pub differing: Vec<usize>,
     /// The limits of the cluster.
     pub limits: BatchLimits,
+    /// The effects that the user may not expect, such as another kind of value.
+    pub warnings: Vec<String>,
 }
 
 /// Entries that were compared with the store.
@@ -82,12 +81,13 @@ pub struct Batch {
 struct Change {
     key: Key,
     old: Option<Record>,
-    new: Option<Value>,
+    /// The value and its lease.
+    new: Option<(Value, u64)>,
 }
 
 impl From<Change> for KeyDifference {
     fn from(Change { key, old, new }: Change) -> Self {
-        Self::with_value(key, old.as_ref(), new.as_ref())
+        Self::with_state(key, old.as_ref(), new.as_ref().map(|(value, lease)| (value, *lease)))
     }
 }
 
@@ -118,6 +118,7 @@ impl Batch {
         let (replaced, lines, leases) = (Vec::new(), Vec::new(), BTreeMap::new());
         let mut batch = Self { command: Command::default(), replaced, report, lines, leases };
         let (follow_up, mut replaced_bytes) = (call.clone().with_follow_up(true), 0);
+        let mut warned = BTreeMap::<Warning, Vec<Key>>::new();
         for (position, entry) in entries.iter().enumerate() {
             let locate = |error| match (entries.len(), entry.number) {
                 (1, _) => error,
@@ -142,9 +143,15 @@ impl Batch {
             if replaced_bytes > REPLACED_BYTES_MAX {
                 return Err(too_large("the import replaces more data than one write can"));
             }
+            if let (Content::File(file), Write::Put { value, .. }) = (&entry.content, &write) {
+                for warning in Warning::find(file, value, found.record.as_ref()) {
+                    warned.entry(warning).or_default().push(entry.key.clone());
+                }
+            }
             batch.push(position, entry, write, found.record.is_some());
             batch.replaced.extend(is_described.then_some(found.record));
         }
+        batch.report.warnings = warned.iter().map(|(it, keys)| it.describe(keys)).collect();
         let data_bytes = batch.data_bytes();
         if data_bytes > bytes {
             return Err(too_large(&format!(
@@ -186,7 +193,9 @@ impl Batch {
     pub async fn describe(&self) -> Result<Vec<KeyDifference>, Error> {
         let changes = self.command.writes.iter().cloned().zip(self.replaced.iter().cloned());
         let changes = changes.filter_map(|(write, old)| match write {
-            Write::Put { key, value, .. } => Some(Change { key, old, new: Some(value) }),
+            Write::Put { key, value, lease } => {
+                Some(Change { key, old, new: Some((value, lease)) })
+            }
             Write::Delete { key } => Some(Change { key, old, new: None }),
             _ => None,
         });
@@ -196,7 +205,7 @@ impl Batch {
     /// Grants the leases that do not exist, and writes the entries that differ as one revision.
     ///
     /// # Errors
-    /// See [`Call::write`].
+    /// See [`Call::write`]. After an error without an effect, the granted leases are gone too.
     pub async fn write(
         self,
         call: &Call,
@@ -206,24 +215,36 @@ impl Batch {
         if command.writes.is_empty() {
             return Ok(report);
         }
-        for leases in Vec::from_iter(leases).chunks(GRANTS_MAX) {
-            let mut grants = Vec::new();
-            for (lease, ttl) in leases {
-                grants.push(grant_if_missing(call, *lease, *ttl));
-            }
-            try_join_all(grants).await?;
+        let mut grants = Grants::default();
+        let error = match grants.add(call, leases).await {
+            Err(error) => error,
+            Ok(()) => match write_keys(call, Command { request_key, ..command }).await {
+                Ok(Written { revision, repeated, .. }) => {
+                    if repeated {
+                        grants.revoke_unused(call).await;
+                    }
+                    return Ok(BatchReport { revision, is_applied: true, ..report });
+                }
+                // The keys may still arrive, and then need their leases.
+                Err(error) if error.effect == Effect::Unknown => return Err(error),
+                Err(error) => error,
+            },
+        };
+        if grants.revoke_unused(call).await {
+            return Err(error);
         }
-        match call.write(Command { request_key, ..command }).await? {
-            Outcome::Written(written) => {
-                Ok(BatchReport { revision: written.revision, is_applied: true, ..report })
-            }
-            Outcome::Failed { failure, .. } => Err(failure.into()),
-            Outcome::Refused(_) | Outcome::KeyReused { .. } => {
-                let detail = "the idempotency key was already used for other writes";
-                Err(Error::new(ErrorCode::Conflict, detail)
-                    .hint("repeat the import as a new request"))
-            }
+        let detail = format!("{}; leases without keys may remain until they expire", error.detail);
+        Err(Error { detail, ..error }.effect_unknown())
+    }
+}
+
+async fn write_keys(call: &Call, command: Command) -> Result<Written, Error> {
+    match call.write(command).await? {
+        Outcome::KeyReused { .. } => {
+            let detail = "the idempotency key was already used for other writes";
+            Err(Error::new(ErrorCode::Conflict, detail).hint("repeat the import as a new request"))
         }
+        outcome => Call::written(outcome),
     }
 }
 
@@ -250,21 +271,6 @@ fn write_for(
         return Err(Limits::value_too_large(value.bytes.len(), limits.value_bytes_max));
     }
     Ok(Some(Write::Put { key, value, lease }))
-}
-
-async fn grant_if_missing(call: &Call, lease: u64, ttl: Duration) -> Result<(), Error> {
-    let read = ReadLeases::One { lease, after: None, limit: 1 };
-    if !call.clone().with_follow_up(true).leases(read, Consistency::Stale).await?.leases.is_empty()
-    {
-        return Ok(());
-    }
-    let writes = vec![Write::grant_lease(lease, ttl)?];
-    match call.write(Command { writes, ..Command::default() }).await? {
-        Outcome::Failed { failure, .. } if failure != Failure::LeaseExists(lease) => {
-            Err(failure.into())
-        }
-        _ => Ok(()),
-    }
 }
 
 pub(super) fn too_large(detail: &str) -> Error {

@@ -1,6 +1,5 @@
-//! How keys and values correspond to the names and contents of files.
+//! How keys correspond to the files of a directory.
 
-use std::borrow::Cow;
 use std::ffi::OsStr;
 use std::fs::{self, FileType, ReadDir};
 use std::io;
@@ -9,10 +8,9 @@ use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
 use remex_input::text::{self, Cause};
-use remex_model::{Error, ErrorCode, Key, Limits, Value};
-use serde_json::value::RawValue;
+use remex_model::{Error, ErrorCode, Key, Limits};
 
-use super::entry::{invalid, quoted, without_position};
+use super::entry::{invalid, quoted};
 
 /// A directory has this file while an export changes it.
 pub(crate) const INCOMPLETE: &str = ".remex-incomplete";
@@ -73,64 +71,14 @@ pub(super) fn doubt_prefix(prefix: &Key, start: &[u8]) -> Option<String> {
     Some(format!("with the prefix {}, the keys get {mistake}", quoted(prefix)))
 }
 
-/// Returns whether a file has a value, apart from what editors and Git add to a text: a byte-order mark, the line ends of
-/// Windows, and a final line break.
-pub(super) fn is_saved_form(file: &[u8], value: &[u8]) -> bool {
-    if file == value {
-        return true;
-    }
-    let text = match text::marked_encoding(file) {
-        Some(_) => text::decode(file).ok(),
-        None => str::from_utf8(file).ok().map(Cow::Borrowed),
-    };
-    text.is_some_and(|text| {
-        [&*text, &text.replace("\r\n", "\n")].into_iter().any(|text| {
-            let forms = [Some(text), text.strip_suffix('\n'), text.strip_suffix("\r\n")];
-            forms.into_iter().flatten().any(|form| form.as_bytes() == value)
-        })
-    })
-}
-
-/// Returns the value for the bytes of a file. JSON becomes plain UTF-8, and everything else keeps its bytes.
-///
-/// # Errors
-/// Fails for broken JSON in a file whose name ends with `.json`, or that would replace JSON.
-pub(super) fn value_of_file(
-    key: &Key,
-    file: &Bytes,
-    stored: Option<&Value>,
-) -> Result<Value, Error> {
-    let is_named_json = key.as_bytes().to_ascii_lowercase().ends_with(b".json");
-    let text = match is_named_json || text::marked_encoding(file).is_some() {
-        true => text::decode(file),
-        false => str::from_utf8(file).map(Cow::Borrowed).map_err(|_binary| Cause::Binary),
-    };
-    let text = match text {
-        Ok(text) => text,
-        Err(cause) if is_named_json => return Err(unreadable(cause.of("the file"))),
-        Err(_) => return Ok(Value::raw(file.clone())),
-    };
-    let Err(error) = serde_json::from_str::<&RawValue>(&text) else {
-        return Ok(Value::json(text.into_owned()));
-    };
-    let hint = match stored.is_some_and(|it| it.json) && Value::begins_like_json(text.as_bytes()) {
-        _ if is_named_json => "correct the file, or remove .json from its name to store it as text",
-        true => "correct the file, or delete the key first to store the file as text",
-        false => return Ok(Value::raw(file.clone())),
-    };
-    let (line, column, reason) = (error.line(), error.column(), without_position(&error));
-    let cause = text::explain_syntax(&text, line);
-    let detail = format!("invalid JSON in line {line}, column {column}: {reason}{cause}");
-    Err(Error::new(ErrorCode::InvalidJson, detail).hint(hint))
-}
-
-/// Visits everything below a directory except directories, in no order. Follows no link, and skips names that begin with a
-/// dot.
+/// Visits everything below a directory except directories, in no order. Skips names that begin with a dot.
 #[derive(Debug)]
 pub(crate) struct Walk {
     /// The open directories with their paths below the root.
     stack: Vec<(ReadDir, PathBuf)>,
     root: PathBuf,
+    /// Whether a symbolic link stands for its target, wherever that is.
+    pub(super) follows_links: bool,
     pub(crate) has_hidden: bool,
     /// A skipped path that a user may have expected to count.
     pub(super) skipped: Option<PathBuf>,
@@ -139,7 +87,13 @@ pub(crate) struct Walk {
 impl Walk {
     pub(crate) fn new(root: &Path) -> Result<Self, Error> {
         let stack = vec![(fs::read_dir(root).map_err(|it| failed(root, it))?, PathBuf::new())];
-        Ok(Self { stack, root: root.to_owned(), has_hidden: false, skipped: None })
+        Ok(Self {
+            stack,
+            root: root.to_owned(),
+            follows_links: false,
+            has_hidden: false,
+            skipped: None,
+        })
     }
 
     /// Returns the next path below the root.
@@ -160,7 +114,10 @@ impl Walk {
                 self.has_hidden = true;
                 continue;
             }
-            let kind = entry.file_type().map_err(|error| failed(&path, error))?;
+            let mut kind = entry.file_type().map_err(|error| failed(&path, error))?;
+            if kind.is_symlink() && self.follows_links {
+                kind = self.follow(&path)?;
+            }
             if !kind.is_dir() {
                 return Ok(Some((Key::new(relative.as_os_str().as_bytes().to_vec()), kind)));
             }
@@ -173,7 +130,19 @@ impl Walk {
         Ok(None)
     }
 
-    /// Reads a file that the walk has returned. A link must lead to a file of the same directory.
+    /// Returns the type of the target of a link.
+    fn follow(&self, link: &Path) -> Result<FileType, Error> {
+        let target = resolve(link)?;
+        let mut open = self.stack.iter().flat_map(|(_, it)| self.root.join(it).canonicalize());
+        if open.any(|directory| directory.starts_with(&target)) {
+            let detail =
+                format!("{} is a symbolic link to a directory that contains it", link.display());
+            return Err(invalid(detail).hint("delete the link"));
+        }
+        Ok(target.metadata().map_err(|error| failed(link, error))?.file_type())
+    }
+
+    /// Reads a file that the walk has returned. A link that it has not followed must lead to a file of the same directory.
     pub(super) fn read(&self, name: &Key, kind: FileType) -> Result<Bytes, Error> {
         let path = self.root.join(OsStr::from_bytes(name.as_bytes()));
         let refuse =
@@ -184,14 +153,14 @@ impl Walk {
         }
         if kind.is_symlink() {
             let root = self.root.canonicalize().map_err(|error| failed(&self.root, error))?;
-            let target = path.canonicalize().ok().filter(|target| target.is_file());
+            let target = Some(resolve(&path)?).filter(|target| target.is_file());
             let inside = target.as_ref().and_then(|target| target.strip_prefix(&root).ok());
             // Kubernetes mounts a ConfigMap as links into a hidden directory that begins with two dots.
             let is_private =
                 |it: &OsStr| is_hidden(it.as_bytes()) && !it.as_bytes().starts_with(b"..");
             if inside.is_none_or(|inside| inside.iter().any(is_private)) {
                 let what = "is a symbolic link, but not to a visible file of the same directory";
-                return refuse(what, "replace the link by a copy, or delete it");
+                return refuse(what, "to import what it leads to, add --follow-links");
             }
         } else if !kind.is_file() {
             return refuse("is not a regular file", "move it out of the directory");
@@ -207,6 +176,13 @@ impl Walk {
             read => read.map(Bytes::from).map_err(unreadable),
         }
     }
+}
+
+fn resolve(link: &Path) -> Result<PathBuf, Error> {
+    link.canonicalize().map_err(|error| {
+        invalid(format!("cannot follow the symbolic link {}: {error}", link.display()))
+            .hint("correct the link, or delete it")
+    })
 }
 
 pub(crate) fn unreadable(error: text::Error) -> Error {

@@ -1,4 +1,5 @@
 //! Reads the output of `consul kv export` and of `etcdctl get -w json`. Each is one JSON document of any size.
+//! The HTTP APIs of both stores return the same data with other spellings.
 
 use std::cell::Cell;
 use std::fmt;
@@ -10,6 +11,7 @@ use serde::Deserialize;
 use serde::de::{
     self, DeserializeOwned, DeserializeSeed, IgnoredAny, MapAccess, SeqAccess, Visitor,
 };
+use serde_json::value::RawValue;
 
 use super::entry::{Content, Entry, invalid, located, without_position};
 use super::value::{by_content, decode};
@@ -30,15 +32,24 @@ pub(super) type Add<'a> = &'a mut dyn FnMut(Entry) -> Result<(), Error>;
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, expecting = "an object with `key`, `flags` and `value`")]
 struct ConsulKey {
+    #[serde(alias = "Key")]
     key: String,
-    #[serde(default)]
+    #[serde(default, alias = "Flags")]
     flags: u64,
-    #[serde(deserialize_with = "Option::deserialize")]
+    #[serde(alias = "Value", deserialize_with = "Option::deserialize")]
     value: Option<String>,
-    #[serde(rename = "namespace")]
+    #[serde(rename = "Session")]
+    session: Option<String>,
+    #[serde(rename = "namespace", alias = "Namespace")]
     _namespace: Option<IgnoredAny>,
-    #[serde(rename = "partition")]
+    #[serde(rename = "partition", alias = "Partition")]
     _partition: Option<IgnoredAny>,
+    #[serde(rename = "LockIndex")]
+    _lock_index: Option<IgnoredAny>,
+    #[serde(rename = "CreateIndex")]
+    _create_index: Option<IgnoredAny>,
+    #[serde(rename = "ModifyIndex")]
+    _modify_index: Option<IgnoredAny>,
 }
 
 /// etcd leaves out empty fields.
@@ -48,31 +59,43 @@ struct EtcdKey {
     key: String,
     #[serde(default)]
     value: String,
-    #[serde(default)]
-    lease: i64,
+    /// A number, which etcd's JSON gateway puts into a string.
+    lease: Option<Box<RawValue>>,
+}
+
+/// Passes each object of a list to `visit`, with the number of its first line. `command` writes such lists.
+pub(super) fn read_list<T: DeserializeOwned>(
+    input: impl Read,
+    command: &str,
+    mut visit: impl FnMut(T, u64) -> Result<(), Error>,
+) -> Result<(), Error> {
+    let place = Place::default();
+    let each = |found: T| {
+        let number = place.object_line.get();
+        visit(found, number).map_err(|error| located(error, format_args!("line {number}")))
+    };
+    let mut parser = serde_json::Deserializer::from_reader(Counted { input, place: &place });
+    let list = Elements { place: &place, each, element: PhantomData };
+    place.explain(list.deserialize(&mut parser).and_then(|()| parser.end()), command)
 }
 
 pub(super) fn read_consul(input: impl Read, add: Add<'_>) -> Result<Findings, Error> {
-    let (mut folders, mut flags, place) = (0_u64, 0_u64, Place::default());
-    let each = |found: ConsulKey| {
-        let number = place.object_line.get();
-        let at_line = |error| located(error, format_args!("line {number}"));
-        let value = decode_field("value", &found.value.unwrap_or_default()).map_err(at_line)?;
+    let (mut folders, mut flags, mut sessions) = (0_u64, 0_u64, 0_u64);
+    read_list(input, "consul kv export", |found: ConsulKey, number| {
+        let value = decode_field("value", &found.value.unwrap_or_default())?;
         if found.key.ends_with('/') && value.is_empty() {
             folders += 1;
             return Ok(());
         }
         flags += u64::from(found.flags != 0);
+        sessions += u64::from(found.session.is_some_and(|id| !id.is_empty()));
         let content = Content::without_lease(by_content(value));
-        add(Entry { key: Key::new(found.key), content, number }).map_err(at_line)
-    };
-    let mut parser = serde_json::Deserializer::from_reader(Counted { input, place: &place });
-    let list = Elements { place: &place, each, element: PhantomData };
-    let parsed = list.deserialize(&mut parser).and_then(|()| parser.end());
-    place.explain(parsed, "consul kv export")?;
+        add(Entry { key: Key::new(found.key), content, number })
+    })?;
     let warnings = [
         (folders, "folders of Consul were skipped, because keys need no folders"),
         (flags, "flags of Consul were dropped, because Remex has no flags"),
+        (sessions, "keys that a session of Consul holds become ordinary keys"),
     ];
     let warnings = warnings.iter().filter(|(count, _)| *count > 0);
     let warnings = warnings.map(|(count, text)| format!("{text}: {count}")).collect();
@@ -87,9 +110,12 @@ pub(super) fn read_etcd(input: impl Read, add: Add<'_>) -> Result<Findings, Erro
         let mut add = || {
             let key = Key::new(decode_field("key", &found.key)?);
             let value = Value::raw(decode_field("value", &found.value)?);
-            let negative =
-                |_| invalid("the id of the lease is negative").hint("remove the field `lease`");
-            let lease = found.lease.try_into().map_err(negative)?;
+            let id = found.lease.as_ref().map_or("0", |id| id.get().trim_matches('"'));
+            let lease =
+                id.parse::<i64>().ok().and_then(|id| id.try_into().ok()).ok_or_else(|| {
+                    invalid("the id of the lease is negative, or not a whole number")
+                        .hint("remove the field `lease`")
+                })?;
             add(Entry { key, content: Content::Value { value, lease, ttl_ms: 0 }, number })
         };
         add().map_err(|error| located(error, format_args!("entry {number}")))

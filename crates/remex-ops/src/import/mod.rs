@@ -6,6 +6,7 @@
 //!
 //! Invariants:
 //! - Nothing is written until the whole input has passed all checks.
+//! - A batch that is refused revokes the leases that it has granted.
 //! - Memory does not depend on the number of keys, because temporary files take the rest.
 //! - A key that has its value already is not written, so an interrupted import can be repeated.
 //!
@@ -13,8 +14,11 @@
 
 mod batch;
 pub(crate) mod entry;
+mod file_value;
 pub(crate) mod files;
 mod foreign;
+mod grants;
+mod lines;
 mod plan;
 mod source;
 pub(crate) mod spool;

@@ -26,6 +26,9 @@ const REFUSALS: [ErrorCode; 7] = [
 /// Number of keys in [`Plan::first_removed`].
 const EXAMPLES_MAX: usize = 10;
 
+/// Maximum number of warnings in a summary. Each batch has at most a few.
+const WARNINGS_MAX: usize = 1000;
+
 /// The result of an import.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -69,6 +72,11 @@ impl Plan {
         while let Some((batch, report)) = batches.send_next(target).await? {
             summary.counts.add(report.counts);
             summary.revision = report.revision;
+            for warning in report.warnings {
+                if summary.warnings.len() < WARNINGS_MAX && !summary.warnings.contains(&warning) {
+                    summary.warnings.push(warning);
+                }
+            }
             for entry in report.differing.iter().filter_map(|position| batch.get(*position)) {
                 differing.push(entry)?;
                 bounds.get_or_insert_with(|| (entry.key.clone(), entry.key.clone())).1 =
@@ -89,11 +97,16 @@ impl Plan {
     pub async fn write<T: Target>(self, target: &mut T) -> Result<ImportSummary, T::Error> {
         let mut summary = self.summary;
         let mut batches = Batches::new(&self.entries, &self.origin, Phase::Write, self.limits)?;
-        while let Some((_, report)) = batches.send_next(target).await? {
+        loop {
+            let report = match batches.send_next(target).await {
+                Ok(Some((_, report))) => report,
+                Ok(None) => return Ok(summary),
+                Err(error) if batches.done > 0 => return Err(T::mark_partial(error)),
+                Err(error) => return Err(error),
+            };
             summary.writes += u64::from(report.is_applied);
             summary.revision = report.revision;
         }
-        Ok(summary)
     }
 }
 

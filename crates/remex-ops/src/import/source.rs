@@ -1,25 +1,24 @@
 //! [`Source`]: the whole input of an import, checked and sorted.
 
-use std::io::{BufRead, BufReader, Read};
+use std::io::{BufReader, Read};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use remex_input::text::Cause;
 use remex_model::{Error, ErrorCode, Key, Limits, Write};
 
-use super::entry::{Content, Entry, Mark, invalid, located, quoted};
+use super::entry::{Content, Entry, invalid, located, quoted};
 use super::files::{self, INCOMPLETE, Walk};
-use super::foreign::{self, Add, ENTRY_BYTES_MAX, Findings};
+use super::foreign::{self, Findings};
 use super::spool::{Sorted, Spool};
-use super::utf8;
+use super::{lines, utf8};
 
 /// The format of a file to import.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ImportFormat {
-    /// One line of JSON for each key, as an export writes it.
+    /// One line of JSON for each key, as an export writes it. The objects may also be indented, or in a list.
     Ndjson,
-    /// The output of `consul kv export`.
+    /// The output of `consul kv export`, or of Consul's `/v1/kv/?recurse`.
     Consul,
     /// The output of `etcdctl get -w json`.
     Etcd,
@@ -38,6 +37,8 @@ pub struct ImportOptions {
     pub dry_run: bool,
     /// `None` detects the format.
     pub format: Option<ImportFormat>,
+    /// Whether to read the files and directories behind the symbolic links of a directory, wherever they are.
+    pub follow_links: bool,
 }
 
 /// The keys of an import.
@@ -128,10 +129,14 @@ impl Source {
         let add =
             &mut |entry: Entry| collector.add(&entry).and_then(|()| check(collector.spool.len()));
         let input = BufReader::with_capacity(64 * 1024, input);
+        let start = String::from_utf8_lossy(&start).replace([' ', '\t', '\r', '\n'], "");
         let format =
             options.format.map_or_else(|| detect(&start), Ok).map_err(|it| located(it, name))?;
         let (unit, findings) = match format {
-            ImportFormat::Ndjson => ("line", read_lines(input, add)),
+            ImportFormat::Ndjson if is_listed_export(&start) => {
+                ("line", lines::read_list(input, add))
+            }
+            ImportFormat::Ndjson => ("line", lines::read(input, add)),
             ImportFormat::Consul => ("line", foreign::read_consul(input, add)),
             ImportFormat::Etcd => ("entry", foreign::read_etcd(input, add)),
         };
@@ -177,6 +182,7 @@ impl Source {
                 .hint(format!("export again, or delete the file {INCOMPLETE} in the directory")));
         }
         let (mut walk, mut spool) = (Walk::new(root)?, Spool::default());
+        walk.follows_links = options.follow_links;
         while let Some((key, kind)) = walk.next()? {
             let content = Content::File(walk.read(&key, kind)?);
             spool.push(&Entry { key, content, number: 0 })?;
@@ -274,16 +280,16 @@ impl Collector {
     }
 }
 
-fn detect(start: &[u8]) -> Result<ImportFormat, Error> {
-    let start = String::from_utf8_lossy(start).replace([' ', '\t', '\r', '\n'], "");
+/// `start` is the start of the input without white space.
+fn detect(start: &str) -> Result<ImportFormat, Error> {
     // A JSON tool may have moved the fields `count` and `more` to the front.
     let mut fields = start.strip_prefix('{').unwrap_or_default().split(',');
     let first = fields.find(|it| !it.starts_with(r#""count":"#) && !it.starts_with(r#""more":"#));
     if first.is_some_and(|it| it.starts_with(r#""header":"#) || it.starts_with(r#""kvs":"#)) {
         Ok(ImportFormat::Etcd)
-    } else if !start.starts_with('[') {
+    } else if !start.starts_with('[') || is_listed_export(start) {
         Ok(ImportFormat::Ndjson)
-    } else if start == "[]" || start.contains(r#""flags":"#) {
+    } else if start == "[]" || start.to_ascii_lowercase().contains(r#""flags":"#) {
         Ok(ImportFormat::Consul)
     } else {
         // Another list could have values that happen to be valid Base64.
@@ -293,42 +299,8 @@ fn detect(start: &[u8]) -> Result<ImportFormat, Error> {
     }
 }
 
-fn read_lines(mut input: impl BufRead, add: Add<'_>) -> Result<Findings, Error> {
-    let (mut line, mut last, mut marked, mut counted) = (Vec::new(), Mark::None, 0_u64, 0_u64);
-    for number in 1.. {
-        let at_line = |error| located(error, format_args!("line {number}"));
-        line.clear();
-        let read = input.by_ref().take(ENTRY_BYTES_MAX + 1).read_until(b'\n', &mut line);
-        match read
-            .map_err(|error| at_line(files::unreadable(Cause::from(error).of("the input"))))?
-        {
-            0 => break,
-            length if length as u64 > ENTRY_BYTES_MAX => {
-                let detail = format!("the line has more than {ENTRY_BYTES_MAX} bytes");
-                return Err(at_line(invalid(detail).hint("check that this is the right file")));
-            }
-            _ => {}
-        }
-        let line = utf8::without_mark(&line);
-        if line.trim_ascii().is_empty() {
-            continue;
-        }
-        let parsed = Entry::parse(line, number).map_err(|mut error| {
-            if number == 1 && !String::from_utf8_lossy(line).contains("key") {
-                let put = "to store a file as one value, use: remex put KEY @FILE";
-                error.hint = error.hint.take().map(|hint| format!("{hint}; {put}"));
-            }
-            error
-        });
-        let (entry, mark) = parsed.map_err(at_line)?;
-        add(entry).map_err(at_line)?;
-        if let Mark::Last { count } = mark {
-            counted = counted.saturating_add(count);
-        }
-        if mark != Mark::None {
-            (last, marked) = (mark, marked + 1);
-        }
-    }
-    // The count shows that an export is complete even if its lines have another order.
-    Ok(Findings { is_cut: last == Mark::More && marked != counted, warnings: Vec::new() })
+/// Returns whether the input is a list with fields that only Remex has.
+fn is_listed_export(start: &str) -> bool {
+    let fields = [r#""json":"#, r#""text":"#, r#""base64":"#];
+    start.starts_with("[{") && fields.iter().any(|field| start.contains(field))
 }

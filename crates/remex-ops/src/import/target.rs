@@ -43,6 +43,11 @@ pub trait Target {
     /// Puts the place in the input before the message of an error.
     fn locate(error: Self::Error, place: &str) -> Self::Error;
 
+    /// Corrects an error that claims that nothing was written, because earlier batches were.
+    fn mark_partial(error: Self::Error) -> Self::Error {
+        error
+    }
+
     /// Reports how many keys a phase has completed.
     fn progress(&mut self, _: Phase, _done: u64, _total: u64) {}
 }
@@ -82,5 +87,9 @@ impl Target for Call {
 
     fn locate(error: Error, place: &str) -> Error {
         located(error, place)
+    }
+
+    fn mark_partial(error: Error) -> Error {
+        error.effect_unknown()
     }
 }

@@ -29,6 +29,8 @@ const CONSUL: &str = r#"[
 		"value": ""
 	}
 ]"#;
+const CONSUL_API: &str = r#"[{"LockIndex":0,"Key":"app/a","Flags":0,"Value":"MQ==","CreateIndex":7,"ModifyIndex":9},
+{"LockIndex":1,"Key":"app/b","Flags":0,"Value":null,"Session":"adf4","CreateIndex":8,"ModifyIndex":8}]"#;
 const ETCD: &str = r#"{"header":{"revision":4},"kvs":[{"key":"YXBwL2E=","version":1,"value":"MQ=="},{"key":"YXBwL/Cfqrw="}],"count":2}"#;
 const LINES: &str = "{\"key\":\"app/b\",\"text\":\"\"}\n\n{\"key\":\"app/a\",\"value\":1}";
 
@@ -139,9 +141,19 @@ async fn export_that_is_cut_anywhere_does_not_prune() {
 #[tokio::test]
 async fn each_format_is_detected_in_each_encoding() {
     let sorted = ETCD.parse::<serde_json::Value>().unwrap().to_string();
-    for (input, is_json, warnings) in
-        [(CONSUL, true, 2), (ETCD, false, 0), (&sorted, false, 0), (LINES, true, 0)]
-    {
+    let gateway = ETCD.replace(r#""version":1"#, r#""version":"1","lease":"0""#);
+    let indented = LINES.replace('{', "{\n  ").replace('}', "\n}");
+    let list = format!("[{}]", LINES.replace("\n\n", ","));
+    for (input, is_json, warnings) in [
+        (CONSUL, true, 2),
+        (CONSUL_API, true, 1),
+        (ETCD, false, 0),
+        (&sorted, false, 0),
+        (&gateway, false, 0),
+        (LINES, true, 0),
+        (&indented, true, 0),
+        (&list, true, 0),
+    ] {
         for form in text::saved_forms(input.as_bytes()) {
             let (fake, call) = Fake::new();
             let summary = import(&call, form, &ImportOptions::default()).await.unwrap();
@@ -170,6 +182,14 @@ async fn invalid_input_is_named_and_writes_nothing() {
             "in, line 4: `value` and `text`",
         ),
         (line(r#"{"error":{"code":"compacted"}}"#), "in, line 4: the export has failed"),
+        (
+            line("{\n\"key\":\"y\",\"value\":1\n}\n{\n\"key\":\"z\"}"),
+            "in, line 7: the line has no value",
+        ),
+        (
+            line("{\n\"key\" 1}"),
+            "in, line 4: the object that begins here has invalid JSON in line 5",
+        ),
         (CONSUL.replace("MQ==", "M"), "in, line 7: `value` is not Base64"),
         (CONSUL.replace("\n]", ""), "in, line 16, column 2: the input ends"),
         (ETCD.replace(r#","value":"MQ==""#, ""), "in, no key has a value"),
@@ -331,4 +351,88 @@ async fn second_export_deletes_files_only_if_it_prunes() {
     assert_eq!(exists, [true, true, true, false]);
     fs::write(root.join(files::INCOMPLETE), "").unwrap();
     assert_eq!(import_directory(&call, root).await.unwrap_err().code, ErrorCode::Conflict);
+}
+
+#[tokio::test]
+async fn indented_export_keeps_its_values_and_does_not_prune_if_it_is_cut() {
+    let (_fake, call) = Fake::new();
+    put(&call, "a", Value::json(r#"{"a b":[1,{"flags":"}"}]}"#)).await;
+    put(&call, "b", Value::json("[ 1 ]\n")).await;
+    let lines = String::from_utf8(export(&call).await).unwrap();
+    let [a, b] =
+        [0, 1].map(|it| lines.lines().nth(it).unwrap().parse::<serde_json::Value>().unwrap());
+    for text in [format!("{a:#}\n{b:#}"), format!("{a}\n{b:#}"), format!("[{a:#},{b:#}]")] {
+        assert_eq!(import(&call, &text, &pruning("")).await.unwrap().counts.unchanged, 2, "{text}");
+        for length in 0..text.len() {
+            assert!(import(&call, &text[..length], &pruning("")).await.is_err(), "{length}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn edited_file_keeps_the_form_and_kind_of_its_value_or_warns() {
+    let (raw, json) = (|it: &'static str| Value::raw(it), |it: &'static str| Value::json(it));
+    for (stored, file, value, warning) in [
+        (Some(raw("db1")), &b"db2\n"[..], raw("db2"), Some("left out")),
+        (Some(raw("db1")), b"\xff\xfeb\0\r\0\n\0", raw("b"), Some("left out")),
+        (Some(raw("db1")), b"db2\n\n", raw("db2\n"), Some("left out")),
+        (Some(raw("a\nb\n")), b"a\r\nc\r\n", raw("a\nc\n"), Some("left out")),
+        (Some(raw("db1\n")), b"db2\n", raw("db2\n"), None),
+        (Some(raw("secret")), b"1234", raw("1234"), None),
+        (Some(raw("[1]")), b"[2]", raw("[2]"), None),
+        (Some(raw("\0")), b"\0\r\0\n", raw("\0\r\0\n"), None),
+        (Some(json("5432")), b"6432\n", json("6432"), None),
+        (Some(json("true")), b"False", raw("False"), Some("from JSON to text")),
+        (Some(raw("none")), b"[1]\n", json("[1]"), Some("from text to JSON")),
+        (Some(raw("ü")), b"\xfc\n", Value::from(b"\xfc\n"), Some("from text to bytes")),
+        (None, b"db2\n", raw("db2\n"), Some("keeps the final line break")),
+        (None, b"a\nb\n", raw("a\nb\n"), None),
+    ] {
+        let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+        if let Some(stored) = stored {
+            put(&call, "app/a", stored).await;
+        }
+        fs::write(folder.path().join("a"), file).unwrap();
+        let warnings = import_directory(&call, folder.path()).await.unwrap().warnings.concat();
+        assert_eq!(contents(&fake)[0].1, value);
+        assert!(
+            warning.map_or(warnings.is_empty(), |it| warnings.contains(it)),
+            "{value:?} {warnings}"
+        );
+        assert_eq!(import_directory(&call, folder.path()).await.unwrap().writes, 0, "{value:?}");
+    }
+}
+
+#[tokio::test]
+async fn links_are_followed_on_request_but_not_in_a_cycle() {
+    let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let [root, shared] = ["conf", "shared"].map(|name| folder.path().join(name));
+    [&root, &shared].into_iter().try_for_each(fs::create_dir).unwrap();
+    fs::write(shared.join("host"), "db1").unwrap();
+    for (target, link) in [("../shared", "a"), ("a", "b"), ("../shared/host", "c")] {
+        symlink(target, root.join(link)).unwrap();
+    }
+    let refused = import_directory(&call, &root).await.unwrap_err();
+    assert!(refused.hint.unwrap().contains("--follow-links"));
+    let options = ImportOptions { follow_links: true, ..pruning("app/") };
+    write(&call, Source::directory(&root, &options, |_| ())).await.unwrap();
+    assert_eq!(keys(&fake), ["app/a/host", "app/b/host", "app/c"]);
+    for target in [".", "..", "../conf", "link", "missing"] {
+        symlink(target, shared.join("link")).unwrap();
+        let error = Source::directory(&root, &options, |_| ()).unwrap_err();
+        assert!(error.detail.contains("symbolic link"), "{error}");
+        fs::remove_file(shared.join("link")).unwrap();
+    }
+}
+
+#[tokio::test]
+async fn failure_after_the_first_batch_does_not_claim_that_nothing_was_written() {
+    let ((fake, mut call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    fs::write(folder.path().join("a"), "1").unwrap();
+    fs::write(folder.path().join("b"), "{\"broken").unwrap();
+    let source = Source::directory(folder.path(), &pruning("app/"), |_| ()).unwrap();
+    let plan = Plan::new(source, &mut call).await.unwrap();
+    put(&call, "app/b", Value::json("{}")).await;
+    assert_eq!(plan.write(&mut call).await.unwrap_err().effect, remex_model::Effect::Unknown);
+    assert_eq!(keys(&fake), ["app/a", "app/b"]);
 }

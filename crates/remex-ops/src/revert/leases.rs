@@ -13,6 +13,8 @@ pub(super) enum Warning {
     Lock,
     OtherUser,
     StaysDeleted,
+    StaysPermanent,
+    StaysLeased,
     LosesLease,
     KeepsLease,
     GetsLease,
@@ -32,6 +34,12 @@ impl Warning {
             Self::OtherUser => "not reverted, because the lease belongs to another user",
             Self::StaysDeleted => {
                 "not restored, because the lease has ended; a revert of the single key restores it without a lease"
+            }
+            Self::StaysPermanent => {
+                "stays without a time limit, because the earlier lease has ended"
+            }
+            Self::StaysLeased => {
+                "still expires with its current lease, because the earlier one has ended"
             }
             Self::LosesLease => {
                 "restored without a time limit, because the earlier lease has ended"
@@ -70,6 +78,7 @@ impl Leases {
         if current.iter().chain(target).any(|record| is_lock(key, record)) {
             return Ok((None, Some(Warning::Lock)));
         }
+        let has_value = current.iter().zip(target).any(|(old, new)| old.value == new.value);
         let current = current.as_ref().map(|record| record.lease);
         let earlier = match target.as_ref().map(|record| record.lease) {
             None => return Ok((Some(0), (current != Some(0)).then_some(Warning::DeletesLeased))),
@@ -79,6 +88,8 @@ impl Leases {
         let (lease, warning) = match (self.state(call, earlier).await?, current) {
             (State::Live, _) => (Some(earlier), Warning::GetsLease),
             (State::OfOtherUser, _) => (None, Warning::OtherUser),
+            (State::Ended, Some(0)) if has_value => (None, Warning::StaysPermanent),
+            (State::Ended, _) if has_value => (None, Warning::StaysLeased),
             // Such keys announce running programs, so a revert of their prefix must not make them permanent.
             (State::Ended, None) if !is_single => (None, Warning::StaysDeleted),
             (State::Ended, None | Some(0)) => (Some(0), Warning::LosesLease),

@@ -1,7 +1,7 @@
 //! Gives a key or a prefix its state of an earlier moment, as one new revision.
 //!
 //! - The write has a [`Guard`] for the whole range, so it fails if any key differs from what was read.
-//! - A key whose value is already equal is not written, even if its lease differs. `leases` has the rules for other keys.
+//! - The state of a key is its value and its lease. `leases` has the rules for a lease that cannot return.
 //! - A revert above the limits of one write is refused, unless the caller asks for steps.
 
 mod leases;

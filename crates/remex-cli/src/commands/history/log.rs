@@ -145,7 +145,10 @@ fn print_rows(
         ];
         row.extend(subject.is_prefix.then(|| change.key.to_string()));
         let summary = change.diff.as_ref().map_or("", |diff| &diff.summary);
-        row.push(output::on_a_line(summary, SUMMARY_CHARS_MAX));
+        // The notes are at the end of the summary, and must not be cut off.
+        let has_notes = change.diff.as_ref().is_some_and(|diff| !diff.notes.is_empty());
+        let chars_max = if has_notes { usize::MAX } else { SUMMARY_CHARS_MAX };
+        row.push(output::on_a_line(summary, chars_max));
         rows.push(row);
     }
     if rows.len() >= PAGE_CHANGES || (is_last && !rows.is_empty()) {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use remex_client::{Error, Moment, Outcome, Response, Revert as Request, Reverted};
+use remex_model::{Key, is_lock_key};
 
 use super::subject::Subject;
 use crate::commands::selection;
@@ -12,7 +13,7 @@ use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::diff::Printer;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 /// Time between two notes about the progress of steps.
@@ -27,11 +28,12 @@ Restores changed and deleted keys, and deletes newer ones, as one new revision. 
 so a revert can be undone too. The command shows the changes and asks for confirmation. Without a
 terminal, --yes is required. If a key changes in the meantime, nothing is written.
 
-A restored key gets its earlier lease if that still exists. Under a prefix, a deleted key whose
-lease has ended is not restored. Locks never change. A warning names each such decision.
+A key gets its earlier lease if that still exists, and loses its lease if it had none. Under a
+prefix, a deleted key whose lease has ended is not restored. Locks never change. A warning names
+each key that cannot get its earlier state.
 
-Exit code 3 if the key is unknown or the history does not go back so far, 4 if a key has changed,
-9 if not confirmed.
+Exit code 1 if only the lease of the key differs and must stay, 3 if the key is unknown or the
+history does not go back so far, 4 if a key has changed, 9 if not confirmed.
 Output formats: value (default), json (the object of the API).
 
 Examples:
@@ -87,7 +89,7 @@ impl Revert {
             if format == Format::Json && !self.dry_run {
                 output::document(&response.body)?;
             }
-            return run.report(&format!("nothing to revert to revision {to}"));
+            return run.report_no_change(&preview).await;
         }
         if to == 1 && !matches!(self.to, Moment::Revision(_)) {
             output::note_line("warning: the store was still empty at this time");
@@ -139,6 +141,27 @@ impl Run<'_> {
         }
         step.warnings.iter().for_each(|it| output::note_line(&format!("warning: {it}")));
         Ok((step, response))
+    }
+
+    /// Fails if a single key keeps another lease than it had, because the user may not expect it to expire.
+    async fn report_no_change(&self, preview: &Reverted) -> Result<(), Failure> {
+        let (Self { globals, subject, .. }, to) = (self, preview.to);
+        if preview.warnings.is_empty() {
+            return self.report(&format!("nothing to revert to revision {to}"));
+        }
+        let session = Session::open(globals)?;
+        let entry =
+            if subject.is_prefix { None } else { session.client.get(&subject.text).await? };
+        let name = subject.text.rsplit_once('/').unwrap_or_default().0;
+        let is_lock = |id| is_lock_key(name, &Key::from(&*subject.text), id);
+        let lease = entry.and_then(|entry| entry.lease);
+        let Some(lease) = lease.filter(|id| !u64::from_str_radix(id, 16).is_ok_and(is_lock)) else {
+            let text = format!("nothing to revert to revision {to}, except what the warnings name");
+            return self.report(&text);
+        };
+        let message = format!("nothing was reverted, so the key expires with the lease {lease}");
+        let touch = subject.command_with("touch", " --no-ttl", globals);
+        Err(Failure::new(Exit::Failure, message).hint(format!("to keep the key forever: {touch}")))
     }
 
     /// Prints the changes of a step, and returns their number.

@@ -2,10 +2,10 @@
 //!
 //! | bucket | key | value |
 //! |---|---|---|
-//! | `key` | revision, `_`, number within the revision (big-endian), and `t` for a delete | `KeyValue` |
+//! | `key` | revision, `_`, number within the revision (big-endian), and `t` for a delete | `KeyValue`, or empty |
 //! | `lease` | id | id and time to live |
 //! | `meta` | `scheduledCompactRev`, `finishedCompactRev` | a revision, as in `key` |
-//! | `auth` | `authEnabled` | 0 or 1 |
+//! | `auth` | `authEnabled`, `authRevision` | 0 or 1, and a counter of changes |
 //! | `authUsers`, `authRoles` | name | the user or role |
 
 use std::collections::BTreeMap;
@@ -137,6 +137,10 @@ fn note_change(
     entry: Entry<'_>,
     revision: i64,
 ) -> io::Result<()> {
+    // A restore with `--bump-revision` adds such an entry, which only carries its revision.
+    if entry.value.is_empty() && entry.key.ends_with(&[0; 8]) {
+        return Ok(());
+    }
     let kv: KeyValue = decode(entry.value)?;
     if entry.key.get(17) == Some(&b't') {
         places.remove(&kv.key[..]);

@@ -83,6 +83,19 @@ fn snapshot_and_bare_database_have_the_newest_state() {
 }
 
 #[test]
+fn entry_of_a_bumped_revision_has_no_key() {
+    let (bump, later) = ((revision(1004), Vec::new()), record("d", 1005, 0).encode_to_vec());
+    for (entries, expected) in
+        [(vec![bump.clone()], (3, 1004)), (vec![bump, (revision(1005), later)], (4, 1005))]
+    {
+        let mut bytes = [&database([4, 5])[..5 * PAGE_BYTES], &leaf(5, &entries)].concat();
+        bytes.resize(6 * PAGE_BYTES, 0);
+        let snapshot = read(&bytes).unwrap();
+        assert_eq!((snapshot.keys(), snapshot.revision), expected);
+    }
+}
+
+#[test]
 fn cycles_and_repeated_or_missing_pages_are_errors() {
     for children in [[3, 3], [4, 3], [4, 4], [5, 4], [4, 6], [4, 0], [4, u64::MAX]] {
         let error = read(&database(children)).unwrap_err();

@@ -92,7 +92,7 @@ function timeline(subject, signal) {
       } else {
         append(last.entry, h('div', { class: 'what' },
           'prefix' in subject && h('span', { class: 'key' }, display(fromWire(key))),
-          type === 'put' ? h('code', { class: 'muted' }, clip(diff?.summary ?? 'written', 120)) : badge(type === 'expire' ? 'expired' : 'deleted', TONES[type])));
+          type === 'put' ? h('code', { class: 'muted' }, diff?.notes ? diff.summary : clip(diff?.summary ?? 'written', 120)) : badge(type === 'expire' ? 'expired' : 'deleted', TONES[type])));
       }
     };
     /** @type {{cursor?: string, to?: number} | null} */
@@ -190,11 +190,13 @@ async function previewRevert(subject, to) {
       command(forThisNode(`remex revert --prefix=${quote(target.prefix)} --to ${to} --steps`)));
   });
   if (!plan) return;
+  const warnings = plan.warnings.map((it) => notice('warn', prose(sentence(it))));
+  if (plan.count === 0 && warnings.length > 0) return void inform(title, h('p', {}, 'A revert cannot restore this state.'), ...warnings);
   if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change, because the values are those of this revision.'));
   ask(`${title}?`, {
     body: [
       h('p', {}, `This changes ${count(plan.count, 'key')} in one new revision. The history stays, so you can undo the revert.`),
-      plan.warnings.map((it) => notice('warn', prose(sentence(it)))),
+      warnings,
       h('div', { class: 'stack scroll', tabindex: 0, role: 'group', 'aria-label': 'Changes' }, plan.changes.map((it) => showDifference(it))),
       plan.changes.length < plan.count && h('p', { class: 'muted' }, `Only the first ${count(plan.changes.length, 'key')} are shown.`),
     ],

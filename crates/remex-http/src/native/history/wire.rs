@@ -125,6 +125,9 @@ pub(crate) struct DifferenceBody<'a> {
     from_revision: Option<u64>,
     to_revision: Option<u64>,
     summary: &'a str,
+    /// The changes that are not visible in the detail, such as another lease or a final line break.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    notes: Option<&'a [String]>,
     truncated: bool,
     #[serde(flatten)]
     detail: DetailBody<'a>,
@@ -185,6 +188,7 @@ impl<'a> From<&'a KeyDifference> for DifferenceBody<'a> {
             from_revision: key.from_revision.map(Revision::get),
             to_revision: key.to_revision.map(Revision::get),
             summary: &key.difference.summary,
+            notes: Some(&key.difference.notes[..]).filter(|notes| !notes.is_empty()),
             truncated: key.difference.is_truncated,
             detail: match &key.difference.detail {
                 Detail::Json(paths) => DetailBody::Json { paths: paths.iter().map(path).collect() },

@@ -150,7 +150,7 @@ pub(crate) async fn import(
         unchanged: report.counts.unchanged,
         lines,
         changes: changes.as_ref().map(|changes| changes.iter().map(Into::into).collect()),
-        warnings,
+        warnings: [warnings, report.warnings].concat(),
         max_keys: report.limits.keys,
         max_bytes: report.limits.bytes,
     };

@@ -53,11 +53,13 @@ async fn run(
     let source = read(name, options.clone(), progress).await?;
     progress.clear();
     source.warnings().iter().for_each(|warning| output::note_line(warning));
+    let noted = source.warnings().len();
     let printer = (options.dry_run && format == Format::Table).then(|| Printer::new(globals.color));
     let mut remote =
         Remote { session: Session::open(globals)?, progress: progress.clone(), printer };
     let plan = Plan::new(source, &mut remote).await.map_err(|error| error.failure)?;
     progress.clear();
+    plan.summary.warnings.iter().skip(noted).for_each(|warning| output::note_line(warning));
     if options.dry_run {
         return print(&plan.summary, true, None, format, globals);
     }

@@ -66,6 +66,9 @@ pub(crate) struct Import {
     /// Delete the keys under --prefix that the source does not have; needs a confirmation or --yes
     #[arg(long)]
     prune: bool,
+    /// In a directory, read the files and directories behind symbolic links, wherever they are
+    #[arg(long)]
+    follow_links: bool,
     /// Show the changes, and write nothing
     #[arg(long)]
     dry_run: bool,
@@ -89,7 +92,7 @@ pub(crate) struct Import {
 enum Kind {
     /// The output of `remex export`
     Ndjson,
-    /// The output of `consul kv export`
+    /// The output of `consul kv export`, or of Consul's `/v1/kv/?recurse`
     Consul,
     /// A running etcd, or the output of `etcdctl get -w json`
     Etcd,
@@ -113,7 +116,7 @@ impl Import {
         let source = self.source_kind();
         if self.follow && source != SourceKind::Etcd {
             return Err(Failure::usage("--follow needs a running etcd")
-                .hint("use: remex import --from etcd URL --follow"));
+                .hint("for symbolic links, write --follow-links; for etcd: remex import --from etcd URL --follow"));
         }
         let SourceKind::Keys(key_format) = source else {
             return self.move_etcd(source, format, globals).await;
@@ -132,6 +135,7 @@ impl Import {
         let mut options = ImportOptions::default();
         (options.prefix, options.format) = (self.prefix.map(Key::from), key_format);
         (options.prune, options.dry_run) = (self.prune, self.dry_run);
+        options.follow_links = self.follow_links;
         keys::import(name, options, format, globals).await
     }
 

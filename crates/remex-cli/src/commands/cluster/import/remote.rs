@@ -124,6 +124,7 @@ impl Target for Remote<'_> {
             counts,
             differing: imported.lines.iter().filter_map(|line| line.checked_sub(1)).collect(),
             limits: BatchLimits { keys: imported.max_keys, bytes: imported.max_bytes },
+            warnings: imported.warnings.clone(),
         };
         self.print(entries, imported).await?;
         Ok(report)
@@ -136,6 +137,13 @@ impl Target for Remote<'_> {
     fn locate(mut error: Refusal, place: &str) -> Refusal {
         let place = output::on_a_line(place, usize::MAX);
         error.failure.message = format!("{place}: {}", error.failure.message);
+        error
+    }
+
+    fn mark_partial(mut error: Refusal) -> Refusal {
+        if error.failure.exit == Exit::Unavailable {
+            error.failure.exit = Exit::Unknown;
+        }
         error
     }
 

@@ -109,6 +109,7 @@ pub(super) fn print(
             "users": accounts.users,
             "roles": accounts.roles,
             "omissions": accounts.omissions,
+            "extras": accounts.extras,
             "enabled_authentication": is_enabled,
             "snapshot_revision": snapshot_revision,
             "etcd_revision": etcd_revision,
@@ -116,7 +117,7 @@ pub(super) fn print(
         }))?;
     } else {
         let table = output::fields([
-            ("keys", format!("{keys} at revision {snapshot_revision}")),
+            ("keys", format!("{keys} at revision {etcd_revision}")),
             ("leases", leases.to_string()),
             ("users", accounts.users.to_string()),
             ("roles", accounts.roles.to_string()),
@@ -125,7 +126,7 @@ pub(super) fn print(
         ]);
         output::write(table.as_bytes())?;
     }
-    accounts.omissions.iter().for_each(|omission| output::note_line(omission));
+    accounts.omissions.iter().chain(&accounts.extras).for_each(|it| output::note_line(it));
     if is_enabled {
         globals.note("Authentication is enabled, as in etcd. To log in: remex auth login root");
     }

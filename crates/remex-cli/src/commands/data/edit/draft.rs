@@ -81,7 +81,7 @@ impl Draft {
     }
 
     fn read(&self) -> Result<Vec<u8>, text::Error> {
-        Ok(without_additions(text::read_bytes(&self.path, FILE_BYTES_MAX)?, &self.original))
+        Ok(text::without_additions(text::read_bytes(&self.path, FILE_BYTES_MAX)?, &self.original))
     }
 
     /// Keeps the file unless it is unchanged. Returns its path, and whether it is empty.
@@ -123,19 +123,6 @@ fn file_name(key: &str, is_json: bool) -> String {
     }
 }
 
-/// Removes what editors add by themselves, unless the original has it: a byte-order mark, and a line break at the end.
-fn without_additions(mut saved: Vec<u8>, original: &[u8]) -> Vec<u8> {
-    if text::marked_encoding(original).is_none()
-        && let Ok(text) = text::decode(&saved).map(|text| text.as_bytes().to_vec())
-    {
-        saved = text;
-    }
-    if !original.ends_with(b"\n") && saved.pop_if(|last| *last == b'\n').is_some() {
-        saved.pop_if(|last| *last == b'\r' && !original.ends_with(b"\r"));
-    }
-    saved
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -150,19 +137,6 @@ mod tests {
             ("-rf $(x)", false, "rf___x_.txt"),
         ] {
             assert_eq!(file_name(key, is_json), name);
-        }
-    }
-
-    #[test]
-    fn only_additions_of_the_editor_are_removed() {
-        for (original, saved, value) in [
-            ("a", "b\n", "b"),
-            ("a", "\u{feff}b\r\n", "b"),
-            ("a", "b\n\n", "b\n"),
-            ("a\n", "b\n", "b\n"),
-            ("\u{feff}a", "\u{feff}a\n", "\u{feff}a"),
-        ] {
-            assert_eq!(without_additions(saved.into(), original.as_bytes()), value.as_bytes());
         }
     }
 }

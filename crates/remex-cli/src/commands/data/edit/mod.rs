@@ -30,7 +30,8 @@ use crate::terminal::{output, shell};
 Opens the value in $VISUAL, $EDITOR or vi, and stores the saved text when the editor exits. A key
 that does not exist is created. The key keeps its lease.
 
-- Unchanged text writes nothing. A line break at the end is removed, unless the value had one.
+- Unchanged text writes nothing.
+- A line break at the end and Windows line ends are removed, unless the value had them.
 - If a JSON value is no longer valid, you can edit it again.
 - If another client has changed the key in the meantime, you see both changes. You can merge them if
   they concern different fields of JSON, edit again, or overwrite the other change.

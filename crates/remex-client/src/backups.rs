@@ -30,6 +30,14 @@ pub struct BackupSchedule {
     pub every_ms: u64,
     /// Number of backups that stay in the destination.
     pub keep: u64,
+    /// The time of day from which the intervals count, such as `03:00Z`.
+    pub at: Option<String>,
+    /// Number of days whose last backup also stays.
+    #[serde(default)]
+    pub keep_daily: u64,
+    /// Number of weeks whose last backup also stays.
+    #[serde(default)]
+    pub keep_weekly: u64,
     /// `pending`, `ok`, `unpruned`, `late`, `failing`, or `paused` after a restore.
     pub state: String,
     /// When the next backup is due.
@@ -38,6 +46,45 @@ pub struct BackupSchedule {
     pub last_ended: Option<BackupJob>,
     /// The last job that has succeeded in this destination.
     pub last_success: Option<BackupJob>,
+}
+
+/// The schedule for [`Client::set_backup_schedule`]. A time of day, days or weeks raise the cluster version to 7.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[must_use]
+pub struct NewBackupSchedule {
+    to: String,
+    every: String,
+    keep: u64,
+    // Release 0.3 refuses a request with the following fields.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    at: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep_daily: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep_weekly: Option<u64>,
+}
+
+impl NewBackupSchedule {
+    /// Creates a schedule for an absolute directory or for `s3://BUCKET/PREFIX`, which keeps `keep` backups.
+    pub fn new(to: &str, every: Duration, keep: u64) -> Self {
+        let (to, every) = (to.to_owned(), format!("{}ms", every.as_millis()));
+        Self { to, every, keep, at: None, keep_daily: None, keep_weekly: None }
+    }
+
+    /// Counts the intervals from a time of day: `03:00` in UTC, or `03:00+02:00`.
+    pub fn at(self, time: &str) -> Self {
+        Self { at: Some(time.to_owned()), ..self }
+    }
+
+    /// Also keeps the last backup of this number of days.
+    pub fn keep_daily(self, days: u64) -> Self {
+        Self { keep_daily: (days > 0).then_some(days), ..self }
+    }
+
+    /// Also keeps the last backup of this number of weeks.
+    pub fn keep_weekly(self, weeks: u64) -> Self {
+        Self { keep_weekly: (weeks > 0).then_some(weeks), ..self }
+    }
 }
 
 /// One run of a backup.
@@ -93,12 +140,16 @@ impl Call {
 
     /// Creates the call of [`Client::schedule_backups`]. With `dry_run`, the node only tests the destination.
     pub fn schedule_backups(to: &str, every: Duration, keep: u64, dry_run: bool) -> Self {
-        let every = format!("{}ms", every.as_millis());
+        Self::set_backup_schedule(&NewBackupSchedule::new(to, every, keep), dry_run)
+    }
+
+    /// Creates the call of [`Client::set_backup_schedule`]. With `dry_run`, the node only tests the destination.
+    pub fn set_backup_schedule(schedule: &NewBackupSchedule, dry_run: bool) -> Self {
+        let mut body = json!(schedule);
+        body["dry_run"] = dry_run.into();
         let call = Self::write(Method::PUT, "/v1/backups/schedule")
             .header("content-type", "application/json")
-            .body(
-                json!({ "to": to, "every": every, "keep": keep, "dry_run": dry_run }).to_string(),
-            );
+            .body(body.to_string());
         if dry_run { call.without_effect() } else { call.idempotent() }
     }
 
@@ -129,7 +180,7 @@ impl Client {
         self.send(&Call::backups()).await?.json()
     }
 
-    /// Lets the leader back up regularly to an absolute directory or to `s3://BUCKET/PREFIX`, and keep the newest backups.
+    /// Lets the leader back up regularly to an absolute directory or to `s3://BUCKET/PREFIX`, and keep `keep` backups.
     ///
     /// # Errors
     /// See [`Client::send`]. The code is `conflict` if the responding node cannot use the destination.
@@ -140,6 +191,17 @@ impl Client {
         keep: u64,
     ) -> Result<Backups, Error> {
         self.send(&Call::schedule_backups(to, every, keep, false)).await?.json()
+    }
+
+    /// Replaces the schedule like [`Client::schedule_backups`], also with a time of day and retention by days and weeks.
+    ///
+    /// # Errors
+    /// See [`Client::schedule_backups`].
+    pub async fn set_backup_schedule(
+        &self,
+        schedule: &NewBackupSchedule,
+    ) -> Result<Backups, Error> {
+        self.send(&Call::set_backup_schedule(schedule, false)).await?.json()
     }
 
     /// Ends the scheduled backups. The stored backups stay.

@@ -92,7 +92,7 @@ mod transaction;
 mod typed;
 mod watch;
 
-pub use backups::{BackupFile, BackupJob, BackupSchedule, Backups};
+pub use backups::{BackupFile, BackupJob, BackupSchedule, Backups, NewBackupSchedule};
 pub use batch::{Batch, BatchResult};
 pub use browse::{Browse, BrowsePage, Excerpt};
 pub use cache::{Cache, CachedValues};

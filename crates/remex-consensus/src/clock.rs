@@ -6,12 +6,16 @@ use remex_model::BatchTime;
 /// is set to the wall clock.
 const CORRECTED_MS: u64 = 30_000;
 
+/// A [`BatchClock`] catches up with a wall clock that is at most this many milliseconds ahead.
+const CATCH_UP_MS_MAX: u64 = 1_000;
+
 /// A wall clock without sudden jumps.
 ///
 /// The wall clock of a machine can jump: a time server corrects it, an operator sets it, or a
-/// virtual machine resumes. This clock approaches the wall clock slowly. It runs at most at twice
-/// the speed of real time, and waits if it is ahead. If the two clocks differ for 30 seconds, this
-/// clock is set to the wall clock.
+/// virtual machine resumes. This clock evens out a small difference: it runs at most at twice the
+/// speed of real time, and waits if it is ahead. After a larger step it keeps its normal speed, so
+/// that intervals keep their length. If the two clocks differ for 30 seconds, this clock is set to
+/// the wall clock.
 ///
 /// The first reading returns the time of the wall clock.
 #[derive(Debug, Default)]
@@ -37,7 +41,12 @@ impl BatchClock {
         };
         let passed_ms = steady_ms.saturating_sub(last_ms);
         let latest_ms = self.time_ms.saturating_add(passed_ms.saturating_mul(2));
-        let time_ms = wall_ms.clamp(self.time_ms, latest_ms);
+        let near =
+            self.time_ms.saturating_sub(CORRECTED_MS)..=latest_ms.saturating_add(CATCH_UP_MS_MAX);
+        let time_ms = match near.contains(&wall_ms) {
+            true => wall_ms.clamp(self.time_ms, latest_ms),
+            false => self.time_ms.saturating_add(passed_ms),
+        };
         let apart_ms = if time_ms == wall_ms { 0 } else { self.apart_ms + passed_ms };
         (self.time_ms, self.apart_ms) = match apart_ms >= CORRECTED_MS {
             true => (wall_ms, 0),
@@ -68,14 +77,20 @@ mod tests {
     }
 
     #[test]
-    fn short_jump_of_the_wall_clock_has_a_small_effect() {
+    fn short_jump_of_the_wall_clock_has_no_effect() {
         for days in [3, -3] {
             let mut clock = BatchClock::default();
             assert_eq!(run(&mut clock, 0..5, 0), 0);
             let error_ms = run(&mut clock, 5..15, days * DAY_MS.cast_signed());
-            assert!(error_ms.abs() <= 10_000, "{error_ms}");
+            assert_eq!(error_ms, 0);
             assert_eq!(run(&mut clock, 15..40, 0), 0);
         }
+    }
+
+    #[test]
+    fn clock_catches_up_with_a_small_correction() {
+        let mut clock = BatchClock::default();
+        assert_eq!([run(&mut clock, 0..1, 0), run(&mut clock, 1..2, 900)], [0, 900]);
     }
 
     #[test]

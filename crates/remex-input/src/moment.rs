@@ -16,7 +16,7 @@ pub enum Moment {
     Revision(u64),
     /// The newest revision at this time.
     Time(SystemTime),
-    /// The newest revision this long ago, by the clock of the node.
+    /// The newest revision this long ago, by the clock of the leader.
     Ago(Duration),
 }
 

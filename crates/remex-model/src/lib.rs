@@ -18,6 +18,7 @@ mod deprecated;
 mod error;
 mod ids;
 mod kv;
+mod log_time;
 mod membership;
 mod ports;
 mod reason;
@@ -54,6 +55,7 @@ pub use kv::read::{Get, GetResponse, Item, List, ListResponse, Order, ReadOption
 pub use kv::scan::{Scan, ScanPage, Scanner};
 pub use kv::value::{Record, Value};
 pub use kv::watch::{Change, ExtendedChanges, RevisionChanges, Watch, Watcher};
+pub use log_time::LogTime;
 pub use membership::name::check_node_name;
 pub use membership::version::{ClusterVersion, SupportedVersions};
 pub use membership::{

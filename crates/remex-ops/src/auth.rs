@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::convert::Infallible;
 use std::future::pending;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use remex_model::auth::{Name, RuleChange, Secret, TokenHash, Users};
 use remex_model::{Caller, Error, Write};
@@ -72,8 +72,7 @@ impl SlidingLogins {
         let Some(hash) = sliding_token(call) else { return };
         let rules = users.rules();
         let Some(token) = rules.tokens.get(&hash) else { return };
-        let left = Duration::from_millis(token.expires_ms)
-            .saturating_sub(UNIX_EPOCH.elapsed().unwrap_or_default());
+        let left = token.expires().since(call.service().log_time());
         if left.is_zero() || left >= self.idle || !self.renewing().insert(hash) {
             return;
         }
@@ -85,7 +84,7 @@ impl SlidingLogins {
                 tracing::debug!(token = ?hash, %error, "cannot renew a login; its next use tries again");
             }
             drop(call);
-            // The pause limits the attempts after a failure, and on a node whose clock is ahead.
+            // The pause limits the attempts after a failure.
             tokio::time::sleep(logins.pause()).await;
             logins.renewing().remove(&hash);
         });

@@ -3,11 +3,11 @@
 //! The service bounds the work for a page, so its pages can be short or empty. [`read`] joins them for as long as a request
 //! may take. Where the history has ended, [`advise`] names the command that keeps more of it.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use remex_model::{
-    Consistency, Error, ErrorCode, HistoryEnd, HistoryPage, HistoryPosition, KeyRange, Moment,
-    PastChange, ReadHistory, Revision, SettingId,
+    Consistency, Error, ErrorCode, HistoryEnd, HistoryPage, HistoryPosition, KeyRange, LogTime,
+    Moment, PastChange, ReadHistory, Revision, SettingId,
 };
 
 use crate::Call;
@@ -120,7 +120,7 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
     let value =
         settings.map(|all| all.stored(setting, &prefix).unwrap_or(unset(all.value(setting))));
     let (name, unit) = (setting.name(), setting.unit());
-    if value.is_some_and(|value| was_raised(setting, value, end)) {
+    if value.is_some_and(|value| was_raised(setting, value, end, call.service().log_time())) {
         let detail = format!("{start}, because of an earlier value of the setting {name}");
         return Advice { detail, hint: None };
     }
@@ -142,10 +142,8 @@ pub async fn advise(call: &Call, end: &HistoryEnd) -> Advice {
 }
 
 /// Returns whether the current value of a setting would have kept more than this history.
-fn was_raised(setting: SettingId, value: u64, end: &HistoryEnd) -> bool {
-    let age = end
-        .time_ms
-        .and_then(|time_ms| UNIX_EPOCH.checked_add(Duration::from_millis(time_ms))?.elapsed().ok());
+fn was_raised(setting: SettingId, value: u64, end: &HistoryEnd, now: LogTime) -> bool {
+    let age = end.time_ms.map(|time_ms| now.since(LogTime::from_stored_ms(time_ms)));
     // The margin allows for the clock of the leader.
     let is_younger = age.is_some_and(|age| age < Duration::from_millis(value - value / 10));
     value == u64::MAX || (setting == SettingId::HISTORY_AGE && is_younger)

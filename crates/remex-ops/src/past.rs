@@ -1,6 +1,6 @@
 //! The methods of [`Call`] for the history.
 
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use remex_model::{
     Consistency, Error, ErrorCode, HistoryPage, Key, KeyRange, Moment, ReadHistory, Revision,
@@ -44,12 +44,13 @@ impl Call {
     ) -> Result<Revision, Error> {
         let time = match moment {
             Moment::Revision(revision) => return Ok(Revision(revision)),
-            Moment::Time(time) => time,
-            Moment::Ago(age) => SystemTime::now().checked_sub(age).unwrap_or(UNIX_EPOCH),
+            Moment::Time(time) => time.duration_since(UNIX_EPOCH).unwrap_or_default(),
+            Moment::Ago(age) => {
+                Duration::from_millis(self.service().log_time().to_stored_ms()).saturating_sub(age)
+            }
             _ => return Err(Error::new(ErrorCode::BadRequest, format!("unknown moment {moment}"))),
         };
-        let time_ms = time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-        let time_ms = u64::try_from(time_ms).unwrap_or(u64::MAX);
+        let time_ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
         let context = self.context().with(consistency);
         let read = self.service().revision_at(&context, range.clone(), time_ms);
         within(context.deadline, read, || self.late_read()).await

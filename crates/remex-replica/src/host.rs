@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use remex_consensus::{ChangeRefusal, Core, Marks, Message};
-use remex_model::{Index, Membership, NodeId, Outcome};
+use remex_model::{Index, LogTime, Membership, NodeId, Outcome};
 
 use crate::{AppliedEntry, Bug, Difference, LogRequest, NeededLog, Space, Storage, StorageJob};
 
@@ -17,6 +17,10 @@ pub trait Host<S: Storage, R> {
     /// sends messages. Otherwise a peer could know more entries than this node reports, and take
     /// its disk for an old copy.
     fn publish(&mut self, core: &Core);
+
+    /// Publishes the time that this node gives to new entries if it is the leader. The replica calls this after
+    /// [`Host::publish`], and before it sends or applies such an entry.
+    fn publish_time(&mut self, _: LogTime) {}
 
     /// Adds a message to the output buffer of a peer. The message may be lost.
     fn send(&mut self, to: NodeId, message: &Message);

@@ -6,7 +6,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use remex_consensus::{BatchClock, Core, Effect, Event, Role};
-use remex_model::{Index, NodeId};
+use remex_model::{Index, LogTime, NodeId};
 use remex_state::State;
 
 use crate::leases::LeaseClock;
@@ -236,6 +236,7 @@ impl<S: Storage, R> Replica<S, R> {
         let mut effects = Vec::new();
         self.core.handle(self.events.drain(..), time, &mut effects);
         host.publish(&self.core);
+        host.publish_time(LogTime::from_stored_ms(time.wall_ms));
         if host.has_bug(Bug::ReadBeforeApplied) {
             effects.sort_by_key(|effect| !matches!(effect, Effect::ReadReady { .. }));
         }

@@ -45,7 +45,7 @@ fn files(folder: &Path) -> Vec<String> {
 }
 
 /// Returns the ids of the jobs whose backups are in a directory, in order.
-fn stored_jobs(folder: &Path) -> Vec<u64> {
+pub(super) fn stored_jobs(folder: &Path) -> Vec<u64> {
     let listing = expect_success(offline(&format!("ls {}", folder.display())));
     let listing: Value = serde_json::from_str(&listing).unwrap();
     listing["files"].as_array().unwrap().iter().map(|it| it["job"].as_u64().unwrap()).collect()
@@ -115,7 +115,7 @@ fn failed_backup_is_reported_and_deletes_nothing() {
     let foreign = "remex-0000000000000001-20200101T000000Z-1-r1.snapshot";
     fs::write(folder.join(foreign), "").unwrap();
     (0..2).for_each(|_| drop(expect_success(backup(node, "create"))));
-    assert_eq!(stored_jobs(&folder), [1, 2, 3], "the first file belongs to another cluster");
+    assert_eq!(stored_jobs(&folder), [1, 1, 3], "the foreign file, and the ends of the burst");
     assert!(files(&folder).contains(&foreign.to_owned()));
     expect_failure(offline(&format!("verify {}", folder.display())), 2, "several clusters");
     assert!(expect_success(backup(node, "verify")).contains("-3-r"));
@@ -133,9 +133,41 @@ fn failed_backup_is_reported_and_deletes_nothing() {
 
     fs::remove_file(&folder).unwrap();
     fs::rename(&moved, &folder).unwrap();
-    assert_eq!(stored_jobs(&folder), [1, 2, 3]);
+    assert_eq!(stored_jobs(&folder), [1, 1, 3]);
     expect_success(backup(node, "create"));
-    assert_eq!((gauge(node, "failing"), stored_jobs(&folder)), (0.0, vec![1, 3, 5]));
+    assert_eq!((gauge(node, "failing"), stored_jobs(&folder)), (0.0, vec![1, 1, 5]));
+}
+
+#[test]
+fn calendar_raises_the_version_and_survives_other_options_and_a_restore() {
+    let (mut cluster, folder) = scheduled(1, "--keep 1 --keep-daily 0");
+    let version =
+        |node: &Node| node.get("/v1/cluster").unwrap().json().unwrap()["cluster_version"].clone();
+    let calendar = |node: &Node| {
+        let schedule = &state(node)["schedule"];
+        format!("{} {} {}", schedule["at"], schedule["keep_daily"], schedule["keep_weekly"])
+    };
+    let node = &cluster.nodes()[0];
+    expect_failure(backup(node, "schedule --at 25:00"), 2, "a time of day");
+    expect_failure(backup(node, "schedule --at 03:00 --every 7h"), 2, "divide a day");
+    assert_eq!(version(node), 6);
+    expect_success(backup(node, "schedule --every 1d --at 3:00+02:00 --keep-weekly 3"));
+    expect_success(backup(node, "schedule --keep-daily 1"));
+    assert!(state(node)["schedule"]["next"].as_str().unwrap().contains("T01:00:00"));
+
+    let id = state(node)["cluster_id"].as_str().unwrap().to_owned();
+    let old = [("0107", 1), ("0108", 2)].map(|(day, revision)| {
+        folder.join(format!("remex-{id}-2020{day}T120000Z-0-r{revision}.snapshot"))
+    });
+    old.iter().for_each(|path| fs::write(path, "").unwrap());
+    expect_success(backup(node, "create"));
+    assert_eq!(old.map(|path| path.exists()), [false, true], "the last backup of a week stays");
+
+    restore(&mut cluster, &folder.display().to_string());
+    let node = &cluster.nodes()[0];
+    assert_eq!((calendar(node).as_str(), version(node)), (r#""03:00+02:00" 1 3"#, 7.into()));
+    expect_success(backup(node, "schedule --at off --keep-weekly 0"));
+    assert_eq!(calendar(node), "null 1 0");
 }
 
 #[test]

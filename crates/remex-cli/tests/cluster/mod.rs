@@ -9,6 +9,7 @@ mod backups_in_s3;
 mod bench;
 mod browsing;
 mod client;
+mod clocks;
 mod cluster_creation;
 mod configuration;
 mod dev;

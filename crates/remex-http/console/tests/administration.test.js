@@ -77,9 +77,10 @@ test('a setting changes, and the snapshot is complete', async (t) => {
 
 test('a failed backup appears with its cause, also on the overview', async (t) => {
   const to = `${cluster.directory}/backups`;
-  await cluster.call('PUT', '/v1/backups/schedule', { to });
+  await cluster.call('PUT', '/v1/backups/schedule', { to, at: '03:00', keep_daily: 7, keep_weekly: 1 });
   const { page } = await openView(t, 'snapshot');
   await sees(page.locator('main'), 'succeeded');
+  await sees(page.locator('main'), /at 03:00 UTC .* 7 days and 1 week\./);
   rmSync(to, { recursive: true });
   writeFileSync(to, '');
   await click(page, 'Back up now');

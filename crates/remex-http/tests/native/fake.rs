@@ -6,9 +6,10 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use remex_http::ServerConfig;
 use remex_model::{
     Change, Command, Condition, Context, Error, ErrorCode, Failure, Get, GetResponse, HealthCheck,
-    HistoryPage, Item, Key, KeyRange, Lease, LeasePage, Limits, List, ListResponse, NodeId, Order,
-    Outcome, Predicate, ReadHistory, ReadLeases, ReadOptions, Record, Refusal, ResultFuture,
-    Revision, RevisionChanges, Service, Settings, Watch, Watcher, Write, WriteResult, Written,
+    HistoryPage, Item, Key, KeyRange, Lease, LeasePage, Limits, List, ListResponse, LogTime,
+    NodeId, Order, Outcome, Predicate, ReadHistory, ReadLeases, ReadOptions, Record, Refusal,
+    ResultFuture, Revision, RevisionChanges, Service, Settings, Watch, Watcher, Write, WriteResult,
+    Written,
 };
 use tokio::sync::watch;
 
@@ -221,6 +222,10 @@ impl Service for Fake {
 
     fn settings<'a>(&'a self, _: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {
         Box::pin(async { Ok(Arc::default()) })
+    }
+
+    fn log_time(&self) -> LogTime {
+        LogTime::from_stored_ms(TIME_MS + 60_000)
     }
 
     fn limits(&self) -> Arc<Limits> {

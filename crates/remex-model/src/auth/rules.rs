@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::{Name, PasswordHash, Permission, TokenHash};
-use crate::{Error, ErrorCode};
+use crate::{Error, ErrorCode, LogTime};
 
 /// The users, roles and tokens of a cluster. A change copies the maps, and the copies share their entries.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,6 +43,13 @@ pub struct Token {
     pub expires_ms: u64,
     /// Whether the user got the token for a password.
     pub is_login: bool,
+}
+
+impl Token {
+    /// Returns the time before which the token is valid.
+    pub fn expires(&self) -> LogTime {
+        LogTime::from_stored_ms(self.expires_ms)
+    }
 }
 
 impl User {

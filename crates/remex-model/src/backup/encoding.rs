@@ -1,24 +1,32 @@
 //! The encoding of [`Backups`] and [`BackupWrite`]. `[…]` is optional, and starts with a `u8` that is 1 if it is present.
 //!
 //! ```text
-//! state     u64 cluster, [schedule], u8 is paused, u64 since, u64 last id, u32 jobs, each: job; [last ended job], [last success]
-//! schedule  bytes destination, u64 interval in ms, u64 keep
+//! state     u64 cluster, schedule, u8 is paused, u64 since, u64 last id, u32 jobs, each: job; [last ended job], [last success]
+//! schedule  u8 0 none | u8 1, basics | from cluster version 7 on: u8 2, basics, calendar
+//! basics    bytes destination, u64 interval in ms, u64 keep
+//! calendar  [u32 second of the day, i32 offset in seconds], u64 days to keep, u64 weeks to keep
 //! job       u64 id, u64 request, bytes destination, bytes member, u64 term, u64 start, [u64 time, end]
 //! end       [bytes name, u64 cluster, u64 job, u64 time, u64 revision, u64 bytes], [bytes error]
 //! write     u64 cluster, u8 position of the variant of `BackupChange`, its fields
 //! ```
 
-use super::{BackupChange, BackupFile, BackupWrite, Backups, Destination, Job, JobEnd, Schedule};
+use super::{
+    BackupChange, BackupFile, BackupWrite, Backups, Destination, Job, JobEnd, Schedule, TimeOfDay,
+};
 use crate::{ClusterId, DecodeError, Decoder, Encoder, Revision, Term};
 
 /// Size of the shortest encoded job.
 const JOB_BYTES_MIN: usize = 41;
 
+const NO_SCHEDULE: u8 = 0;
+const WITHOUT_CALENDAR: u8 = 1;
+const WITH_CALENDAR: u8 = 2;
+
 impl Backups {
     /// Appends the state.
     pub fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.cluster.get());
-        encoder.option(self.schedule.as_ref(), encode_schedule);
+        encode_schedule(encoder, self.schedule.as_ref());
         encoder.bool(self.is_paused);
         encoder.u64(self.since_ms);
         encoder.u64(self.last_id);
@@ -35,7 +43,7 @@ impl Backups {
     pub fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         Ok(Self {
             cluster: ClusterId(decoder.u64("cluster")?),
-            schedule: decoder.option("schedule", decode_schedule)?,
+            schedule: decode_schedule(decoder)?,
             is_paused: decoder.bool("is paused")?,
             since_ms: decoder.u64("start of the schedule")?,
             last_id: decoder.u64("last job")?,
@@ -52,7 +60,7 @@ impl BackupWrite {
         match &self.change {
             BackupChange::Schedule(schedule) => {
                 encoder.u8(0);
-                encoder.option(schedule.as_ref(), encode_schedule);
+                encode_schedule(encoder, schedule.as_ref());
             }
             BackupChange::Request(request, to) => {
                 encoder.u8(1);
@@ -77,7 +85,7 @@ impl BackupWrite {
     pub(crate) fn decode(it: &mut Decoder) -> Result<Self, DecodeError> {
         let cluster = ClusterId(it.u64("cluster")?);
         let change = match it.u8("kind of backup write")? {
-            0 => BackupChange::Schedule(it.option("schedule", decode_schedule)?),
+            0 => BackupChange::Schedule(decode_schedule(it)?),
             1 => BackupChange::Request(it.u64("request")?, it.option("destination", decode_to)?),
             2 => BackupChange::Start(it.u64("job")?, Term(it.u64("term")?), it.text("member")?),
             3 => BackupChange::End(it.u64("job")?, Term(it.u64("term")?), decode_end(it)?),
@@ -91,14 +99,38 @@ fn decode_to(decoder: &mut Decoder, field: &'static str) -> Result<Destination, 
     decoder.text(field).map(Destination)
 }
 
-fn encode_schedule(encoder: &mut Encoder<'_>, schedule: &Schedule) {
+fn encode_schedule(encoder: &mut Encoder<'_>, schedule: Option<&Schedule>) {
+    let Some(schedule) = schedule else { return encoder.u8(NO_SCHEDULE) };
+    encoder.u8(if schedule.has_calendar() { WITH_CALENDAR } else { WITHOUT_CALENDAR });
     encoder.bytes(schedule.to.0.as_bytes());
     encoder.u64(schedule.every_ms);
     encoder.u64(schedule.keep);
+    if schedule.has_calendar() {
+        encoder.option(schedule.at, |encoder, at| {
+            encoder.u32(at.seconds);
+            encoder.u32(at.offset_seconds.cast_unsigned());
+        });
+        encoder.u64(schedule.keep_daily);
+        encoder.u64(schedule.keep_weekly);
+    }
 }
 
-fn decode_schedule(it: &mut Decoder, field: &'static str) -> Result<Schedule, DecodeError> {
-    Ok(Schedule { to: decode_to(it, field)?, every_ms: it.u64("interval")?, keep: it.u64("keep")? })
+fn decode_schedule(it: &mut Decoder) -> Result<Option<Schedule>, DecodeError> {
+    let kind = it.version("schedule", &[NO_SCHEDULE, WITHOUT_CALENDAR, WITH_CALENDAR])?;
+    if kind == NO_SCHEDULE {
+        return Ok(None);
+    }
+    let (to, every_ms, keep) =
+        (decode_to(it, "destination")?, it.u64("interval")?, it.u64("keep")?);
+    let (at, keep_daily, keep_weekly) = match kind {
+        WITH_CALENDAR => (it.option("time of day", decode_at)?, it.u64("days")?, it.u64("weeks")?),
+        _ => (None, 0, 0),
+    };
+    Ok(Some(Schedule { to, every_ms, keep, at, keep_daily, keep_weekly }))
+}
+
+fn decode_at(it: &mut Decoder, field: &'static str) -> Result<TimeOfDay, DecodeError> {
+    Ok(TimeOfDay { seconds: it.u32(field)?, offset_seconds: it.u32("offset")?.cast_signed() })
 }
 
 fn encode_job(encoder: &mut Encoder<'_>, job: &Job) {

@@ -4,15 +4,18 @@
 
 mod destination;
 mod encoding;
+mod retention;
 mod state;
 #[cfg(test)]
 mod tests;
+mod time_of_day;
 mod write;
 
 use std::sync::Arc;
 
 pub use self::destination::Destination;
 pub use self::state::{Backups, Health, Job, JobEnd, Schedule};
+pub use self::time_of_day::TimeOfDay;
 pub use self::write::{BackupChange, BackupWrite};
 use crate::{ClusterId, Context, RequestKey, ResultFuture, Revision};
 

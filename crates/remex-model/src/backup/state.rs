@@ -1,9 +1,10 @@
 //! [`Backups`]: the replicated schedule and jobs, and when the next backup is due.
 
-use super::{BackupFile, Destination};
-use crate::{ClusterId, Error, ErrorCode, Term, Unit};
+use super::time_of_day::DAY_MS;
+use super::{BackupFile, Destination, TimeOfDay};
+use crate::{ClusterId, Error, ErrorCode, LogTime, Term, Unit};
 
-const EVERY_MS: std::ops::RangeInclusive<u64> = 1_000..=366 * 86_400_000;
+const EVERY_MS: std::ops::RangeInclusive<u64> = 1_000..=366 * DAY_MS;
 const KEEP: std::ops::RangeInclusive<u64> = 1..=10_000;
 
 /// The time of the store can be this far ahead of a correct clock. A later time comes from a clock that was wrong.
@@ -19,6 +20,12 @@ pub struct Schedule {
     pub every_ms: u64,
     /// Number of backups of this cluster that stay in the destination.
     pub keep: u64,
+    /// The time of day from which the intervals count. Its offset also defines days and weeks, which are otherwise in UTC.
+    pub at: Option<TimeOfDay>,
+    /// Number of days whose last backup also stays. Days without a backup do not count.
+    pub keep_daily: u64,
+    /// Number of weeks whose last backup also stays. Weeks without a backup do not count.
+    pub keep_weekly: u64,
 }
 
 impl Schedule {
@@ -27,12 +34,16 @@ impl Schedule {
     /// The number of backups to keep if a request has none.
     pub const KEEP_DEFAULT: u64 = 24;
 
+    /// Returns the interval if a request has none: a day with a time of day, and otherwise [`Self::EVERY_MS_DEFAULT`].
+    pub fn default_every_ms(at: Option<TimeOfDay>) -> u64 {
+        at.map_or(Self::EVERY_MS_DEFAULT, |_| DAY_MS)
+    }
+
     /// Creates a schedule.
     ///
     /// # Errors
     /// [`ErrorCode::BadRequest`] if a number is out of range.
     pub fn new(to: Destination, every_ms: u64, keep: u64) -> Result<Self, Error> {
-        let invalid = |detail: String, hint| Error::new(ErrorCode::BadRequest, detail).hint(hint);
         if !EVERY_MS.contains(&every_ms) {
             let every = Unit::Milliseconds.format(every_ms);
             let detail = format!("`every` is {every}, but must be from 1s to 366d");
@@ -42,8 +53,55 @@ impl Schedule {
             let detail = format!("`keep` is {keep}, but must be from 1 to {}", KEEP.end());
             return Err(invalid(detail, "use the number of backups to keep, such as 24"));
         }
-        Ok(Self { to, every_ms, keep })
+        Ok(Self { to, every_ms, keep, at: None, keep_daily: 0, keep_weekly: 0 })
     }
+
+    /// Sets the time of day, and the retention by days and weeks. Each of them needs cluster version 7.
+    ///
+    /// # Errors
+    /// [`ErrorCode::BadRequest`] if a number is out of range, or if the interval would not keep the time of day.
+    pub fn with_calendar(
+        self,
+        at: Option<TimeOfDay>,
+        keep_daily: u64,
+        keep_weekly: u64,
+    ) -> Result<Self, Error> {
+        let fits_days =
+            DAY_MS.is_multiple_of(self.every_ms) || self.every_ms.is_multiple_of(DAY_MS);
+        if at.is_some() && !fits_days {
+            let every = Unit::Milliseconds.format(self.every_ms);
+            let detail =
+                format!("`every` is {every}, but with `at` it must divide a day or be whole days");
+            return Err(invalid(detail, "use a time such as 6h, 1d or 7d"));
+        }
+        for (unit, count) in [("days", keep_daily), ("weeks", keep_weekly)] {
+            if count > *KEEP.end() {
+                let detail =
+                    format!("cannot keep backups of {count} {unit}: the limit is {}", KEEP.end());
+                return Err(invalid(detail, "use a number such as 7, or 0 for none"));
+            }
+        }
+        Ok(Self { at, keep_daily, keep_weekly, ..self })
+    }
+
+    pub(super) fn has_calendar(&self) -> bool {
+        self.at.is_some() || self.keep_daily > 0 || self.keep_weekly > 0
+    }
+
+    /// Returns the detail for the audit log, which must be the same in all releases.
+    pub(super) fn describe(&self) -> String {
+        let every = Unit::Milliseconds.format(self.every_ms);
+        let at = self.at.map(|at| format!(" at {at}")).unwrap_or_default();
+        let more = match (self.keep_daily, self.keep_weekly) {
+            (0, 0) => String::new(),
+            (days, weeks) => format!(", plus {days} daily and {weeks} weekly"),
+        };
+        format!("back up to {} every {every}{at}, and keep {}{more}", self.to, self.keep)
+    }
+}
+
+fn invalid(detail: String, hint: &str) -> Error {
+    Error::new(ErrorCode::BadRequest, detail).hint(hint)
 }
 
 /// One run of a backup. Times are milliseconds since 1970.
@@ -136,7 +194,7 @@ pub struct Backups {
     /// Whether the schedule is that of the cluster from which this one was restored. It makes no backups until it is set
     /// again, so that a copy for tests does not write to the destination of the original.
     pub is_paused: bool,
-    /// The time at which the schedule was set. Backups are due at multiples of the interval after it.
+    /// The time at which the schedule was set. Without a time of day, the intervals count from it.
     pub since_ms: u64,
     /// The id of the newest job, or 0.
     pub last_id: u64,
@@ -174,17 +232,40 @@ impl Backups {
         self.jobs.iter().find(|job| job.end.is_none())
     }
 
+    /// Returns a time at which an interval of the schedule begins.
+    pub(super) fn origin_ms(&self) -> u64 {
+        let at = self.schedule.as_ref().and_then(|schedule| schedule.at);
+        at.map_or(self.since_ms, |at| at.next_ms(self.since_ms))
+    }
+
     /// Returns the time from which on the schedule needs the next backup. After a failure, that is a retry.
+    pub fn due_at(&self, now: LogTime) -> Option<LogTime> {
+        self.due_ms(now.to_stored_ms()).map(LogTime::from_stored_ms)
+    }
+
+    /// Returns whether the schedule is paused, or has had no success for an interval and a margin.
+    pub fn is_late_at(&self, now: LogTime) -> bool {
+        self.is_late(now.to_stored_ms())
+    }
+
+    /// Returns the health of the schedule, if there is one.
+    pub fn health_at(&self, now: LogTime) -> Option<Health> {
+        self.health(now.to_stored_ms())
+    }
+
+    /// Like [`Self::due_at`], with the times as numbers.
     pub fn due_ms(&self, now_ms: u64) -> Option<u64> {
         let every_ms = self.active_schedule()?.every_ms.max(1);
-        let is_past = |job: &&Job| job.last_ms() <= now_ms.saturating_add(AHEAD_MAX_MS);
+        // The clock may have gone back while the job ran.
+        let is_past =
+            |job: &&Job| job.last_ms().max(job.started_ms) <= now_ms.saturating_add(AHEAD_MAX_MS);
         let Some(last) = self.last_ended.as_ref().filter(is_past) else { return Some(now_ms) };
         if last.file().is_none() {
             let pause_ms = (every_ms / 12).clamp(5_000, 900_000).min(every_ms);
             return Some(last.last_ms().saturating_add(pause_ms));
         }
         let phase_ms =
-            (last.started_ms % every_ms + every_ms - self.since_ms % every_ms) % every_ms;
+            (last.started_ms % every_ms + every_ms - self.origin_ms() % every_ms) % every_ms;
         Some(last.started_ms.saturating_add(every_ms - phase_ms))
     }
 
@@ -193,7 +274,7 @@ impl Backups {
         self.last_ended.as_ref().is_some_and(|job| job.file().is_none())
     }
 
-    /// Returns whether the schedule is paused, or has had no success for an interval and a margin.
+    /// Like [`Self::is_late_at`], with the time as a number.
     pub fn is_late(&self, now_ms: u64) -> bool {
         let Some(Schedule { every_ms, .. }) = self.schedule else { return false };
         let success_ms = self.last_success.as_ref().map_or(self.since_ms, Job::last_ms);
@@ -201,7 +282,7 @@ impl Backups {
         self.is_paused || now_ms.saturating_sub(success_ms) > every_ms.saturating_add(margin_ms)
     }
 
-    /// Returns the health of the schedule, if there is one.
+    /// Like [`Self::health_at`], with the time as a number.
     pub fn health(&self, now_ms: u64) -> Option<Health> {
         self.schedule.as_ref().map(|_| match &self.last_ended {
             _ if self.is_paused => Health::Paused,

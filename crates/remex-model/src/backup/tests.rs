@@ -11,9 +11,13 @@ fn to(text: &str) -> Destination {
 
 /// Applies a change, and checks the encoding of the command and of the new state.
 fn apply(backups: &mut Backups, change: BackupChange, time_ms: u64) {
+    apply_in_version(6, backups, change, time_ms);
+}
+
+fn apply_in_version(version: u32, backups: &mut Backups, change: BackupChange, time_ms: u64) {
     let write = BackupWrite::new(ClusterId(1), change);
     let command = ExtendedCommand::backup(write.clone());
-    assert_eq!((command.cluster_version(), command.to_released()), (ClusterVersion(6), None));
+    assert_eq!((command.cluster_version(), command.to_released()), (ClusterVersion(version), None));
     assert_eq!(ExtendedCommand::decode(&command.to_bytes()), Ok(command));
     backups.apply(&write, time_ms).unwrap();
     let mut row = Vec::new();
@@ -84,6 +88,42 @@ fn clock_that_goes_back_does_not_stop_backups() {
     assert_eq!(backups.due_ms(now_ms), Some(now_ms));
     run(&mut backups, None, now_ms);
     assert_eq!(backups.due_ms(now_ms), Some(now_ms + HOUR - 5));
+}
+
+#[test]
+fn step_of_the_clock_during_a_job_causes_one_backup() {
+    for now_ms in [SINCE - 500 * HOUR, SINCE + 500 * HOUR] {
+        let mut backups = scheduled();
+        let end = JobEnd { file: Some(BackupFile::default()), error: None };
+        apply(&mut backups, Start(1, Term(1), "n1".into()), SINCE);
+        apply(&mut backups, End(1, Term(1), end), now_ms);
+        assert!(backups.due_ms(now_ms).unwrap() <= now_ms);
+        run(&mut backups, None, now_ms);
+        assert_eq!(backups.due_ms(now_ms), Some(now_ms + HOUR));
+    }
+}
+
+#[test]
+fn intervals_count_from_the_time_of_day() {
+    // `SINCE` is just after 16:00 UTC.
+    for (at, every_hours, first_hour) in [
+        ("03:00", 24, 1011),
+        ("01:00+02:00", 24, 1007),
+        ("22:00-05:00", 6, 1005),
+        ("17:00", 168, 1001),
+    ] {
+        let schedule = Schedule::new(to("/b"), every_hours * HOUR, 2).unwrap();
+        let schedule = schedule.with_calendar(TimeOfDay::parse(at, 0).ok(), 7, 4).unwrap();
+        let mut backups = Backups::default();
+        apply_in_version(7, &mut backups, BackupChange::Schedule(Some(schedule)), SINCE);
+        let mut now_ms = SINCE;
+        for hour in [first_hour, first_hour + every_hours] {
+            run(&mut backups, None, now_ms);
+            assert_eq!(backups.due_ms(now_ms), Some(hour * HOUR), "{at}");
+            now_ms = hour * HOUR + 400;
+            assert_eq!(backups.health(now_ms), Some(Health::Ok));
+        }
+    }
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! [`BackupWrite`]: the changes of [`Backups`]. The limits in this file are part of the log format.
 
 use super::{Backups, Destination, Job, JobEnd, Schedule};
-use crate::{ClusterId, Error, ErrorCode, Term, Unit};
+use crate::{ClusterId, ClusterVersion, Error, ErrorCode, Term};
 
 /// Number of jobs that the state keeps.
 const JOBS_MAX: usize = 20;
@@ -37,6 +37,13 @@ impl BackupWrite {
     pub fn new(cluster: ClusterId, change: BackupChange) -> Self {
         Self { cluster, change }
     }
+
+    pub(crate) fn cluster_version(&self) -> ClusterVersion {
+        match matches!(&self.change, BackupChange::Schedule(Some(it)) if it.has_calendar()) {
+            true => ClusterVersion::BACKUP_CALENDAR,
+            false => ClusterVersion::BACKUPS,
+        }
+    }
 }
 
 /// The action and the detail of an audit record.
@@ -71,10 +78,7 @@ impl Backups {
             }
         }
         (self.schedule, self.is_paused, self.since_ms) = (schedule.cloned(), false, time_ms);
-        let detail = schedule.map_or("end the backups".to_owned(), |it| {
-            let every = Unit::Milliseconds.format(it.every_ms);
-            format!("back up to {} every {every}, and keep {}", it.to, it.keep)
-        });
+        let detail = schedule.map_or("end the backups".to_owned(), Schedule::describe);
         Some(("backup.schedule", detail))
     }
 

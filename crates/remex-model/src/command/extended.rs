@@ -175,8 +175,8 @@ impl ExtendedCommand {
 
     /// Returns the cluster version that the command requires.
     pub fn cluster_version(&self) -> ClusterVersion {
-        if self.backup.is_some() {
-            return ClusterVersion::BACKUPS;
+        if let Some(backup) = &self.backup {
+            return backup.cluster_version();
         }
         if self.update.is_some() || self.guard.is_some() || self.forget.is_some() {
             return ClusterVersion::UPDATES;

@@ -8,6 +8,7 @@
 //! | 4 | the keys of a large lease are deleted in steps; the compaction mark and alarms; imports |
 //! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key |
 //! | 6 | the schedule and the jobs of backups |
+//! | 7 | backups at a time of day, and their retention by days and weeks; members send each other their clocks |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -44,6 +45,9 @@ impl ClusterVersion {
     /// The first version with [backups](crate::backup).
     pub const BACKUPS: Self = Self(6);
 
+    /// The first version with backups at a time of day, and with their retention by days and weeks.
+    pub const BACKUP_CALENDAR: Self = Self(7);
+
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
     }
@@ -74,7 +78,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::BACKUPS.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::BACKUP_CALENDAR.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

@@ -4,12 +4,13 @@ use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::time::UNIX_EPOCH;
 
 use crate::auth::Verb;
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, ReadHistory,
-    ReadLeases, Revision, Scan, Scanner, Settings, Watch, Watcher,
+    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
+    ReadHistory, ReadLeases, Revision, Scan, Scanner, Settings, Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -162,6 +163,12 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
 
     /// Returns the limits of this node. An API uses them to bound the request body that it reads.
     fn limits(&self) -> Arc<Limits>;
+
+    /// Returns the time that a write would get now. The default is for a store that writes the times of its wall clock.
+    fn log_time(&self) -> LogTime {
+        let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+        LogTime::from_stored_ms(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
+    }
 }
 
 fn no_history() -> Error {

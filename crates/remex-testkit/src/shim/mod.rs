@@ -120,6 +120,12 @@ impl Shim {
         vec![library, ("RIG_CLOCK_S".to_owned(), seconds.to_string())]
     }
 
+    /// Returns environment variables with which the wall clock of a process steps when the symbolic link `link` appears. Its
+    /// target is the number of seconds.
+    pub fn step_clock(&self, link: &Path) -> Vec<(String, String)> {
+        [self.shift_clock(0), vec![("RIG_STEP".to_owned(), link.display().to_string())]].concat()
+    }
+
     /// Returns environment variables for a process with the data directory `root`. The library writes one line to `trace`
     /// for each counted call.
     ///

@@ -18,6 +18,7 @@
  *   RIG_SYNC_US additional duration of each counted sync, in microseconds
  *   RIG_HANG    while this file exists, all counted calls wait
  *   RIG_CLOCK_S seconds that are added to the wall clock
+ *   RIG_STEP    a symbolic link whose target is a number of further seconds, which apply while the link exists
  *   RIG_SYNCED  directory for copies of all synced files and directories. They show what a power failure would leave.
  */
 #define _GNU_SOURCE
@@ -43,7 +44,7 @@
 #include <time.h>
 #include <unistd.h>
 
-static const char *root, *only, *calls, *fault, *hang, *synced;
+static const char *root, *only, *calls, *fault, *hang, *synced, *step;
 static size_t root_bytes;
 static long point, span, sync_us, clock_s;
 static int trace = -1;
@@ -145,6 +146,7 @@ __attribute__((constructor)) static void begin(void) {
     span = atol(text("RIG_SPAN"));
     sync_us = atol(text("RIG_SYNC_US"));
     clock_s = atol(text("RIG_CLOCK_S"));
+    step = getenv("RIG_STEP");
     hang = text("RIG_HANG");
     synced = text("RIG_SYNCED");
     copy_existing();
@@ -153,12 +155,20 @@ __attribute__((constructor)) static void begin(void) {
                              O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0644);
 }
 
+static long read_step_s(void) {
+    char target[24] = "";
+    int saved = errno;
+    if (step) syscall(SYS_readlinkat, AT_FDCWD, step, target, sizeof target - 1);
+    errno = saved;
+    return atol(target);
+}
+
 int clock_gettime(clockid_t clock, struct timespec *time) {
     /* Unlike the system call, the function of the C library does not enter the kernel. */
     static int (*_Atomic next)(clockid_t, struct timespec *);
     if (!next) next = dlsym(RTLD_NEXT, "clock_gettime");
     int result = next(clock, time);
-    if (!result && clock == CLOCK_REALTIME) time->tv_sec += clock_s;
+    if (!result && clock == CLOCK_REALTIME) time->tv_sec += clock_s + read_step_s();
     return result;
 }
 

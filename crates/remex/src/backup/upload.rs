@@ -4,7 +4,7 @@ use std::io::{self, BufReader, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use remex_model::ClusterId;
-use remex_model::backup::BackupFile;
+use remex_model::backup::{BackupFile, Backups};
 use remex_state::snapshot::{Reader, SnapshotError};
 
 use super::names::parse_partial_name;
@@ -79,13 +79,12 @@ pub(crate) fn read_back(
     }
 }
 
-/// Deletes the backups of a cluster that are older than `good`, so that `keep` backups remain with it.
-pub(crate) fn prune(storage: &dyn Storage, good: &BackupFile, keep: u64) -> io::Result<()> {
-    let mut older = list(storage)?;
-    older.retain(|file| file.cluster == good.cluster && file.job < good.job);
-    let kept = usize::try_from(keep.saturating_sub(1)).unwrap_or(usize::MAX);
-    older.truncate(older.len().saturating_sub(kept));
-    older.iter().try_for_each(|file| storage.remove(&file.name))
+/// Deletes the backups of a cluster that are older than `good`, unless the schedule keeps them.
+pub(crate) fn prune(storage: &dyn Storage, good: &BackupFile, backups: &Backups) -> io::Result<()> {
+    let mut files = list(storage)?;
+    files.retain(|file| file.cluster == good.cluster && file.job < good.job);
+    files.push(good.clone());
+    backups.expired(&files).iter().try_for_each(|file| storage.remove(&file.name))
 }
 
 #[cfg(test)]
@@ -93,6 +92,7 @@ mod tests {
     use std::fs;
 
     use remex_model::Revision;
+    use remex_model::backup::{Destination, Schedule};
 
     use super::super::directory::DirectoryStorage;
     use super::super::names::{new_file, partial_name};
@@ -120,7 +120,9 @@ mod tests {
             .chain(&deleted)
             .for_each(|it| fs::write(folder.path().join(it), "abc").unwrap());
         assert_eq!(prepare(&storage, ClusterId(1), 10).unwrap(), Some(file(1, 10)));
-        prune(&storage, &file(1, 10), 2).unwrap();
+        let mut backups = Backups::default();
+        backups.schedule = Schedule::new(Destination::parse("/b").unwrap(), 1000, 2).ok();
+        prune(&storage, &file(1, 10), &backups).unwrap();
         kept.sort();
         assert_eq!(names(&storage), kept);
     }

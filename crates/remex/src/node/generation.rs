@@ -170,6 +170,7 @@ impl Generation {
         });
         let _tasks = tasks(node_context, &cluster, &inbox, fetcher);
         requests.start(ReplicaHandle {
+            clock: Arc::clone(&requests.clock),
             inbox: Arc::clone(&inbox),
             state: parts.state,
             engine: parts.engine,
@@ -253,6 +254,7 @@ fn output_handler(
         hub: Arc::clone(hub),
         limits: Arc::clone(&requests.limits),
         rules: Arc::clone(&requests.rules),
+        clock: Arc::clone(&requests.clock),
         inbox: Arc::clone(inbox),
         log: LogRunner::new(log, Arc::clone(inbox), Arc::clone(measurements), Arc::clone(status)),
         applied_file: AppliedFile::new(Arc::clone(directory), cluster.id),

@@ -3,7 +3,7 @@
 use std::ops::{Bound, Range};
 use std::path::Path;
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use remex_engine::{Direction, Engine, LsmEngine};
 use remex_model::{HistoryEnd, KeyRange, Moment, Revision};
@@ -14,6 +14,7 @@ use sha2::{Digest, Sha256};
 use super::{CreateError, NewCluster, restore_with};
 use crate::OpenError;
 use crate::disk::replica_storage::{import_engine, open_snapshot};
+use crate::shared::clock::WallTime;
 
 /// The moments whose keys a snapshot contains.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -127,12 +128,12 @@ fn resolve(
             let is_covered = |it: &Revision| *it <= coverage.last_revision && state.can_rewind(*it);
             return Ok(Some(Revision(revision)).filter(is_covered));
         }
-        Moment::Time(time) => Some(time),
-        Moment::Ago(age) => SystemTime::now().checked_sub(age),
+        Moment::Time(time) => time.duration_since(UNIX_EPOCH).ok(),
+        // Without a cluster, only the wall clock tells the current time.
+        Moment::Ago(age) => WallTime::now().since_1970().checked_sub(age),
         _ => None,
     };
-    let time_ms =
-        time.and_then(|it| it.duration_since(UNIX_EPOCH).ok()?.as_millis().try_into().ok());
+    let time_ms = time.and_then(|it| it.as_millis().try_into().ok());
     let is_covered =
         |it: &u64| *it <= coverage.last_ms && !coverage.gaps_ms.iter().any(|gap| gap.contains(it));
     let Some(time_ms) = time_ms.filter(is_covered) else { return Ok(None) };

@@ -4,12 +4,12 @@
 //! the clock is known to all of them, so a new cluster starts at the time in microseconds, which no cluster overtakes.
 //! See `docs/explanation/decisions/011-revisions-after-a-restore.md`.
 
-use std::time::{SystemTime, UNIX_EPOCH};
-
 use remex_engine::LsmEngine;
 use remex_model::Revision;
 use remex_state::State;
 use remex_state::snapshot::SnapshotError;
+
+use crate::shared::clock::WallTime;
 
 /// A later time is a wrong clock. It is in the year 2112.
 const CLOCK_MAX_US: u64 = 1 << 52;
@@ -22,7 +22,7 @@ const FIRST_MAX: u64 = (1 << 53) - (1 << 50);
 
 /// Skips all revisions that other clusters with this state may have used, and writes the state to its engine.
 pub(super) fn skip_used_revisions(state: &mut State<LsmEngine>) -> Result<(), SnapshotError> {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    let now = WallTime::now().since_1970();
     let now_us = u64::try_from(now.as_micros()).unwrap_or(u64::MAX);
     let last = state.revision();
     let Some(next) = first_revision(last, state.time_ms(), now_us) else {

@@ -18,8 +18,8 @@ use crate::peers::cluster::Cluster;
 use crate::replica::background::Rewrites;
 use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::snapshots::SnapshotServer;
+use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{DriverInbox, Input};
-use crate::shared::rules::authorize_now;
 use crate::shared::watch_hub::HistoryReader;
 use crate::unpoisoned::read;
 
@@ -37,6 +37,7 @@ pub(crate) struct ReplicaHandle {
     pub(crate) state: SharedState<LsmEngine>,
     pub(crate) engine: Arc<LsmEngine>,
     pub(crate) cluster: Arc<Cluster>,
+    pub(crate) clock: Arc<LogClock>,
     pub(crate) snapshot_server: Arc<SnapshotServer>,
     /// Whether the replica has the data of its cluster. A node that has just joined runs a replica without
     /// data until it has fetched a snapshot.
@@ -147,14 +148,14 @@ impl ReplicaHandle {
         leases: &ReadLeases,
     ) -> Result<LeasePage, Error> {
         let state = read(&self.state);
-        let identity = authorize_now(state.rules(), &context.caller, Need::User)?;
+        let identity = self.clock.authorize(state.rules(), &context.caller, Need::User)?;
         let owner = (!identity.is_unrestricted).then_some(identity.user_id);
         let page = state.read_leases(leases, owner, self.started.elapsed());
         let page = self.check_running(page.map_err(ReadError::Fatal))?;
         for lease in &page.leases {
             let owner = state.lease_owner(lease.id).unwrap_or_default();
             let need = Need::Lease { lease: lease.id, owner, verb: Verb::Read, keys: &lease.keys };
-            authorize_now(state.rules(), &context.caller, need)?;
+            self.clock.authorize(state.rules(), &context.caller, need)?;
         }
         Ok(page)
     }
@@ -165,7 +166,7 @@ impl ReplicaHandle {
         context: &Context<'_>,
         need: Need<'_>,
     ) -> Result<(), Error> {
-        authorize_now(read(&self.state).rules(), &context.caller, need).map(drop)
+        self.clock.authorize(read(&self.state).rules(), &context.caller, need).map(drop)
     }
 
     /// Lists a page of keys.

@@ -13,7 +13,6 @@ use remex_model::{
 };
 
 use crate::requests::context::NodeContext;
-use crate::shared::rules::wall_ms;
 use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -29,7 +28,8 @@ const DETAIL_CHARS_MAX: usize = 4096;
 
 impl NodeContext {
     pub(crate) async fn audit(&self, context: &Context<'_>, action: &str, detail: &str) {
-        let (time_ms, revision) = (wall_ms(), self.status.revision());
+        let (time_ms, revision) =
+            (self.requests.clock.now().to_stored_ms(), self.status.revision());
         let user = self.requests.rules.get().identify(&context.caller, time_ms).user;
         let detail: String = detail.chars().take(DETAIL_CHARS_MAX).collect();
         let sender =

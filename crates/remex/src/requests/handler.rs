@@ -23,10 +23,11 @@ use crate::requests::pacer::Pacer;
 use crate::requests::passwords::Passwords;
 use crate::requests::queue::{ActiveRequest, RequestQueue, SHORT_WRITE_BYTES_MAX};
 use crate::requests::scanner::SCANS_MAX;
+use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{Input, ResponseSender};
 use crate::shared::limits::NodeLimits;
 use crate::shared::measurements::Measurements;
-use crate::shared::rules::{NodeRules, authorize_now};
+use crate::shared::rules::NodeRules;
 use crate::unpoisoned::read;
 
 /// Disk space that a write needs, as a multiple of its size. It is written to the log first and to the engine
@@ -70,6 +71,7 @@ pub(crate) struct RequestHandler {
     pub(crate) scans: Arc<Semaphore>,
     pub(crate) pacer: Pacer,
     pub(crate) rules: Arc<NodeRules>,
+    pub(crate) clock: Arc<LogClock>,
     /// Belongs to the last replica with data, so that the compaction mark does not vanish during a restart.
     pub(crate) maintenance: ArcSwap<MaintenanceView>,
     pub(crate) forgotten: ArcSwap<ForgottenView>,
@@ -96,6 +98,7 @@ impl RequestHandler {
             started: Notify::new(),
             rules: Arc::clone(&membership_service.rules),
             membership_service,
+            clock: Arc::default(),
             waits: config.wait,
             measurements,
             large_deletes: Semaphore::new(LARGE_DELETES_MAX),
@@ -225,7 +228,7 @@ impl RequestHandler {
         context: &Context<'_>,
         need: Need<'_>,
     ) -> Result<Identity, Error> {
-        let check = || authorize_now(&self.rules.get(), &context.caller, need);
+        let check = || self.clock.authorize(&self.rules.get(), &context.caller, need);
         if let Ok(identity) = check() {
             return Ok(identity);
         }
@@ -265,7 +268,7 @@ impl RequestHandler {
         if !context.caller.is_node() {
             self.wait_linearizable(context).await?;
         }
-        authorize_now(&self.rules.get(), &context.caller, need)
+        self.clock.authorize(&self.rules.get(), &context.caller, need)
     }
 
     /// Waits until this node has applied all acknowledged changes, for a client that may have no credentials.

@@ -5,12 +5,12 @@ use std::time::{Duration, Instant};
 use remex_model::auth::{Need, Verb};
 use remex_model::{
     Consistency, Context, Error, ErrorCode, ExtendedCommand, HistoryEnd, HistoryPage, Key,
-    KeyRange, Limits, ReadHistory, Revision, SettingId,
+    KeyRange, Limits, LogTime, ReadHistory, Revision, SettingId,
 };
 
+use crate::config::timeouts::millis;
 use crate::replica::handle::{remaining_time, retention_hint};
 use crate::requests::handler::RequestHandler;
-use crate::shared::rules::wall_ms;
 use crate::unpoisoned::read;
 
 /// After this time, a page has the changes that were found so far.
@@ -52,7 +52,10 @@ impl RequestHandler {
             Ok(remex_state::revision_at(|| read(&replica.state), &searched, time_ms)?)
         });
         let found = found.await;
-        replica.authorize_read(context, need).and(found)?.map_err(|end| before_history(&end))
+        replica
+            .authorize_read(context, need)
+            .and(found)?
+            .map_err(|end| before_history(&end, self.clock.now()))
     }
 
     /// See [`remex_model::Service::forget`].
@@ -72,10 +75,10 @@ impl RequestHandler {
 }
 
 /// Returns the error for a time before the end of the history.
-fn before_history(end: &HistoryEnd) -> Error {
+fn before_history(end: &HistoryEnd, now: LogTime) -> Error {
     let oldest = end.revision;
     let age = end.time_ms.map_or_else(String::new, |time_ms| {
-        let age_ms = wall_ms().saturating_sub(time_ms);
+        let age_ms = millis(now.since(LogTime::from_stored_ms(time_ms)));
         let unit_ms = [3_600_000, 60_000].into_iter().find(|it| age_ms >= 2 * it).unwrap_or(1000);
         let age = SettingId::HISTORY_AGE.unit().format((age_ms / unit_ms).max(1) * unit_ms);
         format!(", which was written {age} ago")

@@ -3,19 +3,19 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::Mutex;
-use std::time::SystemTime;
+use std::sync::{Mutex, OnceLock};
+use std::time::Duration;
 
 use remex_consensus::Role;
 use remex_engine::Engine;
 use remex_model::backup::{BackupAdmin, Backups, Job};
-use remex_model::{Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
+use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
 use crate::peers::protocol::handshake::COMMIT;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
+use crate::shared::clock::WallTime;
 use crate::shared::measurements::{Measurements, REPAIRS};
-use crate::shared::rules::wall_ms;
 use crate::shared::status::StatusValues;
 use crate::unpoisoned::{lock, read};
 
@@ -67,12 +67,12 @@ pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
             series.into(),
         ));
     }
-    push_backups(&node_context.known(), &mut metrics);
+    push_backups(&node_context.known(), node_context.requests.clock.now(), &mut metrics);
     process(node_context, &mut metrics);
     metrics
 }
 
-fn push_backups(backups: &Backups, metrics: &mut Vec<Metric>) {
+fn push_backups(backups: &Backups, now: LogTime, metrics: &mut Vec<Metric>) {
     let success = match backups.schedule {
         Some(_) => backups.last_success.as_ref(),
         None => backups.jobs.iter().rfind(|job| job.file().is_some()),
@@ -96,7 +96,7 @@ fn push_backups(backups: &Backups, metrics: &mut Vec<Metric>) {
         (
             "remex_backup_late",
             "1 if no scheduled backup has succeeded in time, or a restore has paused the schedule.",
-            backups.is_late(wall_ms()).into(),
+            backups.is_late_at(now).into(),
         ),
     ];
     metrics.extend(gauges.map(|(name, help, value)| Metric::gauge(name, help, number(value))));
@@ -269,11 +269,13 @@ fn process(node_context: &NodeContext, metrics: &mut Vec<Metric>) {
     metrics.extend(
         switches.map(|count| Metric::counter("remex_thread_switches_total", help, number(count))),
     );
-    let since_epoch = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    let started = since_epoch.unwrap_or_default().saturating_sub(node_context.started.elapsed());
+    // Alerts treat every change of this value as a restart, so it must not follow a step of the clock.
+    static STARTED: OnceLock<Duration> = OnceLock::new();
+    let started = STARTED.get_or_init(|| {
+        WallTime::now().since_1970().saturating_sub(node_context.started.elapsed())
+    });
     let (name, help) =
         ("process_start_time_seconds", "Start time of the process, in seconds since 1970.");
-    // Alerts treat every change of this value as a restart. So it is rounded to seconds.
     metrics.push(Metric::gauge(name, help, started.as_secs_f64().round()));
 }
 

@@ -4,7 +4,6 @@ use remex_model::auth::{Need, Verb};
 use remex_model::{Context, Error, KeyRange};
 
 use crate::requests::handler::RequestHandler;
-use crate::shared::rules::{authorize_now, wall_ms};
 use crate::unpoisoned::read;
 
 impl RequestHandler {
@@ -15,12 +14,17 @@ impl RequestHandler {
         range: KeyRange,
     ) -> Result<Vec<KeyRange>, Error> {
         self.check_open()?;
-        if authorize_now(&self.rules.get(), &context.caller, Need::Range(verb, &range)).is_ok() {
+        if self
+            .clock
+            .authorize(&self.rules.get(), &context.caller, Need::Range(verb, &range))
+            .is_ok()
+        {
             return Ok(vec![range]);
         }
         self.authorize(context, Need::User).await?;
         // Outdated rules would silently hide the keys of a new permission.
         let replica = self.wait_readable(context, None).await?;
-        read(&replica.state).rules().permitted(&context.caller, wall_ms(), verb, &range)
+        let now_ms = self.clock.now().to_stored_ms();
+        read(&replica.state).rules().permitted(&context.caller, now_ms, verb, &range)
     }
 }

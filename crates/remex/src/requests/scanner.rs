@@ -9,7 +9,6 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::handler::RequestHandler;
-use crate::shared::rules::authorize_now;
 use crate::unpoisoned::read;
 
 /// Maximum number of open scans. Each holds a page, and a copy of keys from the write buffers.
@@ -58,7 +57,7 @@ impl Scanner for OpenScan {
             };
             // The rules must be at least as new as the data.
             let need = Need::Range(Verb::Read, scan.range());
-            authorize_now(read(&self.replica.state).rules(), &self.caller, need)?;
+            self.replica.clock.authorize(read(&self.replica.state).rules(), &self.caller, need)?;
             self.open = Some((scan, permit));
             Ok(page)
         })

@@ -6,16 +6,15 @@ use bytes::Bytes;
 use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, ReadHistory,
-    ReadLeases, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner, Service, SettingChange,
-    SettingId, Settings, Watch, Watcher as WatcherPort, Write,
+    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
+    ReadHistory, ReadLeases, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner, Service,
+    SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
 use crate::requests::bulk::may_be_bulk;
 use crate::requests::cluster_settings::default_value;
 use crate::requests::context::NodeContext;
 use crate::requests::watcher::{Watcher, compacted};
-use crate::shared::rules::authorize_now;
 use crate::unpoisoned::read;
 
 impl NodeContext {
@@ -81,7 +80,7 @@ impl Service for NodeContext {
             }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
             let state = read(&replica.state);
-            authorize_now(state.rules(), &context.caller, need)?;
+            requests.clock.authorize(state.rules(), &context.caller, need)?;
             let found = state.get(&get.key, get.options.at);
             replica.check_running(found)
         })
@@ -278,6 +277,10 @@ impl Service for NodeContext {
             replica.authorize_read(context, Need::User)?;
             Ok(settings)
         })
+    }
+
+    fn log_time(&self) -> LogTime {
+        self.requests.clock.now()
     }
 
     fn limits(&self) -> Arc<Limits> {

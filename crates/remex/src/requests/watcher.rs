@@ -16,7 +16,6 @@ use tokio::task::JoinSet;
 use crate::replica::handle::{ChangesError, ReplicaHandle, retention_hint, stopped};
 use crate::requests::handler::RequestHandler;
 use crate::shared::quotas::WatchPermit;
-use crate::shared::rules::{NodeRules, authorize_now, wall_ms};
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Cursor, Hub};
 use crate::unpoisoned::read;
@@ -73,7 +72,7 @@ impl Watcher {
     fn authorize(&self) -> Result<(), Error> {
         let need = Need::Ranges(Verb::Read, self.cursor.ranges());
         let rules = self.sources.requests.rules.get();
-        let identity = authorize_now(&rules, &self.caller, need)?;
+        let identity = self.sources.requests.clock.authorize(&rules, &self.caller, need)?;
         if rules.is_enabled && self.user_id.is_some_and(|id| id != identity.user_id) {
             return Err(self.caller.unauthenticated());
         }
@@ -140,14 +139,14 @@ impl Watcher {
             match next {
                 Next::Changes(changes) => return Ok(Some(changes)),
                 Next::Wait => {
-                    let rules = &self.sources.requests.rules;
-                    let changed = rules.changed();
+                    let requests = &self.sources.requests;
+                    let changed = requests.rules.changed();
                     self.authorize()?;
                     tokio::select! {
                         biased;
                         () = self.cursor.signal().wait() => {}
                         () = changed => {}
-                        () = expired(rules, &self.caller) => {}
+                        () = expired(requests, &self.caller) => {}
                     }
                 }
                 Next::ReadAfter(revision) => {
@@ -166,7 +165,7 @@ impl Watcher {
         let requests = Arc::clone(&self.sources.requests);
         // The driver may not have published the rules of the state that was read.
         let with_rules = move |replica: &ReplicaHandle, page| {
-            requests.rules.advance(read(&replica.state).rules());
+            requests.rules.advance(read(&replica.state).rules(), requests.clock.now());
             page
         };
         if self.long_read.is_empty() {
@@ -247,15 +246,15 @@ impl fmt::Debug for Watcher {
 }
 
 /// Waits until the token of a caller expires. Returns after a minute at the latest, because the clock can jump.
-async fn expired(rules: &NodeRules, caller: &Caller) {
-    let expires_ms = match caller {
-        Caller::Token(hash) if rules.get().is_enabled => {
-            rules.get().tokens.get(hash).map_or(0, |token| token.expires_ms)
+async fn expired(requests: &RequestHandler, caller: &Caller) {
+    let expires = match caller {
+        Caller::Token(hash) if requests.rules.get().is_enabled => {
+            requests.rules.get().tokens.get(hash).map(|token| token.expires())
         }
         _ => return std::future::pending().await,
     };
-    let left_ms = expires_ms.saturating_sub(wall_ms()).min(60_000);
-    tokio::time::sleep(Duration::from_millis(left_ms)).await;
+    let left = expires.map_or(Duration::ZERO, |it| it.since(requests.clock.now()));
+    tokio::time::sleep(left.min(Duration::from_secs(60))).await;
 }
 
 /// Waits until the node shuts down or fails.

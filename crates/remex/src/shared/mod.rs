@@ -4,6 +4,7 @@
 //! [`status`], the [`rules`], the [`limits`] and the changes for the [`watch_hub`]. So the layers above exchange
 //! data with the driver without importing it.
 
+pub(crate) mod clock;
 pub(crate) mod driver_inbox;
 pub(crate) mod large_values;
 pub(crate) mod limits;

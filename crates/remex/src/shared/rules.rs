@@ -1,15 +1,12 @@
 //! The users, roles and tokens that this node has applied. Requests read them without a lock.
 
 use std::sync::Arc;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 use arc_swap::{ArcSwap, Guard};
-use remex_model::auth::{Identity, Need, Rules};
-use remex_model::{Caller, Error};
+use remex_model::LogTime;
+use remex_model::auth::Rules;
 use tokio::sync::Notify;
 use tokio::sync::futures::Notified;
-
-use crate::config::timeouts::millis;
 
 #[derive(Debug, Default)]
 pub(crate) struct NodeRules {
@@ -29,12 +26,12 @@ impl NodeRules {
     }
 
     /// Stores rules unless newer rules are known.
-    pub(crate) fn advance(&self, rules: &Arc<Rules>) {
+    pub(crate) fn advance(&self, rules: &Arc<Rules>, now: LogTime) {
         if rules.revision > self.get().revision {
             let before = self.current.rcu(|known| {
                 Arc::clone(if rules.revision > known.revision { rules } else { known })
             });
-            if !differs_only_in_new_tokens(&before, rules) {
+            if !differs_only_in_new_tokens(&before, rules, now) {
                 self.changed.notify_waiters();
             }
         }
@@ -47,26 +44,10 @@ impl NodeRules {
     }
 }
 
-fn differs_only_in_new_tokens(before: &Rules, after: &Rules) -> bool {
-    let (now_ms, mut hashes) = (wall_ms(), after.tokens.keys());
-    let mut valid = before.tokens.iter().filter(|(_, token)| now_ms < token.expires_ms);
+fn differs_only_in_new_tokens(before: &Rules, after: &Rules, now: LogTime) -> bool {
+    let mut hashes = after.tokens.keys();
+    let mut valid = before.tokens.iter().filter(|(_, token)| now < token.expires());
     (before.is_enabled, &before.users, &before.roles) == (after.is_enabled, &after.users, &after.roles)
         // Both maps are sorted, so one pass is enough.
         && valid.all(|(hash, _)| hashes.any(|other| other == hash))
-}
-
-/// Checks a request with the clock of this node.
-pub(crate) fn authorize_now(
-    rules: &Rules,
-    caller: &Caller,
-    need: Need<'_>,
-) -> Result<Identity, Error> {
-    // Only tokens expire, so other requests do not read the clock.
-    let now_ms = if matches!(caller, Caller::Token(_)) { wall_ms() } else { 0 };
-    rules.authorize(caller, now_ms, need)
-}
-
-/// Returns the milliseconds since 1970.
-pub(crate) fn wall_ms() -> u64 {
-    millis(SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default())
 }

@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use remex_model::monitor::Load;
 
+use crate::shared::clock::WallTime;
 use crate::shared::prefixes::PrefixCounts;
-use crate::shared::rules::wall_ms;
 use crate::unpoisoned::lock;
 
 /// Number of seconds for which a node keeps its load.
@@ -80,7 +80,10 @@ pub(crate) struct Request<'a> {
 
 impl Default for Traffic {
     fn default() -> Self {
-        let (now, phase) = (Instant::now(), Duration::from_millis(wall_ms() % 1000));
+        let (now, phase) = (
+            Instant::now(),
+            Duration::from_millis(WallTime::now().since_1970().subsec_millis().into()),
+        );
         Self {
             origin: now.checked_sub(phase).unwrap_or(now),
             counts: Default::default(),

@@ -40,7 +40,9 @@ async fn history_has_changes_with_their_differences_and_times() {
     let old = store.get_as_of("app/a", Moment::Revision(first.get())).await.unwrap();
     assert_eq!(text(old).unwrap(), r#"{"n":1}"#);
     let hour = Duration::from_secs(3600);
-    for (moment, count) in [(Moment::Ago(hour), 0), ((SystemTime::now() + hour).into(), 1)] {
+    #[expect(clippy::disallowed_methods, reason = "a user names times by the wall clock")]
+    let future = SystemTime::now() + hour;
+    for (moment, count) in [(Moment::Ago(hour), 0), (future.into(), 1)] {
         assert_eq!(store.list_as_of("", moment).await.unwrap().entries.len(), count);
     }
     store.close().await.unwrap();

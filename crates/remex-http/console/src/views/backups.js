@@ -9,7 +9,7 @@ import { badge, button, card, command, problem, table } from '../ui.js';
 /** @import {Child} from '../dom.js' */
 
 /** @typedef {{id: number, state: string, to: string, member: string | null, started: string | null, file: {name: string, bytes: number} | null, error: string | null}} Job */
-/** @typedef {{to: string, every_ms: number, keep: number, state: string, next: string | null, last_success: Job | null}} Schedule */
+/** @typedef {{to: string, every_ms: number, at: string | null, keep: number, keep_daily: number, keep_weekly: number, state: string, next: string | null, last_success: Job | null}} Schedule */
 /** @typedef {{schedule: Schedule | null, jobs: Job[]}} Backups */
 
 const REFRESH_MS = 2000;
@@ -50,10 +50,11 @@ function showSchedule(schedule) {
     return [h('p', {}, 'The cluster makes no backups. To schedule them in a directory or in S3:'),
       command(forThisNode('remex backup schedule --to /var/backups/remex --every 1h --keep 24'))];
   }
-  const { to, every_ms: everyMs, keep, state, next, last_success: success } = schedule;
+  const { to, every_ms: everyMs, at, keep, keep_daily: days, keep_weekly: weeks, state, next, last_success: success } = schedule;
+  const periods = [days > 0 && count(days, 'day'), weeks > 0 && count(weeks, 'week')].filter(Boolean).join(' and ');
   return [
-    h('p', {}, badge(state, TONES[state]), ` Every ${duration(everyMs)} to `, h('code', {}, to),
-      to.startsWith('/') && ' on the machine of the leader', `, keeping ${count(keep, 'backup')}.`),
+    h('p', {}, badge(state, TONES[state]), ` Every ${duration(everyMs)}`, at && ` at ${at.replace('Z', ' UTC')}`, ' to ', h('code', {}, to),
+      to.startsWith('/') && ' on the machine of the leader', `, keeping ${count(keep, 'backup')}`, periods && `, plus the last one of ${periods}`, '.'),
     h('p', { class: 'muted' }, 'Last success: ', success ? time(success.started) : 'none', next && ['. Next: ', time(next)]),
   ];
 }

@@ -1,14 +1,16 @@
 //! `/v1/backups`: the schedule, the jobs and the stored files of backups.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Path, Request, State};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, Uri};
-use remex_model::backup::{BackupAdmin, BackupFile, Backups, Destination, Job, Schedule};
-use remex_model::{Error, ErrorCode, Unit};
+use remex_model::backup::{
+    BackupAdmin, BackupFile, Backups, Destination, Job, Schedule, TimeOfDay,
+};
+use remex_model::{Caller, Error, ErrorCode, LogTime, Unit};
 use remex_ops::Call;
 use serde::{Deserialize, Serialize};
 
@@ -32,10 +34,17 @@ const JOB_HINT: &str = r#"the body is {"to":"/var/backups/remex"}, or empty to u
 pub(super) struct ScheduleRequest {
     /// An absolute directory, or `s3://BUCKET/PREFIX`.
     to: String,
-    /// The time between two backups. The default is `1h`.
+    /// The time between two backups. The default is `1h`, or `1d` with `at`.
     every: Option<String>,
     /// Number of backups to keep. The default is 24.
     keep: Option<u64>,
+    /// The time of day from which the intervals count: `03:00` in UTC, or `03:00+02:00`.
+    #[cfg_attr(test, schema(examples("03:00")))]
+    at: Option<String>,
+    /// Number of days whose last backup also stays. The default is 0.
+    keep_daily: Option<u64>,
+    /// Number of weeks whose last backup also stays. The default is 0.
+    keep_weekly: Option<u64>,
     /// Only test the destination on this node.
     #[serde(default)]
     dry_run: bool,
@@ -67,6 +76,10 @@ struct BackupScheduleBody {
     to: String,
     every_ms: u64,
     keep: u64,
+    /// The time of day with its offset, such as `03:00Z`.
+    at: Option<String>,
+    keep_daily: u64,
+    keep_weekly: u64,
     /// `pending`, `ok`, `unpruned`, `late`, `failing` or `paused`.
     state: &'static str,
     /// When the next backup is due.
@@ -122,21 +135,18 @@ pub(super) struct BackupSummaryBody {
     member: Option<String>,
 }
 
-fn now_ms() -> u64 {
-    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(now.as_millis()).unwrap_or(u64::MAX)
-}
-
-impl From<&Backups> for BackupsBody {
-    fn from(backups: &Backups) -> Self {
-        let now_ms = now_ms();
-        let schedule = backups.schedule.as_ref().zip(backups.health(now_ms));
+impl BackupsBody {
+    fn new(backups: &Backups, now: LogTime) -> Self {
+        let schedule = backups.schedule.as_ref().zip(backups.health_at(now));
         let schedule = schedule.map(|(schedule, health)| BackupScheduleBody {
             to: schedule.to.to_string(),
             every_ms: schedule.every_ms,
             keep: schedule.keep,
+            at: schedule.at.map(|at| at.to_string()),
+            keep_daily: schedule.keep_daily,
+            keep_weekly: schedule.keep_weekly,
             state: health.as_str(),
-            next: backups.due_ms(now_ms).and_then(time_text),
+            next: backups.due_at(now).and_then(|due| time_text(due.to_stored_ms())),
             last_ended: backups.last_ended.as_ref().map(Into::into),
             last_success: backups.last_success.as_ref().map(Into::into),
         });
@@ -183,8 +193,9 @@ impl From<&BackupFile> for BackupFileBody {
 pub(super) fn summary(shared: &NativeState) -> Option<BackupSummaryBody> {
     let backups = shared.admin().backups()?.known();
     let (schedule, success) = (backups.schedule.as_ref()?, backups.last_success.as_ref());
+    let now = shared.server.call(Caller::Anonymous).service().log_time();
     Some(BackupSummaryBody {
-        state: backups.health(now_ms())?.as_str(),
+        state: backups.health_at(now)?.as_str(),
         every_ms: schedule.every_ms,
         local: schedule.to.as_s3().is_none(),
         last_success: success.and_then(|job| time_text(job.last_ms())),
@@ -210,7 +221,7 @@ pub(crate) async fn show(
     uri: Uri,
 ) -> HandlerResult {
     let backups = admin(&shared)?.read(&call.context()).await?;
-    response::info(&uri, &BackupsBody::from(&*backups))
+    response::info(&uri, &BackupsBody::new(&backups, call.service().log_time()))
 }
 
 pub(crate) async fn job(
@@ -265,25 +276,28 @@ pub(crate) async fn set_schedule(
     let (parts, body) = request.into_parts();
     let is_pretty = check_write(&call, &parts)?;
     let request = body::json(&call, &parts, body, SCHEDULE_HINT).await?;
-    let ScheduleRequest { to, every, keep, dry_run } =
+    let ScheduleRequest { to, every, keep, at, keep_daily, keep_weekly, dry_run } =
         request.ok_or_else(|| body::missing(SCHEDULE_HINT))?;
     let every_ms =
         every.map(|text| Unit::Milliseconds.parse(&text)).transpose().map_err(|why| {
             Error::new(ErrorCode::BadRequest, format!("`every` is invalid: {why}"))
                 .hint(SCHEDULE_HINT)
         })?;
+    let at = at.map(|text| TimeOfDay::parse(&text, 0)).transpose()?;
     let schedule = Schedule::new(
         Destination::parse(&to)?,
-        every_ms.unwrap_or(Schedule::EVERY_MS_DEFAULT),
+        every_ms.unwrap_or(Schedule::default_every_ms(at)),
         keep.unwrap_or(Schedule::KEEP_DEFAULT),
-    )?;
+    )?
+    .with_calendar(at, keep_daily.unwrap_or(0), keep_weekly.unwrap_or(0))?;
     let (admin, context) =
         (admin(&shared)?, call.context_until(call.deadline_in(DESTINATION_TIMEOUT)));
     admin.check(&context, schedule.to.clone()).await?;
     if !dry_run {
         admin.set_schedule(&context, Some(schedule)).await?;
     }
-    Ok(response::json(StatusCode::OK, &BackupsBody::from(&*admin.known()), is_pretty))
+    let body = BackupsBody::new(&admin.known(), call.service().log_time());
+    Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 
 pub(crate) async fn remove_schedule(

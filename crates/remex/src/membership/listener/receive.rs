@@ -10,7 +10,7 @@ use tokio::io::AsyncReadExt;
 use tokio::task::JoinSet;
 
 use super::PeerConnection;
-use crate::peers::cluster::{REPORT_TAG, Report};
+use crate::peers::cluster::{CLOCK_TAG, REPORT_TAG, Report};
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::Input;
 
@@ -100,6 +100,11 @@ fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
             let report = Report::decode(payload)
                 .map_err(|error| format!("cannot decode a report of the peer: {error}"))?;
             cluster.receive_report(peer, report);
+            continue;
+        }
+        if payload.first() == Some(&CLOCK_TAG) {
+            peer.receive_clock(payload)
+                .map_err(|error| format!("cannot decode the time of the peer: {error}"))?;
             continue;
         }
         let message = Message::decode(payload)

@@ -7,6 +7,7 @@
 //! accepted, and the module `health` decides which members can take log entries.
 
 mod admit;
+mod clocks;
 mod health;
 mod lag;
 mod obstacle;
@@ -23,6 +24,8 @@ use remex_model::{ClusterId, Member, Membership, NodeId};
 use remex_replica::{RefusedNode, Stamp, Vitals};
 use tokio::sync::Notify;
 
+pub(crate) use self::clocks::CLOCK_TAG;
+use self::clocks::Reading;
 use self::lag::Lags;
 pub(crate) use self::obstacle::{Cause, Obstacle, REPORT_TAG, Report};
 pub(crate) use self::peer::{Direction, Peer};
@@ -54,6 +57,8 @@ pub(crate) struct Cluster {
     claims: Mutex<Vec<Member>>,
     /// The status message that this node sends to its peers, without the values that differ for each peer.
     vitals: Mutex<Vitals>,
+    /// The last time that this node would have given to a new entry.
+    clock: Mutex<Option<Reading>>,
     lags: Mutex<Lags>,
     /// Set while this node waits for a snapshot.
     snapshot_wait: Mutex<Option<Obstacle>>,
@@ -85,6 +90,7 @@ impl Cluster {
             peers: ArcSwap::default(),
             claims: Mutex::default(),
             vitals: Mutex::new(Vitals { marks, ..Vitals::default() }),
+            clock: Mutex::default(),
             lags: Mutex::default(),
             snapshot_wait: Mutex::default(),
             changed: Notify::new(),

@@ -8,6 +8,7 @@ use remex_model::{Member, NodeId, SupportedVersions};
 use remex_replica::Vitals;
 use tokio::sync::Notify;
 
+use super::clocks::Reading;
 use super::sender::PeerSender;
 use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
@@ -27,6 +28,8 @@ pub(crate) struct Peer {
     /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
     connections: [Mutex<Option<Connection>>; 2],
     received: Mutex<Option<ReceivedVitals>>,
+    /// The last time that the peer would have given to a new entry.
+    pub(super) clock: Mutex<Option<Reading>>,
     /// The last report of the peer, and the time of its arrival.
     report: Mutex<Option<(Arc<Report>, Instant)>>,
     /// Why the node that responds at the address of the peer takes no connection of this node.
@@ -87,6 +90,7 @@ impl Peer {
             contact: Mutex::new(None),
             connections: Default::default(),
             received: Mutex::new(None),
+            clock: Mutex::new(None),
             report: Mutex::new(None),
             refusal: Mutex::new(None),
             has_connected: Notify::new(),

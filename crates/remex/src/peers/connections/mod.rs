@@ -94,6 +94,6 @@ fn send_vitals(cluster: &Cluster) {
         if peer.info().reads_reports {
             frame::append(&mut out, |out| report.encode(out));
         }
-        peer.sender.send(&out);
+        cluster.send_with_clock(peer, out);
     }
 }

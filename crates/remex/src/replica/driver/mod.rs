@@ -14,11 +14,13 @@ pub(crate) use self::log_runner::LogRunner;
 pub(crate) use self::outputs::OutputHandler;
 
 use std::sync::Arc;
-use std::time::{Instant, SystemTime, UNIX_EPOCH};
+use std::time::Instant;
 
 use remex_replica::{Ending, Now, Replica, Step};
 
+use crate::config::timeouts::millis;
 use crate::disk::replica_storage::NodeStorage;
+use crate::shared::clock::WallTime;
 use crate::shared::driver_inbox::{DriverInbox, Input, ResponseSender};
 
 pub(crate) struct Driver {
@@ -32,7 +34,7 @@ pub(crate) struct Driver {
 impl Driver {
     /// Applies the committed entries of the recovered log.
     pub(crate) fn replay(&mut self) -> Result<(), Ending> {
-        let now = Now { monotonic: self.started.elapsed(), wall_ms: wall_clock_ms() };
+        let now = self.read_clocks(Instant::now());
         self.replica.replay(now, &mut self.outputs)
     }
 
@@ -43,6 +45,10 @@ impl Driver {
             Step::Stop => self.outputs.log.close().map_or_else(Step::from, |()| Step::Stop),
             next => next,
         }
+    }
+
+    fn read_clocks(&self, now: Instant) -> Now {
+        Now { monotonic: now - self.started, wall_ms: millis(WallTime::now().since_1970()) }
     }
 
     async fn run_turns(&mut self) -> Result<Step, Ending> {
@@ -62,7 +68,7 @@ impl Driver {
             }
             inputs.extend(log_done.take().map(Input::LogDone));
             let now = Instant::now();
-            let time = Now { monotonic: now - self.started, wall_ms: wall_clock_ms() };
+            let time = self.read_clocks(now);
             self.replica.turn(time, &mut inputs, &mut self.outputs)?;
             // The log write comes last because it can block. All messages to other members are already sent.
             log_done = self.outputs.log.run()?;
@@ -72,10 +78,4 @@ impl Driver {
             }
         }
     }
-}
-
-/// Returns the wall clock in milliseconds since 1970.
-fn wall_clock_ms() -> u64 {
-    let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }

@@ -6,7 +6,7 @@ use std::sync::mpsc::Sender;
 use std::time::Instant;
 
 use remex_consensus::{Core, Leadership, Marks, Message, Role};
-use remex_model::{Error, ErrorCode, Index, NodeId};
+use remex_model::{Error, ErrorCode, Index, LogTime, NodeId};
 use remex_replica::{
     AppliedEntry, Difference, Ending, EntryEffect, Host, Job, NeededLog, Replica, Response, Space,
     StorageJob,
@@ -22,6 +22,7 @@ use crate::peers::no_leader::{explain_timeout, no_leader};
 use crate::peers::protocol::frame;
 use crate::replica::committed::is_only_voter;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
+use crate::shared::clock::LogClock;
 use crate::shared::driver_inbox::{ChangeError, DriverInbox, ResponseSender};
 use crate::shared::limits::NodeLimits;
 use crate::shared::measurements::Measurements;
@@ -45,6 +46,7 @@ pub(crate) struct OutputHandler {
     pub(crate) hub: Arc<Hub>,
     pub(crate) limits: Arc<NodeLimits>,
     pub(crate) rules: Arc<NodeRules>,
+    pub(crate) clock: Arc<LogClock>,
     pub(crate) inbox: Arc<DriverInbox>,
     pub(crate) log: LogRunner,
     pub(crate) applied_file: AppliedFile,
@@ -81,6 +83,10 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         }
     }
 
+    fn publish_time(&mut self, own: LogTime) {
+        self.clock.set(self.cluster.update_clock(own, self.last_leader));
+    }
+
     fn send(&mut self, to: NodeId, message: &Message) {
         frame::append(self.frames.entry(to).or_default(), |out| message.encode(out));
     }
@@ -114,7 +120,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                 }
                 // Watchers must see new rules before the changes that follow them.
                 if let Some(rules) = &applied.rules {
-                    self.rules.advance(rules);
+                    self.rules.advance(rules, self.clock.now());
                 }
                 self.hub.publish(&applied.changes);
                 // An import has skipped revisions.

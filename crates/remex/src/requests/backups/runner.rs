@@ -15,7 +15,6 @@ use remex_model::{Context, Error, Term};
 use super::access::Place;
 use crate::backup::{Storage, names, upload};
 use crate::requests::context::NodeContext;
-use crate::shared::rules::wall_ms;
 
 /// Longest time after which the runner notices a job, or that it has lost one.
 const PAUSE: Duration = Duration::from_millis(500);
@@ -55,8 +54,9 @@ fn leading_term(node: &NodeContext) -> Option<Term> {
 
 /// Returns the id of the job that must run now.
 fn next_id(node: &NodeContext) -> Option<u64> {
-    let (backups, now_ms) = (node.known(), wall_ms());
-    let due = backups.due_ms(now_ms).filter(|due_ms| *due_ms <= now_ms);
+    // A job that gets a time before the due time would leave the backup due.
+    let (backups, now) = (node.known(), node.requests.clock.reached());
+    let due = backups.due_at(now).filter(|due| *due <= now);
     backups.unfinished().map(|job| job.id).or(due.map(|_| backups.last_id.saturating_add(1)))
 }
 
@@ -145,9 +145,10 @@ async fn store(node: &NodeContext, job: &Job, place: &Place) -> io::Result<Backu
 /// Deletes old backups if the job belongs to the schedule that is valid now.
 async fn prune(node: &NodeContext, job: &Job, place: &Place, good: BackupFile) -> io::Result<()> {
     let backups = node.read(&context()).await.map_err(|error| io::Error::other(error.detail))?;
-    let schedule = backups.active_schedule().filter(|schedule| schedule.to == job.to);
-    let Some(keep) = schedule.map(|schedule| schedule.keep) else { return Ok(()) };
-    in_thread(place, move |storage| upload::prune(storage, &good, keep)).await
+    if backups.active_schedule().is_none_or(|schedule| schedule.to != job.to) {
+        return Ok(());
+    }
+    in_thread(place, move |storage| upload::prune(storage, &good, &backups)).await
 }
 
 async fn in_thread<T: Send + 'static>(

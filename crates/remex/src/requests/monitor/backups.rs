@@ -7,7 +7,6 @@ use remex_model::monitor::Finding;
 
 use super::checks::Check;
 use crate::requests::context::NodeContext;
-use crate::shared::rules::wall_ms;
 use crate::unpoisoned::lock;
 
 /// Returns the finding about the schedule and its last job.
@@ -18,7 +17,7 @@ pub(super) fn of_cluster(node: &NodeContext) -> Option<Finding> {
     let member = last.map_or("", |job| &job.member);
     let error = last.and_then(|job| job.error()).unwrap_or_default();
     let retry = "remex backup create".to_owned();
-    let (code, title, detail, fix) = match backups.health(wall_ms())? {
+    let (code, title, detail, fix) = match backups.health_at(node.requests.clock.now())? {
         Health::Failing => (
             "backup_failing",
             "The last backup has failed",

@@ -14,8 +14,8 @@ use super::members::{Sources, is_absent, live_cluster};
 use super::{findings, local, samples};
 use crate::config::timeouts::millis;
 use crate::requests::context::NodeContext;
+use crate::shared::clock::WallTime;
 use crate::shared::observation::{Observation, Round};
-use crate::shared::rules::wall_ms;
 use crate::unpoisoned::lock;
 
 /// Interval in which the collector compares the view of this node with the published one.
@@ -93,7 +93,9 @@ impl Collector<'_> {
                 samples::align(&mut sources, second, state.ended_at.replace(now));
                 let since_ms = millis(clock).saturating_sub(second * 1000);
                 // The rounding removes the time between the readings of the two clocks.
-                let time_ms = (wall_ms().saturating_sub(since_ms) + 50) / 100 * 100;
+                let time_ms = (millis(WallTime::now().since_1970()).saturating_sub(since_ms) + 50)
+                    / 100
+                    * 100;
                 let (past, sample) = samples::samples(&cluster.view, &sources, second, time_ms);
                 let is_asked = |id| state.fetchers.contains_key(&id);
                 let examination = findings::examine(node, &cluster, &sources, is_asked);

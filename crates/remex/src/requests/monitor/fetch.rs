@@ -13,7 +13,7 @@ use crate::peers::protocol::connect::{Connection, connect};
 use crate::peers::protocol::frame;
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
 use crate::requests::context::NodeContext;
-use crate::shared::rules::wall_ms;
+use crate::shared::clock::WallTime;
 use crate::shared::traffic::SECONDS_KEPT;
 use crate::unpoisoned::lock;
 
@@ -50,7 +50,7 @@ impl Source {
     pub(super) fn store(&mut self, mut report: NodeReport, asked_at: Instant, is_whole: bool) {
         let now = Instant::now();
         self.clock_error_ms = millis((now - asked_at) / 2);
-        let middle_ms = wall_ms().saturating_sub(self.clock_error_ms);
+        let middle_ms = millis(WallTime::now().since_1970()).saturating_sub(self.clock_error_ms);
         self.clock_offset_ms = report.wall_ms.wrapping_sub(middle_ms).cast_signed();
         let loads = &mut report.traffic.loads;
         match is_whole {

@@ -19,7 +19,7 @@ use crate::disk::probe::{SLOW_SYNC, TestedDisk};
 use crate::membership::service::ReportSource;
 use crate::peers::protocol::handshake::Handshake;
 use crate::requests::context::NodeContext;
-use crate::shared::rules::wall_ms;
+use crate::shared::clock::WallTime;
 use crate::shared::status::Stage;
 use crate::unpoisoned::lock;
 
@@ -44,7 +44,7 @@ impl ReportSource for NodeContext {
 pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> NodeReport {
     let leadership = node.status.read(|values| values.leadership);
     let mut report = NodeReport {
-        wall_ms: wall_ms(),
+        wall_ms: millis(WallTime::now().since_1970()),
         uptime_ms: millis(node.started.elapsed()),
         state: match (node.status.stage(), leadership.role) {
             (Stage::Repairing, _) => MemberState::Repairing,
@@ -76,7 +76,7 @@ fn short_histories(node: &NodeContext) -> Vec<ShortHistory> {
     if let Some(replica) = node.requests.ready_replica()
         && let Ok(state) = replica.state.try_read()
     {
-        *known = state.short_histories(wall_ms());
+        *known = state.short_histories(node.requests.clock.now().to_stored_ms());
     }
     known.clone()
 }

@@ -15,8 +15,8 @@ use super::checks::Check;
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
+use crate::shared::clock::LogClock;
 use crate::shared::observation::{Examination, Observation, Round};
-use crate::shared::rules::authorize_now;
 
 /// Number of prefixes in a sample.
 const PREFIXES_MAX: usize = 10;
@@ -43,7 +43,7 @@ pub(in crate::requests) fn observe(
 ) -> Result<Box<dyn Observer>, Error> {
     let requests = Arc::clone(&node.requests);
     requests.check_open()?;
-    authorize_now(&requests.rules.get(), &caller, Need::User)?;
+    requests.clock.authorize(&requests.rules.get(), &caller, Need::User)?;
     let mut observations = node.observations.subscribe();
     observations.mark_changed();
     let (events, round, findings) = (VecDeque::new(), None, None);
@@ -73,7 +73,7 @@ impl Observer for OpenObserver {
 impl OpenObserver {
     fn queue_events(&mut self, Observation { cluster, round }: Observation) -> Result<(), Error> {
         let rules = Arc::clone(&self.requests.rules.get());
-        let identity = authorize_now(&rules, &self.caller, Need::User)?;
+        let identity = self.requests.clock.authorize(&rules, &self.caller, Need::User)?;
         self.events.push_back(ClusterEvent::Cluster(cluster));
         let Some(round) = round else { return Ok(()) };
         match self.round.replace(Arc::clone(&round)) {
@@ -82,7 +82,10 @@ impl OpenObserver {
             None => self.events.push_back(ClusterEvent::Samples(round.past.clone())),
         }
         let mut sample = round.sample.clone();
-        let readable = sample.prefixes.iter().filter(|it| may_read(&rules, &self.caller, it));
+        let readable = sample
+            .prefixes
+            .iter()
+            .filter(|it| may_read(&self.requests.clock, &rules, &self.caller, it));
         sample.prefixes = readable.take(PREFIXES_MAX).cloned().collect();
         self.events.push_back(ClusterEvent::Sample(sample));
         let findings = visible(&round.examination, identity.is_unrestricted).findings;
@@ -94,9 +97,9 @@ impl OpenObserver {
     }
 }
 
-fn may_read(rules: &Rules, caller: &Caller, load: &PrefixLoad) -> bool {
+fn may_read(clock: &LogClock, rules: &Rules, caller: &Caller, load: &PrefixLoad) -> bool {
     let range = KeyRange::prefix(load.prefix.clone());
-    authorize_now(rules, caller, Need::Range(Verb::Read, &range)).is_ok()
+    clock.authorize(rules, caller, Need::Range(Verb::Read, &range)).is_ok()
 }
 
 pub(in crate::requests) async fn diagnose(
@@ -120,7 +123,7 @@ pub(in crate::requests) async fn diagnose(
     let Some(round) = round_of(&observations.borrow()) else {
         return Err(waited.err().unwrap_or_else(late).retry_after(1000));
     };
-    let identity = authorize_now(&requests.rules.get(), &context.caller, Need::User)?;
+    let identity = requests.clock.authorize(&requests.rules.get(), &context.caller, Need::User)?;
     Ok(visible(&round.examination, identity.is_unrestricted))
 }
 

@@ -95,13 +95,11 @@ impl Restore {
         moment: Moment,
         globals: &Globals,
     ) -> Result<(), Failure> {
-        let (later, earlier): (Vec<_>, Vec<_>) =
-            found.files.iter().partition(|it| may_reach(it, moment));
+        let (earlier, later) = split_at_moment(&found.files, moment);
         let ends = |file: &BackupFile| {
             format!("ends at {} (revision {})", local_time(&api_time(file.time_ms)), file.revision)
         };
-        let mut before =
-            earlier.last().map(|file| format!("the last backup before it {}", ends(file)));
+        let mut before = earlier.map(|file| format!("the last backup before it {}", ends(file)));
         let mut after = None;
         let (mut damaged, mut hint) = (None, "choose a covered moment, or omit --at".to_owned());
         for file in later {
@@ -194,6 +192,18 @@ impl Restore {
     }
 }
 
+/// Returns the last backup before a moment, and those that may cover it.
+fn split_at_moment(
+    files: &[BackupFile],
+    moment: Moment,
+) -> (Option<&BackupFile>, Vec<&BackupFile>) {
+    let (mut later, earlier): (Vec<_>, Vec<_>) = files.iter().partition(|it| may_reach(it, moment));
+    let last = earlier.into_iter().max_by_key(|file| file.time_ms);
+    // An earlier job with a later time had a clock that was ahead. Its backup lacks writes from before the moment.
+    later.retain(|file| last.is_none_or(|last| last.job <= file.job));
+    (last, later)
+}
+
 /// Returns whether a backup can end at or after a moment. Its name has only the second in which its job began.
 fn may_reach(file: &BackupFile, moment: Moment) -> bool {
     const SNAPSHOT_DELAY_MS: u64 = 10_000;
@@ -236,5 +246,27 @@ fn note_rewound(rewound: &Rewound, globals: &Globals) {
             "warning: '{}' keeps its later state, because `remex forget` has erased its value of that moment",
             String::from_utf8_lossy(key.as_bytes())
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn backup_with_a_wrong_time_neither_covers_nor_hides_a_moment() {
+        let jobs = |minutes: [u64; 4], minute: u64| {
+            let mut files = vec![BackupFile::default(); 4];
+            for (file, (job, minute)) in files.iter_mut().zip((1..).zip(minutes)) {
+                (file.job, file.time_ms) = (job, minute * 60_000);
+            }
+            let moment = Moment::Time(UNIX_EPOCH + Duration::from_secs(minute * 60));
+            split_at_moment(&files, moment).1.iter().map(|file| file.job).collect::<Vec<_>>()
+        };
+        assert_eq!(jobs([10, 999, 30, 40], 35), [4]);
+        assert!(jobs([10, 999, 30, 40], 45).is_empty());
+        assert_eq!(jobs([10, 20, 0, 40], 15), [2, 4]);
     }
 }

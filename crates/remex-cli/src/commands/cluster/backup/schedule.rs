@@ -4,9 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use futures_util::future::join_all;
-use remex_client::{BackupJob, BackupSchedule, Backups, Call, Cluster, Error, Member, Response};
+use remex_client::{
+    BackupJob, BackupSchedule, Backups, Call, Cluster, Error, Member, NewBackupSchedule, Response,
+};
 use remex_input::time::duration;
-use remex_model::{Unit, backup};
+use remex_model::Unit;
+use remex_model::backup::{self, Destination, TimeOfDay};
 
 use super::report::local_time;
 use super::source::{DESTINATION_TIMEOUT, contact, destination, no_schedule, read_backups};
@@ -28,11 +31,16 @@ The leader makes the backups. So a directory is on the machine of the leader, an
 its own --keep backups, unless they share a file system. For S3, each node needs AWS_ACCESS_KEY_ID
 and AWS_SECRET_ACCESS_KEY in its environment, and AWS_REGION or AWS_ENDPOINT.
 
-Needs the role root, and raises the cluster version to 6. Exit code 8 if a member cannot use the
-destination. Output formats: table (default on a terminal), json (the object of the API).
+A burst of backups takes only half of the places of --keep. The time of --at keeps its offset from
+UTC, so it does not follow daylight saving time.
+
+Needs the role root, and raises the cluster version to 6, or to 7 with --at, --keep-daily or
+--keep-weekly. Exit code 8 if a member cannot use the destination. Output formats: table (default
+on a terminal), json (the object of the API).
 
 Examples:
   remex backup schedule --to /var/backups/remex --every 1h --keep 24
+  remex backup schedule --every 1d --at 03:00 --keep 2 --keep-daily 7 --keep-weekly 4
   remex backup schedule --to s3://backups/remex --dry-run
   remex backup schedule
   remex backup schedule --off")]
@@ -40,14 +48,23 @@ pub(crate) struct Schedule {
     /// A directory, or s3://BUCKET/PREFIX
     #[arg(long, value_name = "PLACE")]
     to: Option<String>,
-    /// Time between two backups [default: 1h]
+    /// Time between two backups [default: 1h, or 1d with --at]
     #[arg(long, value_name = "TIME", value_parser = duration)]
     every: Option<Duration>,
+    /// Time of day of a backup: 03:00 in local time, 03:00Z, 03:00+02:00, or off
+    #[arg(long, value_name = "HH:MM")]
+    at: Option<String>,
     /// Number of backups to keep; older ones are deleted after the next backup [default: 24]
     #[arg(long, value_name = "N", value_parser = count)]
     keep: Option<u64>,
+    /// Also keep the last backup of this number of days [default: 0]
+    #[arg(long, value_name = "N", value_parser = count)]
+    keep_daily: Option<u64>,
+    /// Also keep the last backup of this number of weeks [default: 0]
+    #[arg(long, value_name = "N", value_parser = count)]
+    keep_weekly: Option<u64>,
     /// End the schedule, and keep the stored backups
-    #[arg(long, conflicts_with_all = ["to", "every", "keep"])]
+    #[arg(long, conflicts_with_all = ["to", "every", "at", "keep", "keep_daily", "keep_weekly"])]
     off: bool,
     #[command(flatten)]
     dry_run: DryRun,
@@ -62,28 +79,51 @@ impl Schedule {
         if self.off {
             return self.end(old, &session).await;
         }
-        if to.is_none() && self.every.is_none() && self.keep.is_none() {
+        let counts = [self.keep, self.keep_daily, self.keep_weekly];
+        if to.is_none() && self.every.is_none() && self.at.is_none() && counts == [None; 3] {
             return print(&response, format, globals);
         }
         let old = old.as_ref();
         let to = to.map_or_else(|| destination(&old.ok_or_else(no_schedule)?.to), Ok)?;
-        let every_ms = self.every.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
-        let every_ms =
-            every_ms.or(old.map(|it| it.every_ms)).unwrap_or(backup::Schedule::EVERY_MS_DEFAULT);
-        let keep = self.keep.or(old.map(|it| it.keep)).unwrap_or(backup::Schedule::KEEP_DEFAULT);
-        let to = backup::Schedule::new(to, every_ms, keep).map_err(refused)?.to;
-        let call = |dry_run| {
-            Call::schedule_backups(to.as_str(), Duration::from_millis(every_ms), keep, dry_run)
-        };
-        test_members(&call(true), &session).await?;
-        if self.dry_run.is_on {
-            let every = Unit::Milliseconds.format(every_ms);
-            let action = format!(
-                "back up to {to} every {every}, and delete all but the newest {keep} backups"
-            );
-            return dry_run::print(globals, &[action]);
+        let new = self.merge(to, old).map_err(refused)?;
+        test_members(&to_call(&new, true), &session).await?;
+        if self.at.is_some()
+            && self.every.is_none()
+            && new.at.is_some()
+            && new.every_ms < backup::Schedule::default_every_ms(new.at)
+        {
+            globals.note(&format!(
+                "the interval stays {}; for one backup a day, add --every 1d",
+                Unit::Milliseconds.format(new.every_ms)
+            ));
         }
-        print(&session.send_within(&call(false), DESTINATION_TIMEOUT).await?, format, globals)
+        if self.dry_run.is_on {
+            return dry_run::print(globals, &[describe_action(&new)]);
+        }
+        print(
+            &session.send_within(&to_call(&new, false), DESTINATION_TIMEOUT).await?,
+            format,
+            globals,
+        )
+    }
+
+    /// Returns the schedule of the options. Omitted ones have their old values, or else their defaults.
+    fn merge(
+        &self,
+        to: Destination,
+        old: Option<&BackupSchedule>,
+    ) -> Result<backup::Schedule, remex_model::Error> {
+        let at = self.at.as_ref().or(old.and_then(|it| it.at.as_ref())).filter(|at| *at != "off");
+        let at =
+            at.map(|at| TimeOfDay::parse(at, jiff::Zoned::now().offset().seconds())).transpose()?;
+        let every_ms = self.every.map(|it| u64::try_from(it.as_millis()).unwrap_or(u64::MAX));
+        let every_ms = every_ms
+            .or(old.map(|it| it.every_ms))
+            .unwrap_or(backup::Schedule::default_every_ms(at));
+        let keep = self.keep.or(old.map(|it| it.keep)).unwrap_or(backup::Schedule::KEEP_DEFAULT);
+        let days = self.keep_daily.or(old.map(|it| it.keep_daily)).unwrap_or(0);
+        let weeks = self.keep_weekly.or(old.map(|it| it.keep_weekly)).unwrap_or(0);
+        backup::Schedule::new(to, every_ms, keep)?.with_calendar(at, days, weeks)
     }
 
     async fn end(&self, old: Option<BackupSchedule>, session: &Session<'_>) -> Result<(), Failure> {
@@ -100,7 +140,29 @@ impl Schedule {
     }
 }
 
-/// Parses `--keep`, which is an age in many other programs.
+fn describe_action(schedule: &backup::Schedule) -> String {
+    let backup::Schedule { to, every_ms, at, keep, keep_daily, keep_weekly, .. } = schedule;
+    let every = Unit::Milliseconds.format(*every_ms);
+    let at = at.map(|at| format!(" at {at}")).unwrap_or_default();
+    let more = match (keep_daily, keep_weekly) {
+        (0, 0) => String::new(),
+        _ => format!(", {keep_daily} daily ones and {keep_weekly} weekly ones"),
+    };
+    format!("back up to {to} every {every}{at}, and delete all but the newest {keep} backups{more}")
+}
+
+fn to_call(schedule: &backup::Schedule, dry_run: bool) -> Call {
+    let every = Duration::from_millis(schedule.every_ms);
+    let mut request = NewBackupSchedule::new(schedule.to.as_str(), every, schedule.keep)
+        .keep_daily(schedule.keep_daily)
+        .keep_weekly(schedule.keep_weekly);
+    if let Some(at) = schedule.at {
+        request = request.at(&at.to_string());
+    }
+    Call::set_backup_schedule(&request, dry_run)
+}
+
+/// Parses a number of backups to keep, which is an age in many other programs.
 fn count(text: &str) -> Result<u64, String> {
     text.parse()
         .ok()
@@ -162,7 +224,10 @@ fn describe(schedule: &BackupSchedule, jobs: &[BackupJob], globals: &Globals) ->
     let fields = [
         ("to", Some(format!("{to}{place}"))),
         ("every", Some(Unit::Milliseconds.format(*every_ms))),
+        ("at", schedule.at.clone()),
         ("keep", Some(keep.to_string())),
+        ("keep daily", (schedule.keep_daily > 0).then(|| schedule.keep_daily.to_string())),
+        ("keep weekly", (schedule.keep_weekly > 0).then(|| schedule.keep_weekly.to_string())),
         ("state", Some(state.clone())),
         ("succeeded", last_success.as_ref().map(job)),
         ("failed", last_ended.as_ref().filter(|job| job.file.is_none()).map(job)),

@@ -1,0 +1,78 @@
+//! Wall clocks that step, or that differ between members.
+
+use std::time::Duration;
+
+use remex_testkit::cluster::Node;
+use remex_testkit::shim::Shim;
+
+use crate::cluster::backups::{backup, stored_jobs, wait_for_state};
+use crate::cluster::users::User;
+use crate::cluster::{expect_success, prepare, put, text_at, wait_for, wait_for_settings};
+
+fn is_accepted(node: &Node, token: &str) -> bool {
+    User(node, token).send("GET /v1/backups").status == 200
+}
+
+fn check_step(seconds: &str) {
+    let (shim, mut cluster) = (Shim::build(), prepare(1));
+    let [link, folder] = ["step", "backups"].map(|name| cluster.directory().join(name));
+    cluster.node(0).set_variables(shim.step_clock(&link));
+    cluster.node(0).start().unwrap();
+    cluster.wait_ready().unwrap();
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    expect_success(backup(node, &format!("schedule --to {} --every 1h", folder.display())));
+    wait_for_state(node, "ok");
+    let start_time = || node.metric("process_start_time_seconds", "").unwrap();
+    let started = start_time();
+
+    std::os::unix::fs::symlink(seconds, link).unwrap();
+    // The leader looks for a due backup twice a second.
+    std::thread::sleep(Duration::from_secs(2));
+    assert!(matches!(stored_jobs(&folder)[..], [1] | [1, 2]), "{:?}", stored_jobs(&folder));
+    assert_eq!(start_time(), started);
+    let root = User(node, "").auth("enable");
+    // One token may expire at the moment at which the log follows the step.
+    let new_token = || User(node, &root).auth("token create root --ttl 10m");
+    assert!((0..2).any(|_| is_accepted(node, &new_token())));
+}
+
+#[test]
+fn step_forward_causes_no_burst_of_backups_and_new_tokens_work() {
+    check_step("7200");
+}
+
+#[test]
+fn step_back_causes_no_burst_of_backups_and_new_tokens_work() {
+    check_step("-7200");
+}
+
+#[test]
+fn members_decide_by_the_clock_of_each_leader() {
+    let (shim, mut cluster) = (Shim::build(), prepare(2));
+    cluster.node(1).set_variables(shim.shift_clock(7200));
+    cluster.nodes_mut().iter_mut().for_each(|node| node.start().unwrap());
+    cluster.wait_ready().unwrap();
+    let (nodes, folder) = (cluster.nodes(), cluster.directory().join("backups"));
+    wait_for_settings(&nodes[0]);
+    put(&nodes[0], "key", "old");
+    expect_success(backup(&nodes[0], &format!("schedule --to {}", folder.display())));
+    let root = User(&nodes[0], "").auth("enable");
+    for (leader, follower) in [(&nodes[0], &nodes[1]), (&nodes[1], &nodes[0])] {
+        let admin = User(follower, &root);
+        expect_success(admin.run(&format!("cluster transfer {}", leader.name()), ""));
+        assert!(is_accepted(follower, &admin.auth("token create root --ttl 10m")));
+        let short = admin.auth("token create root --ttl 1s");
+        wait_for("the expiry of a token", || !is_accepted(follower, &short));
+        wait_for("a backup in time", || {
+            text_at(&admin.send("GET /v1/backups"), "/schedule/state") == "ok"
+        });
+        let path = format!("/v1/kv/{}", leader.name());
+        admin.send(&format!("PUT {path} new"));
+        let status_at = |age: &str| admin.send(&format!("GET {path}?at={age}")).status;
+        assert_eq!(status_at("10m"), 404);
+        wait_for("the age of the key", || status_at("100ms") == 200);
+    }
+    let jobs = stored_jobs(&folder);
+    assert!(jobs.len() <= 3, "each change of the leader causes at most one backup: {jobs:?}");
+}

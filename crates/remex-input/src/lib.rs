@@ -9,8 +9,10 @@
 //! Stored values are not input in this sense: they keep their bytes.
 
 pub mod address;
+mod date;
 pub mod moment;
 mod number;
+pub mod option_names;
 pub mod path;
 pub mod shell;
 pub mod size;

@@ -40,7 +40,7 @@ pub async fn begin(
         }
     }
     if let Some(to) = to {
-        let revision = resolve(call, &range, to, consistency).await?;
+        let revision = resolve_end(call, &range, to, consistency).await?;
         if let Some(first) = first.filter(|first| *first > revision) {
             let detail = format!("from (revision {first}) is later than to (revision {revision})");
             return Err(Error::new(ErrorCode::BadRequest, detail).hint("swap from and to"));
@@ -85,14 +85,35 @@ fn memory_bytes(changes: &[PastChange]) -> usize {
 /// Like [`Call::resolve`], but does not count for a quota, because a read follows.
 ///
 /// # Errors
-/// See [`Call::resolve`].
+/// [`ErrorCode::FutureRevision`] for a time in the future or a Unix time in place of a revision, and see [`Call::resolve`].
 pub async fn resolve(
     call: &Call,
     range: &KeyRange,
     moment: Moment,
     consistency: Consistency,
 ) -> Result<Revision, Error> {
-    call.clone().with_follow_up(true).resolve(range, moment, consistency).await
+    crate::future_moment::resolve_past(
+        &call.clone().with_follow_up(true),
+        range,
+        moment,
+        consistency,
+    )
+    .await
+}
+
+/// Like [`resolve`], for the end of a period, which may be in the future.
+pub(crate) async fn resolve_end(
+    call: &Call,
+    range: &KeyRange,
+    moment: Moment,
+    consistency: Consistency,
+) -> Result<Revision, Error> {
+    match moment {
+        Moment::Time(_) => {
+            call.clone().with_follow_up(true).resolve(range, moment, consistency).await
+        }
+        _ => resolve(call, range, moment, consistency).await,
+    }
 }
 
 /// The end of a history in words.

@@ -31,6 +31,7 @@ pub mod export;
 #[cfg(test)]
 mod fake;
 pub mod forget;
+mod future_moment;
 pub mod history;
 pub mod import;
 pub mod json;

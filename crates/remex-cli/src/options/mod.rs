@@ -182,3 +182,8 @@ pub(crate) fn revision(text: &str) -> Result<u64, String> {
 pub(crate) fn moment(text: &str) -> Result<Moment, String> {
     Moment::parse_local(text, &jiff::Zoned::now())
 }
+
+/// Parses like [`moment`], for the end of a period.
+pub(crate) fn end_moment(text: &str) -> Result<Moment, String> {
+    Moment::parse_local_end(text, &jiff::Zoned::now())
+}

@@ -70,6 +70,7 @@ pub(crate) fn run(flags: Flags, mut options: RunOptions, globals: &Globals) -> R
         .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))
         .map_err(|failure| failure.translated(options.option_names))?;
     server.etcd = options.etcd.take();
+    server.security.options.option_names = options.option_names;
     let color = output::is_colored(globals.color);
     let (logs, log_queue) =
         Logs::start(&server.log_level, server.log_format, color).map_err(|error| {
@@ -102,7 +103,8 @@ fn run_server(
     }
     let mut files = layers.files();
     files.extend(server.etcd.iter().flat_map(|etcd| &etcd.files).map(String::as_str));
-    foreign_files::check(&server.node, &files).map_err(|failure| logged(failure, format))?;
+    foreign_files::check(&server.node, &files)
+        .map_err(|failure| logged(failure.translated(option_names), format))?;
     runtime::raise_open_files_limit();
     runtime::disable_huge_pages();
     let workers = server.worker_threads.unwrap_or_else(|| {

@@ -92,7 +92,7 @@ fn commands_compare_read_the_past_and_report_the_end_of_the_history() {
         ("diff never", 3),
         ("diff never 1", 3),
         ("diff app/text 99999999", 3),
-        ("diff app/text yesterday", 2),
+        ("diff app/text recently", 2),
         ("diff app/text 1 2 3", 2),
         ("history app/text --from 3 --to 2", 2),
     ] {
@@ -178,5 +178,39 @@ fn end_of_the_history_does_not_blame_a_limit_that_was_raised_or_removed() {
         let notes = run(&history).stderr;
         assert!(notes.contains("an earlier value of the setting"), "{notes}");
         assert!(!notes.contains("to keep more"), "{notes}");
+    }
+}
+
+#[test]
+fn days_are_whole_and_future_or_unix_times_are_explained() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let run = |line: &str| run_on(node, &line.split(' ').collect::<Vec<_>>());
+    put(node, "k", "blue");
+    let time = text_at(&node.get("/v1/kv/k?meta").unwrap(), "/time");
+    let time: jiff::Timestamp = time.parse().unwrap();
+    let (day, unix) = (time.to_zoned(jiff::tz::TimeZone::system()).date(), time.as_second() + 1);
+    for line in [
+        &format!("history k --from {day} --to {day}"),
+        &format!("diff k {day} {day}"),
+        &format!("get k --at @{unix}"),
+        "history k --from yesterday --to 2999-01-01",
+        "diff k yesterday 2999-01-01",
+    ] {
+        assert!(expect_success(run(line)).contains("blue"), "{line}");
+    }
+    let hint = format!("write @{unix}");
+    for command in
+        ["get k --at", "tree --at", "export --at", "history k --from", "diff k", "revert k --to"]
+    {
+        for (moment, text) in [("2999-01-01", "in the future"), (&unix.to_string(), &hint)] {
+            let output = run(&format!("{command} {moment}"));
+            assert!(output.code == Some(3) && output.stderr.contains(text), "{output:?}");
+        }
+    }
+    for zone in ["+0000", "+0000%20UTC"] {
+        let reply =
+            node.get(&format!("/v1/history/k?from=2001-01-01%2007:46:55%20{zone}")).unwrap();
+        assert!(reply.text().contains("blue"), "{}", reply.text());
     }
 }

@@ -6,6 +6,7 @@
 
 mod access;
 mod across;
+mod advice;
 mod as_commands;
 mod as_etcd;
 mod as_hraftd;

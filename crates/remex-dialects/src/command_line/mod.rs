@@ -5,19 +5,17 @@
 //!
 //! - `address`, `go_flags`: read addresses and flags as Go programs do.
 //! - `machine`: the host name, addresses and environment variables that a command line refers to.
-//! - `option_names`: replaces the options of `remex serve` in messages with those of the other store.
 
 pub(crate) mod address;
 pub(crate) mod go_flags;
 mod machine;
-mod option_names;
 mod plan;
 
 #[cfg(test)]
 pub(crate) use machine::FakeMachine;
 pub use machine::Machine;
-pub use option_names::OptionNames;
 pub use plan::{JoinRequest, Plan, RunMode};
+pub use remex_input::option_names::OptionNames;
 
 /// The command line of another store, which `remex as` accepts.
 #[derive(Debug)]

@@ -163,6 +163,10 @@ test('a typed time is in the zone of the browser, also after the comparison', as
   await click(page, 'Compare');
   await page.waitForURL(/from=.*T03:35:00/);
   await until('the local time', async () => (await page.getByLabel('From').inputValue()).endsWith(' 09:05:00'));
+  await page.getByLabel('From').fill('yesterday 8:00');
+  await page.getByLabel('To', { exact: true }).fill('today');
+  await click(page, 'Compare');
+  await page.waitForURL(/from=.*T02:30:00.*to=.*T18:29:59/);
 });
 
 test('a repeated save finds no conflict with its own first attempt', async (t) => {

@@ -94,7 +94,7 @@ pub struct Page {
 /// Returns the revision of a moment, also for a caller that may read only a part of the range.
 ///
 /// # Errors
-/// See [`Call::resolve`].
+/// See [`crate::history::resolve`].
 pub async fn resolve(
     call: &Call,
     range: &KeyRange,
@@ -107,7 +107,7 @@ pub async fn resolve(
         // All parts give the same revision, and the read of each part checks that its history has this revision.
         range = parts.into_iter().next().unwrap_or(range);
     }
-    call.resolve(&range, moment, consistency).await
+    crate::history::resolve(&call, &range, moment, consistency).await
 }
 
 /// Reads one page. [`List::limit`] counts keys and folders, and [`List::count_max`] has no effect.

@@ -86,7 +86,12 @@ impl Comparison {
         let resolve = |moment| resolve_up_to(newest, call, &range, moment);
         let mut last = newest;
         if let Some(to) = to {
-            last = resolve(to).await?;
+            last = match to {
+                Moment::Time(_) => {
+                    history::resolve_end(call, &range, to, Consistency::Stale).await?
+                }
+                _ => resolve(to).await?,
+            };
         }
         if let Some(from) = from {
             return Ok((Self::new(range.clone(), resolve(from).await?, last), None));
@@ -127,6 +132,7 @@ pub(crate) async fn resolve_up_to(
     range: &KeyRange,
     moment: Moment,
 ) -> Result<Revision, Error> {
+    let resolved = history::resolve(call, range, moment, Consistency::Stale).await?;
     if matches!(moment, Moment::Revision(revision) if revision > newest.get()) {
         let detail =
             format!("revision {moment} does not exist yet; the newest revision is {newest}");
@@ -134,7 +140,7 @@ pub(crate) async fn resolve_up_to(
             .hint(format!("use revision {newest} or an earlier one"))
             .at_revision(newest));
     }
-    history::resolve(call, range, moment, Consistency::Stale).await
+    Ok(resolved)
 }
 
 fn changes_up_to(range: &KeyRange, revision: Revision) -> ReadHistory {

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use remex_input::option_names::OptionNames;
 use remex_tls::{EXPIRY_WARNING_DAYS, NodeTls, PeerSecret, days_until};
 
 use crate::Config;
@@ -107,6 +108,9 @@ pub struct SecurityOptions {
     pub client_addresses: Vec<SocketAddr>,
     /// The addresses at which it accepts clients without TLS, or other nodes without TLS and without a peer secret.
     pub plain_addresses: Vec<SocketAddr>,
+    /// The options that the advice of the running node names, if the program has the command line of another store.
+    #[doc(hidden)]
+    pub option_names: OptionNames,
 }
 
 impl SecurityOptions {

@@ -7,6 +7,7 @@
 pub(crate) mod applied_file;
 pub(crate) mod data_directory;
 pub(crate) mod file_ops;
+pub(crate) mod first_peer;
 mod folder_lock;
 pub(crate) mod identity;
 pub(crate) mod peer_marks;

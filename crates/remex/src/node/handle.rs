@@ -22,7 +22,8 @@ use crate::membership::listener;
 use crate::membership::service::MembershipService;
 use crate::node::generation::Generation;
 use crate::node::start_checks::{
-    check_ca_has_no_cluster, check_certificate, check_identity, check_unlocked,
+    check_before_opening, check_ca_has_no_cluster, check_certificate, check_identity,
+    check_unlocked,
 };
 use crate::node::supervisor::{self, GenerationSlot};
 use crate::peers::protocol::port::PeerPort;
@@ -98,7 +99,7 @@ impl Node {
     }
 
     async fn start(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
-        config.check()?;
+        check_before_opening(&config)?;
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
         let protections = Protections::check(directory.path(), &config.security, options)?;
@@ -109,8 +110,8 @@ impl Node {
         let is_single = identity.phase == Phase::Fresh && config.join.is_empty() && !config.wait;
         let advertised = config.peer_advertise.clone().unwrap_or_else(|| peer_address.to_string());
         let ours = Arc::clone(&directory);
-        let membership_service =
-            Arc::new(MembershipService::new(ours, identity, advertised, &config));
+        let service = MembershipService::new(ours, identity, advertised, &config);
+        let membership_service = Arc::new(service.with_option_names(options.option_names));
         let measurements = Arc::clone(&membership_service.measurements);
         let requests = RequestHandler::new(
             &config,

@@ -164,6 +164,7 @@ async fn rejoin(node_context: &NodeContext, step: &Step) -> Result<Step, OpenErr
                 limit,
             )
             .await
+            .map(|(_, response)| response)
             {
                 Ok(PeerResponse::Accepted) => {
                     let phase = Phase::Rejoining { cluster, addresses };

@@ -1,7 +1,9 @@
 //! Compares the configuration of a node with its identity and its certificate. No check changes a file.
 
+use remex_input::shell::quoted;
+
 use crate::config::security::SecurityOptions;
-use crate::disk::data_directory::read_identity;
+use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
 use crate::membership::service::REJOIN;
@@ -9,7 +11,7 @@ use crate::{Config, OpenError};
 
 /// Runs the checks of a start that need no lock, so the node may be running.
 pub(super) fn check_unlocked(config: &Config, options: &SecurityOptions) -> Result<(), OpenError> {
-    config.check()?;
+    check_before_opening(config)?;
     Protections::check(&config.data_dir, &config.security, options)?;
     let identity = read_identity(&config.data_dir.join("identity"))?;
     match &identity {
@@ -21,6 +23,24 @@ pub(super) fn check_unlocked(config: &Config, options: &SecurityOptions) -> Resu
         check_ca_has_no_cluster(config)?;
     }
     Ok(())
+}
+
+/// Checks the settings, and the name of a restored node. Its user may have to repeat the restore, so the directories for
+/// log and snapshots must not belong to it yet.
+pub(super) fn check_before_opening(config: &Config) -> Result<(), OpenError> {
+    config.check()?;
+    let directory = &config.data_dir;
+    let Some(name) = config.name.as_ref().filter(|_| directory.join(RESTORED).exists()) else {
+        return Ok(());
+    };
+    let other = read_identity(&directory.join("identity"))?.filter(|it| it.name != *name);
+    let Some(Identity { name: own, .. }) = other else { return Ok(()) };
+    // Other stores derive the address of a node from its name, so their users cannot choose another one.
+    let (directory, name) = (quoted(&directory.to_string_lossy()), quoted(name));
+    Err(OpenError::Identity(format!(
+        "the data directory {directory} was restored for node {own}, not for {name}; move it away, \
+         and restore with this name: remex snapshot restore FILE --data-dir {directory} --name {name}"
+    )))
 }
 
 /// Checks that the node of an existing data directory may start with this configuration.

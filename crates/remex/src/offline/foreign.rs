@@ -8,19 +8,21 @@ use std::path::Path;
 use super::{RECOVERING, RECOVERY_SNAPSHOT};
 use crate::disk::data_directory::{DEFAULTS, RESTORED};
 use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
+use crate::disk::first_peer::FIRST_PEER;
 use crate::disk::protections::PROTECTIONS;
 
 /// Start of an identity file of any version.
 const MAGIC: [u8; 7] = *b"remexid";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 18] = [
+const OWN: [&str; 19] = [
     "lock",
     "identity",
     RECOVERING,
     "places",
     "owner",
     "members",
+    FIRST_PEER,
     DEFAULTS,
     RESTORED,
     "applied",

@@ -23,7 +23,7 @@ const PAGE_KEYS: usize = 1000;
     override_usage = "remex diff [OPTIONS] <KEY | --prefix P> [FROM [TO]]",
     after_help = "\
 Without FROM, shows the last change. Without TO, compares FROM with the current state. Each is a
-revision such as 41, an age such as 10m, or a time such as 14:05 or 2026-12-24T18:00.
+revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
 JSON is compared by path, text by line, and other bytes by size and SHA-256.
 
@@ -47,7 +47,7 @@ pub(crate) struct Diff {
     #[arg(long, value_name = "WHEN", value_parser = options::moment)]
     from: Option<Moment>,
     /// The same as TO; alone, it shows the last change up to this revision or time
-    #[arg(long, value_name = "WHEN", value_parser = options::moment)]
+    #[arg(long, value_name = "WHEN", value_parser = options::end_moment)]
     to: Option<Moment>,
 }
 
@@ -93,8 +93,9 @@ impl Diff {
         let mut moments = [self.from, self.to];
         for (position, argument) in arguments.enumerate() {
             let text = argument.to_string_lossy();
+            let parse = if position == 0 { options::moment } else { options::end_moment };
             match moments.get_mut(position) {
-                Some(moment @ None) => *moment = Some(options::moment(&text).map_err(usage)?),
+                Some(moment @ None) => *moment = Some(parse(&text).map_err(usage)?),
                 _ => return Err(usage(format!("'{text}' is one revision or time too many"))),
             }
         }

@@ -27,7 +27,7 @@ const SUMMARY_CHARS_MAX: usize = 120;
 Lists puts, deletes and expiries, newest first, in local time. A terminal shows the last 100 changes,
 unless --limit is given. If earlier changes are no longer stored, a note names the setting that keeps more.
 
-WHEN is a revision such as 41, an age such as 10m, or a time such as 14:05 or 2026-12-24T18:00.
+WHEN is a revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
 Exit code 3 if the key does not exist and has no history.
 Output formats: table (default on a terminal, and with -p), ndjson (default otherwise), json.
@@ -50,8 +50,8 @@ pub(crate) struct History {
     /// Omit the changes before this revision or time
     #[arg(long, alias = "since", value_name = "WHEN", value_parser = options::moment)]
     from: Option<Moment>,
-    /// Omit the changes after this revision or time
-    #[arg(long, alias = "until", value_name = "WHEN", value_parser = options::moment)]
+    /// Omit the changes after this revision, time or day
+    #[arg(long, alias = "until", value_name = "WHEN", value_parser = options::end_moment)]
     to: Option<Moment>,
     /// Show the full difference of each change
     #[arg(short, long, alias = "diff")]

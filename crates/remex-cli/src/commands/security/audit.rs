@@ -70,6 +70,9 @@ impl Audit {
             false => self.read(&session, from).await?,
         };
         let end = page.newest();
+        if from > end.saturating_add(1) {
+            globals.note(&format!("--from takes the number of a record, and the newest is {end}"));
+        }
         loop {
             let newest = page.newest();
             from = from.max(page.print(format)?.unwrap_or(newest).saturating_add(1));

@@ -118,10 +118,16 @@ function timeline(subject, signal) {
 /**
  * Sends a local time with its zone. Revisions and ages pass unchanged.
  * @param {string} text
+ * @param {string} timeOfDay The time that a day without one stands for.
  * @returns {string | null}
  */
-function moment(text) {
-  const local = text.trim().replace(/^\d:/, '0$&').replace(/^\d\d:\d\d/, `${localTime(new Date()).slice(0, 10)}T$&`).replace(/^[\d-]{10}$/, '$&T00:00');
+function moment(text, timeOfDay) {
+  const [now, yesterday] = [new Date(), new Date()];
+  yesterday.setDate(now.getDate() - 1);
+  const day = (/** @type {Date} */ date) => localTime(date).slice(0, 10);
+  const local = text.trim().replace(/^today/i, day(now)).replace(/^yesterday/i, day(yesterday)).replace(/(?<=^| )\d:/, '0$&')
+    .replace(/^\d\d:[\d:]+/, (time) => `${day(time > localTime(now).slice(11) ? yesterday : now)}T${time}`)
+    .replace(/^[\d-]{10}$/, `$&T${timeOfDay}`);
   const date = new Date(/^\d{4}-\d\d-\d\d[T ]\d/.test(local) ? local.replace(' ', 'T') : NaN);
   return Number.isNaN(date.getTime()) ? fromText(text.trim()) || null : date.toISOString();
 }
@@ -132,7 +138,7 @@ function moment(text) {
  * @returns {string | null}
  */
 function typed(text) {
-  return /^\d{4}-.*\.000Z$/.test(text) && Date.parse(text) ? localTime(new Date(text)) : toText(text);
+  return /^\d{4}-.*\.(000|999)Z$/.test(text) && Date.parse(text) ? localTime(new Date(text)) : toText(text);
 }
 
 /**
@@ -151,7 +157,7 @@ function comparison(subject, params, signal) {
     label: 'Compare',
     tone: '',
     isInline: true,
-    action: () => go('history', { ...subject, from: moment(fromInput.value), to: moment(toInput.value) }),
+    action: () => go('history', { ...subject, from: moment(fromInput.value, '00:00'), to: moment(toInput.value, '23:59:59.999') }),
   });
   const differences = loading(async () => {
     const list = h('div', { class: 'stack' });

@@ -31,7 +31,11 @@ fn single(key: Vec<u8>) -> Result<KeyRange, Error> {
 pub(crate) fn moment(query: &Query<'_>, name: &'static str) -> Result<Option<Moment>, Error> {
     let Some(text) = query.text(name) else { return Ok(None) };
     // An unescaped plus sign of an offset, as `date -Iseconds` prints it, arrives as a space.
-    let repaired = text.rsplit_once(' ').map(|(time, offset)| format!("{time}+{offset}"));
+    let spaced = text.rsplit_once("  ").filter(|(time, _)| time.contains(':'));
+    let repaired = match spaced {
+        Some((time, offset)) => Some(format!("{time} +{offset}")),
+        None => text.rsplit_once(' ').map(|(time, offset)| format!("{time}+{offset}")),
+    };
     let moment = Moment::parse(text)
         .or_else(|reason| repaired.and_then(|it| Moment::parse(&it).ok()).ok_or(reason));
     moment.map(Some).map_err(|reason| {

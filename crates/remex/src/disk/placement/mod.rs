@@ -301,6 +301,10 @@ fn apply_moves(
         if *from != to {
             let old = from.clone().unwrap_or_else(|| data_dir.to_owned());
             let new = to.clone().unwrap_or_else(|| data_dir.to_owned());
+            // A restored node has no folder for snapshots yet, so the operator has nothing to move.
+            let is_unused =
+                part == DataPart::Snapshots && from.is_none() && !old.join(part.folder()).exists();
+            let prior_use = if is_unused { PriorUse::Fresh } else { prior_use };
             check_moved(part, &old, &new, &before, prior_use)?;
             if prior_use != PriorUse::HasLog
                 && let Some(parent_dir) = &to

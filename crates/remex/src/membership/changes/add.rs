@@ -59,8 +59,8 @@ impl MembershipService {
             }
             (Err(error), _) => {
                 let detail = format!("no node responds at {address}: {error}");
-                let hint = "check that this is the --peer-listen address of the node, and that \
-                    the node runs";
+                let hint = "check that this is the address at which the node listens for other \
+                    nodes, and that it runs";
                 Err(Error::new(ErrorCode::NotReady, detail).hint(hint).retry_after(1000).into())
             }
         }

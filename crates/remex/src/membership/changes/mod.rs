@@ -95,7 +95,8 @@ impl MembershipService {
         match self.request_leader(context, request, &mut may_be_applied).await {
             Ok(PeerResponse::MembershipChanged { member, role }) => Ok((member, role)),
             Ok(other) => Err(unexpected(&other)),
-            Err(error) => {
+            Err(mut error) => {
+                error.hint = error.hint.map(|hint| self.option_names.translate(&hint));
                 let is_gone = may_be_applied && error.code == ErrorCode::MemberNotFound;
                 target.filter(|_| is_gone).ok_or(error)
             }

@@ -20,7 +20,7 @@ impl MembershipService {
     pub(crate) async fn request_ca(&self, request: CaRequest) -> Result<PeerResponse, Error> {
         if self.security.tls.is_none() {
             return Err(Error::new(ErrorCode::Conflict, "join tokens need a cluster with TLS")
-                .hint("to turn on TLS, see: remex cert --help"));
+                .hint("without TLS, a node joins without a token; for the TLS of `remex serve`, see: remex cert --help"));
         }
         if self.security.transition && matches!(request, CaRequest::CreateToken { .. }) {
             let detail = "this node creates no join tokens while it accepts clients without TLS";
@@ -36,6 +36,8 @@ impl MembershipService {
                 Error::new(ErrorCode::Conflict, error.to_string())
                     .hint("to list the files of the CA, run: remex cert --help")
             }
+            _ if self.security.tls.as_ref().is_some_and(|tls| tls.is_foreign()) => unavailable()
+                .hint("with the options of etcd, a node joins with --peer-cert-file or --peer-auto-tls instead of a token"),
             Ok(None) | Err(_) => unavailable(),
         };
         // A token must never travel without encryption.

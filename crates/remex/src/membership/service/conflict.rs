@@ -18,7 +18,6 @@ use std::time::Duration;
 use remex_model::{ClusterId, Error, ErrorCode, Member};
 use remex_replica::{Fatal, Step};
 
-use super::restored::RESTORE_ON_ONE_NODE;
 use super::{Invitation, MembershipService, NodeDescription, Pristine, RunningReplica};
 use crate::disk::identity::Phase;
 use crate::peers::protocol::client::send_request;
@@ -90,7 +89,7 @@ impl MembershipService {
             target: LOG_TARGET,
             cluster = %node_cluster, node = %found.member.name,
             "this node is alone in its cluster and has no data; joining the cluster of another \
-             node in the --join list"
+             node in its list"
         );
         *invited = Some(Invitation::new(None, Arc::clone(&replica.cluster.status)));
         replica.inbox.end(Step::Join);
@@ -139,6 +138,13 @@ impl MembershipService {
                 &from.node,
                 node_cluster,
             ));
+        } else {
+            tracing::warn!(
+                target: LOG_TARGET,
+                node = %from.node.name, cluster = %node_cluster,
+                "a listed node has data of another cluster, for example from a restore, and this \
+                 cluster serves without that data; the error of that node names the next steps"
+            );
         }
         Ok(PeerResponse::Accepted)
     }
@@ -149,23 +155,23 @@ impl MembershipService {
         other: &Member,
         node_cluster: ClusterId,
     ) -> String {
-        if self.is_newly_restored() {
-            return format!(
-                "this node ({}) was restored from a snapshot as cluster {own_cluster}, but {} at {} \
-                 in its --join list has data of cluster {node_cluster}; {RESTORE_ON_ONE_NODE}",
-                self.local_member().name,
-                other.name,
-                other.peer_address
-            );
-        }
+        let (own, Member { name, peer_address, .. }) = (self.local_member().name, other);
+        let (origin, cause) = match self.is_newly_restored() {
+            true => (
+                "was restored from a snapshot as",
+                ": the other nodes have started first and created it, or they have the former data \
+                 or a second restore, which belongs on one node only",
+            ),
+            false => ("has data of", ""),
+        };
         format!(
-            "two nodes with the same --join list have data of different clusters: this node ({}) \
-             of cluster {own_cluster}, and {} at {} of cluster {node_cluster}; keep the data of \
-             one node, and start the other one with an empty --data-dir (to keep a copy of its \
-             data, first start it alone and run: remex snapshot save FILE)",
-            self.local_member().name,
-            other.name,
-            other.peer_address
+            "this node ({own}) {origin} cluster {own_cluster}, but {name} at {peer_address} in its \
+             --join list has data of cluster {node_cluster}{cause}; to keep the data of {own}, stop \
+             all other nodes, start {own} first, and once it runs, start each of the others with an \
+             empty --data-dir, which drops their writes; to keep the other cluster, \
+             start {own} with an empty --data-dir; to \
+             copy the data of a node before that, run while only its cluster runs: remex snapshot \
+             save FILE -e URL"
         )
     }
 }

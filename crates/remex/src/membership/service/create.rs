@@ -77,7 +77,7 @@ impl MembershipService {
 
     /// Publishes why the node has not joined a cluster. Logs the reason if it has changed.
     fn publish_join_problem(&self, text: String, progress: &mut JoinProgress) {
-        self.set_join_problem(&text);
+        let text = self.set_join_problem(&text);
         if text != progress.logged_reason {
             tracing::info!(target: LOG_TARGET, "{text}");
             progress.logged_reason = text;
@@ -306,7 +306,10 @@ fn describe_connected_nodes(round: &DiscoveryRound, expect: usize, others: &[Clu
     let count = names.len().min(expect);
     let mut text = format!("{count} of {expect} expected nodes run ({})", names.join(", "));
     for (reason, addresses) in &round.wrong_addresses {
-        text.push_str(&format!("; wrong addresses in --join: {}: {reason}", addresses.join(", ")));
+        text.push_str(&format!(
+            "; wrong addresses in the --join list: {}: {reason}",
+            addresses.join(", ")
+        ));
     }
     let is_mistaken =
         |address: &String| round.wrong_addresses.values().flatten().any(|it| it == address);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use remex_model::{ClusterId, Error, ErrorCode};
+use remex_model::{ClusterId, Error, ErrorCode, Member};
 use remex_replica::Step;
 use tokio::sync::watch;
 
@@ -12,6 +12,7 @@ use super::{
     removed_error,
 };
 use crate::OpenError;
+use crate::disk::first_peer;
 use crate::disk::identity::{Identity, Phase};
 use crate::peers::cluster::Cluster;
 use crate::peers::protocol::handshake::Handshake;
@@ -50,12 +51,14 @@ impl MembershipService {
             );
             return Err(Error::new(ErrorCode::Conflict, text));
         }
-        *lock(&self.inviter) = Some((cluster, from.node.clone()));
-        let Some(replica) = self.accept_invitation(cluster)? else {
+        let Some(replica) = self.accept_invitation(cluster, &from.node)? else {
             return Ok(PeerResponse::Accepted);
         };
         let mut is_accepted = {
             let mut invited = lock(&self.invited);
+            if invited.is_none() {
+                first_peer::write(&self.directory, cluster, &from.node).map_err(internal_error)?;
+            }
             let invited = invited.get_or_insert_with(|| {
                 tracing::info!(
                     target: LOG_TARGET,
@@ -73,7 +76,7 @@ impl MembershipService {
         let following = is_accepted.wait_for(Option::is_some);
         let text = match tokio::time::timeout(self.timeouts.invitation, following).await {
             Ok(Ok(follows)) if *follows == Some(true) => return Ok(PeerResponse::Accepted),
-            Ok(Ok(_)) => match self.accept_invitation(cluster)? {
+            Ok(Ok(_)) => match self.accept_invitation(cluster, &from.node)? {
                 None => return Ok(PeerResponse::Accepted),
                 Some(_) => "the node has not left its own cluster yet",
             },
@@ -84,7 +87,11 @@ impl MembershipService {
 
     /// Makes this node a member of the cluster that invites it. If the node must stop its replica first,
     /// changes nothing and returns the replica.
-    fn accept_invitation(&self, cluster: ClusterId) -> Result<Option<Arc<RunningReplica>>, Error> {
+    fn accept_invitation(
+        &self,
+        cluster: ClusterId,
+        inviter: &Member,
+    ) -> Result<Option<Arc<RunningReplica>>, Error> {
         let replica = self.running_replica();
         let mut identity = lock(&self.identity);
         let name = identity.name.clone();
@@ -115,6 +122,7 @@ impl MembershipService {
                 return Err(Error::new(ErrorCode::Conflict, text));
             }
         };
+        first_peer::write(&self.directory, cluster, inviter).map_err(internal_error)?;
         let stored = self.set_phase(&mut identity, Phase::Member { cluster, initial_members });
         stored.map(|()| None).map_err(internal_error)
     }
@@ -141,12 +149,14 @@ impl MembershipService {
         Ok(())
     }
 
-    /// Gives a new member its first peer. If the member is removed before any node has connected to it, only the refusal
-    /// of this peer tells it so.
-    pub(super) fn connect_to_inviter(&self, cluster: &Cluster) {
-        let inviter = lock(&self.inviter).take_if(|(id, _)| *id == cluster.id);
-        if let Some((_, inviter)) = inviter.filter(|_| cluster.membership().is_empty()) {
-            cluster.add_provisional(&inviter);
+    /// Gives a node that does not know the membership yet its [`first_peer`].
+    pub(super) fn connect_to_first_peer(&self, cluster: &Cluster) {
+        let Some(peer) = first_peer::read(&self.directory, cluster.id) else { return };
+        if cluster.membership().is_empty() {
+            cluster.add_provisional(&peer);
+        } else {
+            // A file that remains has no effect.
+            drop(first_peer::remove(&self.directory));
         }
     }
 }

@@ -3,15 +3,17 @@
 use std::io;
 use std::time::{Duration, Instant};
 
-use remex_model::{ClusterId, Error, ErrorCode};
+use remex_model::{ClusterId, Error, ErrorCode, Member};
 
 use super::{JoinedCluster, MembershipService, REJOIN};
 use crate::OpenError;
 use crate::config::timeouts::{JOIN_RESPONSE_MAX, NAME_TAKEN_MAX, START_MAX};
+use crate::disk::first_peer;
 use crate::disk::identity::Phase;
 use crate::peers::protocol::authenticate::REFUSAL;
 use crate::peers::protocol::client::{RequestError, send_request_to_leader};
 use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::membership_service::join";
@@ -147,9 +149,13 @@ impl MembershipService {
         let mut refusals = Vec::new();
         for address in addresses.filter(|address| **address != self.peer_address) {
             match self.request_join_at(address, only).await {
-                Ok(cluster) => {
-                    let member = Phase::Member { cluster, initial_members: Vec::new() };
-                    if self.set_phase_if(phase, member)? {
+                Ok((cluster, leader)) => {
+                    let mut identity = lock(&self.identity);
+                    // The invitation of a member may have arrived first.
+                    if identity.phase == *phase {
+                        first_peer::write(&self.directory, cluster, &leader)?;
+                        let member = Phase::Member { cluster, initial_members: Vec::new() };
+                        self.set_phase(&mut identity, member)?;
                         tracing::info!(
                             target: LOG_TARGET,
                             %cluster, through = %address, "joined the cluster"
@@ -165,7 +171,7 @@ impl MembershipService {
         }
         let reasons: Vec<&str> = refusals.iter().map(|refusal| &*refusal.reason).collect();
         let text = self.describe_refusals(&refusals, &reasons.join("; "), only, phase).await;
-        self.set_join_problem(&text);
+        let text = self.set_join_problem(&text);
         if text != progress.logged_reason {
             tracing::info!(
                 target: LOG_TARGET,
@@ -219,12 +225,13 @@ impl MembershipService {
         )
     }
 
-    /// Sends a request to join to this address, or to the leader that the node there names.
+    /// Sends a request to join to this address, or to the leader that the node there names. Returns the
+    /// cluster and its leader.
     async fn request_join_at(
         &self,
         address: &str,
         only: Option<ClusterId>,
-    ) -> Result<ClusterId, JoinFailure> {
+    ) -> Result<(ClusterId, Member), JoinFailure> {
         let request = PeerRequest::Join { member: self.local_member(), cluster: only };
         let response = send_request_to_leader(
             &self.security,
@@ -234,9 +241,10 @@ impl MembershipService {
             JOIN_RESPONSE_MAX,
         )
         .await;
-        match response.map_err(|error| describe_request_error(&error))? {
+        let (leader, response) = response.map_err(|error| describe_request_error(&error))?;
+        match response {
             PeerResponse::Joined { cluster } if only.is_none_or(|only| only == cluster) => {
-                Ok(cluster)
+                Ok((cluster, leader))
             }
             PeerResponse::Error(error) => {
                 let hint = error.hint.map(|hint| format!("; {hint}")).unwrap_or_default();

@@ -22,6 +22,7 @@ use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
 
 use arc_swap::ArcSwapOption;
+use remex_input::option_names::OptionNames;
 use remex_model::{ClusterId, Error, ErrorCode, Incarnation, Member, NodeId};
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -112,6 +113,8 @@ pub(crate) struct MembershipService {
     /// Peer addresses of the nodes with which this node forms a cluster.
     join: Vec<String>,
     restored: Restored,
+    /// Adapts advice to the command line of this node. The caller of the node adapts the errors that stop it.
+    pub(crate) option_names: OptionNames,
     pub(crate) timeouts: PeerTimeouts,
     pub(crate) security: Security,
     pub(crate) rules: Arc<NodeRules>,
@@ -126,8 +129,6 @@ pub(crate) struct MembershipService {
     phase_changes: watch::Sender<u64>,
     replica: ArcSwapOption<RunningReplica>,
     invited: Mutex<Option<Invitation>>,
-    /// The sender of the last invitation, and its cluster.
-    inviter: Mutex<Option<(ClusterId, Member)>>,
     /// Why the node has not joined a cluster yet, and what the operator can do.
     join_problem: ArcSwapOption<String>,
 }
@@ -141,6 +142,7 @@ impl MembershipService {
     ) -> Self {
         Self {
             restored: Restored::new(&directory, config, &peer_address),
+            option_names: OptionNames::default(),
             directory,
             identity: Mutex::new(identity),
             peer_address,
@@ -156,9 +158,12 @@ impl MembershipService {
             phase_changes: watch::Sender::new(0),
             replica: ArcSwapOption::empty(),
             invited: Mutex::new(None),
-            inviter: Mutex::new(None),
             join_problem: ArcSwapOption::empty(),
         }
+    }
+
+    pub(crate) fn with_option_names(self, option_names: OptionNames) -> Self {
+        Self { option_names, ..self }
     }
 
     /// Returns why the node has not joined a cluster yet.
@@ -166,8 +171,11 @@ impl MembershipService {
         self.join_problem.load_full()
     }
 
-    fn set_join_problem(&self, text: &str) {
-        self.join_problem.store(Some(Arc::new(text.to_owned())));
+    /// Returns the text as it is published.
+    fn set_join_problem(&self, text: &str) -> String {
+        let text = self.option_names.translate(text);
+        self.join_problem.store(Some(Arc::new(text.clone())));
+        text
     }
 
     /// Returns the ids, name and addresses of this node.
@@ -188,7 +196,7 @@ impl MembershipService {
         // A claim is stored under this lock, so it is either in the list or finds the running replica.
         let identity = lock(&self.identity);
         replica.cluster.add_claims(&identity.claims);
-        self.connect_to_inviter(&replica.cluster);
+        self.connect_to_first_peer(&replica.cluster);
         self.replica.store(Some(Arc::new(replica)));
     }
 

@@ -13,8 +13,8 @@ use crate::Config;
 use crate::disk::data_directory::Directory;
 
 /// Tells how to restore a cluster of several nodes.
-pub(super) const RESTORE_ON_ONE_NODE: &str = "restore a snapshot on one node only, and start the \
-    other nodes with an empty --data-dir, so that they join it and copy its data";
+const RESTORE_ON_ONE_NODE: &str = "restore a snapshot on one node only, and start the \
+    other nodes with empty data directories, so that they join it and copy its data";
 
 /// The condition for the first write of a restored node.
 #[derive(Debug)]
@@ -82,8 +82,8 @@ impl MembershipService {
              {needed} voters, but it has {voters}"
         );
         let hint = format!(
-            "{RESTORE_ON_ONE_NODE}; for a cluster of one node, start this node once with `remex \
-             serve`, without --join and --wait"
+            "{RESTORE_ON_ONE_NODE}; for a cluster of one node, delete the file `restored` in its \
+             data directory, and restart the node"
         );
         Err(Error::new(ErrorCode::NotReady, detail).hint(hint).retry_after(1000))
     }

@@ -19,9 +19,9 @@ impl Cluster {
             return Err(Refusal::new(
                 RefusalCode::OtherCluster,
                 format!(
-                    "{local} and {remote} do not belong to the same cluster; correct their --join \
-                     lists, or start one of them with an empty --data-dir to let it join the \
-                     other cluster"
+                    "{local} and {remote} do not belong to the same cluster; correct their lists \
+                     of nodes, or start one of them with an empty data directory to let it join \
+                     the other cluster"
                 ),
             ));
         }
@@ -61,7 +61,7 @@ impl Cluster {
         };
         format!(
             "{} runs twice with copies of one data directory: at {first}, which is connected to \
-             {reached}, and at {}; stop one of these nodes, and start it with an empty --data-dir",
+             {reached}, and at {}; stop one of these nodes, and start it with an empty data directory",
             remote.node.name, remote.node.peer_address
         )
     }

@@ -77,7 +77,7 @@ impl Cause {
                 "give all nodes valid certificates of the same CA: remex cert rotate --help".into()
             }
             Self::Authentication => {
-                "start all nodes with --tls and the same CA, or with the same --peer-secret-file"
+                "start all nodes with TLS and the same CA, or with the same --peer-secret-file"
                     .into()
             }
             Self::DiskHangs => format!("check the disk of {name}"),

@@ -63,19 +63,19 @@ pub(crate) async fn send_request(
 }
 
 /// Sends a request to a node. If that node responds with the address of the leader, sends the request to the
-/// leader.
+/// leader. Returns the node that has responded, and its response.
 pub(crate) async fn send_request_to_leader(
     security: &Security,
     handshake: &Handshake,
     address: &str,
     request: &PeerRequest,
     limit: Duration,
-) -> Result<PeerResponse, RequestError> {
+) -> Result<(Member, PeerResponse), RequestError> {
     let mut address = address.to_owned();
     for _ in 0..HOPS_MAX {
-        match send_request(security, handshake, &address, None, request, limit).await?.1 {
-            PeerResponse::Address { address: leader } => address = leader,
-            answer => return Ok(answer),
+        match send_request(security, handshake, &address, None, request, limit).await? {
+            (_, PeerResponse::Address { address: leader }) => address = leader,
+            (remote, answer) => return Ok((remote.node, answer)),
         }
     }
     let source = io::Error::other("the members do not agree on the leader");

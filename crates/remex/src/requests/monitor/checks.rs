@@ -105,6 +105,12 @@ pub(super) fn add_voter(
     member: &MemberView,
     view: &ClusterView,
 ) -> (&'static str, String) {
+    if node.config.security.tls.as_ref().is_some_and(|tls| tls.is_foreign()) {
+        let step = "To add a voter, start a node with the same kind of certificates, \
+            --initial-cluster-state existing, and itself and the members in --initial-cluster. To \
+            list the members:";
+        return (step, "remex cluster members".to_owned());
+    }
     if node.config.security.tls.is_some() {
         let step = "To add a voter, create a token for its options --join and --token-file:";
         return (step, "remex cluster join-token".to_owned());

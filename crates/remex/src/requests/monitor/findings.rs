@@ -131,7 +131,7 @@ fn without_leader(node: &NodeContext, cluster: &LiveCluster) -> Option<Finding> 
     let has_leader = cluster.members.iter().any(|member| member.state == MemberState::Leader);
     let (code, title, cause) = if cluster.view.id.is_none() {
         let cause = node.membership_service.join_problem().map(|cause| cause.to_string());
-        let cause = cause.unwrap_or_else(|| "add it to a cluster, or start it with --join".into());
+        let cause = cause.unwrap_or_else(|| "add it with `remex cluster add`".into());
         ("no_cluster", "This node belongs to no cluster yet", sentence(&cause, &cluster.view))
     } else if !has_leader && !cluster.view.quorum.is_lost() && has_no_leader_for_long(&node.status)
     {

@@ -66,6 +66,9 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
         report.findings.extend(histories.map(|short| short_history(short, own)));
         report.findings.extend(security::findings(node, own, view));
         report.findings.extend(backups::of_member(node, &own.name));
+        for finding in &mut report.findings {
+            finding.detail = node.security_options.option_names.translate(&finding.detail);
+        }
     }
     report
 }

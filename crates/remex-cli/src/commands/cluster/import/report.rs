@@ -134,6 +134,7 @@ pub(super) fn print(
         let data_dir = shell::quoted(&data_dir.display().to_string());
         globals.note(&format!("To start the node: remex serve --data-dir {data_dir}"));
         globals.note("Other nodes start with empty directories, and copy the data when they join.");
+        globals.note(crate::commands::cluster::snapshot::restore::START_ORDER);
     }
     if let Some(Err(status)) = &summary.authentication {
         let message = format!(

@@ -96,7 +96,9 @@ fn check_lost(
         let hint = format!("{hint}; to recover the node anyway, add --force");
         Err(Failure::new(Exit::Protected, format!("{message}; nothing was changed")).hint(hint))
     };
-    let start = format!("start the node: remex serve --name {name} --data-dir {data_dir}");
+    let start = format!(
+        "start the node with its usual command, such as: remex serve --name {name} --data-dir {data_dir}"
+    );
     if survivor.is_quorum(&[*node]) && survivor.damage.is_none() {
         let message =
             format!("{name} is the only voter of cluster {cluster} and needs no recovery");

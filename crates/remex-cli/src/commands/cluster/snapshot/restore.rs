@@ -14,6 +14,11 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
+/// Tells how the nodes of a former cluster start, after one of them has got a new data directory.
+pub(crate) const START_ORDER: &str = "Nodes can also keep their usual command lines. Start this \
+    one first, because empty nodes that start before it may create an empty cluster. With the \
+    options of etcd, --initial-cluster-state existing prevents that.";
+
 /// Create a new cluster of one node from a snapshot
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -111,5 +116,6 @@ pub(crate) fn print_created(
     globals.note("To add another node, with an empty data directory: remex serve --join ADDR");
     globals
         .note("Do not repeat this command for the other nodes: they copy the data when they join.");
+    globals.note(START_ORDER);
     Ok(())
 }

@@ -123,7 +123,7 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
         let hint = cause
             .waits_for
             .as_deref()
-            .unwrap_or("add the node to a cluster, or start the node with --join");
+            .unwrap_or("add the node to a cluster; see: remex cluster add --help");
         return Err(failed("the node belongs to no cluster yet".to_owned()).hint(hint));
     }
     if let Some((detail, hint)) = cause.not_ready() {
@@ -208,7 +208,7 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
             cluster.members.first().map_or("HOST:PORT", |node| node.peer_address.as_str());
         let step = cause.waits_for.clone().unwrap_or_else(|| {
             let address = output::on_a_line(address, 80);
-            format!("add it with remex cluster add {address} -e URL_OF_A_MEMBER, or start it with --join")
+            format!("add it with remex cluster add {address} -e URL_OF_A_MEMBER")
         });
         return vec![format!("this node belongs to no cluster yet: {step}")];
     }

@@ -129,6 +129,26 @@ async fn waiting_node_accepts_invitation() {
 }
 
 #[tokio::test]
+async fn invited_node_knows_its_first_peer_after_a_restart() {
+    let node = test_node(Phase::Fresh);
+    assert_eq!(node.invite(OURS).await, PeerResponse::Accepted);
+    assert!(node.membership_service.handle_invitation(&handshake(OTHER), OTHER).await.is_err());
+    let (identity, config) =
+        (node.directory.read_identity().unwrap().unwrap(), Config::new("unused"));
+    let restarted =
+        MembershipService::new(Arc::clone(&node.directory), identity, "a:1".to_owned(), &config);
+    let has_peer = |id| {
+        let cluster =
+            Cluster::new(id, member(1), 5, Arc::default(), Marks::default(), Security::default());
+        restarted.connect_to_first_peer(&cluster);
+        cluster.peers().contains_key(&NodeId(7))
+    };
+    assert!(!has_peer(OTHER) && has_peer(OURS));
+    node.run(OURS, 1);
+    assert!(!has_peer(OURS), "the node knows the membership");
+}
+
+#[tokio::test]
 async fn invitation_completes_promise_with_initial_members() {
     let members = vec![member(1), member(7)];
     let promised = Phase::Promised { cluster: OURS, creator: NodeId(7), members: members.clone() };

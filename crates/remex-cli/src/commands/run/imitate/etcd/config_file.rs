@@ -2,11 +2,12 @@
 
 use std::path::Path;
 
+use remex_dialects::GoFlagKind;
 use remex_input::text::{self, explain_syntax};
-use yaml_rust2::{Yaml, YamlLoader};
+use yaml_rust2::Yaml;
 
 use super::given::Given;
-use super::table;
+use super::{table, yaml};
 
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
@@ -14,7 +15,7 @@ const FILE_BYTES_MAX: u64 = 1024 * 1024;
 const SECTIONS: [(&str, &str); 2] =
     [("client-transport-security", ""), ("peer-transport-security", "peer-")];
 
-/// Reads the file. As in etcd, an unknown key is no error, unless it is in a section for security.
+/// Reads the file. As in etcd, an unknown key is no error, and letter case does not matter.
 pub(super) fn read(path: &Path) -> Result<Given, String> {
     let text =
         text::read(path, FILE_BYTES_MAX).map_err(|error| format!("--config-file: {error}"))?;
@@ -22,16 +23,14 @@ pub(super) fn read(path: &Path) -> Result<Given, String> {
 }
 
 fn parse(text: &str) -> Result<Given, String> {
-    let documents = YamlLoader::load_from_str(text)
+    let document = yaml::load(text)
         .map_err(|error| format!("{error}{}", explain_syntax(text, error.marker().line())))?;
     let (mut given, mut unknown) = (Given::default(), Vec::new());
-    for (key, value) in entries(documents.first().unwrap_or(&Yaml::Null))? {
+    for (key, value) in entries(&document)? {
         let Some((section, prefix)) = SECTIONS.into_iter().find(|(name, _)| *name == key) else {
-            // With a misspelled section, the node would start without the protection.
-            if value.is_hash() && table::find(key).is_none() && key.contains("secur") {
-                return Err(format!("the section {key} is unknown"));
-            }
-            if !set(&mut given, key, value)? {
+            if value.is_hash() && table::find(&key).is_none() && key.contains("secur") {
+                given.remarks.push(describe_ignored(&key));
+            } else if !set(&mut given, &key, value)? {
                 unknown.push(key);
             }
             continue;
@@ -44,7 +43,13 @@ fn parse(text: &str) -> Result<Given, String> {
             };
             let is_off = matches!(&*scalar(value).unwrap_or_default(), "" | "false");
             if !set(&mut given, &name, value)? && !is_off {
-                return Err(format!("{section} has the unknown key {key}"));
+                // etcd has this key only in the file, and restricts the clients with it.
+                if key == "allowed-cn" {
+                    return Err(format!(
+                        "Remex does not support {key} in {section}; use allowed-hostname"
+                    ));
+                }
+                given.remarks.push(describe_ignored(&format!("{key} in {section}")));
             }
         }
     }
@@ -55,10 +60,17 @@ fn parse(text: &str) -> Result<Given, String> {
     Ok(given)
 }
 
-fn entries(yaml: &Yaml) -> Result<Vec<(&str, &Yaml)>, String> {
+/// Returns the warning for an unknown key that was meant to protect the node.
+fn describe_ignored(key: &str) -> String {
+    format!("the key {key} is unknown and protects nothing; etcd ignores it too")
+}
+
+fn entries(yaml: &Yaml) -> Result<Vec<(String, &Yaml)>, String> {
     let entries = match yaml {
         Yaml::Null => Some(Vec::new()),
-        Yaml::Hash(map) => map.iter().map(|(key, value)| Some((key.as_str()?, value))).collect(),
+        Yaml::Hash(map) => {
+            map.iter().map(|(key, value)| Some((key.as_str()?.to_lowercase(), value))).collect()
+        }
         _ => None,
     };
     entries.ok_or_else(|| "expected lines such as `name: value`".to_owned())
@@ -67,17 +79,20 @@ fn entries(yaml: &Yaml) -> Result<Vec<(&str, &Yaml)>, String> {
 /// Stores a value. Returns false if the option is unknown.
 fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
     let Some((name, row)) = table::find(name) else { return Ok(false) };
-    let text = match value {
-        Yaml::Null => return Ok(true),
-        // Programs that generate the file write a time as nanoseconds.
-        Yaml::Integer(ns) if name == "watch-progress-notify-interval" => format!("{ns}ns"),
+    // Programs that generate the file write a time as nanoseconds, and Helm gives large numbers an exponent.
+    let unit = if name == "watch-progress-notify-interval" { "ns" } else { "" };
+    let is_numeric = row.kind != GoFlagKind::Text || !unit.is_empty();
+    let text = match (value, value.as_f64()) {
+        (Yaml::Null, _) => return Ok(true),
+        (Yaml::Integer(number), _) => format!("{number}{unit}"),
+        (_, Some(number)) if is_numeric => format!("{number}{unit}"),
         _ => scalar(value)
             .ok_or_else(|| format!("the value of {name} is no text, number or list"))?,
     };
     // The parser of etcd follows YAML 1.1, which has more words for a switch.
     let text = match &*text.to_lowercase() {
-        "yes" | "on" if row.kind == remex_dialects::GoFlagKind::Switch => "true",
-        "no" | "off" if row.kind == remex_dialects::GoFlagKind::Switch => "false",
+        "yes" | "on" if row.kind == GoFlagKind::Switch => "true",
+        "no" | "off" if row.kind == GoFlagKind::Switch => "false",
         _ => &text,
     };
     given.set(name, row, text).map(|()| true)
@@ -120,14 +135,52 @@ mod tests {
     }
 
     #[test]
+    fn values_are_those_that_etcd_uses() {
+        let twice = "peer-transport-security: {auto-tls: true}\npeer-transport-security: {}";
+        let merged =
+            "a: &a {cert-file: a, key-file: a}\npeer-transport-security: {<<: *a, key-file: b}";
+        for (text, name, value) in [
+            ("", "name", None),
+            ("quota-backend-bytes: 8.589934592e+09", "quota-backend-bytes", Some("8589934592")),
+            (
+                "watch-progress-notify-interval: 5e+09",
+                "watch-progress-notify-interval",
+                Some("5000000000ns"),
+            ),
+            ("name: 1e3", "name", Some("1e3")),
+            ("snapshot-count: 1000\nsnapshot-count: 5000", "snapshot-count", Some("5000")),
+            ("client-transport-security: {Trusted-CA-File: a}", "trusted-ca-file", Some("a")),
+            (twice, "peer-auto-tls", None),
+            (merged, "peer-cert-file", Some("a")),
+            (merged, "peer-key-file", Some("b")),
+        ] {
+            assert_eq!(parse(text).unwrap().get(name), value, "{text}");
+        }
+    }
+
+    #[test]
+    fn unknown_keys_for_security_cause_a_warning() {
+        for text in [
+            "peer-transport-security: {peer-client-cert-auth: true}",
+            "client-transport-security: {ca-file: ca.crt}",
+            "client_transport_security: {client-cert-auth: true}",
+        ] {
+            let Given { values, remarks } = parse(text).unwrap();
+            assert!(values.is_empty() && remarks[0].ends_with("etcd ignores it too"), "{text}");
+        }
+    }
+
+    #[test]
     fn mistakes_are_errors() {
         for text in [
             "name",
             "name: [",
             "name: {a: b}",
             "max-txn-ops: many",
-            "peer-transport-security: {trusted-ca: ca.crt}",
-            "client_transport_security: {client-cert-auth: true}",
+            "max-txn-ops: 1.5",
+            "client-transport-security: {allowed-cn: [a]}",
+            &format!("a:\n{}", "- ".repeat(100)),
+            &format!("a: &a {}\nb: [{}]", "a".repeat(10_000), "*a, ".repeat(500)),
         ] {
             assert!(parse(text).is_err(), "{text}");
         }

@@ -10,6 +10,7 @@ mod sources;
 mod table;
 mod tls;
 mod urls;
+mod yaml;
 
 use remex_dialects::OptionNames;
 
@@ -23,7 +24,28 @@ use crate::stop::Input;
 use crate::terminal::exit::Failure;
 use crate::terminal::output;
 
+/// The options of a node that joins an existing cluster.
+const JOINING: &str = "an empty --data-dir (and --wal-dir), --initial-cluster-state existing, and \
+    itself and the members in --initial-cluster";
+
 const OPTION_NAMES: OptionNames = OptionNames::new(&[
+    ("an empty --data-dir and --join, or start it with --wait and add it as a new member", JOINING),
+    ("an empty --data-dir and --wait", JOINING),
+    ("an empty --data-dir", "an empty --data-dir (and --wal-dir)"),
+    (
+        "the address of --peer-listen, or write http:// in front of it",
+        "one of its --listen-peer-urls",
+    ),
+    ("--tls with the same CA", "https:// URLs for members with the same CA"),
+    (
+        "--token-file with a token of `remex cluster join-token`",
+        "--peer-cert-file and --peer-key-file",
+    ),
+    (
+        "each node with --tls remex-tls --security-transition, and once more without the last option",
+        "all nodes with https:// URLs, their own files in --cert-file, --key-file, --peer-cert-file \
+         and --peer-key-file, and ca.crt in --peer-trusted-ca-file",
+    ),
     ("--listen", "--listen-client-urls"),
     ("--advertise", "--advertise-client-urls"),
     ("--peer-listen", "--listen-peer-urls"),
@@ -63,7 +85,16 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
         background: None,
         etcd: Some(etcd),
     };
-    server::run(Flags(plan.settings), run, globals)
+    server::run(Flags(plan.settings), run, globals).map_err(|failure| {
+        let words = failure.message.split([' ', ',', ';']);
+        let names_option = words.filter_map(|word| word.strip_prefix("--")).any(has_option);
+        match given.get("config-file").filter(|_| names_option) {
+            Some(path) => {
+                failure.remedy(format!("this node takes the options of etcd only from {path}"))
+            }
+            None => failure,
+        }
+    })
 }
 
 /// Returns the four lines that programs expect.
@@ -79,4 +110,34 @@ fn version() -> String {
         remex_etcd::VERSION,
         env!("CARGO_PKG_VERSION")
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+
+    /// Returns the code below a path, with each string on one line.
+    fn read_code(path: &Path) -> String {
+        match path.read_dir() {
+            Ok(entries) => entries.map(|entry| read_code(&entry.unwrap().path())).collect(),
+            Err(_) => {
+                std::fs::read_to_string(path).unwrap().split("\\\n").map(str::trim_start).collect()
+            }
+        }
+    }
+
+    #[test]
+    fn each_phrase_that_a_store_replaces_occurs_in_a_message() {
+        let code = ["../remex/src", "src/server"].map(|it| read_code(it.as_ref())).concat();
+        let stores =
+            remex_dialects::IMITATED_STORES.each_ref().map(|it| it.command_line.option_names);
+        let tables = format!("{OPTION_NAMES:?} {stores:?}");
+        for phrase in tables.split('"').skip(1).step_by(4).filter(|it| it.contains(' ')) {
+            let phrase =
+                phrase.replace("--log-dir", "{setting}").replace("--snapshot-dir", "{setting}");
+            assert!(phrase.starts_with("--dialect") || code.contains(&phrase), "{phrase}");
+        }
+    }
 }

@@ -1,6 +1,6 @@
 //! Converts the options of etcd to the settings of a node.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use remex::offline;
@@ -24,9 +24,16 @@ pub(super) fn of(given: &Given) -> Result<(Plan, EtcdSettings), String> {
     let name = given.get("name").unwrap_or("default");
     let data_dir = given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned);
     let is_member = offline::is_member(Path::new(&data_dir));
-    plan.set("name", name).set("data-dir", data_dir);
+    plan.set("name", name).set("data-dir", &data_dir);
     if let Some(directory) = given.get("wal-dir") {
-        plan.set("log-dir", directory);
+        let [wal, data] = [directory, &data_dir].map(|path| resolve_links(Path::new(path)));
+        if wal != data && wal.starts_with(data) {
+            plan.remarks.push(format!(
+                "--wal-dir has no effect inside the data directory, where the log has the folder {data_dir}/log"
+            ));
+        } else {
+            plan.set("log-dir", directory);
+        }
     }
     let files = tls::files(given).chain(given.get("config-file")).map(str::to_owned).collect();
     let mut etcd = EtcdSettings { api: api(given)?, files, ..EtcdSettings::default() };
@@ -37,6 +44,14 @@ pub(super) fn of(given: &Given) -> Result<(Plan, EtcdSettings), String> {
     etcd.history_age_ms = history_age_ms(given, &mut plan)?;
     log(given, &mut plan);
     Ok((plan, etcd))
+}
+
+/// Returns the absolute path without symbolic links, even if its end does not exist yet.
+fn resolve_links(path: &Path) -> PathBuf {
+    let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
+    let resolve =
+        |start: &Path| Some(start.canonicalize().ok()?.join(path.strip_prefix(start).ok()?));
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.clone())
 }
 
 fn clients(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<(), String> {
@@ -263,6 +278,19 @@ mod tests {
         assert!(variables.ends_with("ETCD_NAME, ETCD_VERSION"), "{variables}");
         let names = "--experimental-initial-corrupt-check, --snapshot-count, --unsafe-no-fsync;";
         assert!(ignored.contains(names), "{ignored}");
+    }
+
+    #[test]
+    fn log_has_its_own_folder_inside_the_data_directory() {
+        for (wal, is_used) in
+            [("data/wal", false), ("./data/member/wal", false), ("data-wal", true)]
+        {
+            let (plan, _) = read(&format!("--data-dir data --wal-dir {wal}"), &[]).unwrap();
+            assert_eq!(
+                (plan.setting("log-dir").is_some(), plan.remarks.is_empty()),
+                (is_used, is_used)
+            );
+        }
     }
 
     #[test]

@@ -33,7 +33,7 @@ const fn row(support: Support, kind: GoFlagKind, names: &'static str, text: &'st
 const ROWS: &[Row] = &[
     row(Same, Text, "name", "Name of the member. The default is `default`."),
     row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory of etcd is refused, and must be imported."),
-    row(Same, Text, "wal-dir", "Separate directory for the log."),
+    row(Differs, Text, "wal-dir", "Separate directory for the log. Inside the data directory, it has no effect."),
     row(Same, Text, "config-file", "YAML file that replaces all other options of etcd and their variables."),
     row(Same, Switch, "version", "Prints the version of etcd that Remex imitates."),
     row(Same, Text, "listen-client-urls", "URLs for clients. The default is `http://localhost:2379`. Unix sockets are refused."),

@@ -2,9 +2,9 @@
 //! command line of another store.
 
 /// Options of `remex serve`, each with the option of another store that replaces it in messages.
-/// The first match counts.
+/// Where that store needs other steps, an entry replaces a whole phrase. The first match counts.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct OptionNames(pub(crate) &'static [(&'static str, &'static str)]);
+pub struct OptionNames(&'static [(&'static str, &'static str)]);
 
 impl OptionNames {
     /// Creates the list from pairs of an option of `remex serve` and its replacement.
@@ -12,24 +12,30 @@ impl OptionNames {
         Self(pairs)
     }
 
-    /// Replaces the options of `remex serve` in a message by those of the other store.
+    /// Replaces the options of `remex serve` in a message by those of the other store. A command of `remex`
+    /// after a colon or a backtick keeps its options.
     pub fn translate(self, text: &str) -> String {
         let ends_option = |rest: &&str| {
             !rest.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '-')
         };
         let mut translated = String::with_capacity(text.len());
         let mut rest = text;
-        while let Some(at) = rest.find("--") {
-            let (before, option) = rest.split_at(at);
-            let found = self.0.iter().find_map(|(ours, theirs)| {
-                Some((*theirs, option.strip_prefix(ours).filter(ends_option)?))
-            });
-            let dashes = option.len() - option.trim_start_matches('-').len();
-            let (word, after) = found.unwrap_or_else(|| option.split_at(dashes));
-            translated.extend([before, word]);
+        while let Some(first) = rest.chars().next() {
+            let found =
+                self.0.iter().filter(|(ours, _)| !ours.is_empty()).find_map(|(ours, theirs)| {
+                    Some((*theirs, rest.strip_prefix(ours).filter(ends_option)?))
+                });
+            let is_command = rest.starts_with("remex ")
+                && (translated.ends_with(": ") || translated.ends_with('`'));
+            let kept = match is_command {
+                true => rest.find([';', '`']).unwrap_or(rest.len()),
+                false => first.len_utf8(),
+            };
+            let (word, after) = found.unwrap_or_else(|| rest.split_at(kept));
+            translated.push_str(word);
             rest = after;
         }
-        translated + rest
+        translated
     }
 }
 
@@ -50,6 +56,7 @@ mod tests {
             ("--peer-listen and --listen", "--peer-listen and --raft"),
             ("a -- b --name", "a -- b -id"),
             ("--name: 'a b'; ----", "-id: 'a b'; ----"),
+            ("run: remex import --name a; or --name", "run: remex import --name a; or -id"),
             ("é --listen", "é --raft"),
         ] {
             assert_eq!(OPTION_NAMES.translate(text), want);

@@ -240,3 +240,22 @@ tests:
           - {labels: '{alertname="RemexBackupFailing", job="remex"}', value: 1}
           - {labels: '{alertname="RemexBackupLate", job="remex"}', value: 1}
           - {labels: '{alertname="RemexCertificateExpires", job="remex", instance="a", certificate="ca"}', value: 1}
+
+  - name: an alarm, a quota that refuses a client every four minutes, a single burst, and a slow start
+    interval: 1m
+    input_series:
+      - *up
+      - {series: 'remex_refusing{job="remex", instance="a", cause="alarm_nospace", severity="critical"}', values: 1x4 0x25}
+      - {series: 'remex_refusing{job="remex", instance="b", cause="alarm_nospace", severity="critical"}', values: 1x4 0x25}
+      - {series: 'remex_refusing{job="remex", instance="a", cause="disk_full", severity="critical"}', values: 1x30}
+      - {series: 'remex_refusing{job="remex", instance="a", cause="quota_exceeded", severity="warning"}', values: 1 0x2 1 0x2 1 0x21}
+      - {series: 'remex_refusing{job="remex", instance="a", cause="overloaded", severity="warning"}', values: 1x1 0x28}
+      - {series: 'remex_refusing{job="remex", instance="b", cause="not_ready", severity="warning"}', values: 1x5 0x24}
+    promql_expr_test:
+      - eval_time: 1m
+        expr: *firing
+        exp_samples: [{labels: '{alertname="RemexClientsBlocked", job="remex", cause="alarm_nospace"}', value: 1}]
+      - eval_time: 10m
+        expr: *firing
+        exp_samples: [{labels: '{alertname="RemexClientsRefused", job="remex", instance="a", cause="quota_exceeded"}', value: 1}]
+      - {eval_time: 15m, expr: *firing, exp_samples: []}

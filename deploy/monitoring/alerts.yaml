@@ -102,7 +102,25 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests to {{ $labels.job }} fail with a server error."
-          description: Run `remex doctor`. If it finds nothing, run `remex quota ls` to find an exceeded quota.
+          description: Run `remex doctor`. If it finds nothing, read the logs of the nodes.
+
+      # The nodes define the causes and their severities. A missing leader and a full disk have their own alerts.
+      - alert: RemexClientsBlocked
+        expr: max by (job, cause) (remex_refusing{severity="critical", cause!~"no_leader|disk_full"}) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: The cluster {{ $labels.job }} refuses clients until an operator acts ({{ $labels.cause }}).
+          description: Run `remex doctor`, which prints the cause and the command that ends it.
+
+      # A single burst raises no alert, but a client that is refused every few minutes does.
+      - alert: RemexClientsRefused
+        expr: max_over_time(remex_refusing{severity="warning"}[4m]) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: The node {{ $labels.instance }} of {{ $labels.job }} refuses some clients ({{ $labels.cause }}).
+          description: Run `remex doctor` as root of the cluster, to see the limit and what helps.
 
   - name: remex-data
     rules:

@@ -40,7 +40,7 @@ impl<'a> Session<'a> {
         let session = Self::open(globals)?;
         let timeout = globals.timeout.map_or(REQUEST_TIMEOUT, |it| it.min(REQUEST_TIMEOUT));
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
-        let client = Client::new(session.client.endpoints().cloned().collect(), options)?;
+        let client = new_client(session.client.endpoints().cloned().collect(), options)?;
         Ok(Self { client, ..session })
     }
 
@@ -79,7 +79,7 @@ impl<'a> Session<'a> {
     ) -> Result<Self, Failure> {
         let timeout = globals.timeout.unwrap_or(REQUEST_TIMEOUT);
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
-        Ok(Self { globals, client: Client::new(endpoints, options)?, deadline })
+        Ok(Self { globals, client: new_client(endpoints, options)?, deadline })
     }
 
     /// Returns the remaining time of `--timeout`, or `default` without that option.
@@ -163,6 +163,15 @@ impl<'a> Session<'a> {
             );
         }
     }
+}
+
+fn new_client(endpoints: Vec<Endpoint>, options: Options) -> Result<Client, Error> {
+    Client::new(endpoints, options).inspect(|client| client.on_notice(show_notice))
+}
+
+/// Prints a notice even with `--quiet`, because it reports a change that cannot be undone.
+pub(crate) fn show_notice(notice: &str) {
+    output::note_line(&format!("note: {notice}"));
 }
 
 /// The address of a node in an argument.

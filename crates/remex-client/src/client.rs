@@ -122,6 +122,14 @@ impl Client {
         )
     }
 
+    /// Passes the notices of nodes to `show`, for example that a request has raised the cluster version. It applies to this
+    /// client and its clones, and only the first call has an effect.
+    pub fn on_notice(&self, show: fn(&str)) {
+        for pool in &self.shared.pools {
+            pool.show_notice.get_or_init(|| show);
+        }
+    }
+
     /// Returns the endpoints, starting with the endpoint that gets the next call.
     pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.pools().map(|(_, pool)| &pool.endpoint)

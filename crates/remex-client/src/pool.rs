@@ -2,7 +2,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::{Mutex, MutexGuard};
+use std::sync::{Mutex, MutexGuard, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -55,6 +55,8 @@ pub(crate) struct Pool {
     idle: Mutex<Vec<SendRequest<Full<Bytes>>>>,
     /// The result of the last successful lookup of the host name.
     addresses: Mutex<Vec<SocketAddr>>,
+    /// See [`Client::on_notice`](crate::Client::on_notice).
+    pub(crate) show_notice: OnceLock<fn(&str)>,
 }
 
 impl Pool {
@@ -65,6 +67,7 @@ impl Pool {
             connect_timeout,
             idle: Mutex::default(),
             addresses: Mutex::default(),
+            show_notice: OnceLock::new(),
         }
     }
 
@@ -94,7 +97,14 @@ impl Pool {
                 continue;
             }
             match connection.try_send_request(request).await {
-                Ok(response) => return Ok(ResponseHead { response, connection }),
+                Ok(response) => {
+                    if let Some(show) = self.show_notice.get()
+                        && let Some(notice) = response.headers().get("remex-notice")
+                    {
+                        show(&String::from_utf8_lossy(notice.as_bytes()));
+                    }
+                    return Ok(ResponseHead { response, connection });
+                }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) if was_idle => request = unsent,
                     Some(_) => return Err(Failure::NotSent(error.into_error().into())),

@@ -5,7 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use remex_model::auth::Need;
-use remex_model::{Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, ReadOptions, Revision};
+use remex_model::{
+    Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, ReadOptions, RefusalCause, Revision,
+};
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
@@ -73,7 +75,12 @@ impl Context {
 
     /// Refuses the request on a learner, as etcd does. Clients then use another member.
     pub(crate) fn check_voter(&self) -> Result<(), Status> {
-        if self.admin().is_learner() { Err(Status::NOT_FOR_LEARNER) } else { Ok(()) }
+        if !self.admin().is_learner() {
+            return Ok(());
+        }
+        let status = Status::NOT_FOR_LEARNER;
+        self.call.service().record_refusal(RefusalCause::Learner, status.message());
+        Err(status)
     }
 
     /// Returns the oldest revision that etcd clients may read or watch, as far as this node has applied the log: the revision

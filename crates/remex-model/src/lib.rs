@@ -69,6 +69,7 @@ pub use ports::admin::{
 pub use ports::context::{Caller, Consistency, Context};
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::problem::ClusterProblem;
+pub use ports::refusal::RefusalCause;
 pub use ports::service::{ResultFuture, Service};
 pub use ports::{monitor, padding};
 pub use reason::{ExtendedError, Reason};

@@ -21,7 +21,7 @@ use hyper::body::{Body, Incoming};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
 use remex_model::auth::Need;
-use remex_model::{Error, ErrorCode};
+use remex_model::{Error, ErrorCode, RefusalCause};
 use remex_ops::Call;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -138,7 +138,8 @@ impl Dispatch {
         }
         match self.server.memory.reserve_head(head) {
             Err(_) if class.is_health_check => Ok(None),
-            reserved => reserved.map(Some),
+            Err(error) => Err(self.server.note_refusal(RefusalCause::Memory, error)),
+            Ok(reserved) => Ok(Some(reserved)),
         }
     }
 
@@ -188,7 +189,8 @@ impl Dispatch {
                 return refuse(error);
             }
             if is_refused {
-                return closing(refuse(no_free_connection()));
+                let error = server.note_refusal(RefusalCause::Connections, no_free_connection());
+                return closing(refuse(error));
             }
             if !needs_memory {
                 return this.handle(&plan, head, body, call, &connection).await;
@@ -198,7 +200,7 @@ impl Dispatch {
                     body.set_reserved_memory();
                     reservation.attach(this.handle(&plan, head, body, call, &connection).await)
                 }
-                Err(error) => refuse(error),
+                Err(error) => refuse(server.note_refusal(RefusalCause::Memory, error)),
             }
         })
     }

@@ -68,7 +68,12 @@ pub async fn serve(
             biased;
             () = &mut shutdown => break,
             Some(()) = connections.ended() => {}
-            () = server.memory.exhausted() => connections.close_slowest_client(),
+            () = server.memory.exhausted() => {
+                if connections.close_slowest_client() {
+                    let detail = "the node has disconnected a slow client to free its memory";
+                    server.service.record_refusal(remex_model::RefusalCause::Memory, detail);
+                }
+            }
             (stream, address, acceptor) = accept(&mut sockets, &mut paused_until), if connections.can_accept() => {
                 let admission = connections.admit(address, server.streams.connections());
                 let activity = Arc::new(Activity::new(admission, server.memory.of_connection()));

@@ -1,12 +1,13 @@
-//! Response headers with the names of the responding node and of the leader.
+//! Response headers with the names of the responding node and of the leader, and with notices for the user.
 
 use std::sync::{PoisonError, RwLock};
 
 use http::{HeaderMap, HeaderName, HeaderValue};
-use remex_model::{Admin, NodeId, NodeInfo};
+use remex_model::{Admin, ClusterVersion, NodeId, NodeInfo};
 
 const SERVED_BY: HeaderName = HeaderName::from_static("remex-served-by");
 const LEADER: HeaderName = HeaderName::from_static("remex-leader");
+const NOTICE: HeaderName = HeaderName::from_static("remex-notice");
 
 /// The values of the headers `remex-served-by` and `remex-leader`.
 #[derive(Debug)]
@@ -52,6 +53,16 @@ impl NodeHeaders {
         }
         value
     }
+}
+
+/// Adds the notice that the cluster version has risen.
+pub(crate) fn add_version_notice(headers: &mut HeaderMap, version: ClusterVersion) {
+    let notice = format!(
+        "the cluster version has risen to {version}, so a downgrade to a release before {} is no \
+         longer possible",
+        version.first_release()
+    );
+    headers.insert(NOTICE, HeaderValue::from_str(&notice).expect("the notice is printable ASCII"));
 }
 
 /// Returns the name as a header value, or the id if the name is empty or not valid in a header.

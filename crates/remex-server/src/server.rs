@@ -8,7 +8,7 @@ use axum::response::Response;
 use http::Extensions;
 use http_body::Body;
 use remex_model::auth::{Need, Users};
-use remex_model::{Admin, Caller, Error, ErrorCode, Metric, Service};
+use remex_model::{Admin, Caller, Error, ErrorCode, Metric, RefusalCause, Service};
 use remex_ops::Call;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
@@ -113,6 +113,7 @@ impl Server {
         let Ok(permit) = Arc::clone(&self.snapshots).try_acquire_owned() else {
             let max = self.options.snapshots_max;
             let detail = format!("this node already sends {max} snapshots, which is the limit");
+            self.service.record_refusal(RefusalCause::Snapshots, &detail);
             return Err(Error::new(ErrorCode::Overloaded, detail)
                 .hint("retry later, or use another node")
                 .retry_after(5_000));
@@ -170,7 +171,14 @@ impl Server {
         // The request is authorized, so the time at which its token expires does not matter.
         let identify =
             |(users, call): (&dyn Users, &Call)| users.rules().identify(&call.context().caller, 0);
-        streams.open(activity, users.zip(call).map(identify))
+        let opened = streams.open(activity, users.zip(call).map(identify));
+        opened.map_err(|error| self.note_refusal(RefusalCause::Streams, error))
+    }
+
+    /// Records a refusal for the operators, and returns its error.
+    pub(crate) fn note_refusal(&self, cause: RefusalCause, error: Error) -> Error {
+        self.service.record_refusal(cause, &error.detail);
+        error
     }
 
     /// Returns [`Options::memory_bytes_max`].
@@ -189,7 +197,8 @@ impl Server {
         bytes: usize,
         deadline: Instant,
     ) -> Result<Reservation, Error> {
-        self.memory.reserve(&connection.activity, bytes, deadline).await
+        let reserved = self.memory.reserve(&connection.activity, bytes, deadline).await;
+        reserved.map_err(|error| self.note_refusal(RefusalCause::Memory, error))
     }
 
     /// Creates the response to a read, and reserves only the memory that this response needs. If the memory is not free, drops

@@ -45,6 +45,7 @@ mod openapi;
 mod partitions;
 mod prometheus;
 mod recovery;
+mod refusals;
 mod restore;
 mod revert;
 mod rolling_restart;

@@ -79,7 +79,8 @@ function proxyError(method, status) {
 }
 
 /**
- * Sends a request, and throws unless it succeeds. The window gets the event `unauthenticated` if a login is needed.
+ * Sends a request, and throws unless it succeeds. The window gets the event `unauthenticated` if a login is needed, and
+ * `notice` if the node has a message for the user.
  * @param {string} method
  * @param {string} path
  * @param {Options} [options]
@@ -110,6 +111,8 @@ export async function send(method, path, { query = {}, json, body, headers, sign
       outcome: method === 'GET' ? 'not_applied' : 'unknown',
     });
   }
+  const notice = response.headers.get('Remex-Notice');
+  if (notice !== null) dispatchEvent(new CustomEvent('notice', { detail: notice }));
   if (response.ok) return response;
   const problem = await response.json().catch(() => null);
   if (!problem?.code) throw proxyError(method, response.status);

@@ -6,7 +6,7 @@ import { connect, hasQuorum, health, live, subscribe } from './cluster.js';
 import { fill, h, icon, refresh, set } from './dom.js';
 import { current, link, redraw } from './route.js';
 import { identify, isRoot, logOut, session } from './session.js';
-import { button, empty, heading, notice, problem, toasts } from './ui.js';
+import { announce, button, empty, heading, notice, problem, toasts } from './ui.js';
 import { audit } from './views/audit.js';
 import { changes } from './views/changes.js';
 import { history } from './views/history.js';
@@ -154,6 +154,7 @@ function showFrame() {
   }, { signal });
   addEventListener('redraw', draw, { signal });
   addEventListener('identity', (event) => start().then(/** @type {CustomEvent<() => void>} */ (event).detail), { signal });
+  addEventListener('notice', (event) => announce(/** @type {CustomEvent<string>} */ (event).detail), { signal });
   addEventListener('unauthenticated', showLogin, { signal });
   document.addEventListener('visibilitychange', () => connect(!document.hidden), { signal });
   connect(true);

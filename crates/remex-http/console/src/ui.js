@@ -27,6 +27,17 @@ export function prose(text) {
 }
 
 /**
+ * Shows the notice of a node. Later toasts do not replace it.
+ * @param {string} text
+ * @returns {void}
+ */
+export function announce(text) {
+  const element = notice('info', `Note: ${text}.`);
+  fill(toasts, element);
+  setTimeout(() => element.remove(), 15_000);
+}
+
+/**
  * Shows a message for a few seconds.
  * @param {Child} content
  * @param {'good' | 'bad'} [tone]
@@ -34,7 +45,7 @@ export function prose(text) {
  */
 export function toast(content, tone = 'good') {
   const element = h('div', { class: `toast ${tone}` }, icon(tone === 'good' ? 'check' : 'alert'), h('div', {}, content));
-  fill(toasts, element);
+  fill(toasts, ...toasts.querySelectorAll('.notice'), element);
   setTimeout(() => element.remove(), tone === 'good' ? 6000 : 15_000);
 }
 

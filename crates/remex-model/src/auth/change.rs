@@ -69,6 +69,16 @@ impl RuleChange {
 }
 
 impl Rules {
+    /// Returns the name of a table that accepts no more entries.
+    pub fn full_table(&self) -> Option<&'static str> {
+        let tables = [
+            ("users", self.users.len(), USERS_MAX),
+            ("roles", self.roles.len(), ROLES_MAX),
+            ("tokens", self.tokens.values().filter(|it| !it.is_login).count(), TOKENS_MAX),
+        ];
+        tables.into_iter().find(|(_, count, max)| count >= max).map(|(name, ..)| name)
+    }
+
     /// Returns the rules after a change. `now_ms` is the time of the log entry.
     ///
     /// # Errors

@@ -48,6 +48,16 @@ impl ClusterVersion {
     /// The first version with backups at a time of day, and with their retention by days and weeks.
     pub const BACKUP_CALENDAR: Self = Self(7);
 
+    /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
+    pub fn first_release(self) -> &'static str {
+        match self.0 {
+            ..=1 => "0.1",
+            2..=3 => "0.2",
+            4..=6 => "0.3",
+            7.. => "0.4",
+        }
+    }
+
     const fn or_newer(self, other: u32) -> Self {
         if other > self.0 { Self(other) } else { self }
     }

@@ -5,7 +5,7 @@ use std::{fmt, io};
 use crate::audit::AuditPage;
 use crate::auth::Users;
 use crate::backup::BackupAdmin;
-use crate::monitor::{Diagnosis, Observer};
+use crate::monitor::{Diagnosis, Finding, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
     ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Maintenance, Metric,
@@ -74,6 +74,14 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// Returns why members cannot take log entries, and what restores a lost quorum. By default, the list is empty.
     fn problems(&self) -> Vec<ClusterProblem> {
         Vec::new()
+    }
+    /// Returns why this node refuses clients, apart from [`Admin::problems`]. Every user may see the result.
+    fn refusals(&self) -> Vec<Finding> {
+        Vec::new()
+    }
+    /// Returns the newest cluster version that a request to this node has begun. Like [`Admin::leader`], it is needed for many requests.
+    fn raised_version(&self) -> Option<ClusterVersion> {
+        None
     }
     /// Opens a stream of the state and the load of all members. It needs no quorum, and outlasts the deadline.
     ///

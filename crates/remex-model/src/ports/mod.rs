@@ -6,4 +6,5 @@ pub(crate) mod metric;
 pub mod monitor;
 pub mod padding;
 pub(crate) mod problem;
+pub(crate) mod refusal;
 pub(crate) mod service;

@@ -10,7 +10,7 @@ use crate::auth::Verb;
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
     HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
-    ReadHistory, ReadLeases, Revision, Scan, Scanner, Settings, Watch, Watcher,
+    ReadHistory, ReadLeases, RefusalCause, Revision, Scan, Scanner, Settings, Watch, Watcher,
 };
 
 /// The future of a call that can fail. It is boxed, so that [`Service`] and [`crate::Admin`] are usable as trait objects.
@@ -89,6 +89,9 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// [`ErrorCode::Overloaded`] if the store has too many requests for too long.
     fn wait_for_capacity<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()>;
+
+    /// Records that an API has refused a valid request, so that operators can see it. Only root gets `detail`.
+    fn record_refusal(&self, _cause: RefusalCause, _detail: &str) {}
 
     /// Reads a page of all leases, or one lease with its keys.
     ///

@@ -176,6 +176,14 @@ impl Quotas {
         })
     }
 
+    /// Returns the name of a table that accepts no more entries.
+    pub fn full_table(&self) -> Option<&'static str> {
+        if self.0.len() >= QUOTAS_MAX {
+            return Some("quotas");
+        }
+        (self.prefixes().count() >= PREFIXES_MAX).then_some("quotas for prefixes")
+    }
+
     /// Returns the quotas with a new one, which replaces the quota of the same name.
     ///
     /// # Errors

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Error, ErrorCode, ExtendedError, Key, KeyRange, Outcome, Revision, Written,
+    Consistency, Error, ErrorCode, ExtendedError, Key, KeyRange, Outcome, RefusalCause, Revision,
+    Written,
 };
 use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{mpsc, oneshot};
@@ -86,8 +87,9 @@ impl PatchQueues {
                 Ok(()) => return Ok(()),
                 // The task has ended with its runtime.
                 Err(TrySendError::Closed(waiter)) => waiter,
-                Err(TrySendError::Full(_)) => {
+                Err(TrySendError::Full(waiter)) => {
                     let detail = format!("{QUEUED_MAX} patches already wait for this key");
+                    waiter.call.service().record_refusal(RefusalCause::Overloaded, &detail);
                     return Err(Error::new(ErrorCode::Overloaded, detail).retry_after(1_000));
                 }
             },

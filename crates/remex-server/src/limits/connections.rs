@@ -118,8 +118,8 @@ impl OpenConnections {
     }
 
     /// Closes the connection that has reserved the most memory and waits for its client. Keeps connections that are not
-    /// [slow](Activity::is_slow), and connections without reserved memory.
-    pub(crate) fn close_slowest_client(&mut self) {
+    /// [slow](Activity::is_slow), and connections without reserved memory. Returns whether it has closed one.
+    pub(crate) fn close_slowest_client(&mut self) -> bool {
         let blocked =
             self.connections.iter().filter(|(_, connection)| connection.activity.is_slow());
         let reserved = blocked.map(|(&id, connection)| {
@@ -130,6 +130,7 @@ impl OpenConnections {
             tracing::info!(target: CONNECTIONS, %address, bytes, "closed a slow client connection, because all memory for requests is in use");
             self.close(id);
         }
+        slowest.is_some()
     }
 
     /// Adds a connection, and runs the task that serves it.

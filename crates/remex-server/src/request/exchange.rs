@@ -7,13 +7,14 @@ use http::header::CONTENT_LENGTH;
 use http::request::Parts;
 use http::{HeaderValue, Method};
 use http_body::Body;
-use remex_model::{Admin, Error, ErrorCode};
+use remex_model::{Admin, ClusterVersion, Error, ErrorCode};
 use remex_ops::{Call, WriteCheck};
 
 use super::access::{check_access, check_browser_host, is_from_own_script};
 use super::credentials::Client;
 use crate::class::Class;
 use crate::log_target::RESPONSE;
+use crate::node_headers::add_version_notice;
 use crate::protocol::{Conventions, Protocol, RewriteError};
 use crate::request_id::{REQUEST_ID, RequestId};
 use crate::server::{Server, has_users};
@@ -25,6 +26,8 @@ pub(crate) struct Exchange {
     arrival: Arrival,
     request_id: RequestId,
     is_head: bool,
+    /// [`Admin::raised_version`] when the request arrived.
+    raised_version: Option<ClusterVersion>,
     error_rewrite: Option<Box<dyn RewriteError>>,
 }
 
@@ -63,7 +66,9 @@ impl Exchange {
     ) -> Self {
         let request_id = server.request_ids.of(&head.headers);
         let error_rewrite = protocol.error_rewrite(head);
-        Self { arrival, request_id, is_head: head.method == Method::HEAD, error_rewrite }
+        let (is_head, raised_version) =
+            (head.method == Method::HEAD, server.admin.raised_version());
+        Self { arrival, request_id, is_head, raised_version, error_rewrite }
     }
 
     /// Checks the head of the request, and creates its call.
@@ -107,7 +112,7 @@ impl Exchange {
         conventions: &dyn Conventions,
         mut response: Response,
     ) -> Response {
-        let Self { arrival, request_id, is_head, error_rewrite } = self;
+        let Self { arrival, request_id, is_head, raised_version, error_rewrite } = self;
         let id = request_id.as_str();
         let error = conventions.finish(&mut response, id, server.node_name());
         server.traffic.count(arrival, conventions.counted_status(&response));
@@ -121,6 +126,11 @@ impl Exchange {
             let headers = response.headers_mut();
             headers.insert(REQUEST_ID, request_id.into_header());
             server.node_headers.add(headers, server.admin());
+        }
+        if let Some(version) = server.admin.raised_version()
+            && Some(version) != raised_version
+        {
+            add_version_notice(response.headers_mut(), version);
         }
         if is_head {
             remove_body(&mut response);

@@ -133,6 +133,7 @@ impl Node {
             disk_probe: Default::default(),
             backup_access: Default::default(),
             short_histories: Default::default(),
+            reached_limits: Default::default(),
             config,
         });
         let slot = Arc::new(GenerationSlot::default());

@@ -9,7 +9,7 @@ use remex_engine::Engine;
 use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
 use remex_model::backup::BackupAdmin;
-use remex_model::monitor::{Diagnosis, Observer};
+use remex_model::monitor::{Diagnosis, Finding, Observer};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, EngineUsage, Error,
@@ -31,7 +31,7 @@ use crate::replica::snapshots::SnapshotUnavailable;
 use crate::requests::audit::describe_request;
 use crate::requests::context::NodeContext;
 use crate::requests::metrics;
-use crate::requests::monitor::observer;
+use crate::requests::monitor::{observer, refusals};
 use crate::requests::readiness::failure_check;
 use crate::shared::status::{Stage, StatusValues};
 use crate::unpoisoned::read;
@@ -50,15 +50,6 @@ impl NodeContext {
             MemberRole::Learner => VotingRole::Learner,
         };
         found.unwrap_or_else(|| view(member, part, false))
-    }
-
-    /// Describes what the node does while it has no replica with data.
-    pub(super) fn describe_stage(&self) -> &'static str {
-        match self.status.stage() {
-            Stage::Waiting => "waiting for other nodes or for an invitation",
-            Stage::Running => "installing a snapshot of another member",
-            Stage::Repairing => "repairing damaged data from the other members",
-        }
     }
 
     /// Checks a request that the leader executes without a check of its own.
@@ -263,6 +254,14 @@ impl Admin for NodeContext {
             ClusterProblem::new(None, "not_ready", error.detail, error.hint.unwrap_or_default())
         });
         lost_quorum(cluster).or(restored).into_iter().chain(members).collect()
+    }
+
+    fn refusals(&self) -> Vec<Finding> {
+        refusals::findings(self).into_iter().map(refusals::redact).collect()
+    }
+
+    fn raised_version(&self) -> Option<ClusterVersion> {
+        self.status.raised_version()
     }
 
     fn observe(&self, context: &Context<'_>) -> Result<Box<dyn Observer>, Error> {

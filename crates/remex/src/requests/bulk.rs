@@ -164,7 +164,7 @@ impl RequestHandler {
         if work.range_keys > Write::DELETE_RANGE_KEYS_MAX {
             let version = ClusterVersion::LARGE_LEASES;
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
-            self.membership_service.require_version(version, context.deadline).await.ok();
+            self.membership_service.require_version(version, context).await.ok();
         }
         self.pace(context, Shape::of(command, &self.limits.large_values).paced(work.bytes)).await
     }

@@ -13,6 +13,7 @@ use crate::membership::service::MembershipService;
 use crate::peers::connections::SearchList;
 use crate::requests::backups::access::BackupAccess;
 use crate::requests::handler::RequestHandler;
+use crate::requests::monitor::refusals::lasting::ReachedLimits;
 use crate::requests::watcher::{Sources, Watcher};
 use crate::shared::measurements::Measurements;
 use crate::shared::observation::Observations;
@@ -38,6 +39,7 @@ pub(crate) struct NodeContext {
     pub(crate) backup_access: BackupAccess,
     /// The last result of [`remex_state::State::short_histories`].
     pub(crate) short_histories: Mutex<Vec<ShortHistory>>,
+    pub(crate) reached_limits: ReachedLimits,
 }
 
 impl NodeContext {

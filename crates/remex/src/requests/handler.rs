@@ -17,7 +17,6 @@ use tokio::sync::{Notify, Semaphore, oneshot, watch};
 use crate::Config;
 use crate::disk::identity::Phase;
 use crate::membership::service::MembershipService;
-use crate::peers::no_leader::no_leader;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::requests::pacer::Pacer;
 use crate::requests::passwords::Passwords;
@@ -171,7 +170,7 @@ impl RequestHandler {
     ) -> Result<T, Error> {
         tokio::select! {
             done = tokio::time::timeout_at(context.deadline.into(), what) => {
-                done.map_err(|_elapsed| late())
+                done.map_err(|_elapsed| self.limits.refusals.note(late()))
             }
             () = self.drained() => Err(stopped(Effect::None)),
         }
@@ -256,7 +255,8 @@ impl RequestHandler {
         need: Need<'_>,
     ) -> Result<Identity, Error> {
         let identity = self.authorize(context, need).await?;
-        self.limits.quotas.admit(context, &identity, need).map(|()| identity)
+        let admitted = self.limits.quotas.admit(context, &identity, need);
+        admitted.map(|()| identity).map_err(|error| self.limits.refusals.note(error))
     }
 
     /// Checks a request against rules that contain all acknowledged changes.
@@ -331,8 +331,7 @@ impl RequestHandler {
                 Box::pin(self.wait_for_voters(context, &replica)).await?;
             }
             if write.version > ClusterVersion::FIRST {
-                Box::pin(self.membership_service.require_version(write.version, context.deadline))
-                    .await?;
+                Box::pin(self.require_version(context, write.version)).await?;
             }
             if write.command.len() > SHORT_WRITE_BYTES_MAX {
                 let pause = replica.cluster.status.values().write_pause;
@@ -362,7 +361,7 @@ impl RequestHandler {
                 Ok(Outcome::Failed { failure: Failure::Rejected(error), .. }) => {
                     let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
                     if !lacks_origin || error.code != ErrorCode::Unauthenticated {
-                        return Err(*error);
+                        return Err(self.limits.refusals.note(*error));
                     }
                     // This node did not know yet that the cluster has users.
                     let mut bytes = Vec::new();
@@ -406,20 +405,14 @@ impl RequestHandler {
     ) -> Result<ActiveRequest<'_>, Error> {
         let remaining = context.deadline.saturating_duration_since(Instant::now());
         let entered = self.queue.enter(command_bytes, remaining).await;
-        entered.map_err(|error| self.leader_missing().unwrap_or(error))
+        entered.map_err(|error| self.explain_full_queue(error))
     }
 
     /// Waits until the queue is short enough for a long write.
     pub(crate) async fn wait_for_capacity(&self, context: &Context<'_>) -> Result<(), Error> {
         let remaining = context.deadline.saturating_duration_since(Instant::now());
         let has_capacity = self.queue.wait_for_capacity(remaining).await;
-        has_capacity.map_err(|error| self.leader_missing().unwrap_or(error))
-    }
-
-    /// Returns an error if the cluster has no leader. Then requests do not wait because of overload.
-    fn leader_missing(&self) -> Option<Error> {
-        let replica = self.replica()?;
-        replica.cluster.leader().is_none().then(|| no_leader(&replica.cluster))
+        has_capacity.map_err(|error| self.explain_full_queue(error))
     }
 
     /// Waits until this node has applied all writes that were acknowledged before the call, also across a restart of the replica.

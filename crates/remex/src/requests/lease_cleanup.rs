@@ -116,7 +116,7 @@ impl Forecast {
         self.excess_bytes = replica.read_in_thread(measure).await?;
         if self.excess_bytes > ATOMIC_BYTES_MAX {
             self.excess_bytes = 0;
-            requests.enable_lease_steps(Instant::now() + TIMEOUT).await;
+            requests.enable_lease_steps(&Context::of_node(Instant::now() + TIMEOUT)).await;
         }
         Ok(())
     }

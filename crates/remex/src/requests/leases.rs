@@ -4,7 +4,7 @@ use std::time::Instant;
 
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Command, Context, Effect, Error, ErrorCode, LEASES_MAX, Outcome,
+    ClusterVersion, Command, Context, Effect, Error, ErrorCode, LEASES_MAX, Outcome, RefusalCause,
     SESSION_ID_MIN, SESSIONS_MAX,
 };
 use remex_ops::pool::Pool;
@@ -28,13 +28,15 @@ impl RequestHandler {
             return Ok(());
         }
         let is_session = lease >= SESSION_ID_MIN;
-        let (pool, places, hint) = match is_session {
+        let (cause, pool, places, hint) = match is_session {
             true => (
+                RefusalCause::Sessions,
                 Pool::new(SESSIONS_MAX, state.session_count()),
                 "sessions of the cluster",
                 "close unused sessions, or write without a session",
             ),
             false => (
+                RefusalCause::Leases,
                 Pool::new(LEASES_MAX, state.lease_count()),
                 "leases of the cluster",
                 "revoke unused leases, or attach several keys to one lease",
@@ -43,6 +45,7 @@ impl RequestHandler {
         let own = usize::try_from(state.count_owned(identity.user_id, is_session));
         // After a conflict, the Rust client writes without a session.
         pool.check_share(identity, own.unwrap_or(usize::MAX), places)
+            .inspect_err(|detail| self.limits.refusals.record(cause, detail))
             .map_err(|detail| Error::new(ErrorCode::Conflict, detail).hint(hint))
     }
 
@@ -58,7 +61,8 @@ impl RequestHandler {
         let step_timeout = context.deadline.saturating_duration_since(Instant::now());
         let bytes = self.measure_revoke(context, identity, lease).await?;
         if bytes > ATOMIC_BYTES_MAX {
-            self.enable_lease_steps(Instant::now() + step_timeout / 2).await;
+            let deadline = Instant::now() + step_timeout / 2;
+            self.enable_lease_steps(&Context { deadline, ..*context }).await;
         }
         if bytes > STEP_BYTES && command.request_key.is_none() {
             // The steps of one idempotency key add up their counts.
@@ -105,9 +109,9 @@ impl RequestHandler {
 
     /// Raises the cluster version, so that the keys of large leases are deleted in steps. If that is impossible, all
     /// keys are deleted at once, as older versions of Remex do.
-    pub(crate) async fn enable_lease_steps(&self, deadline: Instant) {
+    pub(crate) async fn enable_lease_steps(&self, context: &Context<'_>) {
         let version = ClusterVersion::LARGE_LEASES;
-        if let Err(error) = self.membership_service.require_version(version, deadline).await {
+        if let Err(error) = self.membership_service.require_version(version, context).await {
             tracing::warn!(
                 reason = error.detail,
                 "cannot delete the keys of large leases in steps; other requests wait when they end"

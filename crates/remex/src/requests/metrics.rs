@@ -14,6 +14,7 @@ use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERS
 use crate::peers::protocol::handshake::COMMIT;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
+use crate::requests::monitor::refusals;
 use crate::shared::clock::WallTime;
 use crate::shared::measurements::{Measurements, REPAIRS};
 use crate::shared::status::StatusValues;
@@ -68,6 +69,7 @@ pub(crate) fn collect(node_context: &NodeContext) -> Vec<Metric> {
         ));
     }
     push_backups(&node_context.known(), node_context.requests.clock.now(), &mut metrics);
+    metrics.push(refusals::metric(node_context));
     process(node_context, &mut metrics);
     metrics
 }

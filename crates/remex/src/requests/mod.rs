@@ -26,6 +26,7 @@ mod permitted;
 mod queue;
 mod range_delete;
 mod readiness;
+mod refused;
 mod scanner;
 mod service;
 #[cfg(test)]

@@ -5,12 +5,21 @@ use remex_model::{Error, HealthCheck};
 use crate::peers::cluster::{Cause, Cluster};
 use crate::peers::no_leader::no_leader;
 use crate::requests::context::NodeContext;
-use crate::shared::status::StatusValues;
+use crate::shared::status::{Stage, StatusValues};
 
 /// Largest lag of a node that is ready, in log entries.
 const CAUGHT_UP_ENTRIES: u64 = 1000;
 
 impl NodeContext {
+    /// Describes what the node does while it has no replica with data.
+    pub(super) fn describe_stage(&self) -> &'static str {
+        match self.status.stage() {
+            Stage::Waiting => "waiting for other nodes or for an invitation",
+            Stage::Running => "installing a snapshot of another member",
+            Stage::Repairing => "repairing damaged data from the other members",
+        }
+    }
+
     pub(super) fn check_readiness(&self) -> Vec<HealthCheck> {
         let Some(replica) = self.requests.ready_replica() else {
             let join_problem = self.membership_service.join_problem();

@@ -7,8 +7,8 @@ use remex_model::auth::{Need, SettingNeed, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
     HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
-    ReadHistory, ReadLeases, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner, Service,
-    SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
+    ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner,
+    Service, SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
 };
 
 use crate::requests::bulk::may_be_bulk;
@@ -21,7 +21,9 @@ impl NodeContext {
     /// Checks that the state has room for a value of a setting with this prefix.
     fn admit_prefix(&self, setting: SettingId, prefix: &Bytes) -> Result<(), Error> {
         match self.requests.ready_replica().filter(|_| setting.is_history()) {
-            Some(replica) => read(&replica.state).admit_history_prefix(prefix),
+            Some(replica) => read(&replica.state)
+                .admit_history_prefix(prefix)
+                .inspect_err(|it| self.record_refusal(RefusalCause::SettingsTable, &it.detail)),
             None => Ok(()),
         }
     }
@@ -52,7 +54,8 @@ impl NodeContext {
         let replica = requests.wait_readable(context, None).await?;
         let need = Need::Ranges(Verb::Read, &watch.ranges);
         let identity = requests.admit(context, need).await?;
-        let permit = requests.limits.quotas.open_watch(&identity, need)?;
+        let permit = requests.limits.quotas.open_watch(&identity, need);
+        let permit = permit.map_err(|error| requests.limits.refusals.note(error))?;
         let (newest, end) = {
             let state = read(&replica.state);
             let ends = watch.ranges.iter().map(|range| state.history_end(range));
@@ -141,6 +144,10 @@ impl Service for NodeContext {
             self.requests.check_open()?;
             self.requests.wait_for_capacity(context).await
         })
+    }
+
+    fn record_refusal(&self, cause: RefusalCause, detail: &str) {
+        self.requests.limits.refusals.record(cause, detail);
     }
 
     fn leases<'a>(

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Caller, Effect, Error, ErrorCode, ExtendedChanges, HistoryEnd, Key, KeyRange, ResultFuture,
-    Revision, RevisionChanges, Watcher as Port,
+    Caller, Effect, Error, ErrorCode, ExtendedChanges, HistoryEnd, Key, KeyRange, RefusalCause,
+    ResultFuture, Revision, RevisionChanges, Watcher as Port,
 };
 use remex_replica::watch::{Accepted, HistoryPage, Next};
 use remex_state::ReadError;
@@ -189,6 +189,7 @@ impl Watcher {
             Ok(Accepted::NoMemory) => {
                 let detail = "slow watches use all memory of this node for large revisions";
                 let hint = "continue on another node after the last revision";
+                self.sources.requests.limits.refusals.record(RefusalCause::Memory, detail);
                 return Err(Error::new(ErrorCode::Overloaded, detail).hint(hint).retry_after(1000));
             }
             Err(ChangesError::Compacted(end)) => return Err(compacted(after, &end)),

@@ -8,6 +8,7 @@ use remex_model::{Limits, Settings};
 
 use crate::shared::large_values::LargeValues;
 use crate::shared::quotas::NodeQuotas;
+use crate::shared::refusals::Refusals;
 
 /// The limits for requests on this node.
 #[derive(Debug)]
@@ -16,6 +17,7 @@ pub(crate) struct NodeLimits {
     own: Limits,
     current: ArcSwap<Limits>,
     pub(crate) quotas: NodeQuotas,
+    pub(crate) refusals: Refusals,
     pub(crate) large_values: LargeValues,
     audits_keys: AtomicBool,
 }
@@ -26,6 +28,7 @@ impl NodeLimits {
             current: ArcSwap::from_pointee(own.clone()),
             own,
             quotas: NodeQuotas::default(),
+            refusals: Refusals::default(),
             large_values: LargeValues::new(),
             audits_keys: AtomicBool::new(false),
         }
@@ -43,7 +46,9 @@ impl NodeLimits {
     /// Applies the stored settings of the cluster.
     pub(crate) fn apply(&self, settings: &Settings) {
         self.current.store(Arc::new(settings.limits(&self.own)));
-        self.quotas.apply(&settings.quotas);
+        if self.quotas.apply(&settings.quotas) {
+            self.refusals.clear_quotas();
+        }
         self.audits_keys.store(settings.audits_keys(), Ordering::Relaxed);
     }
 }

@@ -12,6 +12,7 @@ pub(crate) mod measurements;
 pub(crate) mod observation;
 pub(crate) mod prefixes;
 pub(crate) mod quotas;
+pub(crate) mod refusals;
 pub(crate) mod rules;
 #[cfg(test)]
 pub(crate) mod samples;

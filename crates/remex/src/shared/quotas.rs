@@ -55,14 +55,15 @@ impl Meter {
 }
 
 impl NodeQuotas {
-    /// Uses new quotas, and keeps the counts of known users and prefixes.
-    pub(crate) fn apply(&self, quotas: &Quotas) {
+    /// Uses new quotas, and keeps the counts of known users and prefixes. Returns whether the quotas have changed.
+    pub(crate) fn apply(&self, quotas: &Quotas) -> bool {
         let known = self.0.load();
         let metered = quotas.0.iter().map(|(scope, quota)| {
             let meter = known.get(scope).map(|(_, meter)| Arc::clone(meter));
             (scope.clone(), (quota.clone(), meter.unwrap_or_default()))
         });
         self.0.store(Arc::new(metered.collect()));
+        known.values().map(|(quota, _)| quota).ne(quotas.0.values())
     }
 
     pub(crate) fn watches(&self, scope: &Scope) -> u64 {

@@ -1,12 +1,12 @@
 //! The published status of a node: leader, membership, health and positions. The driver writes it, everything else
 //! reads it.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use remex_consensus::{Leadership, Progress, Role};
-use remex_model::{DiskUsage, Index, Membership, NodeId, Revision, Term};
+use remex_model::{ClusterVersion, DiskUsage, Index, Membership, NodeId, Revision, Term};
 use tokio::sync::watch;
 
 use crate::Fatal;
@@ -67,6 +67,8 @@ pub(crate) struct PublishedStatus {
     leader: AtomicU64,
     /// The newest term. Like `leader`, it is in many responses.
     term: AtomicU64,
+    /// The newest cluster version that a client of this node has begun, or 0.
+    raised_version: AtomicU32,
     /// Whether this node refuses puts because a disk is full.
     refuses_puts: AtomicBool,
     /// Disk space that is left for puts. Each put reduces the value, until the free space is measured again.
@@ -102,6 +104,15 @@ impl PublishedStatus {
 
     pub(crate) fn term(&self) -> Term {
         Term(self.term.load(Ordering::Relaxed))
+    }
+
+    pub(crate) fn raised_version(&self) -> Option<ClusterVersion> {
+        let version = self.raised_version.load(Ordering::Relaxed);
+        (version != 0).then_some(ClusterVersion(version))
+    }
+
+    pub(crate) fn set_raised_version(&self, version: ClusterVersion) {
+        self.raised_version.fetch_max(version.0, Ordering::Relaxed);
     }
 
     /// Changes the published values. Wakes the tasks that wait for another leader or for the end of all

@@ -25,9 +25,9 @@ const TEXT_MAX: usize = 4000;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Checks the quorum, the speed and the space of the disks, the clocks, the certificates, the versions,
-the history, and ports without TLS or users, on all members. One node must respond, but the cluster
-needs no quorum. The command changes nothing, and takes up to 6 seconds. With users, the checks of
-disk space, certificates and ports need the role root.
+the history, ports without TLS or users, and whatever refuses clients, on all members. One node must
+respond, but the cluster needs no quorum. The command changes nothing, and takes up to 6 seconds.
+With users, the checks of disk space, certificates and ports need the role root.
 
 Exit code 8 if there is a finding, also if no endpoint responds.
 Output formats: table (default on a terminal), json (default otherwise).
@@ -122,7 +122,8 @@ fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
 fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     let contacts_cluster = |command: &&str| {
         let name = command.split(' ').next().unwrap_or_default();
-        ["auth", "backup", "cluster", "health", "settings"].contains(&name)
+        ["auth", "backup", "cluster", "health", "lease", "quota", "settings", "status", "top"]
+            .contains(&name)
             && !command.ends_with("--help")
     };
     match fix.strip_prefix("remex ").filter(contacts_cluster) {
@@ -143,17 +144,16 @@ fn for_this_cluster(fix: &str, globals: &Globals) -> String {
 
 fn describe(Diagnosis { findings, checks, .. }: &Diagnosis) -> String {
     let row = |check: &CheckResult| {
-        let result = match check.ok {
-            Some(false) => "PROBLEM",
-            Some(true) if check.skipped.is_empty() => "ok",
-            Some(true) => "partly ok",
-            None => "not checked",
+        let (result, detail) = match check.ok {
+            Some(false) => ("PROBLEM", summarize(check, findings)),
+            Some(true) if check.skipped.is_empty() => ("ok", check.expects.clone()),
+            Some(true) => ("partly ok", check.expects.clone()),
+            None => ("not checked", check.skipped.join(", ")),
         };
-        vec![check.name.clone(), result.to_owned(), check.expects.clone()]
+        vec![check.name.clone(), result.to_owned(), detail]
     };
     let line = |text: &str| output::on_a_line(text, TEXT_MAX);
-    let mut text =
-        output::table(&["CHECK", "RESULT", "EXPECTED"], checks.iter().map(row).collect());
+    let mut text = output::table(&["CHECK", "RESULT", "DETAIL"], checks.iter().map(row).collect());
     let mut reasons: Vec<&String> = checks.iter().flat_map(|check| &check.skipped).collect();
     reasons.sort();
     reasons.dedup();
@@ -173,6 +173,16 @@ fn describe(Diagnosis { findings, checks, .. }: &Diagnosis) -> String {
         0 => "\nNo problem found.\n".to_owned(),
         1 => "\n1 problem found.\n".to_owned(),
         count => format!("\n{count} problems found.\n"),
+    }
+}
+
+/// Returns the title of the first finding of a check, and the number of its other findings.
+fn summarize(check: &CheckResult, findings: &[Finding]) -> String {
+    let mut titles = findings.iter().filter(|it| it.check == check.name).map(|it| &*it.title);
+    let first = titles.next().unwrap_or_default();
+    match titles.count() {
+        0 => first.to_owned(),
+        others => format!("{first} (and {others} more)"),
     }
 }
 

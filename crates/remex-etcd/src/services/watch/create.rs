@@ -1,7 +1,7 @@
 //! Creates a watch on a stream.
 
 use bytes::Bytes;
-use remex_model::{Consistency, Error, ErrorCode, Revision};
+use remex_model::{Consistency, Error, ErrorCode, RefusalCause, Revision};
 
 use super::events::Selection;
 use super::{NO_WATCH, Session, Watch};
@@ -31,6 +31,7 @@ impl Session<'_> {
         if self.watches.count() >= WATCHES_MAX {
             let detail =
                 format!("this stream already has {WATCHES_MAX} watches, which is the limit");
+            self.context.call.service().record_refusal(RefusalCause::Streams, &detail);
             let error = Error::new(ErrorCode::Overloaded, detail).hint("open another stream");
             return self.refuse_with(error).await;
         }

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::backups::{self, BackupSummaryBody};
 use super::body;
+use super::finding::FindingBody;
 use crate::admin::within;
 use crate::native::precondition;
 use crate::native::query::Query;
@@ -78,6 +79,9 @@ pub(super) struct WithExtras<T> {
     certificate: Option<ExpiryBody>,
     #[serde(skip_serializing_if = "Option::is_none")]
     backup: Option<BackupSummaryBody>,
+    /// Why the responding node refuses clients. Events have these among their findings instead.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) refusals: Vec<FindingBody>,
 }
 
 pub(super) fn with_extras<T>(shared: &NativeState, body: T) -> WithExtras<T> {
@@ -87,7 +91,7 @@ pub(super) fn with_extras<T>(shared: &NativeState, body: T) -> WithExtras<T> {
         ca_expires: time(expiry.ca_s),
         days_left: remex_tls::days_until(expiry.node_s.min(expiry.ca_s)),
     });
-    WithExtras { body, certificate, backup: backups::summary(shared) }
+    WithExtras { body, certificate, backup: backups::summary(shared), refusals: Vec::new() }
 }
 
 fn time(time_s: i64) -> String {

@@ -23,7 +23,9 @@ pub(crate) async fn status(State(shared): Shared, uri: Uri) -> HandlerResult {
 pub(crate) async fn cluster(State(shared): Shared, uri: Uri) -> HandlerResult {
     let admin = shared.admin();
     let body = ClusterBody::new(admin.cluster(), admin.problems(), admin);
-    response::info(&uri, &with_extras(&shared, body))
+    let mut body = with_extras(&shared, body);
+    body.refusals.extend(admin.refusals().into_iter().map(Into::into));
+    response::info(&uri, &body)
 }
 
 pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {

@@ -19,6 +19,7 @@ mod console;
 mod description;
 mod errors;
 mod export;
+mod finding;
 mod forget;
 mod health;
 mod history;

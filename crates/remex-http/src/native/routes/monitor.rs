@@ -10,7 +10,7 @@ use axum::response::Response;
 use http::request::Parts;
 use http::{StatusCode, Uri};
 use remex_model::monitor::{
-    CheckResult, ClusterEvent, Finding, LiveCluster, Load, Observer, PrefixLoad, Sample,
+    CheckResult, ClusterEvent, LiveCluster, Load, Observer, PrefixLoad, Sample,
 };
 use remex_model::{Error, ErrorCode, Revision};
 use remex_ops::Call;
@@ -18,6 +18,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::certificates::with_extras;
+use super::finding::FindingBody;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::{NativeState, Shared};
@@ -225,32 +226,6 @@ pub(super) struct DoctorBody {
     /// The problems, critical ones first.
     findings: Vec<FindingBody>,
     checks: Vec<CheckResultBody>,
-}
-
-/// A problem that needs an operator.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(super) struct FindingBody {
-    code: String,
-    /// The name of the check that has found the problem.
-    check: String,
-    /// `critical` or `warning`.
-    severity: &'static str,
-    /// The name of the member, or `null` for a problem of the whole cluster.
-    member: Option<String>,
-    title: String,
-    /// Cause and consequence. The last sentence says when and where to run `fix`.
-    detail: String,
-    /// A command for a shell.
-    fix: String,
-}
-
-impl From<Finding> for FindingBody {
-    fn from(finding: Finding) -> Self {
-        let Finding { code, check, is_critical, member, title, detail, fix, .. } = finding;
-        let severity = if is_critical { "critical" } else { "warning" };
-        Self { code, check, severity, member, title, detail, fix }
-    }
 }
 
 /// The result of one check.

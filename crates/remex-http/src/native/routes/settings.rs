@@ -8,7 +8,9 @@ use axum::extract::Path;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
-use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
+use remex_model::{
+    ClusterSettings, Error, ErrorCode, ExtendedCommand, RefusalCause, SettingChange, SettingId,
+};
 use remex_ops::Call;
 use serde_json::{Map, Value};
 
@@ -82,7 +84,7 @@ pub(crate) async fn change(
         let value = parse_value(setting, json.to_string().trim_matches('"'))?;
         *json = value_json(setting, value);
         changes.push(SettingChange::new(setting, prefix.clone(), Some(value)));
-        check_prefixes(&settings, setting, &prefix)?;
+        check_prefixes(&call, &settings, setting, &prefix)?;
     }
     set(&call, &parts, changes).await?;
     Ok(response::json(StatusCode::OK, &values, is_pretty))
@@ -120,7 +122,7 @@ pub(crate) async fn one(
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
             let value = parse_value(setting, text)?;
             let settings = call.settings().await?;
-            check_prefixes(&settings, setting, &prefix)?;
+            check_prefixes(&call, &settings, setting, &prefix)?;
             set(&call, &parts, vec![SettingChange::new(setting, prefix, Some(value))]).await?;
             value
         }
@@ -132,6 +134,7 @@ pub(crate) async fn one(
 
 /// Checks the number of prefixes with their own settings. The audit has its own limit, which only root can use.
 fn check_prefixes(
+    call: &Call,
     settings: &ClusterSettings,
     setting: SettingId,
     prefix: &Bytes,
@@ -143,6 +146,7 @@ fn check_prefixes(
     }
     let detail =
         format!("{PREFIXES_MAX} prefixes already have their own settings, which is the limit");
+    call.service().record_refusal(RefusalCause::SettingsTable, &detail);
     Err(Error::new(ErrorCode::RequestTooLarge, detail)
         .hint("remove the settings of another prefix: DELETE /v1/settings/{name}?prefix=P"))
 }

@@ -1,7 +1,5 @@
 //! Raises the cluster version when a client request needs a feature of a newer version.
 
-use std::time::Instant;
-
 use remex_model::{ClusterVersion, Context, Error, ErrorCode, MemberChange, Membership};
 
 use super::propose::{LeaderError, Proposer};
@@ -22,7 +20,7 @@ impl MembershipService {
     pub(crate) async fn require_version(
         &self,
         version: ClusterVersion,
-        deadline: Instant,
+        context: &Context<'_>,
     ) -> Result<(), Error> {
         let replica = self.require_replica()?;
         let membership = replica.cluster.membership();
@@ -33,8 +31,12 @@ impl MembershipService {
         // that all members, including the leader, support the cluster version.
         check_support(&replica.cluster, &membership, version)?;
         let request = LeaderRequest::RaiseVersion(version);
-        match self.request_leader(&Context::until(deadline), request, &mut false).await? {
-            PeerResponse::Accepted => Ok(()),
+        match self.request_leader(context, request, &mut false).await? {
+            PeerResponse::Accepted if context.caller.is_node() => Ok(()),
+            PeerResponse::Accepted => {
+                replica.cluster.status.set_raised_version(version);
+                Ok(())
+            }
             other => Err(unexpected(&other)),
         }
     }

@@ -19,10 +19,11 @@ pub(super) enum Check {
     History,
     Exposure,
     Backups,
+    Clients,
 }
 
 impl Check {
-    pub(super) const ALL: [Self; 9] = [
+    pub(super) const ALL: [Self; 10] = [
         Self::Quorum,
         Self::DiskSpeed,
         Self::DiskSpace,
@@ -32,6 +33,7 @@ impl Check {
         Self::History,
         Self::Exposure,
         Self::Backups,
+        Self::Clients,
     ];
 
     /// Returns the name in the API, and what the check expects.
@@ -46,6 +48,7 @@ impl Check {
             Self::History => ("history", "no other limit ends the history before history-age"),
             Self::Exposure => ("exposure", "ports beyond loopback need TLS and credentials"),
             Self::Backups => ("backups", "the backups of the schedule succeed in time"),
+            Self::Clients => ("clients", "no alarm, quota or limit refuses clients"),
         }
     }
 
@@ -56,7 +59,14 @@ impl Check {
     /// Returns whether every user may see what members report for a check. The other checks show paths on the machines, or
     /// weak points.
     pub(super) fn is_public(name: &str) -> bool {
-        let public = [Self::Quorum, Self::DiskSpeed, Self::Clocks, Self::Versions, Self::History];
+        let public = [
+            Self::Quorum,
+            Self::DiskSpeed,
+            Self::Clocks,
+            Self::Versions,
+            Self::History,
+            Self::Clients,
+        ];
         public.iter().any(|check| check.name() == name)
     }
 

@@ -47,6 +47,10 @@ pub(super) fn examine(
                 (Check::Versions, _) => member.version.is_none().then_some("has not connected"),
                 (_, None) if is_asked => Some("does not respond"),
                 (_, None) => Some("runs an earlier release"),
+                // The releases up to 0.3 have this number, and do not report their refusals.
+                (Check::Clients, _) if member.version.as_deref() == Some("0.1.0") => {
+                    Some("runs an earlier release")
+                }
                 (_, Some(report)) => {
                     report.skipped.iter().any(|it| it == result.name).then_some("has no result")
                 }

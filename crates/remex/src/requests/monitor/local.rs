@@ -13,7 +13,7 @@ use remex_state::{HistoryLimit, ShortHistory};
 
 use super::checks::{Check, add_voter, critical_if, disk_hangs, rough_time};
 use super::report::NodeReport;
-use super::{backups, security};
+use super::{backups, refusals, security};
 use crate::config::timeouts::{STUCK, millis};
 use crate::disk::probe::{SLOW_SYNC, TestedDisk};
 use crate::membership::service::ReportSource;
@@ -64,6 +64,7 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
         let histories = short_histories(node);
         let histories = histories.iter().take(SHORT_HISTORIES_MAX);
         report.findings.extend(histories.map(|short| short_history(short, own)));
+        report.findings.extend(refusals::findings(node));
         report.findings.extend(security::findings(node, own, view));
         report.findings.extend(backups::of_member(node, &own.name));
         for finding in &mut report.findings {

@@ -12,6 +12,7 @@ use remex_model::{Caller, Context, Effect, Error, ErrorCode, KeyRange, ResultFut
 use tokio::sync::watch;
 
 use super::checks::Check;
+use super::refusals::redact;
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
@@ -136,7 +137,7 @@ fn visible(examination: &Examination, is_root: bool) -> Diagnosis {
         seen.insert((finding.member.clone(), finding.title.clone()))
     });
     let mut diagnosis = Diagnosis::default();
-    diagnosis.findings.extend(findings.cloned());
+    diagnosis.findings.extend(findings.cloned().map(|it| if is_root { it } else { redact(it) }));
     diagnosis.findings.sort_by_key(|finding| !finding.is_critical);
     diagnosis.checks.clone_from(&examination.checks);
     for check in &mut diagnosis.checks {

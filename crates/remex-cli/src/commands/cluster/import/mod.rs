@@ -13,9 +13,9 @@ use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use remex_client::{DeletePrefix, Deleted};
+use remex_client::{Call, Cluster, DeletePrefix, Deleted};
 use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, Link, Summary};
-use remex_model::Key;
+use remex_model::{ClusterVersion, Key};
 use remex_ops::import::{ImportFormat, ImportOptions};
 
 use self::report::Reporter;
@@ -25,7 +25,7 @@ use super::snapshot::verify::read_start;
 use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::session::Session;
+use crate::session::{Session, show_notice};
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -267,6 +267,9 @@ impl Import {
                 (import::download(etcd, progress).await.map_err(failure)?, cluster)
             }
         };
+        if cluster.is_some() {
+            announce_version(globals).await?;
+        }
         let needs = snapshot.needs();
         let copy = async |target| {
             let mut importer = Importer::copy(snapshot, target, self.replace, progress).await?;
@@ -306,4 +309,19 @@ impl Import {
             )
         })
     }
+}
+
+/// Prints a notice if the import of a whole etcd will raise the cluster version.
+async fn announce_version(globals: &Globals) -> Result<(), Failure> {
+    let needed = ClusterVersion::MAINTENANCE;
+    let response = Session::open(globals)?.send(&Call::read("/v1/cluster")).await;
+    // The import itself reports a cluster that it cannot use.
+    if response.and_then(|it| it.json::<Cluster>()).is_ok_and(|it| it.cluster_version < needed.0) {
+        show_notice(&format!(
+            "an import raises the cluster version to {needed}, after which a downgrade to a \
+             release before {} is no longer possible",
+            needed.first_release()
+        ));
+    }
+    Ok(())
 }

@@ -2,6 +2,7 @@
 
 mod cause;
 mod expiry;
+mod warnings;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -33,8 +34,8 @@ const FURTHER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Show the leader, the members, and how many more may fail
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Sends a request to the endpoint and one to the leader, because only the leader knows the lag of the
-members. Lines that start with ! name a problem and a command that helps.
+Asks the endpoint and then all members: the leader knows their lag, and each member knows whether it
+refuses clients. Lines that start with ! name a problem and a command that helps.
 
 Exit code 6 if no endpoint responds, 8 if the cluster has no leader or no quorum.
 Output formats: table (default on a terminal), json (default otherwise, the object of the API).
@@ -62,6 +63,7 @@ impl Status {
                 break;
             }
         }
+        let first = response.clone();
         if let Some(answer) = find_leader(&cluster, &session).await {
             (cluster, response) = answer;
         }
@@ -79,7 +81,7 @@ impl Status {
             }
         }
         let cause = Cause::find(&cluster, &response, &session).await;
-        let mut warnings = expiry::warnings(&cluster, &session).await;
+        let mut warnings = warnings::collect(&cluster, &first, &session).await;
         let (backups, backup_problem) = backup::status::describe(&response, &session).await;
         warnings.extend(backup_problem);
         if format == Format::Json {

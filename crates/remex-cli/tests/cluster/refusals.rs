@@ -1,0 +1,172 @@
+//! Operators see whatever refuses clients, and users see when their command raises the cluster version.
+
+use std::io::Write;
+use std::net::TcpStream;
+
+use remex_client::Finding;
+use remex_model::{ClusterVersion, SupportedVersions};
+use remex_testkit::cluster::Node;
+
+use crate::cluster::doctor::{Doctor, run_fix};
+use crate::cluster::users::User;
+use crate::cluster::{expect_success, prepare, put, run_on, start, wait_for, wait_for_settings};
+
+fn is_refusing(node: &Node, cause: &str) -> bool {
+    node.metric("remex_refusing", &format!("cause=\"{cause}\"")).unwrap() == Some(1.0)
+}
+
+/// Checks the metric of the refusing node, and `remex doctor` and `remex status` through the asked node.
+fn expect_visible(refusing: &Node, asked: &Node, cause: &str) -> Finding {
+    wait_for(cause, || is_refusing(refusing, cause));
+    let finding = Doctor::of(asked).find(cause);
+    let line = format!("\n! {}; see: ", finding.title);
+    wait_for(&line, || {
+        run_on(asked, &["status", "-o", "table"]).stdout.matches(&line).count() == 1
+    });
+    finding
+}
+
+fn change_alarm(node: &Node, action: &str, alarm: &str) {
+    let body = format!(r#"{{"action":"{action}","alarm":"{alarm}"}}"#);
+    let reply = User(node, "").send(&format!("POST /v3/maintenance/alarm {body}"));
+    assert_eq!(reply.status, 200, "{}", reply.text());
+}
+
+#[test]
+fn alarms_and_the_refusals_of_one_follower_are_visible_through_the_leader() {
+    let cluster = start(3);
+    let leader = cluster.wait_leader().unwrap();
+    let [leader, follower] = [leader, (leader + 1) % 3].map(|it| &cluster.nodes()[it]);
+    wait_for_settings(follower);
+    for (alarm, cause) in [("NOSPACE", "alarm_nospace"), ("CORRUPT", "alarm_corrupt")] {
+        change_alarm(leader, "ACTIVATE", alarm);
+        let finding = expect_visible(follower, leader, cause);
+        assert_eq!(finding.severity, "critical");
+        assert!(finding.fix.starts_with("etcdctl alarm disarm --endpoints http"), "{finding:?}");
+        let table = run_on(leader, &["doctor", "-o", "table"]).stdout;
+        let row = table.lines().find(|row| row.starts_with("clients")).unwrap();
+        assert!(row.contains("PROBLEM") && row.ends_with(&finding.title), "{table}");
+        change_alarm(leader, "DEACTIVATE", alarm);
+    }
+
+    let user = User(follower, "");
+    expect_success(user.run("quota set closed --prefix app/ --rate 0", ""));
+    wait_for("refused read", || user.send("GET /v1/kv/app/a").status == 429);
+    let finding = expect_visible(follower, leader, "rate_limited");
+    assert_eq!(finding.member.as_deref(), Some(follower.name()));
+    assert!(run_fix(&finding, &cluster).contains("closed"));
+    expect_success(user.run("quota remove closed", ""));
+    Doctor::of(leader).wait(&[]);
+}
+
+#[test]
+fn quota_is_visible_when_it_refuses_or_is_used_up_and_only_root_sees_its_name() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let user = User(node, "");
+    expect_success(user.run("quota set payroll --prefix hr/ --bytes 5", ""));
+    assert_eq!(user.send("PUT /v1/kv/hr/a too long").status, 507);
+    assert!(expect_visible(node, node, "quota_exceeded").detail.contains("`hr/`"));
+    expect_success(user.run("quota set payroll --prefix hr/ --keys 1 --leases 0", ""));
+    wait_for("end of the finding", || !is_refusing(node, "quota_exceeded"));
+    put(node, "hr/a", "1");
+    assert!(expect_visible(node, node, "quota_exceeded").detail.contains("1 of 1 keys"));
+
+    let root = user.auth("enable");
+    let ada = User(node, &root).add_user("ada", "read");
+    assert!(User(node, &root).send("GET /v1/doctor").text().contains("payroll"));
+    for path in ["/v1/doctor", "/v1/cluster", "/metrics"] {
+        let text = User(node, &ada).send(&format!("GET {path}")).text();
+        assert!(text.contains("quota_exceeded") && !text.contains("payroll"), "{text}");
+    }
+}
+
+#[test]
+fn full_tables_are_visible() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let tables = [
+        ("quota_table_full", r#"PUT /v1/quotas/q# {"prefix":"p#/","keys":5}"#),
+        ("settings_table_full", "PUT /v1/settings/history-age?prefix=#/ 1h"),
+    ];
+    for (cause, request) in tables {
+        assert!(!is_refusing(node, cause));
+        let send = |number: usize| User(node, "").send(&request.replace('#', &number.to_string()));
+        let refused = (0..1000).map(send).find(|reply| reply.status >= 400).unwrap();
+        assert!(is_refusing(node, cause), "{}", refused.text());
+    }
+    for finding in Doctor::of(node).wait(&tables.map(|(cause, _)| cause)).findings {
+        run_fix(&finding, &cluster);
+    }
+}
+
+#[test]
+fn exhausted_streams_and_connections_are_visible() {
+    let mut cluster = prepare(1);
+    cluster.node(0).start_after("ulimit -n 300").unwrap();
+    cluster.wait_ready().unwrap();
+    let node = &cluster.nodes()[0];
+    let watches = (0..300).map(|_| User(node, "").watch());
+    let watches: Vec<_> = watches.take_while(|(_, text)| text.contains("sync")).collect();
+    expect_visible(node, node, "streams_full");
+    drop(watches);
+
+    // A connection is in use while its request waits for the body.
+    let mut busy = Vec::new();
+    wait_for("refused connection", || {
+        busy.extend((0..10).map(|_| {
+            let mut stream = TcpStream::connect(node.address()).unwrap();
+            write!(stream, "PUT /v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\n\r\n")
+                .ok();
+            stream
+        }));
+        node.get("/v1/kv/a").is_ok_and(|reply| reply.status == 429)
+    });
+    assert!(is_refusing(node, "connections_full"));
+    Doctor::of(node).wait(&["connections_full", "streams_full"]);
+}
+
+#[test]
+fn waiting_node_reports_that_it_is_not_ready_and_the_guide_lists_all_causes() {
+    let mut cluster = prepare(3);
+    cluster.node(0).start().unwrap();
+    cluster.node(0).wait_reply("/livez", |reply| reply.status == 200).unwrap();
+    let node = &cluster.nodes()[0];
+    assert!(is_refusing(node, "not_ready"));
+    let guide = include_str!("../../../../docs/how-to/monitoring.md");
+    for series in node.get("/metrics").unwrap().text().split("remex_refusing{cause=\"").skip(1) {
+        let cause = series.split('"').next().unwrap();
+        assert!(guide.contains(&format!("\n| `{cause}` |")), "{cause} is not documented");
+    }
+}
+
+#[test]
+fn only_the_command_that_raises_the_cluster_version_prints_a_note() {
+    for (command, version) in [
+        ("incr count --quiet", 5),
+        ("revert count --to 2 --yes", 5),
+        ("forget count --yes", 5),
+        ("backup schedule --every 1h --to DIR/backups", 6),
+    ] {
+        let cluster = start(1);
+        let node = &cluster.nodes()[0];
+        wait_for_settings(node);
+        let notes = |line: &str| {
+            let line = line.replace("DIR", cluster.directory().to_str().unwrap());
+            let output = User(node, "").run(&line, "");
+            assert_eq!(output.code, Some(0), "{output:?}");
+            output.stderr.matches(&format!("cluster version has risen to {version}, so")).count()
+        };
+        let lines = ["put count 1", "put count 2", command, command];
+        assert_eq!(lines.map(notes), [0, 0, 1, 0], "{command}");
+    }
+}
+
+#[test]
+fn first_release_of_each_cluster_version_matches_the_guide() {
+    let guide = include_str!("../../../../docs/how-to/upgrade.md");
+    for version in (1..=SupportedVersions::OWN.newest.0).map(ClusterVersion) {
+        let row = format!("\n| {version} | {} |", version.first_release());
+        assert!(guide.contains(&row), "no row {row}");
+    }
+}

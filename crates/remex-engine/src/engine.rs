@@ -147,6 +147,12 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns an upper limit for the space that compaction can free. Each row that is not merged
     /// yet may replace an older row of the same size.
     fn reclaimable_bytes(&self) -> u64;
+
+    /// Returns the size of the rows that are not merged with the oldest ones yet. [`Engine::reclaim`]
+    /// may need space for a copy of them.
+    fn unmerged_bytes(&self) -> u64 {
+        self.reclaimable_bytes()
+    }
 }
 
 /// All keys are lower than this one, which an engine may use for itself.

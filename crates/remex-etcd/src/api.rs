@@ -26,7 +26,7 @@ pub struct Options {
     pub progress_interval: Duration,
     /// Time without use after which a token of `Authenticate` expires.
     pub token_ttl: Duration,
-    /// Size of the stored data above which the alarm `NOSPACE` is raised.
+    /// Size of the current keys above which the alarm `NOSPACE` is raised. The node must have the same quota.
     pub quota_bytes: Option<u64>,
     /// The election timeout of the node. The shortest lease and the end of streams without a leader depend on it.
     pub election_timeout: Duration,
@@ -61,8 +61,6 @@ pub(crate) struct Api {
     pub(crate) pacing: Pacing,
     pub(crate) logins: Arc<SlidingLogins>,
     pub(crate) lock_queues: QueueReader,
-    /// Locked while the node frees space because it has exceeded its quota.
-    pub(crate) freeing_space: Arc<tokio::sync::Mutex<()>>,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
 }
@@ -75,7 +73,6 @@ impl Api {
             options,
             pacing: Pacing::default(),
             lock_queues: QueueReader::default(),
-            freeing_space: Arc::default(),
             cluster_id: OnceLock::new(),
         }
     }

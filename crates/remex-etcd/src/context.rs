@@ -89,17 +89,32 @@ impl Context {
         self.admin().maintenance().compaction_mark.unwrap_or_default()
     }
 
-    /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised. Raises the alarm if this node stores
-    /// more than its quota.
-    pub(crate) async fn check_space(&self) -> Result<(), Status> {
+    /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised. Raises the alarm if the keys would
+    /// exceed the quota with `bytes` more.
+    pub(crate) async fn check_space(&self, bytes: usize) -> Result<(), Status> {
         let admin = self.admin();
         if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
             return Err(Status::NO_SPACE);
         }
-        if self.api.options.quota_bytes.is_none_or(|quota| admin.stored_bytes() <= quota) {
+        if space::fits(&self.api, bytes) {
             return Ok(());
         }
-        Box::pin(space::exceed_quota(self)).await
+        // The store refuses such a request anyway, so it must not stop other clients.
+        if bytes > self.call.service().limits().request_bytes_max && space::fits(&self.api, 0) {
+            return Ok(());
+        }
+        // A lagging member may not have applied the latest deletes.
+        Box::pin(self.catch_up(Consistency::Linearizable)).await?;
+        if space::fits(&self.api, bytes) {
+            return Ok(());
+        }
+        // The request is refused even if the cluster cannot store the alarm.
+        if !Box::pin(space::raise_alarm(&self.api)).await {
+            self.call
+                .service()
+                .record_refusal(RefusalCause::AlarmNoSpace, "the keys exceed the quota");
+        }
+        Err(Status::NO_SPACE)
     }
 
     /// Reserves memory for a response of this total size. Call it only while the request has changed nothing.

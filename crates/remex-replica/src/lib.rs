@@ -25,6 +25,7 @@
 
 mod admission;
 mod apply;
+mod auto_compaction;
 mod bug;
 mod checkpoints;
 mod convert;

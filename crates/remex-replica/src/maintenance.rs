@@ -7,6 +7,7 @@ use std::time::Duration;
 use remex_engine::Engine;
 use remex_model::{Index, NodeId};
 
+use crate::auto_compaction::RevisionSamples;
 use crate::space::{RESERVE_BYTES, measure};
 use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
@@ -38,6 +39,10 @@ const FLUSH_TIME_MAX: Duration = Duration::from_secs(5);
 /// disk for a shorter time. This is also the interval between attempts to write to a full disk.
 const FULL_AGE: Duration = Duration::from_secs(1);
 
+/// A disk that has been full for this time needs a margin of free space, even if no put was refused. Until then, the node
+/// may have filled it with history.
+const LASTING_FULL_AGE: Duration = Duration::from_secs(10);
+
 /// Interval between two measurements of the free disk space while there are no writes.
 const MEASURE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -58,6 +63,9 @@ pub(crate) struct Maintenance<S: Storage> {
     /// Whether a put was refused because of a full disk since the last measurement.
     pub(crate) put_was_refused: bool,
     full_since: Option<Duration>,
+    /// Whether the disk stays full until a margin beyond the reserve is free.
+    needs_margin: bool,
+    revisions: RevisionSamples,
     /// Changes that did not fit on the disk.
     unwritten: Option<remex_state::FrozenBuffer<S::Engine>>,
     /// Whether the disk had no space for the last flush.
@@ -84,6 +92,8 @@ impl<S: Storage> Maintenance<S> {
             measured: None,
             put_was_refused: false,
             full_since: None,
+            needs_margin: false,
+            revisions: RevisionSamples::default(),
             unwritten: None,
             flush_has_failed: false,
             flushed_at: now,
@@ -98,8 +108,10 @@ impl<S: Storage> Maintenance<S> {
     fn measured(&mut self, disks: &[Capacity], now: Duration) {
         self.is_measuring = false;
         let used_bytes = self.log_bytes + self.engine.disk_bytes();
-        let was_full = std::mem::take(&mut self.put_was_refused) || self.space.disk.full;
-        self.space = measure(disks, RESERVE_BYTES, used_bytes, was_full);
+        self.needs_margin |= std::mem::take(&mut self.put_was_refused)
+            || self.full_since.is_some_and(|since| now - since >= LASTING_FULL_AGE);
+        self.space = measure(disks, RESERVE_BYTES, used_bytes, self.needs_margin);
+        self.needs_margin &= self.space.disk.full;
         self.full_since = match self.space.disk.full {
             true => Some(self.full_since.unwrap_or(now)),
             false => None,
@@ -136,8 +148,20 @@ impl<S: Storage, R> Replica<S, R> {
             self.maintenance.measured = Some((self.core.last_index(), self.now));
             host.start(Job::Storage(StorageJob::Measure));
         }
+        self.compact_automatically();
         self.flush_if_due(host);
         self.keep_log(host);
+    }
+
+    fn compact_automatically(&mut self) {
+        let (age, revision) = {
+            let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
+            (state.space_options().compaction_age, state.revision())
+        };
+        let revisions = &mut self.maintenance.revisions;
+        if let Some(aged) = age.and_then(|age| revisions.advance(revision, self.now, age)) {
+            self.state.write().unwrap_or_else(PoisonError::into_inner).compact_automatically(aged);
+        }
     }
 
     /// Returns whether the free disk space must be measured. An idle node measures it once per

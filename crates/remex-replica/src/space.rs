@@ -33,13 +33,15 @@ const UNIT_PART: u64 = 32;
 const TABLE_PART: u64 = 128;
 const TABLE_BYTES_MIN: u64 = 256 * 1024;
 
-/// On a small disk with little free space, data of at most this fraction of the disk (1/32) may
-/// wait for compaction.
-const UNMERGED_PART: u64 = 32;
+/// Data of this fraction of the reserve (1/8) may always wait for compaction.
+const UNMERGED_RESERVE_PART: u64 = 8;
 
-/// Only on disks up to this size, the node compacts the engine before it writes changes to it. On
-/// larger disks, a compaction step may take seconds.
-const EARLY_DISK_BYTES_MAX: u64 = 512 << 20;
+/// Without ample free space, data of at most this fraction of the disk (1/8) waits for compaction. Its copy then still
+/// fits if another program suddenly fills the disk up to the reserve.
+const UNMERGED_DISK_PART: u64 = 8;
+
+/// Only on disks up to this size, a flush waits for compaction. On larger disks, that could take minutes.
+const EARLY_DISK_BYTES_MAX: u64 = 16 << 30;
 
 /// The size of a file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -68,9 +70,21 @@ impl Capacity {
         self.free_bytes < (reserve + reserve / 2).max(AMPLE_BYTES.min(self.total_bytes / 10))
     }
 
-    /// Returns whether a flush may have to wait for compaction, because the disk is so small.
-    pub fn compacts_before_flushes(self) -> bool {
-        self.total_bytes <= EARLY_DISK_BYTES_MAX
+    /// Returns how much data may wait for compaction, so that its copy fits on the disk. `None` if there is ample space.
+    pub fn unmerged_bytes_max(self) -> Option<u64> {
+        let bytes = (self.available_bytes() / 2).min(self.total_bytes / UNMERGED_DISK_PART);
+        (self.free_bytes < AMPLE_BYTES)
+            .then(|| bytes.max(self.reserve(RESERVE_BYTES) / UNMERGED_RESERVE_PART))
+    }
+
+    /// Returns the free space beyond the reserve.
+    pub fn available_bytes(self) -> u64 {
+        self.free_bytes.saturating_sub(self.reserve(RESERVE_BYTES))
+    }
+
+    /// Returns whether the node must free space, because the disk is full or soon will be. A snapshot never causes that.
+    pub fn is_short_of_space(self) -> bool {
+        self.free_bytes < self.reserve_with_margin(RESERVE_BYTES)
     }
 
     /// Returns the size of the largest new file after which the disk is not full.
@@ -105,15 +119,14 @@ pub struct Space {
     /// Whether less than half of the reserve is free. Then a follower also refuses puts that the
     /// leader could take, because the follower may have no space to apply them.
     pub(crate) is_exhausted: bool,
-    /// Number of bytes that may wait for compaction. The limit exists only on a small disk that is
-    /// about half full.
+    /// Number of bytes that may wait for compaction before a flush waits too.
     pub(crate) unmerged_bytes_max: Option<u64>,
     /// Whether this node keeps no history, because the disk has been full for a while.
     pub drops_history: bool,
 }
 
-/// Returns the disk space from a new measurement of all disks that a write needs. `was_full` means
-/// that the disk was full, or that a put was refused since the last measurement. Each disk has its
+/// Returns the disk space from a new measurement of all disks that a write needs. The last one has the
+/// engine. With `was_full`, a margin must be free in addition. Each disk has its
 /// own reserve. One full disk is enough to refuse puts.
 pub(crate) fn measure(
     disks: &[Capacity],
@@ -128,9 +141,7 @@ pub(crate) fn measure(
     let available = |disk: &&Capacity| i128::from(disk.free_bytes) - i128::from(reserve(disk));
     let fullest = disks.iter().min_by_key(available);
     let missing = disks.iter().map(|disk| with_margin(disk).saturating_sub(disk.free_bytes)).max();
-    let is_tight =
-        |disk: &&Capacity| disk.compacts_before_flushes() && disk.free_bytes < 2 * reserve(disk);
-    let tight = disks.iter().filter(is_tight);
+    let small = disks.last().filter(|disk| disk.total_bytes <= EARLY_DISK_BYTES_MAX);
     let free_bytes = fullest.map_or(0, |disk| disk.free_bytes);
     Space {
         disk: DiskUsage { used_bytes, free_bytes, full },
@@ -138,7 +149,7 @@ pub(crate) fn measure(
             .filter(|_| !full)
             .map_or(0, |disk| disk.free_bytes.saturating_sub(reserve(disk))),
         missing_bytes: missing.filter(|_| full).unwrap_or(0),
-        unmerged_bytes_max: tight.map(|disk| disk.total_bytes / UNMERGED_PART).min(),
+        unmerged_bytes_max: small.and_then(|disk| disk.unmerged_bytes_max()),
         is_exhausted: disks.iter().any(|disk| disk.free_bytes < reserve(disk) / 2),
         drops_history: false,
     }
@@ -174,6 +185,17 @@ mod tests {
         assert_eq!(capacity(80, 80).scale(64 * MIB, 4 * MIB), 4 * MIB);
         assert_eq!(capacity(1024, 0).scale(64 * MIB, 4 * MIB), 32 * MIB);
         assert_eq!(capacity(100_000, 0).scale(64 * MIB, 4 * MIB), 64 * MIB);
+    }
+
+    #[test]
+    fn copy_of_unmerged_data_fits_on_a_small_disk() {
+        for total in [48, 512, 513, 1024, 2048, 4096, 8192] {
+            for free in [total / 8, total / 4, total / 2] {
+                let space = measure(&[capacity(total, free)], RESERVE_BYTES, 0, false);
+                assert!(space.unmerged_bytes_max.unwrap() <= free * MIB / 2, "{free} of {total}");
+            }
+        }
+        assert_eq!(capacity(100_000, 50_000).unmerged_bytes_max(), None);
     }
 
     #[test]

@@ -164,7 +164,7 @@ fn unless_full<T>(result: Result<T, LogError>) -> Result<Option<T>, Ending> {
 fn merge<E: Engine>(engine: &E, unmerged_bytes_max: Option<u64>) -> Result<(), Ending> {
     let Some(bytes_max) = unmerged_bytes_max else { return Ok(()) };
     for _ in 0..MERGE_STEPS_MAX {
-        if engine.reclaimable_bytes() <= bytes_max {
+        if engine.unmerged_bytes() <= bytes_max {
             break;
         }
         match engine.reclaim() {

@@ -183,6 +183,12 @@ impl History {
         (self.bytes - self.oldest.bytes, self.bytes)
     }
 
+    /// Returns the first marked revision after which at most half of the readable history remains.
+    pub(crate) fn middle(&self) -> Option<Revision> {
+        let half = self.sizes().0 / 2;
+        self.marks.iter().find(|mark| self.bytes - mark.bytes <= half).map(|mark| mark.revision)
+    }
+
     pub(crate) fn has_gaps(&self) -> bool {
         !self.gaps.is_empty()
     }
@@ -201,9 +207,10 @@ impl History {
         gap.map(|(_, next)| *next)
     }
 
-    /// Returns the revision that is `writes` writes before the newest revision. A gap contains no write.
+    /// Returns the revision that is `writes` writes before the revision `newest`. A gap contains no write.
     pub(crate) fn before(&self, mut newest: Revision, mut writes: u64) -> Revision {
-        for &(last, next) in self.gaps.iter().rev() {
+        let earlier = self.gaps.partition_point(|(_, next)| *next <= newest);
+        for &(last, next) in self.gaps[..earlier].iter().rev() {
             let after_gap = newest.get().saturating_sub(next.get());
             let Some(remaining) = writes.checked_sub(after_gap) else { break };
             (newest, writes) = (last, remaining);

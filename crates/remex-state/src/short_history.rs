@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::SettingId;
+use remex_model::{Revision, SettingId};
 
 use crate::history::{History, Retention};
 use crate::state::State;
@@ -32,6 +32,8 @@ pub enum HistoryLimit {
     Revisions(u64),
     /// The part of this node's disk that history may take, in bytes.
     Disk(u64),
+    /// The quota of this node, in bytes.
+    Quota(u64),
 }
 
 impl<E: Engine> State<E> {
@@ -40,8 +42,8 @@ impl<E: Engine> State<E> {
         let store = Bytes::new();
         let histories = [(&store, &self.meta.history)].into_iter().chain(self.settings.histories());
         let check = |(prefix, history): (&Bytes, &History)| {
-            let (own, disk_bytes) = match prefix.is_empty() {
-                true => (self.options.retention, self.options.history_disk_bytes),
+            let (own, space_bytes) = match prefix.is_empty() {
+                true => (self.options.retention, self.history_space_bytes()),
                 false => (Retention::UNLIMITED, u64::MAX),
             };
             let retention = self.settings.retention(prefix, own);
@@ -51,7 +53,7 @@ impl<E: Engine> State<E> {
                 return None;
             }
             let (bytes, revisions) = (retention.history_bytes_max, retention.revisions_max);
-            let enforced = Retention { history_bytes_max: bytes.min(disk_bytes), ..retention };
+            let enforced = Retention { history_bytes_max: bytes.min(space_bytes), ..retention };
             let first = history.before(self.meta.revision, revisions.saturating_sub(1));
             // A limit that was raised since it has removed history no longer counts.
             let limit = match history.limiting_setting(self.meta.revision, now_ms, &enforced)? {
@@ -59,9 +61,12 @@ impl<E: Engine> State<E> {
                     HistoryLimit::Revisions(revisions)
                 }
                 SettingId::HISTORY_BYTES if has_reached(history, enforced.history_bytes_max) => {
-                    match disk_bytes <= bytes {
-                        true => HistoryLimit::Disk(disk_bytes),
-                        false => HistoryLimit::Bytes(bytes),
+                    match self.options.space.quota_bytes {
+                        _ if bytes < space_bytes => HistoryLimit::Bytes(bytes),
+                        Some(quota) if space_bytes < self.options.history_disk_bytes => {
+                            HistoryLimit::Quota(quota)
+                        }
+                        Some(_) | None => HistoryLimit::Disk(space_bytes),
                     }
                 }
                 _ => return None,
@@ -69,6 +74,13 @@ impl<E: Engine> State<E> {
             Some(ShortHistory { prefix: prefix.clone(), limit, kept_ms, age_ms })
         };
         histories.filter_map(check).collect()
+    }
+
+    /// Returns the oldest readable revision if the quota of this node has ended the history there.
+    pub fn dropped_for_quota(&self) -> Option<Revision> {
+        let short = self.short_histories(self.time_ms());
+        let is_quota = short.iter().any(|it| matches!(it.limit, HistoryLimit::Quota(_)));
+        is_quota.then(|| self.oldest_revision())
     }
 }
 

@@ -26,6 +26,7 @@ use crate::rows;
 use crate::rules::StoredRules;
 use crate::sessions::Sessions;
 use crate::settings::{PrefixLimits, StoredSettings};
+use crate::space::{SpaceOptions, count_keys};
 use crate::stamps::Stamp;
 use crate::usage::Usage;
 
@@ -41,6 +42,8 @@ pub struct Options {
     pub retention: Retention,
     /// Size of the history that fits on the disk. It also limits the setting of the cluster.
     pub history_disk_bytes: u64,
+    /// The quota and the auto-compaction of this node.
+    pub space: SpaceOptions,
     /// Maximum number of stored idempotency keys. It influences the outcome of commands, so it **must
     /// be the same on all nodes**. Therefore `remex serve` has no option for it.
     pub request_keys_max: usize,
@@ -59,6 +62,7 @@ impl Default for Options {
             recent_bytes_max: 48 << 20,
             retention: Retention::default(),
             history_disk_bytes: u64::MAX,
+            space: SpaceOptions::default(),
             request_keys_max: 65_536,
             request_bytes_max: 32 << 20,
             session: None,
@@ -176,7 +180,8 @@ impl<E: Engine> State<E> {
         let (leases, sessions) = (Leases::read(&*engine)?, Sessions::read(&*engine)?);
         let droppable = Arc::new(Droppable::default());
         let mut settings = StoredSettings::read(&*engine)?;
-        let ((quotas, usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
+        let ((quotas, mut usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
+        usage.total = options.space.quota_bytes.map(|_| count_keys(&*engine)).transpose()?;
         Arc::make_mut(&mut settings.settings).set_quotas(Arc::new(quotas));
         let (forgotten, last_stamp) =
             (StoredForgotten::read(&*engine)?, Stamp::read_last(&*engine)?);
@@ -189,7 +194,7 @@ impl<E: Engine> State<E> {
         let rules = StoredRules::read(&*engine)?;
         let maintenance = StoredMaintenance::read(&*engine)?;
         let backups = StoredBackups::read(&*engine)?;
-        Ok(Self {
+        let state = Self {
             options,
             active: Buffer::default().reserved(flush_bytes),
             flush_bytes,
@@ -220,7 +225,9 @@ impl<E: Engine> State<E> {
             drops_history: false,
             droppable,
             poisoned: false,
-        })
+        };
+        state.publish_sizes();
+        Ok(state)
     }
 
     /// Returns the last applied entry, or 0 before the first one.
@@ -276,6 +283,7 @@ impl<E: Engine> State<E> {
     pub fn drop_history(&mut self) {
         self.meta.drop_history();
         self.drops_history = true;
+        self.publish_sizes();
     }
 
     /// Drops the history before the compaction mark. After the next flush, a compaction of the engine removes its rows.
@@ -285,6 +293,7 @@ impl<E: Engine> State<E> {
         // The oldest revision is readable, so it must not be in a gap.
         let oldest = self.meta.history.end_of_gap(mark).unwrap_or(mark);
         self.meta.history.drop_before(oldest);
+        self.publish_sizes();
     }
 
     /// Returns the oldest readable revision of the state in the engine.

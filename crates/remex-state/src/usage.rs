@@ -92,6 +92,8 @@ pub(crate) struct Usage {
     prefixes: BTreeMap<Bytes, PrefixCount>,
     /// A store that never had a quota or a key of a user has no row, so older versions can open it.
     has_row: bool,
+    /// All keys, on a node with a [quota of its own](crate::SpaceOptions). It is counted at the start, and not stored.
+    pub(crate) total: Option<Amount>,
 }
 
 impl Usage {
@@ -113,7 +115,7 @@ impl Usage {
                     PrefixCount { amount, uncounted: row.option("uncounted key", Decoder::bytes)? },
                 ))
             })?;
-            Ok((Quotas(quotas), Self { users, prefixes, has_row: true }))
+            Ok((Quotas(quotas), Self { users, prefixes, has_row: true, total: None }))
         })
     }
 
@@ -138,6 +140,9 @@ impl Usage {
 
     /// Counts the change of a key.
     pub(crate) fn replace(&mut self, key: &Bytes, old: Option<&Record>, new: Option<&Record>) {
+        if let Some(total) = &mut self.total {
+            *total = total.without(Amount::of(key, old)).plus(Amount::of(key, new));
+        }
         if let Some(amount) = old.and_then(|old| self.users.get_mut(&old.owner)) {
             *amount = amount.without(Amount::of(key, old));
         }

@@ -152,6 +152,7 @@ pub use remex_ops::forget::Forgotten;
 pub use remex_ops::import::{ImportCounts, ImportFormat, ImportOptions, ImportSummary};
 pub use remex_ops::revert::{Revert, Reverted};
 pub use remex_replica::Fatal;
+pub use remex_state::SpaceOptions;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;
 pub use requests::users::new_token;

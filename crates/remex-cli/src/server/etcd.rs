@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use remex::{ClientPort, Config, Node, PeerPort, SecurityOptions};
+use remex::{ClientPort, Config, Node, PeerPort, SecurityOptions, SpaceOptions};
 use remex_http::{Port, ServerTls, TlsClients};
 use remex_model::Admin;
 use remex_tls::{Files, ForeignRules, NodeTls};
@@ -37,7 +37,7 @@ pub(crate) struct EtcdSettings {
     pub(crate) peer_tls: Option<PortTls>,
     /// The hosts in a certificate that the node signs itself.
     pub(crate) hosts: Vec<String>,
-    pub(crate) history_age_ms: Option<u64>,
+    pub(crate) space: SpaceOptions,
     /// The files that the options name. They may be in the data directory.
     pub(crate) files: Vec<String>,
 }
@@ -84,7 +84,6 @@ impl EtcdSettings {
             Some(tls) => ClientPort::Encrypted(tls),
         };
         config.security.tls = peers;
-        config.history_age_ms = self.history_age_ms.unwrap_or(config.history_age_ms);
         Ok(())
     }
 

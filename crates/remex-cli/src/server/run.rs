@@ -231,7 +231,8 @@ async fn open(
     secure::list_addresses(server, &config, &mut security);
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
-    let mut node = Node::open_with(resolved, &security).await.map_err(not_opened)?;
+    let space = server.etcd.as_ref().map(|etcd| etcd.space).unwrap_or_default();
+    let mut node = Node::open_with_space(resolved, &security, space).await.map_err(not_opened)?;
     node.set_object_storage(crate::s3::open);
     secure::warn_if_open(server, &config, &security);
     join::resolve_later(&mut node, &server.join_urls, tls.as_ref());

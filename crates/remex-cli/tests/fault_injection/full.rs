@@ -189,6 +189,30 @@ fn scattered_deletes_on_full_disk_free_space_for_puts() {
     delete_on_full_disk("scattered", 7_919);
 }
 
+/// Other files leave less space than the history may take.
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn history_yields_before_the_disk_refuses_a_put() {
+    let mut cluster = prepare(1);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(Kind::Tmpfs, 128, &data, cluster.directory());
+    fs::create_dir(data.join("set-aside")).unwrap();
+    fs::write(data.join("set-aside/ballast"), vec![1; 70 << 20]).unwrap();
+    let node = cluster.node(0);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
+    for number in 0..400 {
+        fastrand::fill(&mut value);
+        let reply = http.request("PUT", &format!("/v1/kv/k{}", number % 5), &[], &value).unwrap();
+        assert!(reply.status < 300, "put {number}: {}\n{}", reply.text(), node.logs().tail());
+    }
+    assert_eq!(node.get("/v1/kv/k0?rev=2").unwrap().status, 410);
+    wait_for_log_line(&[node], &["WARN", "history"]);
+    drop(cluster);
+    drop(mount);
+}
+
 /// The error about a full disk advises to delete keys. So deletes must free disk space, although a node keeps old
 /// revisions for some time. The test then writes the same keys again.
 fn delete_on_full_disk(order: &str, factor: usize) {

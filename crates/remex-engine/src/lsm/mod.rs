@@ -385,6 +385,10 @@ impl Engine for LsmEngine {
         let merged = sizes.get(last).copied().unwrap_or(0);
         sizes.iter().take(last).sum::<u64>().min(merged)
     }
+
+    fn unmerged_bytes(&self) -> u64 {
+        self.views.current().level_bytes.iter().rev().skip(1).sum()
+    }
 }
 
 struct Run<'a> {

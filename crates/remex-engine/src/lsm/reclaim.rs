@@ -8,6 +8,7 @@
 //! tables that overlap many tables of the lowest level. Each merge then writes only a few tables
 //! before it frees the old ones.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, PoisonError};
 
 use lsm_tree::compaction::{Fifo, Leveled, MoveDown, PullDown};
@@ -16,7 +17,8 @@ use lsm_tree::{AbstractTree, CompressionType, InternalValue, KeyRange, Table, Us
 
 use super::damage::convert_error;
 use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy};
-use crate::EngineError;
+use crate::engine::END;
+use crate::{Engine, EngineError};
 
 /// The lowest level of the store, the level above it, and a spare level that is used only while
 /// tables are split.
@@ -30,6 +32,32 @@ const SPLIT_TABLES: u64 = 4;
 const WIDE_TABLES: u64 = 12;
 
 impl LsmEngine {
+    /// Makes [`Engine::reclaim`] rewrite each table with a row from `start` on that the drop filter accepts. Compaction
+    /// visits only tables that newer rows overlap, so this function deletes one such row of each table.
+    ///
+    /// # Errors
+    /// See [`Engine::maintain`].
+    pub fn mark_unneeded(&self, start: &[u8]) -> Result<(), EngineError> {
+        let filter = self.hooks.filter.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let Some(filter) = filter else { return Ok(()) };
+        let tables = (0..=LOWEST).flat_map(|level| self.tables(level));
+        let mut keys = BTreeSet::new();
+        for table in tables.filter(|table| &table.metadata.key_range.max()[..] >= start) {
+            for row in table.range(UserKey::from(start)..) {
+                let row = row.map_err(|error| self.locate_damage(error))?;
+                let key = &row.key.user_key[..];
+                if key < END && !row.is_tombstone() && filter(key, &row.value) {
+                    keys.insert(key.to_vec());
+                    break;
+                }
+            }
+        }
+        if keys.is_empty() {
+            return Ok(());
+        }
+        self.ingest(&mut |sink| keys.iter().try_for_each(|key| sink.delete(key)))
+    }
+
     /// Frees some disk space by compacting a part of the store. Returns whether the store has
     /// changed.
     pub(super) fn reclaim_step(&self) -> Result<bool, EngineError> {

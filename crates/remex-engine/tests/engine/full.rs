@@ -256,6 +256,21 @@ fn reclaim_frees_space_after_overwrites() {
 }
 
 #[test]
+#[ignore = "needs root to mount a file system"]
+fn marked_rows_are_reclaimed_without_a_copy_of_the_store() {
+    let disk = TinyDisk::mount(16 << 20);
+    let options = LsmOptions { table_bytes: 100_000, ..Default::default() };
+    let engine = LsmEngine::open(&disk.path().join("engine"), options).unwrap();
+    ingest(&engine, &rows(0..6000, 1));
+    engine.compact().unwrap();
+    engine.set_drop_filter(Box::new(|key, _| key.len() == 4 && key[3] % 2 == 1));
+    disk.fill(1 << 20);
+    engine.mark_unneeded(&[0]).unwrap();
+    while engine.reclaim().unwrap() {}
+    assert_eq!((values(&engine).len(), engine.unmerged_bytes()), (3000, 0));
+}
+
+#[test]
 fn scan_keeps_its_files_after_failed_run() {
     let directory = tempfile::tempdir().unwrap();
     let engine = open(directory.path()).unwrap();

@@ -44,8 +44,9 @@ pub(super) async fn acquire(
 ) -> Result<(LockKey, Revision), Status> {
     let lease =
         if lease == 0 { Lease::New(DEFAULT_TTL) } else { Lease::Existing(convert::lease(lease)) };
+    let bytes = name.len() + value.bytes.len();
     let request = Request::new(lock_name(name)?, lease, FOREVER, value);
-    context.check_space().await?;
+    context.check_space(bytes).await?;
     let server = Arc::clone(&context.api.server);
     let shutdown = async move {
         server.drained().await;

@@ -27,11 +27,15 @@ pub(crate) use self::in_process::InProcess;
 use self::table::Rpc;
 use crate::api::{Api, Options};
 use crate::context::Context;
+use crate::services::maintenance::space;
 use crate::status::Status;
 
 /// Returns the protocols that serve etcd's API on a listener of `server`.
 pub fn protocols(server: &Arc<Server>, options: Options) -> Vec<Arc<dyn Protocol>> {
     let api = Arc::new(Api::new(Arc::clone(server), options));
+    if api.options.quota_bytes.is_some() {
+        tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
+    }
     vec![Arc::new(grpc::Grpc::new(Arc::clone(&api))), Arc::new(gateway::Gateway::new(api))]
 }
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use remex::{Config, Node};
+use remex::{Config, Node, SecurityOptions, SpaceOptions};
 use remex_etcd::Options;
 use remex_etcd::client::Client;
 use remex_http::ServerConfig;
@@ -33,6 +33,7 @@ pub(crate) struct Settings {
     pub(crate) node: Config,
     pub(crate) http: remex_http::Options,
     pub(crate) etcd: Options,
+    pub(crate) space: SpaceOptions,
 }
 
 /// The nodes `n0`, `n1`, and so on. Methods take the number of a node.
@@ -64,8 +65,12 @@ impl Cluster {
                 (node.join, node.expect) =
                     (peers.iter().map(ToString::to_string).collect(), Some(size));
             }
-            let mut settings =
-                Settings { node, http: remex_http::Options::default(), etcd: Options::default() };
+            let mut settings = Settings {
+                node,
+                http: remex_http::Options::default(),
+                etcd: Options::default(),
+                space: SpaceOptions::default(),
+            };
             change(&mut settings);
             (address, settings)
         });
@@ -82,8 +87,11 @@ impl Cluster {
 
     /// Starts a node that does not run.
     pub(crate) async fn restart(&mut self, number: usize) {
-        let (address, Settings { node, http, etcd }) = self.settings[number].clone();
-        let node = Box::pin(Node::open(node)).await.expect("the node opens");
+        let (address, Settings { node, http, mut etcd, space }) = self.settings[number].clone();
+        etcd.quota_bytes = space.quota_bytes;
+        let node = Box::pin(Node::open_with_space(node, &SecurityOptions::default(), space))
+            .await
+            .expect("the node opens");
         let listener = TcpListener::bind(address).await.expect("the port is free");
         let config =
             ServerConfig { options: http, ..ServerConfig::new(node.service(), node.admin()) };
@@ -91,6 +99,14 @@ impl Cluster {
         let mut server = JoinSet::new();
         server.spawn(remex_http::serve_with([listener.into()], config, protocols, pending()));
         self.nodes[number] = Some((node, server));
+    }
+
+    /// Stops a node, and starts it with other settings.
+    pub(crate) async fn reconfigure(&mut self, number: usize, change: impl FnOnce(&mut Settings)) {
+        self.stop(number).await;
+        change(&mut self.settings[number].1);
+        self.restart(number).await;
+        self.wait_until_ready(number).await;
     }
 
     /// Closes the connections of a node, and stops it.

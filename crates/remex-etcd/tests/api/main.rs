@@ -12,6 +12,7 @@ mod long_range;
 mod maintenance;
 mod members;
 mod range;
+mod space;
 mod transport;
 mod unread;
 mod watch;

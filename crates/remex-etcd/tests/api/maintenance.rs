@@ -21,7 +21,12 @@ async fn compact(client: &Client, revision: i64) -> Result<i64, Status> {
 }
 
 /// Returns the member and the kind of each alarm in the response.
-async fn alarm(client: &Client, action: i32, member_id: u64, alarm: i32) -> Vec<(u64, i32)> {
+pub(crate) async fn alarm(
+    client: &Client,
+    action: i32,
+    member_id: u64,
+    alarm: i32,
+) -> Vec<(u64, i32)> {
     let response =
         client.call(method::ALARM, &AlarmRequest { action, member_id, alarm }).await.unwrap();
     response.alarms.iter().map(|it| (it.member_id, it.alarm)).collect()
@@ -167,52 +172,21 @@ async fn put_large(client: &Client) -> Result<i64, Status> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn compaction_defragmentation_and_disarming_lead_out_of_no_space() {
-    const QUOTA: i64 = 256 << 10;
-    let mut cluster =
-        Cluster::start_with(1, |settings| settings.etcd.quota_bytes = Some(QUOTA.cast_unsigned()))
-            .await;
-    let client = cluster.client(0).await;
+async fn defragmentation_frees_the_compacted_history() {
+    let mut cluster = Cluster::start(1).await;
+    let (client, admin) = (cluster.client(0).await, cluster.node(0).admin());
     let size = async || client.call(method::STATUS, &Empty::default()).await.unwrap().db_size;
-    let fill = async || {
-        for _ in 0..100 {
-            if let Err(error) = put_large(&client).await {
-                return assert_eq!(error, Status::NO_SPACE);
-            }
-        }
-        panic!("the quota refuses no put");
-    };
-    let (admin, member) = (cluster.node(0).admin(), cluster.node(0).admin().id().get());
-    fill().await;
-    assert_eq!(
-        alarm(&client, alarm_action::GET, 0, alarm_type::NONE).await,
-        [(member, alarm_type::NOSPACE)]
-    );
-    assert!(size().await > QUOTA);
+    for _ in 0..20 {
+        put_large(&client).await.unwrap();
+    }
+    assert!(size().await > 256 << 10);
 
-    let mark = admin.revision();
-    compact(&client, mark.get().cast_signed()).await.unwrap();
+    let oldest = admin.revision();
+    compact(&client, oldest.get().cast_signed()).await.unwrap();
     assert!(client.call(method::DEFRAGMENT, &Empty::default()).await.unwrap().header.is_none());
-    assert!(size().await < QUOTA / 4);
+    assert!(size().await < 64 << 10);
     assert_eq!(cluster.http(0, "GET", "/v1/kv/a?rev=2", "").await.status, 410);
-    assert_eq!(put_large(&client).await, Err(Status::NO_SPACE), "the alarm stays");
-    alarm(&client, alarm_action::DEACTIVATE, member, alarm_type::NOSPACE).await;
-    put_large(&client).await.unwrap();
 
-    // As in etcd, a compaction is enough to accept puts again.
-    fill().await;
-    compact(&client, admin.revision().get().cast_signed()).await.unwrap();
-    alarm(&client, alarm_action::DEACTIVATE, member, alarm_type::NOSPACE).await;
-    put_large(&client).await.unwrap();
-    soon(async {
-        while size().await > QUOTA / 4 {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
-
-    let oldest = admin.status().oldest_revision;
-    assert!(oldest > mark);
     drop(admin);
     cluster.stop(0).await;
     cluster.restart(0).await;

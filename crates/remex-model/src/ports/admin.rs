@@ -44,10 +44,15 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn maintenance(&self) -> Maintenance {
         Maintenance::default()
     }
-    /// Returns the size of the keys and their history on this node, on disk and in memory. It excludes the log.
+    /// Returns the size of the keys and their history on this node, on disk and in memory. It excludes the log. A node with
+    /// a quota returns their size before compression.
     fn stored_bytes(&self) -> u64 {
         let engine = self.status().engine;
         engine.disk_bytes + engine.buffer_bytes
+    }
+    /// Returns the size of the current keys and values before compression. Only a node with a quota counts them.
+    fn live_bytes(&self) -> Option<u64> {
+        None
     }
     /// Drops the history of this node before the compaction mark, and rewrites its data without the deleted and the expired
     /// values. Reads and writes continue meanwhile. By default, it does nothing.

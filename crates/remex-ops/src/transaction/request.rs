@@ -94,9 +94,17 @@ impl Request {
             && self.plan(Plan { writes: true, page_keys: 1 }).has_duplicate_key()
     }
 
-    /// Returns whether any branch has a put.
-    pub fn has_put(&self) -> bool {
-        self.any(&|kind| matches!(kind, Kind::Put { .. }))
+    /// Returns the size of the keys and values that the larger branch puts. `None` if no branch has a put.
+    pub fn put_bytes(&self) -> Option<usize> {
+        let of_step = |Step(kind): &Step| match kind {
+            Kind::Put { key, value, .. } => {
+                Some(key.bytes().len() + value.as_ref().map_or(0, |value| value.bytes.len()))
+            }
+            Kind::Transaction(inner) => inner.put_bytes(),
+            Kind::Read { .. } | Kind::PastRead { .. } | Kind::Delete { .. } => None,
+        };
+        let of_branch = |steps: &[Step]| steps.iter().filter_map(of_step).reduce(|a, b| a + b);
+        of_branch(&self.then).max(of_branch(&self.otherwise))
     }
 
     /// Returns whether a step of any branch passes the test, also in inner transactions.

@@ -139,6 +139,7 @@ impl<E: Engine> State<E> {
             self.settings
                 .update(|history, retention| history.advance(revision, time_ms, retention));
             self.settings.forget_prefixes(self.meta.history.oldest());
+            self.publish_sizes();
         }
         self.meta.applied = index;
         self.meta.term = term;
@@ -176,8 +177,12 @@ impl<E: Engine> State<E> {
 
     pub(crate) fn retention(&self) -> Retention {
         let retention = self.settings.retention(&Bytes::new(), self.options.retention);
-        let history_bytes_max = retention.history_bytes_max.min(self.options.history_disk_bytes);
-        Retention { history_bytes_max, ..retention }
+        let history_bytes_max = retention.history_bytes_max.min(self.history_space_bytes());
+        // Auto-compaction also promises that younger revisions stay.
+        let promised_ms = self.options.space.compaction_age.unwrap_or_default().as_millis();
+        let history_age_ms =
+            retention.history_age_ms.max(promised_ms.try_into().unwrap_or(u64::MAX));
+        Retention { history_bytes_max, history_age_ms, ..retention }
     }
 
     /// Checks that an entry is the next one, and that no earlier entry has failed.

@@ -104,10 +104,10 @@ impl<E: Engine> State<E> {
             None => {
                 end.revision = self.oldest_revision();
                 let configured = self.settings.retention(&Bytes::new(), self.options.retention);
-                let is_disk_small = self.options.history_disk_bytes < configured.history_bytes_max;
+                let lacks_space = self.history_space_bytes() < configured.history_bytes_max;
                 let setting =
                     self.meta.history.limiting_setting(revision, now_ms, &self.retention());
-                setting.filter(|it| !(is_disk_small && *it == SettingId::HISTORY_BYTES))
+                setting.filter(|it| !(lacks_space && *it == SettingId::HISTORY_BYTES))
             }
         };
         end.setting = setting.map(SettingId::name);

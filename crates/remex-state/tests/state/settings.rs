@@ -37,6 +37,24 @@ fn small_disk_limits_history_despite_setting() {
 }
 
 #[test]
+fn history_is_shortened_by_halves() {
+    let mut state = busy_state(Options::default());
+    let oldest = [(); 8].map(|()| {
+        state.shorten_history();
+        state.oldest_revision().get()
+    });
+    assert_eq!(oldest, [52, 77, 89, 95, 98, 100, 101, 101]);
+}
+
+#[test]
+fn auto_compaction_keeps_its_age_despite_a_lower_setting() {
+    let mut options = Options::default();
+    options.retention.history_age_ms = 0;
+    options.space.compaction_age = Some(std::time::Duration::from_secs(3600));
+    assert_eq!(busy_state(options).oldest_revision(), Revision(1));
+}
+
+#[test]
 fn size_limit_of_prefix_ignores_changes_of_other_keys() {
     let mut state = busy_state(Options::default());
     apply(&mut state, vec![limit_history("quiet/", 10_000)]);

@@ -27,6 +27,7 @@ use crate::membership::service::{JoinedCluster, RunningReplica};
 use crate::peers::cluster::Cluster;
 use crate::peers::connections;
 use crate::replica::background::BackgroundThreads;
+use crate::replica::compactor::Compactor;
 use crate::replica::driver::{Driver, LogRunner, OutputHandler};
 use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::handle::ReplicaHandle;
@@ -77,6 +78,7 @@ impl Generation {
         let local = membership_service.local_member();
         let parameters = RecoveryParameters {
             config,
+            space: node_context.space_options,
             directory,
             cluster: joined_cluster.cluster,
             node: local.id,
@@ -135,7 +137,7 @@ impl Generation {
             Arc::clone(status),
         ));
         let (background, jobs, rewrites) = BackgroundThreads::start(
-            cluster.local_member.id,
+            Compactor::new(cluster.local_member.id, &parts, status, &inbox),
             parts.storage,
             &parts.sizes,
             &parts.engine,
@@ -183,6 +185,7 @@ impl Generation {
             read_threads: ReplicaHandle::new_read_threads(),
             long_history: Arc::new(tokio::sync::Semaphore::new(1)),
             rewrites,
+            lacks_space_since_ms: Default::default(),
         });
         let (driver, node_context) = (Some(driver), Arc::clone(node_context));
         Ok((Self { node_context, inbox, snapshot_server, driver, background, _tasks }, ended))

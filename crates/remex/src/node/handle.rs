@@ -37,7 +37,7 @@ use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
 use crate::unpoisoned::lock;
-use crate::{Config, Fatal, OpenError};
+use crate::{Config, Fatal, OpenError, SpaceOptions};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::node";
@@ -87,18 +87,35 @@ impl Node {
     /// # Errors
     /// Fails like [`Node::open`].
     pub async fn open_with(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
-        Self::start_boxed(config, options).await
+        Self::open_with_space(config, options, SpaceOptions::default()).await
+    }
+
+    /// Like [`Node::open_with`], for a server that offers the quota and the auto-compaction of etcd.
+    ///
+    /// # Errors
+    /// Fails like [`Node::open`].
+    pub async fn open_with_space(
+        config: Config,
+        options: &SecurityOptions,
+        space: SpaceOptions,
+    ) -> Result<Self, OpenError> {
+        Self::start_boxed(config, options, space).await
     }
 
     /// Without the box, all tasks of a node would be compiled as part of the calling crate, which may not be optimized.
     fn start_boxed(
         config: Config,
         options: &SecurityOptions,
+        space: SpaceOptions,
     ) -> Pin<Box<dyn Future<Output = Result<Self, OpenError>> + Send + '_>> {
-        Box::pin(Self::start(config, options))
+        Box::pin(Self::start(config, options, space))
     }
 
-    async fn start(config: Config, options: &SecurityOptions) -> Result<Self, OpenError> {
+    async fn start(
+        config: Config,
+        options: &SecurityOptions,
+        space: SpaceOptions,
+    ) -> Result<Self, OpenError> {
         check_before_opening(&config)?;
         let directory =
             Arc::new(Directory::open_with(&config.data_dir, &placement::configured(&config))?);
@@ -129,6 +146,7 @@ impl Node {
             search_list: Arc::new(config.join.clone().into()),
             started: Instant::now(),
             security_options: options.clone(),
+            space_options: space,
             observations: Default::default(),
             disk_probe: Default::default(),
             backup_access: Default::default(),

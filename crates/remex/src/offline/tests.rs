@@ -149,6 +149,7 @@ impl TestDirectory {
         let config = Config { segment_bytes: 1 << 20, ..Config::new(self.data()) };
         let directory = Arc::new(Directory::open(&self.data()).unwrap());
         let parameters = recovery::RecoveryParameters {
+            space: crate::SpaceOptions::default(),
             config: &config,
             directory: &directory,
             cluster: CLUSTER,

@@ -10,11 +10,11 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use remex_engine::{Engine, EngineError, LsmEngine, Scrub};
-use remex_model::NodeId;
 use remex_replica::{Ending, StorageJob};
 use tokio::sync::oneshot;
 
 use crate::disk::replica_storage::NodeStorage;
+use crate::replica::compactor::Compactor;
 use crate::replica::recovery::StorageSizes;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -28,9 +28,6 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// Pause of the compaction while there is nothing to do, or while the disk is full. A flush ends it.
 const IDLE_PAUSE: Duration = Duration::from_secs(1);
-
-/// Number of compaction steps in a row while the disk is full. There is no pause between them.
-const RECLAIM_STEPS: usize = 16;
 
 /// Number of blocks of about 1 MiB whose checksums are verified in one step. This limits the check to about
 /// 150 MiB per second.
@@ -65,7 +62,7 @@ type Worker = (SyncSender<()>, mpsc::Receiver<()>);
 impl BackgroundThreads {
     /// Starts the threads. Storage jobs run in the order in which they are sent.
     pub(crate) fn start(
-        node: NodeId,
+        mut compactor: Compactor,
         storage: NodeStorage,
         sizes: &StorageSizes,
         engine: &Arc<LsmEngine>,
@@ -87,8 +84,7 @@ impl BackgroundThreads {
             if !replies.is_empty() {
                 rewrite(&compacted, replies)?;
             }
-            let position = status.membership().voters().position(|voter| voter == node);
-            compact(&compacted, position.unwrap_or(0), is_disk_full)
+            pause_after(compactor.step())
         })?;
         let (jobs, received) = mpsc::channel::<StorageJob<NodeStorage>>();
         let results = Arc::clone(inbox);
@@ -172,16 +168,8 @@ fn lower_priority(nice: i32) {
     }
 }
 
-/// Compacts the engine while it has tables to merge. Returns the pause before the next step.
-fn compact(
-    engine: &LsmEngine,
-    voter_position: usize,
-    is_disk_full: bool,
-) -> Result<Duration, Ending> {
-    let compacted = match is_disk_full {
-        true => reclaim(engine),
-        false => engine.maintain_staggered(voter_position),
-    };
+/// Returns the pause after a step of compaction.
+fn pause_after(compacted: Result<bool, EngineError>) -> Result<Duration, Ending> {
     match compacted {
         Ok(true) => Ok(PAUSE),
         Ok(false) => Ok(IDLE_PAUSE),
@@ -208,16 +196,6 @@ fn rewrite(engine: &LsmEngine, replies: Vec<oneshot::Sender<bool>>) -> Result<()
         reply.send(had_space).ok();
     }
     Ok(())
-}
-
-/// Frees disk space of deleted rows. Returns whether the next call may free more.
-fn reclaim(engine: &LsmEngine) -> Result<bool, EngineError> {
-    for _ in 0..RECLAIM_STEPS {
-        if !engine.reclaim()? {
-            return Ok(false);
-        }
-    }
-    Ok(true)
 }
 
 /// Verifies the next checksums of the engine files. Returns the pause before the next step.
@@ -258,8 +236,8 @@ mod tests {
     fn compaction_pauses_while_there_is_nothing_to_merge() {
         let folder = tempfile::tempdir().unwrap();
         let engine = LsmEngine::open(folder.path(), LsmOptions::default()).unwrap();
-        for is_disk_full in [false, true] {
-            assert_eq!(compact(&engine, 0, is_disk_full), Ok(IDLE_PAUSE));
+        for compacted in [engine.maintain(), engine.reclaim()] {
+            assert_eq!(pause_after(compacted), Ok(IDLE_PAUSE));
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Gives client requests access to the running replica.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use remex_engine::LsmEngine;
@@ -14,6 +15,7 @@ use remex_replica::{Ending, SharedState};
 use remex_state::ReadError;
 use tokio::sync::{Semaphore, oneshot};
 
+use crate::config::timeouts::millis;
 use crate::peers::cluster::Cluster;
 use crate::replica::background::Rewrites;
 use crate::replica::forward_timeout::ForwardTimeout;
@@ -26,6 +28,15 @@ use crate::unpoisoned::read;
 /// Extra time after the deadline of a request. The driver responds at the deadline, unless the disk blocks
 /// it.
 const GRACE: Duration = Duration::from_secs(1);
+
+/// Puts wait this long for disk space, which is enough for a full node to drop its history or to hand over its leadership.
+const SPACE_WAIT_MS: u64 = 2000;
+
+/// While compaction frees space, puts wait this long instead.
+const FREEING_WAIT_MS: u64 = 10_000;
+
+/// Interval at which a waiting put checks the disk space.
+const SPACE_PAUSE: Duration = Duration::from_millis(20);
 
 /// Maximum number of threads that read ranges. Each thread needs a few megabytes of memory.
 const READ_THREADS_MAX: usize = 8;
@@ -53,6 +64,8 @@ pub(crate) struct ReplicaHandle {
     /// Has one permit. See [`Self::long_changes`].
     pub(crate) long_history: Arc<Semaphore>,
     pub(crate) rewrites: Rewrites,
+    /// The time after `started` since which no put has got disk space, or 0.
+    pub(crate) lacks_space_since_ms: AtomicU64,
 }
 
 /// Why no changes could be read.
@@ -251,21 +264,35 @@ impl ReplicaHandle {
         }
     }
 
-    /// Reserves disk space for a put of this size. Returns false if this node must refuse the put. A follower
-    /// reserves nothing, because the disk of the leader decides.
-    pub(crate) fn reserve_disk_space(&self, bytes: usize) -> bool {
-        let status = &self.cluster.status;
-        if status.refuses_puts() {
-            return false;
+    /// Reserves disk space for a put of this size, and waits while the node may free some. Returns false if the node must
+    /// refuse the put. All puts share the waiting time, so a disk that stays full refuses them at once.
+    pub(crate) async fn reserve_disk_space(&self, context: &Context<'_>, bytes: usize) -> bool {
+        let (status, since) = (&self.cluster.status, &self.lacks_space_since_ms);
+        loop {
+            // A follower reserves nothing, because the disk of the leader decides.
+            let follows = status.leader().is_some_and(|it| it != self.cluster.local_member.id);
+            if !status.refuses_puts() && (follows || status.reserve_disk_space(bytes)) {
+                if since.load(Ordering::Relaxed) != 0 {
+                    since.store(0, Ordering::Relaxed);
+                }
+                return true;
+            }
+            let now_ms = millis(self.started.elapsed());
+            let earlier = since.compare_exchange(0, now_ms, Ordering::Relaxed, Ordering::Relaxed);
+            let waited_ms = now_ms.saturating_sub(earlier.err().unwrap_or(now_ms));
+            let frees_space = status.read(|values| values.frees_space);
+            if waited_ms >= if frees_space { FREEING_WAIT_MS } else { SPACE_WAIT_MS } {
+                if !follows {
+                    self.inbox.push(Input::PutRefused);
+                }
+                return false;
+            }
+            // The client must get the refusal before its own time limit ends.
+            if Instant::now() + 10 * SPACE_PAUSE >= context.deadline {
+                return false;
+            }
+            Box::pin(tokio::time::sleep(SPACE_PAUSE)).await;
         }
-        if status.leader().is_some_and(|leader| leader != self.cluster.local_member.id) {
-            return true;
-        }
-        let is_taken = status.reserve_disk_space(bytes);
-        if !is_taken {
-            self.inbox.push(Input::PutRefused);
-        }
-        is_taken
     }
 
     /// Returns the error for a failed read. If the state is damaged, also stops the replica, so that the node

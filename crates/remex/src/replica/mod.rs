@@ -5,6 +5,7 @@
 
 pub(crate) mod background;
 mod committed;
+pub(crate) mod compactor;
 pub(crate) mod driver;
 pub(crate) mod forward_timeout;
 pub(crate) mod handle;

@@ -14,7 +14,7 @@ use remex_model::{ClusterId, Index, Member, Membership, NodeId};
 use remex_replica::{
     Damage, Damaged, Ending, Installation, Recovery, RecoveryError, RecoveryOptions, SharedState,
 };
-use remex_state::{Options as StateOptions, Retention};
+use remex_state::{Options as StateOptions, Retention, SpaceOptions};
 
 use crate::config::settings::{entry_bytes_max, segment_room};
 use crate::disk::applied_file::AppliedFile;
@@ -71,7 +71,7 @@ pub(crate) struct StorageSizes {
     pub(crate) history_bytes: u64,
     /// Settings of the engine's compaction.
     pub(crate) engine: LsmOptions,
-    /// Whether a flush may have to wait for compaction.
+    /// Whether the disk is so small that flushes often wait for compaction.
     pub(crate) compacts_before_flushes: bool,
 }
 
@@ -104,7 +104,7 @@ impl StorageSizes {
             log_keep_bytes: log.scale(config.log_keep_bytes, 0),
             history_bytes: engine.history(u64::MAX),
             engine: options,
-            compacts_before_flushes: [log, engine].iter().any(|it| it.compacts_before_flushes()),
+            compacts_before_flushes: engine.total_bytes < SMALL_DISK_BYTES,
         })
     }
 }
@@ -113,6 +113,7 @@ impl StorageSizes {
 #[derive(Debug)]
 pub(crate) struct RecoveryParameters<'a> {
     pub(crate) config: &'a Config,
+    pub(crate) space: SpaceOptions,
     pub(crate) directory: &'a Arc<Directory>,
     pub(crate) cluster: ClusterId,
     pub(crate) node: NodeId,
@@ -172,6 +173,7 @@ fn recovery_options(parameters: &RecoveryParameters<'_>, sizes: StorageSizes) ->
             buffer_bytes_max: sizes.buffer_bytes,
             retention,
             history_disk_bytes: sizes.history_bytes,
+            space: parameters.space,
             session: Some(parameters.session),
             ..StateOptions::default()
         },

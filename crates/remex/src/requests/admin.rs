@@ -161,10 +161,17 @@ impl Admin for NodeContext {
     }
 
     fn maintenance(&self) -> Maintenance {
-        self.requests.maintenance.load().get()
+        self.requests.maintenance.load().with_own_mark()
+    }
+
+    fn live_bytes(&self) -> Option<u64> {
+        self.requests.maintenance.load().sizes().map(|(live, _)| live)
     }
 
     fn stored_bytes(&self) -> u64 {
+        if let Some((live, history)) = self.requests.maintenance.load().sizes() {
+            return live + history;
+        }
         let engine_bytes = self.requests.replica().map_or(0, |replica| replica.engine.disk_bytes());
         engine_bytes + self.status.read(|values| values.buffer_bytes)
     }

@@ -19,7 +19,7 @@ use crate::shared::measurements::Measurements;
 use crate::shared::observation::Observations;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::Hub;
-use crate::{Config, SecurityOptions};
+use crate::{Config, SecurityOptions, SpaceOptions};
 
 #[derive(Debug)]
 pub(crate) struct NodeContext {
@@ -34,6 +34,7 @@ pub(crate) struct NodeContext {
     pub(crate) search_list: Arc<SearchList>,
     pub(crate) started: Instant,
     pub(crate) security_options: SecurityOptions,
+    pub(crate) space_options: SpaceOptions,
     pub(crate) observations: Observations,
     pub(crate) disk_probe: DiskProbe,
     pub(crate) backup_access: BackupAccess,

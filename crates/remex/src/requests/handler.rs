@@ -339,9 +339,8 @@ impl RequestHandler {
                     tokio::time::sleep(pause.min(remaining_time(context)? / 2)).await;
                 }
             }
-            if write.needs_disk_space
-                && !replica.reserve_disk_space(DISK_BYTES_FACTOR * write.command.len())
-            {
+            let disk_bytes = DISK_BYTES_FACTOR * write.command.len();
+            if write.needs_disk_space && !replica.reserve_disk_space(context, disk_bytes).await {
                 return Err(no_space(&replica));
             }
             let (reply, replied) = oneshot::channel();

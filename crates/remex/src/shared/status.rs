@@ -41,6 +41,10 @@ pub(crate) struct StatusValues {
     pub(crate) disk: DiskUsage,
     /// Size of the disk space that must become free before the node accepts puts again, in bytes.
     pub(crate) missing_bytes: u64,
+    /// Whether the disk is short of space, and the compaction thread is freeing some.
+    pub(crate) frees_space: bool,
+    /// The oldest revision after the node last dropped history for lack of disk space.
+    pub(crate) history_dropped_before: Option<Revision>,
 }
 
 /// What the node does: it waits for a cluster, runs its replica, or repairs its data.

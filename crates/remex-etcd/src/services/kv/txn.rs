@@ -31,8 +31,8 @@ pub(super) async fn execute(
     request: Request,
     consistency: Consistency,
 ) -> Result<(Revision, Vec<StepResult>), Status> {
-    if request.has_put() {
-        context.check_space().await?;
+    if let Some(bytes) = request.put_bytes() {
+        context.check_space(bytes).await?;
     }
     let (call, claim) = (&context.call, |bytes| range::claim(context, bytes));
     let oldest = || context.compaction_mark().max(Revision(1));

@@ -1,13 +1,19 @@
 //! The quota of a node, and the defragmentation that frees its space.
+//!
+//! Only the current keys can exceed the quota, because the node shortens its history as they grow.
 
-use std::sync::Arc;
+use std::sync::Weak;
 use std::time::Duration;
 
-use remex_model::{Admin, Alarm, AlarmKind, Caller, Error, MaintenanceWrite};
+use remex_model::{
+    Admin, Alarm, AlarmKind, Caller, Consistency, Error, Get, MaintenanceWrite, ReadOptions,
+};
 use remex_ops::Call;
 
-use crate::context::Context;
-use crate::status::Status;
+use crate::api::Api;
+
+/// Interval at which a member compares its keys with its quota.
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A defragmentation copies all data of the node.
 const DEFRAGMENT_MAX: Duration = Duration::from_secs(3600);
@@ -16,37 +22,48 @@ pub(super) async fn defragment(admin: &dyn Admin, call: &Call) -> Result<(), Err
     admin.defragment(&call.context_until(call.deadline_in(DEFRAGMENT_MAX))).await
 }
 
-/// Decides about a put on a node that stores more than its quota.
-///
-/// etcd reuses the space of compacted revisions, so its users need not defragment to stay below the quota. If this node
-/// still has such revisions, it frees them, and accepts puts meanwhile. Otherwise it raises `NOSPACE`.
-pub(crate) async fn exceed_quota(context: &Context) -> Result<(), Status> {
-    let Ok(freeing) = Arc::clone(&context.api.freeing_space).try_lock_owned() else {
-        return Ok(());
-    };
-    let (admin, call) = (context.admin(), context.call.restarted().with_caller(Caller::Node));
-    if admin.status().oldest_revision < context.compaction_mark() {
-        let api = Arc::clone(&context.api);
-        tokio::spawn(async move {
-            let _freeing = freeing;
-            if let Err(error) = defragment(api.admin(), &call).await {
-                tracing::warn!(
-                    reason = error.detail,
-                    "quota exceeded, and cannot free compacted revisions"
-                );
-            }
-        });
-        return Ok(());
-    }
-    drop(freeing);
-    let alarm = Alarm { kind: AlarmKind::NoSpace, member: admin.id() };
-    // The put is refused even if the cluster cannot store the alarm.
-    if call.maintain(MaintenanceWrite::Raise(alarm)).await.is_ok_and(|it| !it.results.is_empty()) {
+/// Returns whether the keys fit into the quota with this many more bytes.
+pub(crate) fn fits(api: &Api, bytes: usize) -> bool {
+    let live = || api.admin().live_bytes().unwrap_or(0);
+    api.options.quota_bytes.is_none_or(|quota| live() + bytes as u64 <= quota)
+}
+
+/// Raises `NOSPACE` for this member. Returns whether the cluster has stored the alarm.
+pub(crate) async fn raise_alarm(api: &Api) -> bool {
+    let alarm = Alarm { kind: AlarmKind::NoSpace, member: api.admin().id() };
+    let written = api.server.call(Caller::Node).maintain(MaintenanceWrite::Raise(alarm)).await;
+    if written.as_ref().is_ok_and(|it| !it.results.is_empty()) {
         tracing::warn!(
-            stored_bytes = admin.stored_bytes(),
-            "quota exceeded, refusing puts of etcd clients; run: etcdctl compact REVISION, etcdctl defrag --cluster, \
-             etcdctl alarm disarm"
+            live_bytes = api.admin().live_bytes(),
+            quota_bytes = api.options.quota_bytes,
+            "quota exceeded, refusing puts of etcd clients; delete keys or raise --quota-backend-bytes, \
+             then run: etcdctl alarm disarm"
         );
     }
-    Err(Status::NO_SPACE)
+    written.is_ok()
+}
+
+/// Raises the alarm when puts through other members exceed the quota of this one. As in etcd, a cleared alarm returns only
+/// when the keys grow again.
+pub(crate) async fn watch_quota(api: Weak<Api>) {
+    let mut checked_bytes = None;
+    while let Some(api) = api.upgrade() {
+        let bytes = api.admin().live_bytes();
+        let is_due = || {
+            checked_bytes.is_some_and(|checked| api.admin().live_bytes() > Some(checked))
+                && !fits(&api, 0)
+                && !api.admin().maintenance().has_alarm(AlarmKind::NoSpace)
+        };
+        // A member that catches up may be at keys that were deleted long ago.
+        if !is_due() || (catch_up(&api).await && (!is_due() || raise_alarm(&api).await)) {
+            checked_bytes = bytes;
+        }
+        drop(api);
+        tokio::time::sleep(CHECK_INTERVAL).await;
+    }
+}
+
+async fn catch_up(api: &Api) -> bool {
+    let get = Get { key: "health".into(), options: ReadOptions::default() };
+    api.server.call(Caller::Node).get(get, Consistency::Linearizable).await.is_ok()
 }

@@ -103,7 +103,7 @@ fn check_disks(node: &NodeContext, own: &MemberView, view: &ClusterView, report:
     if disks.is_empty() || disks.iter().any(|disk| disk.capacity.is_none()) {
         report.skipped.push(Check::DiskSpace.name().to_owned());
     }
-    report.findings.extend(disks.iter().find_map(|disk| little_space(disk, own)));
+    report.findings.extend(disks.iter().find_map(|disk| little_space(node, disk, own)));
 }
 
 fn slow_disk(
@@ -132,13 +132,21 @@ fn slow_disk(
     Some(Check::DiskSpeed.finding("disk_slow", Some(name), title, detail, fix))
 }
 
-fn little_space(disk: &TestedDisk, own: &MemberView) -> Option<Finding> {
+fn little_space(node: &NodeContext, disk: &TestedDisk, own: &MemberView) -> Option<Finding> {
     let capacity = disk.capacity.filter(|capacity| capacity.is_nearly_full())?;
     let (name, path) = (&own.name, |path: &Path| quoted(&path.to_string_lossy()));
     let is_full = own.disk.is_some_and(|disk| disk.full);
     let (code, state, effect) = match is_full {
         true => ("disk_full", "full", "The node keeps no history, and may refuse puts."),
         false => ("disk_nearly_full", "nearly full", "On a full disk, the node refuses puts."),
+    };
+    let effect = match node.status.read(|values| values.history_dropped_before) {
+        Some(oldest) if !is_full => {
+            format!(
+                "To free space, the node has dropped its history before revision {oldest}. {effect}"
+            )
+        }
+        Some(_) | None => effect.to_owned(),
     };
     let (step, fix) = match &disk.quarantine {
         Some(folder) => ("delete the data from before a repair", format!("rm -r {}", path(folder))),
@@ -173,14 +181,23 @@ fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
                 "it has reached the {} of history-bytes. Lower history-age, or allow more:",
                 size::format(bytes)
             );
-            (None, cause, format!("history-bytes {larger}"))
+            (None, cause, format!("settings history-bytes {larger}"))
         }
         HistoryLimit::Revisions(count) => {
             let cause = format!(
                 "history-revisions allows only {count} revisions. Lower history-age, or remove \
                  that limit:"
             );
-            (None, cause, "history-revisions --unset".to_owned())
+            (None, cause, "settings history-revisions --unset".to_owned())
+        }
+        HistoryLimit::Quota(bytes) => {
+            let cause = format!(
+                "{} has dropped older history to stay within its quota of {}. Raise \
+                 --quota-backend-bytes, or delete keys. To see what is stored:",
+                own.name,
+                size::format(bytes)
+            );
+            (Some(own.name.as_str()), cause, "tree".to_owned())
         }
         HistoryLimit::Disk(bytes) => {
             let cause = format!(
@@ -189,7 +206,7 @@ fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
                 size::format(bytes),
                 own.name
             );
-            (Some(own.name.as_str()), cause, format!("history-age {kept}"))
+            (Some(own.name.as_str()), cause, format!("settings history-age {kept}"))
         }
     };
     Check::History.finding(
@@ -197,6 +214,6 @@ fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
         member,
         format!("{subject} ends earlier than configured"),
         format!("It reaches back {kept} instead of {age}, because {cause}"),
-        format!("remex settings {change}{option}"),
+        format!("remex {change}{option}"),
     )
 }

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use remex::offline;
+use remex::{SpaceOptions, offline};
 use remex_dialects::Plan;
 use remex_input::time::duration;
 use remex_model::SettingId;
@@ -16,6 +16,9 @@ use crate::server::etcd::EtcdSettings;
 
 /// The quota that etcd uses for the value 0.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
+
+/// In the mode `revision`, older revisions stay for this time. Otherwise, a burst of writes would end watches and paged reads.
+const REVISION_MODE_AGE: Duration = Duration::from_secs(5);
 
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
@@ -41,7 +44,8 @@ pub(super) fn of(given: &Given) -> Result<(Plan, EtcdSettings), String> {
     let listening = peers(given, &mut plan, &mut etcd)?;
     cluster(given, name, &listening, is_member, &mut plan)?;
     limits(given, &mut plan);
-    etcd.history_age_ms = history_age_ms(given, &mut plan)?;
+    etcd.space = auto_compaction(given, &mut plan)?;
+    etcd.space.quota_bytes = etcd.api.quota_bytes;
     log(given, &mut plan);
     Ok((plan, etcd))
 }
@@ -208,25 +212,27 @@ fn api(given: &Given) -> Result<remex_etcd::Options, String> {
     Ok(api)
 }
 
-fn history_age_ms(given: &Given, plan: &mut Plan) -> Result<Option<u64>, String> {
-    let retention = given.get("auto-compaction-retention").filter(|text| *text != "0");
-    match (given.get("auto-compaction-mode").unwrap_or("periodic"), retention) {
-        ("periodic" | "revision", None) => Ok(None),
-        ("periodic", Some(text)) => {
-            let unit = if text.bytes().all(|byte| byte.is_ascii_digit()) { "h" } else { "" };
-            let age = duration(&format!("{text}{unit}"))
-                .map_err(|why| format!("--auto-compaction-retention: {why}"))?;
-            Ok(u64::try_from(age.as_millis()).ok().filter(|ms| *ms > 0))
+fn auto_compaction(given: &Given, plan: &mut Plan) -> Result<SpaceOptions, String> {
+    let text = given.get("auto-compaction-retention").unwrap_or("0");
+    let time =
+        |text: &str| duration(text).map_err(|why| format!("--auto-compaction-retention: {why}"));
+    let mut space = SpaceOptions::default();
+    match (given.get("auto-compaction-mode").unwrap_or("periodic"), text.parse::<u64>()) {
+        ("periodic" | "revision", Ok(0)) => {}
+        ("periodic", Ok(hours)) => space.compaction_age = Some(time(&format!("{hours}h"))?),
+        ("periodic", Err(_)) => space.compaction_age = Some(time(text)?).filter(|it| !it.is_zero()),
+        ("revision", Ok(count)) => {
+            (space.compaction_age, space.spared_revisions) = (Some(REVISION_MODE_AGE), count);
         }
-        ("revision", Some(count)) => {
-            plan.remarks.push(format!(
-                "Remex ignores --auto-compaction-mode revision; to keep {count} revisions, set \
-                 history-revisions: remex settings --help"
-            ));
-            Ok(None)
+        // etcd keeps one revision for each nanosecond of a duration, so it never compacts.
+        ("revision", Err(_)) => plan.remarks.push(format!(
+            "Remex ignores --auto-compaction-retention {text}; the mode revision needs a number"
+        )),
+        (other, _) => {
+            return Err(format!("--auto-compaction-mode is {other}; use periodic or revision"));
         }
-        (other, _) => Err(format!("--auto-compaction-mode is {other}; use periodic or revision")),
     }
+    Ok(space)
 }
 
 fn log(given: &Given, plan: &mut Plan) {
@@ -270,8 +276,12 @@ mod tests {
             --experimental-initial-corrupt-check=true --force-new-cluster=false \
             --experimental-watch-progress-notify-interval 1m30s --auto-compaction-retention 2";
         let variables = [("ETCD_NAME", "b"), ("ETCD_AUTH_TOKEN_TTL", "7"), ("ETCD_VERSION", "3.5")];
-        let (plan, EtcdSettings { api, history_age_ms, .. }) = read(line, &variables).unwrap();
-        assert_eq!((plan.setting("data-dir"), history_age_ms), (Some("a.etcd"), Some(7_200_000)));
+        let (plan, EtcdSettings { api, space, .. }) = read(line, &variables).unwrap();
+        assert_eq!(plan.setting("data-dir"), Some("a.etcd"));
+        assert_eq!(
+            (space.compaction_age, space.quota_bytes),
+            (Some(Duration::from_secs(7200)), Some(2 << 30))
+        );
         assert_eq!((api.progress_interval.as_secs(), api.token_ttl.as_secs()), (90, 7));
         assert_eq!(api.quota_bytes, Some(2 << 30));
         let [variables, ignored] = &plan.remarks[..] else { panic!("{:?}", plan.remarks) };
@@ -290,6 +300,23 @@ mod tests {
                 (plan.setting("log-dir").is_some(), plan.remarks.is_empty()),
                 (is_used, is_used)
             );
+        }
+    }
+
+    #[test]
+    fn auto_compaction_has_two_modes() {
+        for (mode, retention, seconds, revisions) in [
+            ("periodic", "5m", Some(300), 0),
+            ("periodic", "0s", None, 0),
+            ("revision", "1000", Some(5), 1000),
+            ("revision", "0", None, 0),
+            ("revision", "5m", None, 0),
+        ] {
+            let line =
+                format!("--auto-compaction-mode {mode} --auto-compaction-retention {retention}");
+            let space = read(&line, &[]).unwrap().1.space;
+            assert_eq!(space.compaction_age, seconds.map(Duration::from_secs), "{line}");
+            assert_eq!(space.spared_revisions, revisions, "{line}");
         }
     }
 

@@ -1,0 +1,190 @@
+//! Decides what the compaction thread does next, so that old values never take the space of a put.
+//!
+//! When the disk runs short, the node frees space in this order, and measures the disk after each step:
+//!
+//! 1. rows that are deleted, replaced or expired
+//! 2. the history before the compaction mark
+//! 3. the older half of the history, until the rest is smaller than the space that is left for puts
+//!
+//! The first step also keeps the files of the engine within a quota, for which the state itself shortens the history.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_engine::{Engine, EngineError, LsmEngine};
+use remex_model::{Index, NodeId, Revision};
+use remex_replica::{Capacity, SharedState};
+use remex_state::FIRST_EXPIRING_ROW;
+
+use crate::disk::replica_storage::capacity;
+use crate::replica::recovery::RecoveredReplica;
+use crate::shared::driver_inbox::{DriverInbox, Input};
+use crate::shared::status::PublishedStatus;
+use crate::unpoisoned::{read, write};
+
+/// Number of compaction steps in a row while the node frees space. There is no pause between them.
+const RECLAIM_STEPS: usize = 16;
+
+/// Shortest time between two warnings about dropped history.
+const WARNING_PAUSE: Duration = Duration::from_secs(600);
+
+/// Above its quota, the engine must grow by this fraction of the quota (1/8) before it is cleaned again.
+const QUOTA_GROWTH_PART: u64 = 8;
+
+#[derive(Debug)]
+pub(crate) struct Compactor {
+    node: NodeId,
+    engine: Arc<LsmEngine>,
+    state: SharedState<LsmEngine>,
+    status: Arc<PublishedStatus>,
+    inbox: Arc<DriverInbox>,
+    /// A folder on the disk of the engine.
+    folder: PathBuf,
+    quota_bytes: Option<u64>,
+    /// The last entry and the oldest revision of the engine when its expired rows were marked.
+    marked: (Index, Revision),
+    /// Whether marked rows may still be in the engine.
+    is_cleaning: bool,
+    /// The smallest size of the engine since it was last cleaned.
+    clean_bytes: u64,
+    /// The history is shortened again only when the engine has no rows from before this revision.
+    dropped_before: Revision,
+    reported_for_quota: Revision,
+    warned_at: Option<Instant>,
+}
+
+impl Compactor {
+    pub(crate) fn new(
+        node: NodeId,
+        parts: &RecoveredReplica,
+        status: &Arc<PublishedStatus>,
+        inbox: &Arc<DriverInbox>,
+    ) -> Self {
+        let [_log, folder] = parts.storage.directory.disks();
+        Self {
+            node,
+            engine: Arc::clone(&parts.engine),
+            state: Arc::clone(&parts.state),
+            status: Arc::clone(status),
+            inbox: Arc::clone(inbox),
+            folder,
+            quota_bytes: read(&parts.state).space_options().quota_bytes,
+            marked: Default::default(),
+            is_cleaning: false,
+            clean_bytes: 0,
+            dropped_before: Revision(0),
+            reported_for_quota: Revision(0),
+            warned_at: None,
+        }
+    }
+
+    /// Does some work. Returns whether there may be more.
+    pub(crate) fn step(&mut self) -> Result<bool, EngineError> {
+        let freed = self.free_space();
+        self.status.update(|values| values.frees_space &= matches!(freed, Ok(true)));
+        match freed {
+            Ok(true) => return Ok(true),
+            Err(error) if !error.is_full() => return Err(error),
+            // A step of the regular compaction may still fit on the disk.
+            Ok(false) | Err(_) => {}
+        }
+        let position = self.status.membership().voters().position(|voter| voter == self.node);
+        self.engine.maintain_staggered(position.unwrap_or(0))
+    }
+
+    fn free_space(&mut self) -> Result<bool, EngineError> {
+        if self.disk().is_some_and(Capacity::is_short_of_space) {
+            self.status.update(|values| values.frees_space = true);
+            return Ok(self.clean()? || self.shorten_history());
+        }
+        if let Some(quota) = self.quota_bytes {
+            self.report_quota(quota);
+            let bytes = self.engine.disk_bytes();
+            self.clean_bytes = self.clean_bytes.min(bytes);
+            if self.is_cleaning || bytes > quota.max(self.clean_bytes + quota / QUOTA_GROWTH_PART) {
+                return self.clean();
+            }
+        }
+        // Flushes wait at the limit, so this thread starts at half of it.
+        let unmerged_bytes_max = self.disk().and_then(Capacity::unmerged_bytes_max);
+        unmerged_bytes_max.map_or(Ok(false), |bytes| self.reclaim(bytes / 2))
+    }
+
+    /// Measures the disk. The measurements of the replica include the copies of running compactions, and report errors.
+    fn disk(&self) -> Option<Capacity> {
+        capacity(&self.folder).ok()
+    }
+
+    /// Removes rows that are deleted, replaced or expired. Returns whether some may be left.
+    fn clean(&mut self) -> Result<bool, EngineError> {
+        let durable = {
+            let state = read(&self.state);
+            (state.durable(), state.durable_oldest_revision())
+        };
+        if !self.is_cleaning && self.marked != durable {
+            self.engine.mark_unneeded(FIRST_EXPIRING_ROW)?;
+            self.marked = durable;
+        }
+        self.is_cleaning = self.reclaim(0)?;
+        if !self.is_cleaning {
+            self.clean_bytes = self.engine.disk_bytes();
+        }
+        Ok(self.is_cleaning)
+    }
+
+    /// Merges tables until at most this many bytes are unmerged. Returns whether that needs more steps.
+    fn reclaim(&self, unmerged_bytes_max: u64) -> Result<bool, EngineError> {
+        for _ in 0..RECLAIM_STEPS {
+            if self.engine.unmerged_bytes() <= unmerged_bytes_max || !self.engine.reclaim()? {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Drops a part of the history if the disk is still short of space. Returns whether more space will become free.
+    fn shorten_history(&mut self) -> bool {
+        let Some(disk) = self.disk().filter(|disk| disk.is_short_of_space()) else { return false };
+        if self.marked.1 < self.dropped_before {
+            return true;
+        }
+        if read(&self.state).history_bytes() <= disk.available_bytes() {
+            return false;
+        }
+        let oldest = {
+            let mut state = write(&self.state);
+            state.shorten_history();
+            state.oldest_revision()
+        };
+        self.dropped_before = oldest;
+        self.inbox.push(Input::Flush);
+        self.status.update(|values| values.history_dropped_before = Some(oldest));
+        if self.may_warn() {
+            self.warned_at = Some(Instant::now());
+            tracing::warn!(
+                free_bytes = disk.free_bytes, oldest_revision = %oldest,
+                "disk space is short; this node drops its oldest history to accept puts"
+            );
+        }
+        true
+    }
+
+    fn report_quota(&mut self, quota_bytes: u64) {
+        if !self.may_warn() {
+            return;
+        }
+        let Some(oldest) = read(&self.state).dropped_for_quota() else { return };
+        if oldest > self.reported_for_quota {
+            (self.warned_at, self.reported_for_quota) = (Some(Instant::now()), oldest);
+            tracing::warn!(
+                quota_bytes, oldest_revision = %oldest,
+                "history does not fit into the quota; this node drops its oldest history to accept puts"
+            );
+        }
+    }
+
+    fn may_warn(&self) -> bool {
+        self.warned_at.is_none_or(|at| at.elapsed() >= WARNING_PAUSE)
+    }
+}

@@ -125,6 +125,16 @@ impl Call {
         self
     }
 
+    /// Creates a read of one page. `selection` is the encoded parameter that names the keys. A cursor contains them too, so
+    /// a long cursor replaces the parameter, because both together may not fit into a URL.
+    pub(crate) fn read_page(path: &str, selection: &str, cursor: Option<&str>) -> Self {
+        const SHORT_CURSOR_BYTES_MAX: usize = 1024;
+        match cursor.is_some_and(|cursor| cursor.len() > SHORT_CURSOR_BYTES_MAX) {
+            true => Self::read(path.to_owned()),
+            false => Self::read(format!("{path}?{selection}")),
+        }
+    }
+
     /// Adds a query parameter if it has a value.
     pub(crate) fn query_option(self, name: &str, value: Option<impl ToString>) -> Self {
         match value {

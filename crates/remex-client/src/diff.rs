@@ -44,7 +44,7 @@ impl Diff {
 
     /// Creates the call.
     pub fn call(&self) -> Call {
-        Call::read(format!("/v1/diff?{}", self.selection))
+        Call::read_page("/v1/diff", &self.selection, self.cursor.as_deref())
             .query_option("cursor", self.cursor.as_deref())
             .query_option("limit", self.limit)
             .query_option("from", self.from)

@@ -50,7 +50,7 @@ impl History {
 
     /// Creates the call.
     pub fn call(&self) -> Call {
-        Call::read(format!("/v1/history?{}", self.selection))
+        Call::read_page("/v1/history", &self.selection, self.cursor.as_deref())
             .query_option("from", self.from)
             .query_option("to", self.to)
             .query_option("consistency", self.consistency.parameter())

@@ -27,7 +27,7 @@ pub struct List {
 impl List {
     /// Creates the call.
     pub fn call(&self, prefix: &str) -> Call {
-        Call::read(format!("/v1/kv?prefix={}", Call::text(prefix)))
+        Call::read_page("/v1/kv", &format!("prefix={}", Call::text(prefix)), self.cursor.as_deref())
             .query_option("consistency", self.consistency.parameter())
             .query_option("limit", self.limit)
             .query_option("keys", self.keys_only.then_some(""))

@@ -18,6 +18,11 @@ impl Pool {
         Self { max, used }
     }
 
+    /// Returns whether only the places of root are left.
+    pub fn is_full_for_users(self) -> bool {
+        self.used >= self.max - self.max / ROOT_PART
+    }
+
     /// Checks that a user with `own` places may take another one. A user can have four fifths of the places that the
     /// others leave free, so several greedy users still leave some. Call this only while users are enabled.
     ///

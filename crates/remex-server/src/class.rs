@@ -31,6 +31,8 @@ pub struct Class {
     pub uses_queue: bool,
     /// Whether the server waits until the store has capacity before the handler reads a long body.
     pub waits_for_capacity: bool,
+    /// Whether the handler can compute for seconds, as for a diff. Such requests get only a small share of the memory.
+    pub computes: bool,
     /// Whether the handler stops if its client disconnects, because it can take minutes.
     pub stops_with_client: bool,
     /// Whether the request bypasses the router: see [`Protocol::fast_path`](crate::Protocol::fast_path).
@@ -53,6 +55,7 @@ impl Class {
             skips_small_reservation: false,
             uses_queue: false,
             waits_for_capacity: false,
+            computes: false,
             stops_with_client: false,
             has_fast_path: false,
         }

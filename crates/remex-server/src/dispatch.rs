@@ -27,6 +27,8 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::class::{Class, SHORT_BYTES_MAX};
 use crate::limits::activity::{Activity, Admission, RequestInProgress};
+use crate::limits::memory::Reservation;
+use crate::limits::shares::Share;
 use crate::protocol::{Conventions, Handler};
 use crate::protocols::Protocols;
 use crate::request::body::discard_refused;
@@ -195,14 +197,38 @@ impl Dispatch {
             if !needs_memory {
                 return this.handle(&plan, head, body, call, &connection).await;
             }
-            match server.memory.reserve(&connection, plan.memory_bytes, call.deadline()).await {
-                Ok(reservation) => {
+            match this.reserve(&plan, &call, &connection, body.size_hint().upper()).await {
+                Ok((reservation, _share)) => {
                     body.set_reserved_memory();
                     reservation.attach(this.handle(&plan, head, body, call, &connection).await)
                 }
                 Err(error) => refuse(server.note_refusal(RefusalCause::Memory, error)),
             }
         })
+    }
+
+    /// Reserves the memory of a request within its share. `announced` is the length of its body.
+    async fn reserve(
+        &self,
+        plan: &Plan,
+        call: &Call,
+        connection: &Arc<Activity>,
+        announced: Option<u64>,
+    ) -> Result<(Reservation, Option<OwnedSemaphorePermit>), Error> {
+        let (memory, bytes, deadline) = (&self.server.memory, plan.memory_bytes, call.deadline());
+        let user_id = || self.server.identify(call).map(|identity| identity.user_id);
+        let share = match plan.class.computes {
+            true => Some(Share::Computing(user_id().unwrap_or_default())),
+            false if bytes > SHORT_BYTES_MAX => user_id().map(Share::Large),
+            false => None,
+        };
+        let mut permit = None;
+        if let Some(share) = share {
+            let length = announced.and_then(|length| usize::try_from(length).ok());
+            let unread_bytes = if connection.is_http2() { length.unwrap_or(bytes) } else { 0 };
+            permit = Some(Box::pin(memory.take_share(share, bytes, unread_bytes, deadline)).await?);
+        }
+        Ok((memory.reserve(connection, bytes, deadline).await?, permit))
     }
 
     /// Returns the handler of a request that may begin.

@@ -42,6 +42,7 @@ pub use class::{Class, Memory, SHORT_BYTES_MAX};
 pub use config::{Config, Options};
 pub use connection::NonHttpProtocol;
 pub use limits::memory::Reservation;
+pub use limits::part_memory::PartMemory;
 pub use limits::streams::{Stream, UNREAD_BYTES_MAX};
 pub use listener::{Listener, serve};
 pub use protocol::{Conventions, Handler, Protocol, RewriteError};

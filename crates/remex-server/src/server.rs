@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use axum::response::Response;
 use http::Extensions;
 use http_body::Body;
-use remex_model::auth::{Need, Users};
+use remex_model::auth::{Identity, Need};
 use remex_model::{Admin, Caller, Error, ErrorCode, Metric, RefusalCause, Service};
 use remex_ops::Call;
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
@@ -167,12 +167,15 @@ impl Server {
         activity: Option<Arc<Activity>>,
         call: Option<&Call>,
     ) -> Result<Stream, Error> {
-        let users = self.admin.users().filter(|users| users.is_enabled());
-        // The request is authorized, so the time at which its token expires does not matter.
-        let identify =
-            |(users, call): (&dyn Users, &Call)| users.rules().identify(&call.context().caller, 0);
-        let opened = streams.open(activity, users.zip(call).map(identify));
+        let opened = streams.open(activity, call.and_then(|call| self.identify(call)));
         opened.map_err(|error| self.note_refusal(RefusalCause::Streams, error))
+    }
+
+    /// Returns the sender of an authorized request, or `None` while users are disabled.
+    pub(crate) fn identify(&self, call: &Call) -> Option<Identity> {
+        let users = self.admin.users().filter(|users| users.is_enabled())?;
+        // The request is authorized, so the time at which its token expires does not matter.
+        Some(users.rules().identify(&call.context().caller, 0))
     }
 
     /// Records a refusal for the operators, and returns its error.

@@ -16,14 +16,11 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
-use remex_model::{Error, ErrorCode, ExtendedChanges, Index, Key, KeyRange, Revision};
+use remex_model::{ExtendedChanges, Index, Key, KeyRange, Revision};
 
 use crate::error::{Fatal, ReadError};
 use crate::rows;
 use crate::state::State;
-
-/// Maximum size of the table, in bytes.
-const BYTES_MAX: usize = 1 << 20;
 
 /// Size of an encoded erasure without its key.
 const ERASURE_BYTES: usize = 36;
@@ -174,22 +171,10 @@ impl<E: Engine> State<E> {
         self.oldest_in(&KeyRange::single(key)).max(self.forgotten.current.until(key.as_bytes()))
     }
 
-    /// Checks that the table has space for a key. The result can differ between nodes, so a node calls this method before it
-    /// proposes the command.
-    ///
-    /// # Errors
-    /// Fails if too many keys were erased within the time of the history.
-    pub fn admit_forget(&self, key: &Key) -> Result<(), Error> {
-        let keys = self.forgotten.current.keys.iter();
-        let others = keys.filter(|(other, it)| *other != key.bytes() && self.is_needed(it));
-        let bytes: usize = others.map(|(key, _)| ERASURE_BYTES + key.len()).sum();
-        if bytes + ERASURE_BYTES + key.as_bytes().len() <= BYTES_MAX {
-            return Ok(());
-        }
-        let detail = "the names of the recently forgotten keys take 1 MiB, which is the limit";
-        Err(Error::new(ErrorCode::RequestTooLarge, detail).hint(
-            "retry after the time in the settings history-age and audit-age, or lower these settings",
-        ))
+    /// Returns the keys that the table must keep, each with the size of its entry. The result can differ between nodes.
+    pub fn erased_keys(&self) -> impl Iterator<Item = (&Bytes, usize)> {
+        let needed = self.forgotten.current.keys.iter().filter(|(_, it)| self.is_needed(it));
+        needed.map(|(key, _)| (key, ERASURE_BYTES + key.len()))
     }
 
     /// Returns whether the history or the audit log can still contain an erased value.

@@ -42,6 +42,7 @@ mod apply;
 mod audit;
 mod backups;
 mod buffer;
+mod comparison;
 mod deleted_keys;
 mod digest;
 mod error;

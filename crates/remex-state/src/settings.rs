@@ -12,17 +12,13 @@ use std::sync::Arc;
 use bytes::Bytes;
 use remex_engine::{Direction, Engine};
 use remex_model::{
-    ClusterSettings, Decoder, Error, ErrorCode, KeyRange, Revision, Setting, SettingChange,
-    SettingId,
+    ClusterSettings, Decoder, KeyRange, Revision, Setting, SettingChange, SettingId,
 };
 
 use crate::error::Fatal;
 use crate::history::{History, Retention};
 use crate::rows;
 use crate::state::State;
-
-/// Maximum number of prefixes with their own history, including prefixes whose limits were removed.
-const HISTORIES_MAX: usize = 200;
 
 /// The oldest readable revision of the keys with each prefix.
 pub(crate) type PrefixLimits = BTreeMap<Bytes, Revision>;
@@ -60,21 +56,9 @@ impl<E: Engine> State<E> {
         self.settings.set(change, &self.meta.history);
     }
 
-    /// Checks that a prefix can get its own history limits. The result can differ between nodes, so a node calls this
-    /// method before it proposes the setting.
-    ///
-    /// # Errors
-    /// Fails if too many prefixes have their own history.
-    pub fn admit_history_prefix(&self, prefix: &Bytes) -> Result<(), Error> {
-        let prefixes = &self.settings.prefixes;
-        if prefix.is_empty() || prefixes.len() < HISTORIES_MAX || prefixes.contains_key(prefix) {
-            return Ok(());
-        }
-        let detail = format!(
-            "{HISTORIES_MAX} prefixes have or recently had their own history limits, which is the limit"
-        );
-        Err(Error::new(ErrorCode::RequestTooLarge, detail)
-            .hint("retry after the time in the setting history-age"))
+    /// Returns the prefixes that have or recently had their own history limits. The result can differ between nodes.
+    pub fn history_prefixes(&self) -> impl Iterator<Item = &Bytes> {
+        self.settings.prefixes.keys()
     }
 }
 

@@ -13,7 +13,7 @@ use remex_model::{
     Command, Comparison, Guard, Key, KeyRange, List, Operation, Order, Record, Transaction, Write,
 };
 
-use crate::apply::holds;
+use crate::comparison::{Comparer, json_bytes};
 use crate::error::ReadError;
 use crate::read::list;
 use crate::state::State;
@@ -50,6 +50,8 @@ pub struct Work {
     pub bytes: usize,
     /// Number of keys in the ranges that the command deletes or compares. See [`Write::range_keys_max`].
     pub range_keys: u64,
+    /// Size of the data that the command compares as JSON.
+    pub json_bytes: usize,
 }
 
 impl Work {
@@ -68,7 +70,7 @@ pub fn of_command<E: Engine, S: Deref<Target = State<E>>>(
     command: &Command,
     branches: Branches,
 ) -> Result<Work, ReadError> {
-    let mut meter = Meter { state, branches, work: Work::default() };
+    let mut meter = Meter { state, branches, work: Work::default(), comparer: Comparer::default() };
     for condition in &command.conditions {
         meter.visit(&KeyRange::single(&condition.key), Access::Compare, |_| true)?;
     }
@@ -134,6 +136,7 @@ struct Meter<G> {
     state: G,
     branches: Branches,
     work: Work,
+    comparer: Comparer,
 }
 
 impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
@@ -175,11 +178,22 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
     }
 
     fn compare(&mut self, comparison: &Comparison) -> Result<bool, ReadError> {
-        let mut result = None;
+        let counts_both = self.branches == Branches::Both;
+        // With both branches, a result only decides where the visit of a range ends.
+        let is_irrelevant = counts_both && comparison.range.as_key().is_some();
+        let mut comparer = std::mem::take(&mut self.comparer);
+        // A branch that will not run may have used up the limit for JSON.
+        let mut holds = |record: Option<&Record>| {
+            is_irrelevant || comparer.holds(comparison, record).unwrap_or(counts_both)
+        };
+        let (mut result, mut bytes) = (None, self.work.json_bytes);
         self.visit(&comparison.range, Access::Compare, |record| {
-            *result.insert(holds(comparison, Some(record)))
+            bytes = Transaction::JSON_BYTES_MAX.min(bytes + json_bytes(comparison, record));
+            *result.insert(holds(Some(record)))
         })?;
-        Ok(result.unwrap_or_else(|| holds(comparison, None)))
+        let result = result.unwrap_or_else(|| holds(None));
+        (self.comparer, self.work.json_bytes) = (comparer, bytes);
+        Ok(result)
     }
 
     /// Adds the work for the keys of a range, until `should_continue` returns false.

@@ -52,6 +52,7 @@ mod rolling_restart;
 mod security_accidents;
 mod sessions;
 mod settings;
+mod sharing;
 mod shutdown;
 #[cfg(target_os = "linux")]
 mod slow_disks;

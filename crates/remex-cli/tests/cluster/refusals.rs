@@ -101,6 +101,23 @@ fn full_tables_are_visible() {
 }
 
 #[test]
+fn full_table_of_erased_keys_is_visible_before_it_refuses_a_request() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let token = User(node, "").auth("enable");
+    let root = User(node, &token);
+    for number in 0..66 {
+        let key = format!("{number}{}", "🔑".repeat(4000));
+        let put = format!(r#"POST /v1/batch [{{"put":{{"key":"{key}","text":"v"}}}}]"#);
+        for request in [&put, &put, &format!(r#"POST /v1/forget {{"key":"{key}"}}"#)] {
+            let reply = root.send(request);
+            assert_eq!(reply.status, 200, "{}", reply.text());
+        }
+    }
+    wait_for("finding", || root.send("GET /v1/doctor").text().contains("forget_table_full"));
+}
+
+#[test]
 fn exhausted_streams_and_connections_are_visible() {
     let mut cluster = prepare(1);
     cluster.node(0).start_after("ulimit -n 300").unwrap();

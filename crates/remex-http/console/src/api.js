@@ -158,7 +158,9 @@ export function get(path, query, signal) {
  */
 export async function getPage(path, query, signal) {
   for (let cursor = query.cursor; ;) {
-    const page = /** @type {T} */ (await get(path, { ...query, cursor }, signal));
+    // A cursor contains its range, and a long one leaves no space in the URL to repeat it.
+    const omitted = String(cursor).length > 1024 ? { key: null, prefix: null, start: null, end: null } : {};
+    const page = /** @type {T} */ (await get(path, { ...query, ...omitted, cursor }, signal));
     if (page.items.length > 0 || page.prefixes?.length || !page.next) return page;
     cursor = page.next;
   }

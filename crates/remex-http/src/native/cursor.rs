@@ -14,6 +14,9 @@ const VERSION: u8 = 1;
 /// Value of the encoded field `count` if the keys were not counted.
 const NOT_COUNTED: u64 = u64::MAX;
 
+/// A shorter [`Stem`] is not taken out of its keys, so that nodes of earlier releases accept the usual cursors.
+const STEM_BYTES_MIN: usize = 512;
+
 /// The last key of a page, and the parameters of the listing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Cursor {
@@ -32,13 +35,15 @@ pub(crate) struct Cursor {
 impl Cursor {
     /// Returns the cursor as text.
     pub(crate) fn to_text(&self) -> String {
+        let (stem, range) = Stem::split(&self.range);
         seal(|encoder| {
             encoder.u8(VERSION);
             encoder.bool(self.order == Order::Descending);
             encoder.u64(self.revision.get());
             encoder.u64(self.count.unwrap_or(NOT_COUNTED));
-            self.range.encode(encoder);
-            encoder.bytes(self.after.as_bytes());
+            range.encode(encoder);
+            encoder.bytes(stem.strip(&self.after));
+            stem.encode(encoder);
         })
     }
 
@@ -59,8 +64,48 @@ impl Cursor {
         let revision = Revision(decoder.u64("revision")?);
         let count = Some(decoder.u64("count")?).filter(|&count| count != NOT_COUNTED);
         let range = KeyRange::decode(decoder)?;
-        let after = Key::new(decoder.bytes("after")?);
+        let after = decoder.bytes("after")?;
+        let stem = Stem::decode(decoder);
+        let (range, after) = (stem.range(&range), stem.key(&after));
         Ok(Self { revision, count, range, order, after })
+    }
+}
+
+/// The bytes with which all keys of a range begin. A cursor stores them once, as its last field, because three long keys would
+/// not fit into a URL.
+pub(crate) struct Stem(Bytes);
+
+impl Stem {
+    /// Returns the stem of a range, and the range without it.
+    pub(crate) fn split(KeyRange { start, end }: &KeyRange) -> (Self, KeyRange) {
+        let common = start.iter().zip(end.iter().flatten()).take_while(|(a, b)| a == b).count();
+        let length = if common < STEM_BYTES_MIN { 0 } else { common };
+        let end = end.as_ref().map(|end| end.slice(length..));
+        (Self(start.slice(..length)), KeyRange { start: start.slice(length..), end })
+    }
+
+    /// Returns a key of the range without the stem.
+    pub(crate) fn strip<'a>(&self, key: &'a Key) -> &'a [u8] {
+        key.as_bytes().get(self.0.len()..).unwrap_or_default()
+    }
+
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
+        encoder.raw(&self.0);
+    }
+
+    pub(crate) fn decode(decoder: &mut Decoder) -> Self {
+        Self(decoder.rest())
+    }
+
+    /// Reverses [`Self::strip`].
+    pub(crate) fn key(&self, rest: &[u8]) -> Key {
+        Key::new([&self.0[..], rest].concat())
+    }
+
+    /// Reverses [`Self::split`].
+    pub(crate) fn range(&self, rest: &KeyRange) -> KeyRange {
+        let whole = |rest: &Bytes| self.key(rest).bytes().clone();
+        KeyRange { start: whole(&rest.start), end: rest.end.as_ref().map(whole) }
     }
 }
 

@@ -61,6 +61,8 @@ impl Protocol for Native {
         class.is_static = path::is_console(path);
         class.is_login = path == "/v1/auth/login";
         class.waits_for_capacity = class.uses_queue;
+        class.computes = matches!(path, "/v1/diff" | "/v1/revert")
+            || (route == Route::Keys && may_have(head, &["diff", "values"]));
         // A keepalive must not wait for the memory of other clients, or its lease could expire.
         class.skips_small_reservation = is_keepalive;
         Some(class)

@@ -73,6 +73,26 @@ async fn client_with_full_http_2_window_loses_its_connection() {
 }
 
 #[tokio::test]
+async fn diffs_and_searches_leave_memory_to_other_requests() {
+    for target in ["/v1/diff?prefix=a&from=1", "/v1/history?diff", "/v1/kv?q=a&values"] {
+        let server = Server::start().await;
+        server.fake.hold(true);
+        let mut clients = Vec::new();
+        for _ in 0..40 {
+            let mut client = server.connect().await;
+            client.send(&encode_request(&format!("GET {target} HTTP/1.1"), b"")).await;
+            clients.push(client);
+        }
+        server.wait_for_calls(4).await;
+        assert_eq!(
+            server.connect().await.request("GET /metrics HTTP/1.1", b"").await.status(),
+            200
+        );
+        assert_eq!(server.fake.calls(), 4, "{target}");
+    }
+}
+
+#[tokio::test]
 async fn slow_download_of_snapshot_is_not_interrupted_by_other_clients() {
     let server =
         Server::start_with(|config| config.options.memory_bytes_max = BODY_BYTES / 4).await;

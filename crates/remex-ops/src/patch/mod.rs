@@ -7,7 +7,7 @@
 //!   and so its own revision, permission check, audit record and idempotency key.
 //! - A node that has written a busy key pauses, so that the other nodes get their turn.
 //!
-//! Missing: puts do not take turns. A patch can time out while clients overwrite its key without a pause.
+//! After a refusal, the nodes also pause the other writes of the key. That happens below the trait `Service`.
 
 mod queue;
 mod round;

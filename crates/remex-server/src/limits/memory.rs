@@ -14,14 +14,16 @@ use std::time::{Duration, Instant};
 use axum::body::{Body, HttpBody};
 use axum::response::Response;
 use bytes::Bytes;
+use futures_util::FutureExt;
 use http::request::Parts;
 use http_body::{Frame, SizeHint};
 use remex_model::{Error, ErrorCode, Metric};
-use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
+use tokio::sync::{Mutex, Notify, OwnedSemaphorePermit, Semaphore, SemaphorePermit};
 use tokio::time::{timeout, timeout_at};
 
 use super::activity::Activity;
 use super::budget::Budget;
+use super::shares::{Share, Shares};
 use crate::traffic::Counted;
 
 /// Time that a request waits for memory before the server closes a slow connection. The time starts again after each
@@ -68,6 +70,9 @@ pub(crate) struct RequestMemory {
     waiting: AtomicU64,
     /// Notified when a request has waited for [`EXHAUSTED_MAX`].
     exhausted: Notify,
+    shares: Shares,
+    /// Streams wait for memory one at a time, so that a request never waits behind thousands of them.
+    pub(super) stream_turn: Mutex<()>,
 }
 
 impl RequestMemory {
@@ -79,6 +84,8 @@ impl RequestMemory {
             unread: Budget::new(UNREAD_BYTES_MAX),
             waiting: AtomicU64::new(0),
             exhausted: Notify::new(),
+            shares: Shares::default(),
+            stream_turn: Mutex::default(),
         }
     }
 
@@ -142,6 +149,38 @@ impl RequestMemory {
         }
         // Requests rarely wait. The box keeps the future of all other requests small.
         Box::pin(self.wait(connection, bytes, deadline)).await
+    }
+
+    /// Waits until a request fits into its share. Meanwhile, the node must buffer up to `unread_bytes` of its body.
+    ///
+    /// # Errors
+    /// [`ErrorCode::Overloaded`] if the share is in use until the deadline.
+    pub(crate) async fn take_share(
+        &self,
+        share: Share,
+        bytes: usize,
+        unread_bytes: usize,
+        deadline: Instant,
+    ) -> Result<OwnedSemaphorePermit, Error> {
+        let mut taken = pin!(self.shares.take(share, self.budget.max, bytes));
+        if let Some(permit) = taken.as_mut().now_or_never() {
+            return Ok(permit);
+        }
+        let _unread =
+            self.unread.try_take(unread_bytes.min(STREAM_WINDOW_BYTES)).ok_or_else(exhausted)?;
+        timeout_at(deadline.into(), taken).await.map_err(|_elapsed| {
+            let detail = match share {
+                Share::Computing(_) => {
+                    "other diffs and searches use their whole share of the memory"
+                }
+                Share::Large(_) => {
+                    "other requests of this user use their whole share of the memory"
+                }
+            };
+            Error::new(ErrorCode::Overloaded, detail)
+                .hint("send fewer requests at the same time")
+                .retry_after(1_000)
+        })
     }
 
     /// Returns a reservation of no memory, which can [grow](Reservation::try_grow).

@@ -7,7 +7,7 @@
 //! - While users are enabled, each user gets only its share of this limit.
 //! - The source of a stream produces more bytes only after the client has read most of the earlier ones. So this
 //!   process has at most [`UNREAD_BYTES_MAX`] unsent bytes of a stream, and the last part of its source. A source with
-//!   long parts must [reserve](crate::Server::reserve) their memory.
+//!   long parts must [reserve](crate::PartMemory) their memory.
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -31,7 +31,7 @@ pub(crate) const WRITE_BYTES_MAX: usize = 128 * 1024;
 
 /// Maximum size of the parts that the HTTP library gets. It requests the next part when it has less than
 /// [`WRITE_BYTES_MAX`] unsent bytes.
-const PART_BYTES_MAX: usize = 64 * 1024;
+pub(super) const PART_BYTES_MAX: usize = 64 * 1024;
 
 /// Maximum number of unsent bytes of a stream in this process.
 pub const UNREAD_BYTES_MAX: usize = WRITE_BYTES_MAX + PART_BYTES_MAX;

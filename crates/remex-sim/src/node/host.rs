@@ -317,6 +317,7 @@ fn check_commands(entry: &Entry, applied: &Applied, env: &mut Environment) -> Ch
             outcomes: applied.outcomes.clone(),
             settings: None,
             rules: None,
+            updates: Vec::new(),
             ..*applied
         };
         return checks.commands_applied(entry, &applied, *now_us, coverage);

@@ -45,7 +45,6 @@ use transaction::Reads;
 
 pub use membership::AppliedMembership;
 pub use rewind::{REVIVED_LEASE_MS, Rewound};
-pub(crate) use transaction::holds;
 
 /// If the clock of a new leader is late by at most this many milliseconds, the store keeps its
 /// previous time.
@@ -67,6 +66,8 @@ pub struct Applied {
     pub settings: Option<Arc<ClusterSettings>>,
     /// The users, roles and tokens, if this entry has changed them.
     pub rules: Option<Arc<Rules>>,
+    /// The key of each [`Update`](remex_model::Update), and whether it was refused because another write was faster.
+    pub updates: Vec<(Key, bool)>,
 }
 
 /// The change of one key at one revision.
@@ -101,6 +102,7 @@ impl<E: Engine> State<E> {
             revision: self.meta.revision,
             settings: None,
             rules: None,
+            updates: Vec::new(),
         };
         let settings = Arc::clone(self.settings());
         let rules_revision = self.rules().revision;
@@ -126,7 +128,11 @@ impl<E: Engine> State<E> {
                     let is_own = self.options.session.is_none_or(|own| own == id.session);
                     let reads = if is_own { Reads::new() } else { Reads::skipped() };
                     let changes = &mut applied.changes;
+                    let updated = update::updated_key(&command);
                     let outcome = self.apply_command(command, &bytes, reads, changes)?;
+                    if let Some(key) = updated {
+                        applied.updates.push((key, matches!(outcome, Outcome::Refused(_))));
+                    }
                     applied.outcomes.push((*id, outcome));
                 }
             }

@@ -1,16 +1,14 @@
 //! Selects the branches of transactions, checks that their operations are possible, and reads keys for their
 //! results.
 
-use std::cmp::Ordering;
-
 use remex_engine::Engine;
 use remex_model::{
-    Comparison, Error, ErrorCode, Failure, Field, Item, KeyRange, List, ListResponse, Operation,
-    OperationResult, Outcome, Record, Relation, Transaction, TransactionResult, Value, Write,
-    WriteResult, Written,
+    Comparison, Error, ErrorCode, Failure, Item, KeyRange, List, ListResponse, Operation,
+    OperationResult, Outcome, Transaction, TransactionResult, Write, WriteResult, Written,
 };
 
 use super::condition::Fetched;
+use crate::comparison::Comparer;
 use crate::error::{Fatal, ReadError};
 use crate::state::State;
 
@@ -29,28 +27,12 @@ struct Preparation {
     branches: Branches,
     /// Number of further keys that the ranges which are compared or deleted may have.
     keys_left: u64,
-    /// Size of the values and operands that were compared as JSON.
-    json_bytes: usize,
+    comparer: Comparer,
 }
 
 impl Preparation {
     fn new(keys_max: u64) -> Self {
         Self { keys_left: keys_max, ..Self::default() }
-    }
-
-    /// Returns whether a comparison is true for a key. Returns a failure above the limit for JSON, which is slow to parse.
-    fn compare(
-        &mut self,
-        comparison: &Comparison,
-        record: Option<&Record>,
-    ) -> Result<bool, Failure> {
-        if let (Field::Json { pointer, operand }, Some(record)) = (&comparison.field, record) {
-            self.json_bytes += pointer.len() + operand.len() + record.value.bytes.len();
-            if self.json_bytes > Transaction::JSON_BYTES_MAX {
-                return Err(Failure::TooMuchJson);
-            }
-        }
-        Ok(holds(comparison, record))
     }
 
     /// Counts a key. Returns a failure above the limit for all ranges of a command.
@@ -271,11 +253,11 @@ impl<E: Engine> State<E> {
         preparation: &mut Preparation,
     ) -> Result<Result<bool, Failure>, Fatal> {
         if let Some(key) = comparison.range.as_key() {
-            return Ok(preparation.compare(comparison, self.current(key.bytes(), fetched)?));
+            return Ok(preparation.comparer.holds(comparison, self.current(key.bytes(), fetched)?));
         }
         let mut is_empty = true;
         for found in self.records(&comparison.range) {
-            let result = preparation.compare(comparison, Some(&found?.1));
+            let result = preparation.comparer.holds(comparison, Some(&found?.1));
             if result != Ok(true) {
                 return Ok(result);
             }
@@ -284,72 +266,6 @@ impl<E: Engine> State<E> {
                 return Ok(Err(failure));
             }
         }
-        Ok(Ok(!is_empty || holds(comparison, None)))
+        Ok(if is_empty { preparation.comparer.holds(comparison, None) } else { Ok(true) })
     }
-}
-
-/// Returns whether a comparison is true for a key. `record` is `None` if the key does not exist.
-pub(crate) fn holds(comparison: &Comparison, record: Option<&Record>) -> bool {
-    let number = |field: fn(&Record) -> u64, operand| record.map_or(0, field).cmp(operand);
-    let order = match &comparison.field {
-        Field::Value(operand) => match record {
-            Some(record) => record.value.bytes.cmp(operand),
-            None => return false,
-        },
-        Field::Json { pointer, operand } => {
-            let part = record.and_then(|record| json_part(&record.value, pointer));
-            let operand = serde_json::from_slice(operand).ok();
-            let (Some(part), Some(operand)) = (part, operand) else { return false };
-            match compare_json(&part, &operand) {
-                Some(order) => order,
-                // Values of different types differ, but neither is smaller.
-                None => return comparison.relation == Relation::NotEqual,
-            }
-        }
-        Field::CreateRevision(operand) => number(|record| record.create_revision.get(), operand),
-        Field::ModRevision(operand) => number(|record| record.mod_revision.get(), operand),
-        Field::Version(operand) => number(|record| record.version, operand),
-        Field::Lease(operand) => number(|record| record.lease, operand),
-    };
-    match comparison.relation {
-        Relation::Equal => order == Ordering::Equal,
-        Relation::NotEqual => order != Ordering::Equal,
-        Relation::Less => order == Ordering::Less,
-        Relation::Greater => order == Ordering::Greater,
-    }
-}
-
-fn json_part(value: &Value, pointer: &str) -> Option<serde_json::Value> {
-    if pointer.is_empty() && !value.json {
-        // All APIs with JSON responses show text as a string, so it is equal to this string.
-        return std::str::from_utf8(&value.bytes).ok().map(serde_json::Value::from);
-    }
-    let mut value: serde_json::Value = serde_json::from_slice(&value.bytes).ok()?;
-    value.pointer_mut(pointer).map(serde_json::Value::take)
-}
-
-/// Compares two numbers or two texts. Returns `None` if two other values differ.
-fn compare_json(a: &serde_json::Value, b: &serde_json::Value) -> Option<Ordering> {
-    use serde_json::Value;
-    match (a, b) {
-        (Value::Number(a), Value::Number(b)) => match (a.as_i128(), b.as_i128()) {
-            (Some(a), Some(b)) => Some(a.cmp(&b)),
-            _ => a.as_f64()?.partial_cmp(&b.as_f64()?),
-        },
-        (Value::String(a), Value::String(b)) => Some(a.cmp(b)),
-        (Value::Array(a), Value::Array(b)) => {
-            let is_equal = a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_equal_json(a, b));
-            is_equal.then_some(Ordering::Equal)
-        }
-        (Value::Object(a), Value::Object(b)) => {
-            let is_equal = a.len() == b.len()
-                && a.iter().all(|(key, a)| b.get(key).is_some_and(|b| is_equal_json(a, b)));
-            is_equal.then_some(Ordering::Equal)
-        }
-        _ => (a == b).then_some(Ordering::Equal),
-    }
-}
-
-fn is_equal_json(a: &serde_json::Value, b: &serde_json::Value) -> bool {
-    compare_json(a, b) == Some(Ordering::Equal)
 }

@@ -2,7 +2,7 @@
 
 use remex_engine::Engine;
 use remex_model::auth::Identity;
-use remex_model::{Command, Outcome, Refusal, Update, Write};
+use remex_model::{Command, ExtendedCommand, Key, Outcome, Refusal, Update, Write};
 
 use super::Change;
 use super::condition::Fetched;
@@ -10,6 +10,12 @@ use super::transaction::Reads;
 use crate::error::Fatal;
 use crate::requests::StoredResult;
 use crate::state::State;
+
+/// Returns the key of a command that is an update.
+pub(super) fn updated_key(command: &ExtendedCommand) -> Option<Key> {
+    let [Write::Put { key, .. }] = &command.command().writes[..] else { return None };
+    command.as_update().map(|_| key.clone())
+}
 
 impl<E: Engine> State<E> {
     /// Applies an allowed update, unless another attempt of its request has ended the request.

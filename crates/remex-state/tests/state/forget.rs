@@ -115,16 +115,11 @@ fn only_readers_of_an_erased_value_fail() {
 }
 
 #[test]
-fn table_of_erased_keys_has_a_limit_until_their_history_expires() {
+fn erased_key_takes_space_until_its_history_expires() {
     let mut state = open(&Arc::new(MemoryEngine::new()));
-    let key = |number: usize| format!("{number:016000}");
-    for key in (0..65).map(key) {
-        state.admit_forget(&Key::from(&key)).unwrap();
-        apply_at(&mut state, 1, [put(&key, "1"), delete(&key)]);
-        forget(&mut state, &key);
-    }
-    assert!(state.admit_forget(&key(65).into()).is_err());
-    state.admit_forget(&key(0).into()).unwrap();
+    apply_at(&mut state, 1, [put("a", "1"), delete("a")]);
+    forget(&mut state, "a");
+    assert!(state.erased_keys().eq([(Key::from("a").bytes(), 37)]));
     state.drop_history();
-    state.admit_forget(&key(65).into()).unwrap();
+    assert_eq!(state.erased_keys().count(), 0);
 }

@@ -1,6 +1,6 @@
 //! The errors for requests while the cluster has no leader or no quorum.
 
-use remex_model::{ClusterProblem, Error, ErrorCode, QuorumView, VotingRole};
+use remex_model::{ClusterProblem, Error, ErrorCode, NodeId, QuorumView, VotingRole};
 
 use crate::config::timeouts::ELECTION_MAX;
 use crate::peers::cluster::{Cause, Cluster, Obstacle};
@@ -26,6 +26,23 @@ pub(crate) fn no_leader(cluster: &Cluster) -> Error {
     };
     let detail = format!("{local} has had no leader for {seconds} s (term {term}); {detail}");
     Error::new(ErrorCode::NoLeader, detail).hint(hint).retry_after(1000)
+}
+
+/// Returns the error for a request without an effect that has missed its deadline although the node knows a leader.
+pub(crate) fn unconfirmed(cluster: &Cluster, leader: NodeId) -> Error {
+    let (local, name) = (&cluster.local_member.name, cluster.name(leader));
+    let error = if cluster.obstacle(leader).is_some_and(|it| it.cause == Cause::Unreachable) {
+        let term = cluster.status.values().leadership.term;
+        let detail = format!("the leader {name} (term {term}) did not respond to {local} in time");
+        Error::new(ErrorCode::NoLeader, detail)
+            .hint("an election may be in progress: retry in a moment")
+    } else {
+        let detail =
+            format!("{local} did not complete the request in time, although {name} is the leader");
+        let hint = "retry; if the nodes or their disks are busy, send fewer requests at a time";
+        explain_timeout(cluster, Error::new(ErrorCode::Timeout, detail).hint(hint))
+    };
+    error.retry_after(1000)
 }
 
 /// Adds the cause to the error of a request that cannot finish because the quorum is lost. The leader stays in

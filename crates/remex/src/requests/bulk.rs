@@ -11,8 +11,8 @@ use std::time::{Duration, Instant};
 
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, KeyRange, Limits,
-    Operation, Outcome, Transaction, Write,
+    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, Field, KeyRange,
+    Limits, Operation, Outcome, Transaction, Write,
 };
 use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, Work};
 use tokio::sync::SemaphorePermit;
@@ -24,6 +24,9 @@ use crate::unpoisoned::read;
 
 /// A command with less work never waits.
 const PACED_BYTES_MIN: usize = 256 * 1024;
+
+/// Parsing a byte as JSON takes about as long as replacing this number of bytes.
+const JSON_FACTOR: usize = 4;
 
 /// Longest wait for a flush. Other clients may keep the buffer crowded, and the disk may be full.
 const FLUSH_WAIT_MAX: Duration = Duration::from_secs(2);
@@ -37,6 +40,7 @@ struct Shape<'a> {
     large_values: &'a LargeValues,
     keys: usize,
     deletes: usize,
+    json_comparisons: usize,
     /// Size of the new values.
     put_bytes: usize,
     /// Size of the large values that the keys are known to have.
@@ -51,6 +55,7 @@ impl<'a> Shape<'a> {
             large_values,
             keys: 0,
             deletes: 0,
+            json_comparisons: 0,
             put_bytes: 0,
             large_bytes: 0,
             has_range: false,
@@ -97,7 +102,10 @@ impl<'a> Shape<'a> {
     }
 
     fn add_transaction(&mut self, transaction: &Transaction) {
-        transaction.comparisons.iter().for_each(|comparison| self.add_range(&comparison.range));
+        for comparison in &transaction.comparisons {
+            self.add_range(&comparison.range);
+            self.json_comparisons += usize::from(matches!(comparison.field, Field::Json { .. }));
+        }
         for operation in transaction.operations() {
             match operation {
                 Operation::Write(write) => self.add_write(write),
@@ -128,7 +136,9 @@ pub(crate) fn may_be_bulk(command: &Command, limits: &Limits, large_values: &Lar
         true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
         false => limits.value_bytes_max,
     };
+    let json_bytes_max = shape.json_comparisons * other_bytes_max.max(shape.large_bytes);
     shape.has_range
+        || JSON_FACTOR * json_bytes_max > PACED_BYTES_MIN
         || shape.keys * other_bytes_max + shape.large_bytes > ATOMIC_BYTES_MAX
         || shape.deletes * other_bytes_max + shape.paced(shape.large_bytes) > PACED_BYTES_MIN
 }
@@ -166,7 +176,8 @@ impl RequestHandler {
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
             self.membership_service.require_version(version, context).await.ok();
         }
-        self.pace(context, Shape::of(command, &self.limits.large_values).paced(work.bytes)).await
+        let bytes = Shape::of(command, &self.limits.large_values).paced(work.bytes);
+        self.pace(context, bytes + JSON_FACTOR * work.json_bytes).await
     }
 
     /// Proposes one step of a large delete when it has its turn.
@@ -247,7 +258,7 @@ fn too_much_work(command: &Command) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::Value;
+    use remex_model::{Comparison, Relation, Value};
 
     use super::*;
 
@@ -269,6 +280,23 @@ mod tests {
         known.set_complete(true);
         assert!(!is_measured(&known, &put, 1024) && !is_measured(&known, &delete, 16));
         assert!(is_measured(&known, &delete, 17));
+    }
+
+    #[test]
+    fn comparison_of_json_is_measured_unless_its_value_is_known_to_be_small() {
+        let (known, range) = (LargeValues::new(), KeyRange::single(&"k".into()));
+        let field = Field::Json { pointer: "/a".to_owned(), operand: "1".into() };
+        let comparisons = vec![Comparison { range, relation: Relation::Equal, field }];
+        let write = Write::Transaction(Box::new(Transaction {
+            comparisons,
+            then: vec![],
+            otherwise: vec![],
+        }));
+        assert!(is_measured(&known, &write, 1));
+        known.set_complete(true);
+        assert!(!is_measured(&known, &write, 1));
+        known.add(b"k", 100_000);
+        assert!(is_measured(&known, &write, 1));
     }
 
     #[test]

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Consistency, Context, Error, ErrorCode, ExtendedCommand, HistoryEnd, HistoryPage, Key,
-    KeyRange, Limits, LogTime, ReadHistory, Revision, SettingId,
+    Context, Error, ErrorCode, ExtendedCommand, HistoryEnd, HistoryPage, Key, KeyRange, Limits,
+    LogTime, ReadHistory, Revision, SettingId,
 };
 
 use crate::config::timeouts::millis;
@@ -66,10 +66,9 @@ impl RequestHandler {
         // The key may have been written before `max-key-chars` was lowered.
         let limits = Limits::clone(&self.limits.get());
         Limits { key_chars_max: Limits::KEY_CHARS_CEILING, ..limits }.admit_key(&key)?;
-        let local = context.with(Consistency::Stale);
-        read(&self.wait_readable(&local, None).await?.state).admit_forget(&key)?;
+        let _addition = self.admit_forget(context, &key).await?;
         self.commit(context, ExtendedCommand::forget(key.clone())).await?;
-        let replica = self.wait_readable(&local, None).await.map_err(Error::effect_unknown)?;
+        let replica = self.local_replica(context).await.map_err(Error::effect_unknown)?;
         Ok(read(&replica.state).oldest_of(&key))
     }
 }

@@ -29,6 +29,7 @@ mod readiness;
 mod refused;
 mod scanner;
 mod service;
+mod tables;
 #[cfg(test)]
 mod tests;
 pub(crate) mod users;

@@ -17,17 +17,13 @@ use crate::requests::context::NodeContext;
 use crate::requests::watcher::{Watcher, compacted};
 use crate::unpoisoned::read;
 
-impl NodeContext {
-    /// Checks that the state has room for a value of a setting with this prefix.
-    fn admit_prefix(&self, setting: SettingId, prefix: &Bytes) -> Result<(), Error> {
-        match self.requests.ready_replica().filter(|_| setting.is_history()) {
-            Some(replica) => read(&replica.state)
-                .admit_history_prefix(prefix)
-                .inspect_err(|it| self.record_refusal(RefusalCause::SettingsTable, &it.detail)),
-            None => Ok(()),
-        }
-    }
+/// Returns the setting and the prefix for which a write stores a value.
+fn setting_value(write: &Write) -> Option<(SettingId, &Bytes)> {
+    let Write::Set { setting, prefix, value: Some(_) } = write else { return None };
+    Some((setting.id(), prefix))
+}
 
+impl NodeContext {
     /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
     fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
         if error.code == ErrorCode::KeyTooLong
@@ -180,10 +176,10 @@ impl Service for NodeContext {
                 let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
                 self.limits_for_stored_key(key, error)?.admit_command(&command)?;
             }
-            for write in &command.writes {
-                if let Write::Set { setting, prefix, value: Some(_) } = write {
-                    self.admit_prefix(setting.id(), prefix)?;
-                }
+            let values = command.writes.iter().filter_map(setting_value).collect();
+            let _addition = requests.admit_prefixes(context, values).await?;
+            if let Some(pause) = requests.limits.contested_keys.find_pause(&command.writes) {
+                Box::pin(pause.wait(context.deadline)).await;
             }
             if let [Write::GrantLease { lease, .. }, ..] = command.writes[..] {
                 requests.check_lease_share(&identity, lease)?;
@@ -244,9 +240,10 @@ impl Service for NodeContext {
                 requests.admit(context, SettingNeed::of(*setting, prefix).need()).await?;
             }
             requests.limits.get().admit_extended(&command)?;
-            for change in command.settings().iter().filter(|change| change.value.is_some()) {
-                self.admit_prefix(change.setting, &change.prefix)?;
-            }
+            let changes = command.settings().iter();
+            let values =
+                changes.filter_map(|it| it.value.map(|_| (it.setting, &it.prefix))).collect();
+            let _addition = requests.admit_prefixes(context, values).await?;
             requests.commit(context, command).await
         })
     }
@@ -282,7 +279,7 @@ impl Service for NodeContext {
             let replica = requests.wait_readable(context, None).await?;
             let settings = Arc::clone(read(&replica.state).settings());
             replica.authorize_read(context, Need::User)?;
-            Ok(settings)
+            Ok(requests.visible_settings(context, &settings))
         })
     }
 

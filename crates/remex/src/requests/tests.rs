@@ -4,10 +4,11 @@ use std::time::{Duration, Instant};
 
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{
-    Caller, Command, Context, ErrorCode, KeyRange, List, Outcome, SESSION_ID_MIN, Value, Write,
-    lock_key,
+    Caller, Command, Context, ErrorCode, KeyRange, List, NodeId, Outcome, SESSION_ID_MIN, Value,
+    Write, lock_key,
 };
 
+use crate::peers::no_leader::unconfirmed;
 use crate::unpoisoned::read;
 use crate::{Config, Node};
 
@@ -121,4 +122,14 @@ async fn other_tasks_run_during_a_short_listing() {
     assert!(other.is_finished());
     drop(replica);
     node.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn late_read_reports_no_leader_only_if_the_leader_is_unreachable() {
+    let directory = tempfile::tempdir().unwrap();
+    let node = Node::open(Config::new(directory.path())).await.unwrap();
+    let replica = node.node_context.requests.wait_readable(&context("ada"), None).await.unwrap();
+    let leaders = [replica.cluster.local_member.id, NodeId(7)];
+    let codes = leaders.map(|leader| unconfirmed(&replica.cluster, leader).code);
+    assert_eq!(codes, [ErrorCode::Timeout, ErrorCode::NoLeader]);
 }

@@ -5,7 +5,9 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use arc_swap::ArcSwap;
 use remex_model::{Limits, Settings};
+use tokio::sync::Mutex;
 
+use crate::shared::contested_keys::ContestedKeys;
 use crate::shared::large_values::LargeValues;
 use crate::shared::quotas::NodeQuotas;
 use crate::shared::refusals::Refusals;
@@ -19,6 +21,9 @@ pub(crate) struct NodeLimits {
     pub(crate) quotas: NodeQuotas,
     pub(crate) refusals: Refusals,
     pub(crate) large_values: LargeValues,
+    pub(crate) contested_keys: ContestedKeys,
+    /// Locked from the check of a user's share of a table until the write is applied.
+    pub(crate) table_turn: Mutex<()>,
     audits_keys: AtomicBool,
 }
 
@@ -30,6 +35,8 @@ impl NodeLimits {
             quotas: NodeQuotas::default(),
             refusals: Refusals::default(),
             large_values: LargeValues::new(),
+            contested_keys: ContestedKeys::default(),
+            table_turn: Mutex::default(),
             audits_keys: AtomicBool::new(false),
         }
     }

@@ -5,6 +5,7 @@
 //! data with the driver without importing it.
 
 pub(crate) mod clock;
+pub(crate) mod contested_keys;
 pub(crate) mod driver_inbox;
 pub(crate) mod large_values;
 pub(crate) mod limits;

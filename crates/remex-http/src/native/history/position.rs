@@ -6,7 +6,7 @@ use remex_model::{
 };
 use remex_ops::diff::Comparison;
 
-use crate::native::cursor::{seal, unseal};
+use crate::native::cursor::{Stem, seal, unseal};
 
 /// The first byte of a cursor, which distinguishes it from the cursors of other paths.
 const HISTORY: u8 = b'h';
@@ -14,12 +14,13 @@ const COMPARISON: u8 = b'c';
 
 /// Returns the cursor that continues a read at a position.
 pub(crate) fn of_history(read: &ReadHistory, next: &HistoryPosition) -> String {
+    let (stem, range) = Stem::split(&read.range);
     seal(|encoder| {
         encoder.u8(HISTORY);
-        read.range.encode(encoder);
+        range.encode(encoder);
         encoder.option(read.from, |encoder, from| encoder.u64(from.get()));
         encoder.u64(next.revision.get());
-        encode_key(encoder, next.after.as_ref());
+        encode_end(encoder, &stem, next.after.as_ref());
     })
 }
 
@@ -31,7 +32,8 @@ pub(crate) fn to_history(text: &str, range: Option<&KeyRange>) -> Result<ReadHis
         read.range = KeyRange::decode(decoder)?;
         read.from = decoder.option("from", Decoder::u64)?.map(Revision);
         let revision = Revision(decoder.u64("revision")?);
-        read.start = Some(HistoryPosition { revision, after: decode_key(decoder)? });
+        let after = decode_end(decoder, &mut read.range)?;
+        read.start = Some(HistoryPosition { revision, after });
         Ok(read)
     })?;
     check_range(&read.range, range).map(|()| read)
@@ -39,13 +41,14 @@ pub(crate) fn to_history(text: &str, range: Option<&KeyRange>) -> Result<ReadHis
 
 /// Returns the cursor that continues a comparison.
 pub(crate) fn of_comparison(rest: &Comparison) -> String {
+    let (stem, range) = Stem::split(&rest.range);
     seal(|encoder| {
         encoder.u8(COMPARISON);
-        rest.range.encode(encoder);
+        range.encode(encoder);
         encoder.u64(rest.from.get());
         encoder.u64(rest.to.get());
         encoder.bool(rest.skips_history);
-        encode_key(encoder, rest.after.as_ref());
+        encode_end(encoder, &stem, rest.after.as_ref());
     })
 }
 
@@ -57,18 +60,24 @@ pub(crate) fn to_comparison(text: &str, range: Option<&KeyRange>) -> Result<Comp
         let (from, to) = (decoder.u64("from")?, decoder.u64("to")?);
         let mut rest = Comparison::new(range, Revision(from), Revision(to));
         rest.skips_history = decoder.bool("skips history")?;
-        rest.after = decode_key(decoder)?;
+        rest.after = decode_end(decoder, &mut rest.range)?;
         Ok(rest)
     })?;
     check_range(&rest.range, range).map(|()| rest)
 }
 
-fn encode_key(encoder: &mut Encoder<'_>, key: Option<&Key>) {
-    encoder.option(key, |encoder, key| encoder.bytes(key.as_bytes()));
+/// Encodes the last key of the page, and the stem.
+fn encode_end(encoder: &mut Encoder<'_>, stem: &Stem, after: Option<&Key>) {
+    encoder.option(after, |encoder, key| encoder.bytes(stem.strip(key)));
+    stem.encode(encoder);
 }
 
-fn decode_key(decoder: &mut Decoder) -> Result<Option<Key>, DecodeError> {
-    Ok(decoder.option("after", Decoder::bytes)?.map(Key::new))
+/// Returns the last key of the page, and adds the stem to the range.
+fn decode_end(decoder: &mut Decoder, range: &mut KeyRange) -> Result<Option<Key>, DecodeError> {
+    let after = decoder.option("after", Decoder::bytes)?;
+    let stem = Stem::decode(decoder);
+    *range = stem.range(range);
+    Ok(after.map(|rest| stem.key(&rest)))
 }
 
 fn check_range(of_cursor: &KeyRange, of_request: Option<&KeyRange>) -> Result<(), Error> {

@@ -7,9 +7,10 @@ use axum::extract::State;
 use axum::response::Response;
 use http::HeaderName;
 use http::request::Parts;
-use remex_model::audit::{AuditPage, AuditRecord};
+use remex_model::audit::AuditRecord;
 use remex_model::{Admin, ClusterId, Error, Key};
 use remex_ops::Call;
+use remex_server::PartMemory;
 use serde::Serialize;
 
 use crate::native::query::Query;
@@ -96,9 +97,10 @@ pub(crate) async fn stream(
         audit_lines(shared.admin().node().cluster_id, &page.records).into()
     } else {
         let (stream, call) = (shared.server.open_stream(&parts.extensions)?, call.restarted());
-        stream.body(written_body(|out| async move {
-            if let Err(error) = write_pages(shared.admin(), &call, &out, page, from, follows).await
-            {
+        let (connection, last) = (stream.connection(), (!follows).then_some(newest));
+        stream.body(written_body(move |out| async move {
+            let memory = PartMemory::new(&shared.server, connection.as_ref());
+            if let Err(error) = write_pages(shared.admin(), &call, &out, memory, from, last).await {
                 let line = ErrorLine { error: error.code.as_str(), detail: error.detail };
                 out.write(format!("{}\n", serde_json::json!(line))).await;
             }
@@ -110,24 +112,29 @@ pub(crate) async fn stream(
     Ok(response)
 }
 
+/// Writes the records from one sequence number on, until a page contains `last`.
 async fn write_pages(
     admin: &dyn Admin,
     call: &Call,
     out: &BodyWriter,
-    mut page: AuditPage,
+    mut memory: PartMemory<'_>,
     mut from: u64,
-    follows: bool,
+    last: Option<u64>,
 ) -> Result<(), Error> {
-    let (cluster, newest) = (admin.node().cluster_id, page.newest);
+    let cluster = admin.node().cluster_id;
     loop {
-        out.write(audit_lines(cluster, &page.records)).await;
-        from = from.max(page.records.last().map_or(page.newest, |last| last.0).saturating_add(1));
-        if !follows && from > newest {
+        let page = admin.read_audit(&call.context(), from).await?;
+        let (lines, newest) = (audit_lines(cluster, &page.records), page.newest);
+        let through = page.records.last().map_or(newest, |record| record.0);
+        drop(page);
+        let Some(lines) = memory.hold(lines.into()).await else { continue };
+        out.write(lines).await;
+        from = from.max(through.saturating_add(1));
+        if last.is_some_and(|last| from > last) {
             return Ok(());
         }
-        if from > page.newest {
+        if from > newest {
             tokio::time::sleep(PAUSE).await;
         }
-        page = admin.read_audit(&call.context(), from).await?;
     }
 }

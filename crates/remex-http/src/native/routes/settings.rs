@@ -8,9 +8,7 @@ use axum::extract::Path;
 use bytes::Bytes;
 use http::request::Parts;
 use http::{Method, StatusCode, Uri};
-use remex_model::{
-    ClusterSettings, Error, ErrorCode, ExtendedCommand, RefusalCause, SettingChange, SettingId,
-};
+use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
 use remex_ops::Call;
 use serde_json::{Map, Value};
 
@@ -19,9 +17,6 @@ use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::{convert, idempotency};
-
-/// Maximum number of prefixes with their own settings. Each of them costs some time for every write.
-const PREFIXES_MAX: usize = 100;
 
 const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 
@@ -74,7 +69,6 @@ pub(crate) async fn change(
         Error::new(ErrorCode::BadRequest, "the body is not a JSON object with at least one setting")
             .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)
     })?;
-    let settings = call.settings().await?;
     let mut changes = Vec::new();
     for (name, json) in &mut values {
         let setting = SettingId::from_name(name).map_err(|mut error| {
@@ -84,7 +78,6 @@ pub(crate) async fn change(
         let value = parse_value(setting, json.to_string().trim_matches('"'))?;
         *json = value_json(setting, value);
         changes.push(SettingChange::new(setting, prefix.clone(), Some(value)));
-        check_prefixes(&call, &settings, setting, &prefix)?;
     }
     set(&call, &parts, changes).await?;
     Ok(response::json(StatusCode::OK, &values, is_pretty))
@@ -121,8 +114,6 @@ pub(crate) async fn one(
             let text = body::bytes(&call, &parts, body).await?;
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
             let value = parse_value(setting, text)?;
-            let settings = call.settings().await?;
-            check_prefixes(&call, &settings, setting, &prefix)?;
             set(&call, &parts, vec![SettingChange::new(setting, prefix, Some(value))]).await?;
             value
         }
@@ -130,25 +121,6 @@ pub(crate) async fn one(
     };
     let body = BTreeMap::from([("name", name.into()), ("value", value_json(setting, value))]);
     Ok(response::json(StatusCode::OK, &body, is_pretty))
-}
-
-/// Checks the number of prefixes with their own settings. The audit has its own limit, which only root can use.
-fn check_prefixes(
-    call: &Call,
-    settings: &ClusterSettings,
-    setting: SettingId,
-    prefix: &Bytes,
-) -> Result<(), Error> {
-    let alike = settings.all().filter(|(_, other, _)| other.is_audit() == setting.is_audit());
-    let known: BTreeSet<_> = alike.map(|(known, ..)| known).filter(|it| !it.is_empty()).collect();
-    if prefix.is_empty() || known.contains(prefix) || known.len() < PREFIXES_MAX {
-        return Ok(());
-    }
-    let detail =
-        format!("{PREFIXES_MAX} prefixes already have their own settings, which is the limit");
-    call.service().record_refusal(RefusalCause::SettingsTable, &detail);
-    Err(Error::new(ErrorCode::RequestTooLarge, detail)
-        .hint("remove the settings of another prefix: DELETE /v1/settings/{name}?prefix=P"))
 }
 
 fn stored(settings: &ClusterSettings, setting: SettingId, prefix: &Bytes) -> Result<u64, Error> {

@@ -26,7 +26,8 @@ pub(crate) async fn watch(
         watcher => watcher?,
     };
     let position = watcher.position();
-    let events = event_stream(&shared.server, &shared.watches, &call, request, watcher);
+    let events =
+        event_stream(&shared.server, &shared.watches, &call, stream.connection(), request, watcher);
     let mut response = Response::new(stream.body(events));
     response::add_revision(&mut response, position);
     format.add_headers(response.headers_mut());

@@ -1,18 +1,19 @@
 //! The events of one open watch.
 
 use std::convert::Infallible;
+use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
 use bytes::Bytes;
 use remex_model::{
-    Change, Consistency, Error, ErrorCode, ExtendedChanges, Get, List, ReadOptions, Record,
+    Change, Consistency, Error, ErrorCode, ExtendedChanges, Get, Key, List, ReadOptions, Record,
     Revision, Watcher,
 };
 use remex_ops::Call;
 use remex_ops::watch::Pacing;
-use remex_server::Server;
+use remex_server::{Connection, PartMemory, Server};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep_until};
 
 use super::encoded_events::{EncodedEvents, SelectionName};
@@ -49,6 +50,7 @@ pub(crate) fn event_stream(
     server: &Arc<Server>,
     watches: &Arc<Watches>,
     call: &Call,
+    connection: Option<Connection>,
     request: WatchRequest,
     watcher: Box<dyn Watcher>,
 ) -> Body {
@@ -56,7 +58,8 @@ pub(crate) fn event_stream(
     let call = call.restarted().with_follow_up(true);
     written_body(|out| async move {
         let selection_name = SelectionName::from(&request.selection);
-        let stream = EventStream { server, watches, call, request, selection_name, out };
+        let stream =
+            EventStream { server, watches, call, connection, request, selection_name, out };
         let mut sent = None;
         let Err(mut error) = stream.write_events(watcher, &mut sent).await;
         if error.code == ErrorCode::Draining {
@@ -71,6 +74,7 @@ struct EventStream {
     server: Arc<Server>,
     watches: Arc<Watches>,
     call: Call,
+    connection: Option<Connection>,
     request: WatchRequest,
     selection_name: SelectionName,
     out: BodyWriter,
@@ -134,6 +138,7 @@ impl EventStream {
     /// Writes the keys that existed at a revision.
     async fn write_existing(&self, revision: Revision) -> Result<(), Error> {
         let selection = &self.request.selection;
+        let mut memory = PartMemory::new(&self.server, self.connection.as_ref());
         for range in &selection.ranges {
             let mut list = List {
                 range: range.clone(),
@@ -148,9 +153,14 @@ impl EventStream {
                 // The next page has about the same size, however large the values are.
                 list.limit = (EXISTING_BYTES * page.items.len() / part.len().max(1))
                     .clamp(1, EXISTING_KEYS_MAX);
-                list.after = page.items.last().map(|item| item.key.clone());
+                // A copy of the key does not keep the memory of its value.
+                let last = page.items.last().map(|item| Key::new(item.key.as_bytes().to_vec()));
+                let has_more = page.more;
+                drop(page);
+                let Some(part) = memory.hold(part.into()).await else { continue };
                 self.out.write(part).await;
-                if !page.more {
+                list.after = last;
+                if !has_more {
                     break;
                 }
             }
@@ -160,10 +170,10 @@ impl EventStream {
 
     /// Writes the events of one revision.
     async fn write_changes(&self, all: &ExtendedChanges) -> Result<(), Error> {
-        let (revision, selection) = (all.revision(), &self.request.selection);
-        let is_selected = |change: &Change| selection.types.contains(&ChangeType::of(change));
+        let is_selected = |change| self.is_selected(change);
         let Some(last) = all.released.changes.iter().rposition(is_selected) else { return Ok(()) };
-        let (encoded, changes) = (&self.watches.encoded_events, &all.released.changes[..=last]);
+        let changes = &all.released.changes[..=last];
+        let mut memory = PartMemory::new(&self.server, self.connection.as_ref());
         let mut start = 0;
         while start <= last {
             let end = start
@@ -171,30 +181,39 @@ impl EventStream {
                     &changes[start..],
                     all.previous.as_deref().and_then(|it| it.get(start..)),
                 );
-            let part = match encoded.get((revision, start), &self.selection_name) {
-                Some(part) => part,
-                None => {
-                    let mut part = Vec::new();
-                    for position in (start..end).filter(|it| is_selected(&changes[*it])) {
-                        let change = &changes[position];
-                        let previous = self.previous(all, position).await?;
-                        selection.format.change(
-                            &mut part,
-                            change,
-                            revision,
-                            &previous,
-                            position == last,
-                        );
-                    }
-                    let part = Bytes::from(part);
-                    encoded.insert((revision, start), &self.selection_name, &part);
-                    part
-                }
-            };
-            self.out.write(part).await;
-            start = end;
+            let part = self.encode_part(all, start..end, last).await?;
+            if let Some(part) = memory.hold(part).await {
+                self.out.write(part).await;
+                start = end;
+            }
         }
         Ok(())
+    }
+
+    fn is_selected(&self, change: &Change) -> bool {
+        self.request.selection.types.contains(&ChangeType::of(change))
+    }
+
+    /// Returns the events for some changes of a revision. `last` is the position of its last selected change.
+    async fn encode_part(
+        &self,
+        all: &ExtendedChanges,
+        positions: Range<usize>,
+        last: usize,
+    ) -> Result<Bytes, Error> {
+        let (revision, changes) = (all.revision(), &all.released.changes);
+        let (encoded, id) = (&self.watches.encoded_events, (revision, positions.start));
+        if let Some(part) = encoded.get(id, &self.selection_name) {
+            return Ok(part);
+        }
+        let (format, mut part) = (self.request.selection.format, Vec::new());
+        for position in positions.filter(|it| self.is_selected(&changes[*it])) {
+            let previous = self.previous(all, position).await?;
+            format.change(&mut part, &changes[position], revision, &previous, position == last);
+        }
+        let part = Bytes::from(part);
+        encoded.insert(id, &self.selection_name, &part);
+        Ok(part)
     }
 
     /// Returns how many of these changes belong to the next part. Equal watches get equal parts.

@@ -18,7 +18,7 @@ use super::LogRunner;
 use crate::disk::applied_file::AppliedFile;
 use crate::disk::replica_storage::{NodeStorage, SnapshotDir};
 use crate::peers::cluster::Cluster;
-use crate::peers::no_leader::{explain_timeout, no_leader};
+use crate::peers::no_leader::{explain_timeout, no_leader, unconfirmed};
 use crate::peers::protocol::frame;
 use crate::replica::committed::is_only_voter;
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
@@ -118,6 +118,7 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
                     let bytes = change.record.as_ref().map_or(0, |it| it.value.bytes.len());
                     self.limits.large_values.add(change.key.as_bytes(), bytes);
                 }
+                self.limits.contested_keys.record(&applied.updates);
                 // Watchers must see new rules before the changes that follow them.
                 if let Some(rules) = &applied.rules {
                     self.rules.advance(rules, self.clock.now());
@@ -334,18 +335,10 @@ impl OutputHandler {
     /// Returns the error for a read that the leader did not confirm before the deadline. A write that was
     /// never proposed gets the same error.
     fn read_error(&self) -> Error {
-        let Some(leader) = self.leadership.leader else {
-            return no_leader(&self.cluster);
-        };
-        let (local, term) = (&self.cluster.local_member.name, self.leadership.term);
-        let leader = self.cluster.name(leader);
-        let detail = format!(
-            "the leader {leader} (term {term}) did not respond to {local} in \
-            time"
-        );
-        Error::new(ErrorCode::NoLeader, detail)
-            .hint("an election may be in progress: retry in a moment")
-            .retry_after(1000)
+        match self.leadership.leader {
+            Some(leader) => unconfirmed(&self.cluster, leader),
+            None => no_leader(&self.cluster),
+        }
     }
 }
 

@@ -10,6 +10,7 @@ use remex_state::State;
 
 use crate::peers::no_leader::has_no_leader_for_long;
 use crate::requests::context::NodeContext;
+use crate::requests::tables::is_forget_table_full;
 use crate::unpoisoned::lock;
 
 /// Maximum number of quotas that a finding names.
@@ -27,6 +28,7 @@ impl ReachedLimits {
         let tables = [
             (RefusalCause::Leases, (state.lease_count() >= LEASES_MAX).then_some("leases")),
             (RefusalCause::Sessions, (state.session_count() >= SESSIONS_MAX).then_some("sessions")),
+            (RefusalCause::ForgetTable, is_forget_table_full(state).then_some("erased keys")),
             (RefusalCause::AuthTable, state.rules().full_table()),
             (RefusalCause::QuotaTable, state.settings().quotas.full_table()),
         ];

@@ -1,0 +1,106 @@
+//! Checks that documents give the results of `serde_json::Value`, which nodes of earlier releases use.
+
+use std::cmp::Ordering;
+
+use fastrand::Rng;
+use serde_json::Value;
+
+use super::document::Document;
+
+const SCALARS: &str = r#"0 -0 0.0 1 1.0 10e-1 1E+0 -1 01 1. 1e999 1e-999 9007199254740993 9007199254740992.0
+    18446744073709551615 18446744073709551616 true false null "" "a" "\u0061" "ä" "\ud83d\ude00" "\ud83d" "\"" "\\" "[1]" "1""#;
+const NAMES: [&str; 7] = ["a", r"\u0061", "0", "", "~/", "~1", "$serde_json::private::RawValue"];
+const POINTERS: [&str; 13] =
+    ["", "/", "a", "/a", "/0", "/1", "/01", "/+1", "/-", "/~0~1", "/~01", "/a/0", "/0/a"];
+
+fn generate(rng: &mut Rng, depth: u8, scalars: &[&str], names: &[&str]) -> String {
+    let (kind, length) = (if depth == 0 { 0 } else { rng.u8(..3) }, rng.usize(..4));
+    if kind == 0 {
+        return scalars[rng.usize(..scalars.len())].to_owned();
+    }
+    let items = (0..length).map(|_| {
+        let value = generate(rng, depth - 1, scalars, names);
+        if kind == 1 { value } else { format!("\"{}\": {value}", rng.choice(names).unwrap()) }
+    });
+    let items = items.collect::<Vec<_>>().join(",");
+    if kind == 1 { format!("[{items}]") } else { format!("{{{items}}}") }
+}
+
+fn damage(rng: &mut Rng, text: String) -> Vec<u8> {
+    let (position, mut bytes) = (rng.usize(..text.len()), text.into_bytes());
+    match rng.u8(..8) {
+        0 => drop(bytes.drain(position..=position)),
+        1 => bytes.insert(position + 1, *rng.choice(b",:[]{}\"\\ \n\x0c\0\x7f\xff-e0").unwrap()),
+        _ => {}
+    }
+    bytes
+}
+
+fn check(stored: &[u8], operand: &[u8]) {
+    let shown = || [stored, operand].map(String::from_utf8_lossy);
+    let trees = [stored, operand].map(|it| serde_json::from_slice::<Value>(it).ok());
+    let documents = [stored, operand].map(Document::parse);
+    assert_eq!(documents[0].is_some(), trees[0].is_some(), "{:?}", shown());
+    let ([Some(a), Some(b)], [Some(stored), Some(operand)]) = (trees, documents) else { return };
+    for pointer in POINTERS {
+        let part = stored.root().unwrap().select(pointer);
+        let order = part.map(|part| part.compare(operand.root().unwrap()));
+        assert_eq!(
+            order,
+            a.pointer(pointer).map(|a| compare_json(a, &b)),
+            "{pointer} {:?}",
+            shown()
+        );
+    }
+}
+
+#[test]
+fn random_texts_compare_like_trees() {
+    let (mut rng, scalars) = (Rng::with_seed(1), Vec::from_iter(SCALARS.split_whitespace()));
+    // The last name is special only with a feature of the library, which the program has.
+    let is_special = serde_json::from_str::<Value>(&format!("{{\"{}\":0}}", NAMES[6])).is_err();
+    let names = &NAMES[..6 + usize::from(is_special)];
+    for _ in 0..60_000 {
+        // Few scalars and names make equal values likely.
+        let scalars = &scalars[rng.usize(..scalars.len() - 2)..][..3];
+        let names = &names[rng.usize(..names.len() - 1)..][..2];
+        let [stored, operand] = [3, 1].map(|depth| generate(&mut rng, depth, scalars, names));
+        let damaged = damage(&mut rng, stored.clone());
+        check(&damaged, operand.as_bytes());
+        check(&damaged, stored.as_bytes());
+    }
+}
+
+#[test]
+fn deep_texts_compare_like_trees() {
+    for depth in [126, 127, 128, 129, 100_000] {
+        for (open, close) in [("[", "]"), ("{\"a\":", "}")] {
+            let nest = |core: &str| open.repeat(depth) + core + &close.repeat(depth);
+            check(nest("1").as_bytes(), nest("1.0").as_bytes());
+        }
+    }
+}
+
+fn compare_json(a: &Value, b: &Value) -> Option<Ordering> {
+    match (a, b) {
+        (Value::Number(a), Value::Number(b)) => match (a.as_i128(), b.as_i128()) {
+            (Some(a), Some(b)) => Some(a.cmp(&b)),
+            _ => a.as_f64()?.partial_cmp(&b.as_f64()?),
+        },
+        (Value::String(a), Value::String(b)) => Some(a.cmp(b)),
+        (Value::Array(a), Value::Array(b)) => {
+            let is_equal = a.len() == b.len() && a.iter().zip(b).all(|(a, b)| is_equal_json(a, b));
+            is_equal.then_some(Ordering::Equal)
+        }
+        (Value::Object(a), Value::Object(b)) => {
+            let is_equal = a.len() == b.len()
+                && a.iter().all(|(key, a)| b.get(key).is_some_and(|b| is_equal_json(a, b)));
+            is_equal.then_some(Ordering::Equal)
+        }
+        _ => (a == b).then_some(Ordering::Equal),
+    }
+}
+
+fn is_equal_json(a: &Value, b: &Value) -> bool {
+    compare_json(a, b) == Some(Ordering::Equal)
+}

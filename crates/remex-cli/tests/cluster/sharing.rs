@@ -105,13 +105,13 @@ fn unread_stream_with_long_values_reserves_memory() {
     assert_eq!(User(node, "").send(settings).status, 200);
     // The buffers of the operating system cannot take all these values.
     (0..8).for_each(|number| put(node, &format!("a{number}"), &"v".repeat(1_500_000)));
-    let is_reserved = || node.metric("remex_http_reserved_bytes", "").unwrap().unwrap() > 1e6;
+    let reserved = || node.metric("remex_http_reserved_bytes", "").ok().flatten();
     for target in ["audit?follow", "watch?prefix=a&initial", "watch?prefix=a&from=2"] {
-        wait_for("free memory", || !is_reserved());
+        wait_for("free memory", || reserved().is_some_and(|bytes| bytes <= 1e6));
         let mut stream = TcpStream::connect(node.address()).unwrap();
         stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
         write!(stream, "GET /v1/{target} HTTP/1.0\r\n\r\n").unwrap();
-        wait_for(target, is_reserved);
+        wait_for(target, || reserved().is_some_and(|bytes| bytes > 1e6));
         let lines = BufReader::new(stream).lines().map(Result::unwrap);
         assert_eq!(lines.filter(|line| line.len() > 1_500_000).take(2).count(), 2);
     }

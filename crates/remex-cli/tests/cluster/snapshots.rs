@@ -143,7 +143,12 @@ fn log_is_kept_during_slow_snapshot_transfer() {
         cluster.node(lagging).start().unwrap();
         let was_interrupted = pause_during_transfer(&cluster, lagging);
         if was_interrupted {
-            (0..3).for_each(|_| write_filler_keys(&cluster.nodes()[sender]));
+            // This is twice the log that is kept after a transfer. The puts are few and large, because the sender ends a
+            // transfer that stalls for 30 s.
+            let value = "v".repeat(60_000);
+            for number in 0..280 {
+                put(&cluster.nodes()[sender], &format!("later/{number:03}"), &value);
+            }
             let first = metric(&cluster, "remex_log_first_index").unwrap();
             assert!(first <= last_before + 1.0, "the log starts at entry {first}");
             cluster.nodes()[lagging].resume().unwrap();

@@ -314,7 +314,11 @@ fn settings_of_an_admin_are_bounded_and_do_not_block_root() {
     let path = "/v1/settings/history-revisions?prefix=app/";
     assert_eq!(ada.send(&format!("PUT {path}{} 0", "x".repeat(1024))).status, 400);
     for number in 0..200 {
-        assert_eq!(ada.send(&format!("PUT {path}{number} 0")).status, 200);
+        let (request, is_in_share) = (format!("PUT {path}{number} 0"), number < 158);
+        assert_eq!(ada.send(&request).status, if is_in_share { 200 } else { 413 }, "{number}");
+        if !is_in_share {
+            assert_eq!(root.send(&request).status, 200);
+        }
         assert!(ada.send("PUT /v1/kv/app/key value").status < 300);
         if number < 100 {
             assert_eq!(ada.send(&format!("DELETE {path}{number}")).status, 204);

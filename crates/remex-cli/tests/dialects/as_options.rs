@@ -28,6 +28,7 @@ fn e6_raft_example_accepts_the_largest_key_and_value() {
             ["as", "raft-example", "--node-id", &id, "--raft-port", &raft, "--http-port", &http];
         sandbox.start(&id, &line)
     });
+    sandbox.until(nodes[1], all[1][0], ("GET", "/readyz", ""), |reply| reply.status == 200);
     let join = format!("/join?followerAddr=localhost:{}&followerId=node1", all[1][0].port());
     sandbox.until(nodes[0], all[0][1], ("GET", &join, ""), |reply| reply.status == 200);
     let (key, value) = largest();

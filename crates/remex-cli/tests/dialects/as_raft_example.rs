@@ -87,6 +87,10 @@ fn first_node_rejoins_after_its_data_is_lost() {
         let join = format!("/join?followerAddr=localhost:{port}&followerId=node{}", at + 1);
         sandbox.until(nodes[0], all[0][1], ("GET", &join, ""), |reply| reply.status == 200);
     }
+    // A join also succeeds for a node that has not started yet.
+    sandbox.until(nodes[0], all[0][0], ("GET", "/v1/cluster/members", ""), |reply| {
+        reply.text().matches(r#""role":"voter""#).count() == 3
+    });
     sandbox.until(nodes[0], all[0][1], SET, |reply| reply.status == 200);
     sandbox.stop(nodes[0]);
     std::fs::remove_dir_all(sandbox.path().join("data/raftnode1")).unwrap();

@@ -38,8 +38,10 @@ fn documented_metrics_follow_naming_conventions() {
         assert!(kind != "histogram" || name.ends_with("_seconds"), "{name}");
         assert!(["node", "http"].contains(&&*from), "{name}: {from}");
         assert!(["remex_", "process_", "etcd_"].iter().any(|it| name.starts_with(it)), "{name}");
-        let known =
-            ["version", "commit", "build", "peer", "role", "cause", "method", "route", "status"];
+        let known = [
+            "version", "commit", "build", "peer", "role", "cause", "severity", "method", "route",
+            "status",
+        ];
         assert!(labels.iter().all(|label| known.contains(&&**label)), "{name}: {labels:?}");
     }
 }

@@ -5,7 +5,6 @@ use std::path::{Path, PathBuf};
 
 use remex_model::{Error, ErrorCode, Key, KeyRange, Moment, ReadOptions, Revision};
 use remex_ops::export::{DirectoryExport, Export};
-use remex_ops::history;
 use remex_ops::import::{ImportOptions, ImportSummary, Plan, Source};
 
 use super::Store;
@@ -24,7 +23,7 @@ impl Store {
         let (call, range) = (self.call(), KeyRange::prefix(prefix.into().bytes().clone()));
         let mut options = ReadOptions::default();
         if let Some(moment) = at {
-            options.at = Some(history::resolve(&call, &range, moment, self.consistency).await?);
+            options.at = Some(self.resolve(&range, moment).await?);
         }
         Export::open(&call, range, options, false, self.consistency).await
     }

@@ -1,7 +1,6 @@
 //! Reads of single keys and of all keys with a prefix.
 
 use remex_model::{Error, Get, Key, KeyRange, List, Moment, ReadOptions, Revision, Service};
-use remex_ops::history;
 use serde::de::DeserializeOwned;
 
 use super::{Entry, Store};
@@ -65,8 +64,17 @@ impl Store {
     ) -> Result<Option<Entry>, Error> {
         let key = key.into();
         let range = KeyRange::single(&key);
-        let revision = history::resolve(&self.call(), &range, moment, self.consistency).await?;
+        let revision = self.resolve(&range, moment).await?;
         self.read(key, Some(revision)).await
+    }
+
+    /// Returns the revision for a read at a moment. A time in the future stands for the current state.
+    pub(super) async fn resolve(
+        &self,
+        range: &KeyRange,
+        moment: Moment,
+    ) -> Result<Revision, Error> {
+        self.call().with_follow_up(true).resolve(range, moment, self.consistency).await
     }
 
     /// Reads a key and parses its value as JSON.
@@ -112,8 +120,7 @@ impl Store {
     ) -> Result<Pages, Error> {
         let mut pages = self.pages(prefix);
         if let Some(List { range, options, .. }) = &mut pages.next {
-            options.at =
-                Some(history::resolve(&self.call(), range, moment, self.consistency).await?);
+            options.at = Some(self.resolve(range, moment).await?);
         }
         Ok(pages)
     }

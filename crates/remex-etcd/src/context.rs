@@ -4,9 +4,9 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use remex_model::auth::Need;
+use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, ReadOptions, RefusalCause, Revision,
+    Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, Key, ReadOptions, RefusalCause, Revision,
 };
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
@@ -90,8 +90,12 @@ impl Context {
     }
 
     /// Refuses a request that adds keys or leases while the alarm `NOSPACE` is raised. Raises the alarm if the keys would
-    /// exceed the quota with `bytes` more.
-    pub(crate) async fn check_space(&self, bytes: usize) -> Result<(), Status> {
+    /// exceed the quota with `bytes` more, and if the caller may write the `keys` of the request.
+    pub(crate) async fn check_space(
+        &self,
+        bytes: usize,
+        keys: impl FnOnce() -> Vec<Key>,
+    ) -> Result<(), Status> {
         let admin = self.admin();
         if admin.maintenance().has_alarm(AlarmKind::NoSpace) {
             return Err(Status::NO_SPACE);
@@ -102,6 +106,9 @@ impl Context {
         // The store refuses such a request anyway, so it must not stop other clients.
         if bytes > self.call.service().limits().request_bytes_max && space::fits(&self.api, 0) {
             return Ok(());
+        }
+        for key in keys() {
+            Box::pin(self.authorize(Need::Key(Verb::Write, key.as_bytes()))).await?;
         }
         // A lagging member may not have applied the latest deletes.
         Box::pin(self.catch_up(Consistency::Linearizable)).await?;

@@ -18,6 +18,12 @@ pub trait Host<S: Storage, R> {
     /// its disk for an old copy.
     fn publish(&mut self, core: &Core);
 
+    /// Returns the time for new entries when the clock of this node shows `own`. A host that knows the clocks of the other
+    /// members can return an earlier time.
+    fn limit_time(&mut self, own: LogTime) -> LogTime {
+        own
+    }
+
     /// Publishes the time that this node gives to new entries if it is the leader. The replica calls this after
     /// [`Host::publish`], and before it sends or applies such an entry.
     fn publish_time(&mut self, _: LogTime) {}

@@ -8,7 +8,7 @@ use std::sync::PoisonError;
 use std::time::Duration;
 
 use remex_consensus::{Event, Role};
-use remex_model::{BatchTime, Command};
+use remex_model::{BatchTime, Command, LogTime};
 
 use crate::{Bug, Host, Replica, Storage};
 
@@ -49,9 +49,10 @@ impl LeaseClock {
 
 impl<S: Storage, R> Replica<S, R> {
     /// Returns the time for the batches of this turn.
-    pub(crate) fn batch_time(&mut self, host: &impl Host<S, R>) -> BatchTime {
+    pub(crate) fn batch_time(&mut self, host: &mut impl Host<S, R>) -> BatchTime {
         let time = self.clock.read(self.wall_ms, self.millis(self.now, host));
-        BatchTime { steady_ms: self.millis(self.lease_clock.time, host), ..time }
+        let wall_ms = host.limit_time(LogTime::from_stored_ms(time.wall_ms)).to_stored_ms();
+        BatchTime { wall_ms, steady_ms: self.millis(self.lease_clock.time, host) }
     }
 
     /// Converts the time of a monotonic clock.

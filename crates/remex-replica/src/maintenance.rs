@@ -7,7 +7,7 @@ use std::time::Duration;
 use remex_engine::Engine;
 use remex_model::{Index, NodeId};
 
-use crate::auto_compaction::RevisionSamples;
+use crate::auto_compaction::AutoCompaction;
 use crate::space::{RESERVE_BYTES, measure};
 use crate::{
     Bug, Capacity, Host, Job, LogRequest, Replica, Space, Storage, StorageDone, StorageJob,
@@ -65,7 +65,7 @@ pub(crate) struct Maintenance<S: Storage> {
     full_since: Option<Duration>,
     /// Whether the disk stays full until a margin beyond the reserve is free.
     needs_margin: bool,
-    revisions: RevisionSamples,
+    revisions: AutoCompaction,
     /// Changes that did not fit on the disk.
     unwritten: Option<remex_state::FrozenBuffer<S::Engine>>,
     /// Whether the disk had no space for the last flush.
@@ -93,7 +93,7 @@ impl<S: Storage> Maintenance<S> {
             put_was_refused: false,
             full_since: None,
             needs_margin: false,
-            revisions: RevisionSamples::default(),
+            revisions: AutoCompaction::default(),
             unwritten: None,
             flush_has_failed: false,
             flushed_at: now,
@@ -154,12 +154,11 @@ impl<S: Storage, R> Replica<S, R> {
     }
 
     fn compact_automatically(&mut self) {
-        let (age, revision) = {
+        let (options, revision) = {
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
-            (state.space_options().compaction_age, state.revision())
+            (state.space_options(), state.revision())
         };
-        let revisions = &mut self.maintenance.revisions;
-        if let Some(aged) = age.and_then(|age| revisions.advance(revision, self.now, age)) {
+        if let Some(aged) = self.maintenance.revisions.advance(revision, self.now, options) {
             self.state.write().unwrap_or_else(PoisonError::into_inner).compact_automatically(aged);
         }
     }

@@ -30,7 +30,8 @@ pub struct SpaceOptions {
     pub quota_bytes: Option<u64>,
     /// The node drops revisions that were replaced this long ago, also while there are no writes.
     pub compaction_age: Option<Duration>,
-    /// The number of older revisions that `compaction_age` spares.
+    /// The number of older revisions that `compaction_age` spares. If it is not 0, the others stay for 5 minutes, or until
+    /// the writes pause for `compaction_age`.
     pub spared_revisions: u64,
 }
 

@@ -76,3 +76,42 @@ fn members_decide_by_the_clock_of_each_leader() {
     let jobs = stored_jobs(&folder);
     assert!(jobs.len() <= 3, "each change of the leader causes at most one backup: {jobs:?}");
 }
+
+#[test]
+fn leader_far_ahead_of_the_majority_keeps_audit_records_and_tokens() {
+    let (shim, mut cluster) = (Shim::build(), prepare(3));
+    cluster.node(2).set_variables(shim.shift_clock(400 * 86_400));
+    cluster.nodes_mut().iter_mut().for_each(|node| node.start().unwrap());
+    cluster.wait_ready().unwrap();
+    wait_for_settings(&cluster.nodes()[0]);
+    let lead = |node: &Node, token: &str| {
+        expect_success(User(node, token).run(&format!("cluster transfer {}", node.name()), ""));
+    };
+    // A member has received the clock of each leader that it has followed.
+    for leader in &cluster.nodes()[..2] {
+        lead(leader, "");
+        put(&cluster.nodes()[2], "key", "value");
+    }
+    let root = User(&cluster.nodes()[1], "").auth("enable");
+    lead(&cluster.nodes()[2], &root);
+    cluster.node(0).kill().unwrap();
+    for node in &cluster.nodes()[1..] {
+        assert!(is_accepted(node, &User(node, &root).auth("token create root --ttl 10m")));
+        let records = User(node, &root).send("GET /v1/audit").text();
+        assert!(records.contains("auth.enable"), "{records}");
+    }
+}
+
+#[test]
+fn doctor_reports_a_leap_until_it_is_undone() {
+    let (shim, mut cluster) = (Shim::build(), prepare(1));
+    let link = cluster.directory().join("step");
+    cluster.node(0).set_variables(shim.step_clock(&link));
+    cluster.node(0).start().unwrap();
+    cluster.wait_ready().unwrap();
+    let findings = || cluster.nodes()[0].get("/v1/doctor").unwrap().text();
+    std::os::unix::fs::symlink((400 * 86_400).to_string(), &link).unwrap();
+    wait_for("the finding", || findings().contains("has jumped 400 days ahead"));
+    std::fs::remove_file(link).unwrap();
+    wait_for("the end of the finding", || !findings().contains("clock_jumped"));
+}

@@ -213,6 +213,31 @@ fn history_yields_before_the_disk_refuses_a_put() {
     drop(mount);
 }
 
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn history_yields_to_the_snapshot_for_a_new_member() {
+    let mut cluster = prepare(1);
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(Kind::Tmpfs, 128, &data, cluster.directory());
+    fs::create_dir(data.join("set-aside")).unwrap();
+    fs::write(data.join("set-aside/ballast"), vec![1; 62 << 20]).unwrap();
+    let node = cluster.node(0);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
+    for _ in 0..130 {
+        fastrand::fill(&mut value);
+        assert!(http.request("PUT", "/v1/kv/key", &[], &value).unwrap().status < 300);
+    }
+    let address = node.peer_address().to_string();
+    let added = cluster.add(&["--join", &address]).unwrap();
+    cluster.node(added).start().unwrap();
+    cluster.wait_ready().unwrap();
+    assert_eq!(cluster.nodes()[1].get("/v1/kv/key?rev=2").unwrap().status, 410);
+    drop(cluster);
+    drop(mount);
+}
+
 /// The error about a full disk advises to delete keys. So deletes must free disk space, although a node keeps old
 /// revisions for some time. The test then writes the same keys again.
 fn delete_on_full_disk(order: &str, factor: usize) {

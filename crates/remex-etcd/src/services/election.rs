@@ -39,7 +39,7 @@ pub(crate) async fn proclaim(
     request: ProclaimRequest,
 ) -> Result<HeaderResponse, Status> {
     let leader = request.leader.ok_or(LEADER_MISSING)?;
-    context.check_space(request.value.len()).await?;
+    context.check_space(request.value.len(), || vec![Key::new(leader.key.clone())]).await?;
     let (value, lease) = (convert::value(request.value), convert::lease(leader.lease));
     match write_as(context, &leader, |key| Write::Put { key, value, lease }).await? {
         (true, response) => Ok(response),

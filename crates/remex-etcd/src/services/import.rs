@@ -21,7 +21,7 @@ pub(crate) async fn prepare(
     request: PrepareImportRequest,
 ) -> Result<PrepareImportResponse, Status> {
     context.authorize(Need::Root).await?;
-    context.check_space(0).await?;
+    context.check_space(0, Vec::new).await?;
     let first_key = List {
         range: KeyRange::all(),
         after: None,
@@ -84,7 +84,7 @@ pub(crate) async fn step(
     request: ImportRequest,
 ) -> Result<HeaderResponse, Status> {
     context.authorize(Need::Root).await?;
-    context.check_space(request.changes.len()).await?;
+    context.check_space(request.changes.len(), Vec::new).await?;
     let mut import = Import::default();
     (import.revision, import.is_copy) = (revision(request.revision), request.is_copy);
     import.leases = sequence(request.leases, |lease: LeaseTimeToLiveResponse| {

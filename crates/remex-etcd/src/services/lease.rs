@@ -44,7 +44,7 @@ pub(crate) async fn grant(
     let seconds = u128::try_from(request.ttl).unwrap_or_default().max(seconds_min);
     let ttl = Duration::from_secs(seconds.try_into().unwrap_or(u64::MAX));
     let grant = Write::grant_lease(lease, ttl).or(Err(Status::LEASE_TTL_TOO_LARGE))?;
-    context.check_space(0).await?;
+    context.check_space(0, Vec::new).await?;
     match context.call.write(Command { writes: vec![grant], ..Command::default() }).await? {
         Outcome::Written(written) => started(context, &written),
         Outcome::Failed { failure: Failure::LeaseExists(_), .. } => Err(Status::LEASE_EXISTS),

@@ -45,8 +45,9 @@ pub(super) async fn acquire(
     let lease =
         if lease == 0 { Lease::New(DEFAULT_TTL) } else { Lease::Existing(convert::lease(lease)) };
     let bytes = name.len() + value.bytes.len();
-    let request = Request::new(lock_name(name)?, lease, FOREVER, value);
-    context.check_space(bytes).await?;
+    let name = lock_name(name)?;
+    context.check_space(bytes, || vec![name.key(0)]).await?;
+    let request = Request::new(name, lease, FOREVER, value);
     let server = Arc::clone(&context.api.server);
     let shutdown = async move {
         server.drained().await;

@@ -107,6 +107,16 @@ impl Request {
         of_branch(&self.then).max(of_branch(&self.otherwise))
     }
 
+    /// Returns the keys that any branch puts.
+    pub fn put_keys(&self) -> Vec<Key> {
+        let of_step = |Step(kind): &Step| match kind {
+            Kind::Put { key, .. } => vec![key.clone()],
+            Kind::Transaction(inner) => inner.put_keys(),
+            Kind::Read { .. } | Kind::PastRead { .. } | Kind::Delete { .. } => Vec::new(),
+        };
+        self.then.iter().chain(&self.otherwise).flat_map(of_step).collect()
+    }
+
     /// Returns whether a step of any branch passes the test, also in inner transactions.
     pub(super) fn any(&self, test: &impl Fn(&Kind) -> bool) -> bool {
         self.then.iter().chain(&self.otherwise).any(|Step(kind)| match kind {

@@ -6,6 +6,7 @@
 //! 2. the history before the compaction mark
 //! 3. the older half of the history, until the rest is smaller than the space that is left for puts
 //!
+//! The same steps free the space for a snapshot that another member needs.
 //! The first step also keeps the files of the engine within a quota, for which the state itself shortens the history.
 
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use remex_engine::{Engine, EngineError, LsmEngine};
 use remex_model::{Index, NodeId, Revision};
-use remex_replica::{Capacity, SharedState};
+use remex_replica::{Capacity, SharedState, snapshot_bytes_max};
 use remex_state::FIRST_EXPIRING_ROW;
 
 use crate::disk::replica_storage::capacity;
@@ -31,6 +32,9 @@ const WARNING_PAUSE: Duration = Duration::from_secs(600);
 
 /// Above its quota, the engine must grow by this fraction of the quota (1/8) before it is cleaned again.
 const QUOTA_GROWTH_PART: u64 = 8;
+
+/// A history below this fraction of the engine (1/16) is not dropped for a snapshot.
+const SNAPSHOT_HISTORY_PART: u64 = 16;
 
 #[derive(Debug)]
 pub(crate) struct Compactor {
@@ -94,9 +98,12 @@ impl Compactor {
     }
 
     fn free_space(&mut self) -> Result<bool, EngineError> {
-        if self.disk().is_some_and(Capacity::is_short_of_space) {
+        let for_snapshot = self.status.read(|values| values.snapshot_needs_space);
+        if for_snapshot || self.disk().is_some_and(Capacity::is_short_of_space) {
             self.status.update(|values| values.frees_space = true);
-            return Ok(self.clean()? || self.shorten_history());
+            let frees_more = self.clean()? || self.shorten_history(for_snapshot);
+            self.status.update(|values| values.snapshot_needs_space &= frees_more);
+            return Ok(frees_more);
         }
         if let Some(quota) = self.quota_bytes {
             self.report_quota(quota);
@@ -144,12 +151,16 @@ impl Compactor {
     }
 
     /// Drops a part of the history if the disk is still short of space. Returns whether more space will become free.
-    fn shorten_history(&mut self) -> bool {
-        let Some(disk) = self.disk().filter(|disk| disk.is_short_of_space()) else { return false };
+    fn shorten_history(&mut self, for_snapshot: bool) -> bool {
+        let disk = self.disk().filter(|disk| for_snapshot || disk.is_short_of_space());
+        let Some(disk) = disk else { return false };
         if self.marked.1 < self.dropped_before {
             return true;
         }
-        if read(&self.state).history_bytes() <= disk.available_bytes() {
+        let history_bytes = read(&self.state).history_bytes();
+        let is_too_large = (disk.is_short_of_space() && history_bytes > disk.available_bytes())
+            || (for_snapshot && prevents_snapshot(history_bytes, self.engine.disk_bytes(), disk));
+        if !is_too_large {
             return false;
         }
         let oldest = {
@@ -164,7 +175,7 @@ impl Compactor {
             self.warned_at = Some(Instant::now());
             tracing::warn!(
                 free_bytes = disk.free_bytes, oldest_revision = %oldest,
-                "disk space is short; this node drops its oldest history to accept puts"
+                "disk space is short; this node drops its oldest history"
             );
         }
         true
@@ -186,5 +197,30 @@ impl Compactor {
 
     fn may_warn(&self) -> bool {
         self.warned_at.is_none_or(|at| at.elapsed() >= WARNING_PAUSE)
+    }
+}
+
+/// Estimates whether a snapshot fits on the disk only with less history. The engine compresses the history by an unknown
+/// factor, and a snapshot does not.
+fn prevents_snapshot(history_bytes: u64, engine_bytes: u64, disk: Capacity) -> bool {
+    let freed_bytes = history_bytes.min(engine_bytes);
+    let freed = Capacity { free_bytes: disk.free_bytes.saturating_add(freed_bytes), ..disk };
+    history_bytes > engine_bytes / SNAPSHOT_HISTORY_PART
+        && snapshot_bytes_max(disk, engine_bytes + history_bytes).is_none()
+        && snapshot_bytes_max(freed, engine_bytes - freed_bytes).is_some()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn history_stays_if_a_snapshot_fits_with_it_or_does_not_fit_without_it() {
+        // A file of 20 MiB fits.
+        let disk = Capacity { total_bytes: 256 << 20, free_bytes: 100 << 20 };
+        let prevents =
+            |(history, engine): (u64, u64)| prevents_snapshot(history << 20, engine << 20, disk);
+        assert_eq!([(28, 31), (30, 2)].map(prevents), [true; 2]);
+        assert_eq!([(5, 10), (20, 100), (1, 21)].map(prevents), [false; 3]);
     }
 }

@@ -43,6 +43,8 @@ pub(crate) struct StatusValues {
     pub(crate) missing_bytes: u64,
     /// Whether the disk is short of space, and the compaction thread is freeing some.
     pub(crate) frees_space: bool,
+    /// Whether a snapshot for another member did not fit on the disk. The compaction thread frees space, and resets this.
+    pub(crate) snapshot_needs_space: bool,
     /// The oldest revision after the node last dropped history for lack of disk space.
     pub(crate) history_dropped_before: Option<Revision>,
 }

@@ -122,8 +122,11 @@ fn no_response(endpoint: &Endpoint, error: &Error) -> Finding {
 fn for_this_cluster(fix: &str, globals: &Globals) -> String {
     let contacts_cluster = |command: &&str| {
         let name = command.split(' ').next().unwrap_or_default();
-        ["auth", "backup", "cluster", "health", "lease", "quota", "settings", "status", "top"]
-            .contains(&name)
+        [
+            "auth", "backup", "cluster", "health", "lease", "quota", "settings", "status", "top",
+            "tree",
+        ]
+        .contains(&name)
             && !command.ends_with("--help")
     };
     match fix.strip_prefix("remex ").filter(contacts_cluster) {

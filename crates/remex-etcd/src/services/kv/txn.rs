@@ -32,7 +32,7 @@ pub(super) async fn execute(
     consistency: Consistency,
 ) -> Result<(Revision, Vec<StepResult>), Status> {
     if let Some(bytes) = request.put_bytes() {
-        context.check_space(bytes).await?;
+        context.check_space(bytes, || request.put_keys()).await?;
     }
     let (call, claim) = (&context.call, |bytes| range::claim(context, bytes));
     let oldest = || context.compaction_mark().max(Revision(1));

@@ -18,7 +18,8 @@ pub(crate) async fn put(context: &Context, request: PutRequest) -> Result<PutRes
         // The box keeps the future of an ordinary put small.
         return Box::pin(put_partly(context, request)).await;
     }
-    context.check_space(request.key.len() + request.value.len()).await?;
+    let bytes = request.key.len() + request.value.len();
+    context.check_space(bytes, || vec![Key::new(request.key.clone())]).await?;
     let (key, value) = (Key::new(request.key), convert::value(request.value));
     let wanted = request.prev_kv.then(|| key.clone());
     let put = Write::Put { key, value, lease: convert::lease(request.lease) };

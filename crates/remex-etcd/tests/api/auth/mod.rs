@@ -1,6 +1,7 @@
 //! Users, roles, tokens and permissions.
 
 mod matrix;
+mod quota;
 mod tokens;
 mod users;
 

@@ -25,7 +25,7 @@ use remex_replica::{RefusedNode, Stamp, Vitals};
 use tokio::sync::Notify;
 
 pub(crate) use self::clocks::CLOCK_TAG;
-use self::clocks::Reading;
+use self::clocks::Clocks;
 use self::lag::Lags;
 pub(crate) use self::obstacle::{Cause, Obstacle, REPORT_TAG, Report};
 pub(crate) use self::peer::{Direction, Peer};
@@ -57,8 +57,8 @@ pub(crate) struct Cluster {
     claims: Mutex<Vec<Member>>,
     /// The status message that this node sends to its peers, without the values that differ for each peer.
     vitals: Mutex<Vitals>,
-    /// The last time that this node would have given to a new entry.
-    clock: Mutex<Option<Reading>>,
+    /// The last readings of this node's clocks.
+    clock: Mutex<Option<Clocks>>,
     lags: Mutex<Lags>,
     /// Set while this node waits for a snapshot.
     snapshot_wait: Mutex<Option<Obstacle>>,

@@ -8,7 +8,7 @@ use remex_model::{Member, NodeId, SupportedVersions};
 use remex_replica::Vitals;
 use tokio::sync::Notify;
 
-use super::clocks::Reading;
+use super::clocks::Clocks;
 use super::sender::PeerSender;
 use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
@@ -28,8 +28,8 @@ pub(crate) struct Peer {
     /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
     connections: [Mutex<Option<Connection>>; 2],
     received: Mutex<Option<ReceivedVitals>>,
-    /// The last time that the peer would have given to a new entry.
-    pub(super) clock: Mutex<Option<Reading>>,
+    /// The last readings of the peer's clocks.
+    pub(super) clock: Mutex<Option<Clocks>>,
     /// The last report of the peer, and the time of its arrival.
     report: Mutex<Option<(Arc<Report>, Instant)>>,
     /// Why the node that responds at the address of the peer takes no connection of this node.

@@ -83,8 +83,12 @@ impl Host<NodeStorage, ResponseSender> for OutputHandler {
         }
     }
 
-    fn publish_time(&mut self, own: LogTime) {
-        self.clock.set(self.cluster.update_clock(own, self.last_leader));
+    fn limit_time(&mut self, own: LogTime) -> LogTime {
+        self.cluster.update_clock(own)
+    }
+
+    fn publish_time(&mut self, time: LogTime) {
+        self.clock.set(self.cluster.log_time(time, self.last_leader));
     }
 
     fn send(&mut self, to: NodeId, message: &Message) {

@@ -361,6 +361,9 @@ impl SnapshotServer {
                 }
             }
         };
+        if matches!(built, Err(SnapshotUnavailable::NoSpace)) {
+            self.status.update(|values| values.snapshot_needs_space = true);
+        }
         let (offer, found) = match built {
             Ok(built) => {
                 let (offer, offset) = built.info().offer(&request);

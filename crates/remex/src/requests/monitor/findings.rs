@@ -201,8 +201,8 @@ fn clock_differences(mut clocks: Vec<(&MemberView, i64, u64)>) -> Vec<Finding> {
         let difference = rough_time(difference_ms.saturating_add(step_ms / 2) / step_ms * step_ms);
         let direction = if offset_ms > median_ms { "ahead" } else { "behind" };
         let detail = format!(
-            "It was compared with the clock of {}. Tokens and certificates expire at different times \
-             on these nodes, and the history gets wrong times. On the machine with the wrong time, \
+            "It was compared with the clock of {}. Certificates and tokens can expire too early or \
+             too late, and the history can get wrong times. On the machine with the wrong time, \
              synchronize the clock:",
             other.name
         );

@@ -1,10 +1,10 @@
-//! The report of this node, with the findings about its disks and its history.
+//! The report of this node, with the findings about its disks, its clock and its history.
 
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
-use remex_consensus::Role;
+use remex_consensus::{BatchClock, Role};
 use remex_input::shell::quoted;
 use remex_input::size;
 use remex_model::monitor::{Finding, MemberState};
@@ -61,9 +61,10 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
     let id = node.id();
     if let Some(own) = view.members.iter().find(|member| member.id == id) {
         check_disks(node, own, view, &mut report);
+        report.findings.extend(clock_leap(node, &own.name));
         let histories = short_histories(node);
         let histories = histories.iter().take(SHORT_HISTORIES_MAX);
-        report.findings.extend(histories.map(|short| short_history(short, own)));
+        report.findings.extend(histories.map(|short| short_history(short, &own.name)));
         report.findings.extend(refusals::findings(node));
         report.findings.extend(security::findings(node, own, view));
         report.findings.extend(backups::of_member(node, &own.name));
@@ -72,6 +73,19 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
         }
     }
     report
+}
+
+fn clock_leap(node: &NodeContext, name: &str) -> Option<Finding> {
+    const DAY_MS: u64 = 86_400_000;
+    let step_ms = node.requests.ready_replica()?.cluster.pending_step_ms();
+    (step_ms > BatchClock::LEAP_MS).then(|| {
+        let days = step_ms.saturating_add(DAY_MS / 2) / DAY_MS;
+        let title = format!("The clock of {name} has jumped {days} days ahead");
+        let detail = "The new time can delete audit records and tokens, so the node ignores it for a day. \
+                      If it is right, restart the node. Otherwise, synchronize the clock of its machine:";
+        let fix = "sudo timedatectl set-ntp true";
+        Check::Clocks.finding("clock_jumped", Some(name), title, detail, fix)
+    })
 }
 
 /// Returns the short histories, or the last known ones while the driver changes the state.
@@ -166,7 +180,7 @@ fn little_space(node: &NodeContext, disk: &TestedDisk, own: &MemberView) -> Opti
     Some(critical_if(is_full, Check::DiskSpace.finding(code, Some(name), title, detail, fix)))
 }
 
-fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
+fn short_history(short: &ShortHistory, name: &str) -> Finding {
     const SUGGESTED_BYTES_MIN: u64 = 1 << 30;
     let prefix = String::from_utf8_lossy(&short.prefix);
     let (subject, option) = match prefix.is_empty() {
@@ -192,21 +206,19 @@ fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
         }
         HistoryLimit::Quota(bytes) => {
             let cause = format!(
-                "{} has dropped older history to stay within its quota of {}. Raise \
+                "{name} has dropped older history to stay within its quota of {}. Raise \
                  --quota-backend-bytes, or delete keys. To see what is stored:",
-                own.name,
                 size::format(bytes)
             );
-            (Some(own.name.as_str()), cause, "tree".to_owned())
+            (Some(name), cause, "tree".to_owned())
         }
         HistoryLimit::Disk(bytes) => {
             let cause = format!(
-                "history may take only {} of the disk of {}. Use a larger disk, or accept the \
-                 shorter time:",
-                size::format(bytes),
-                own.name
+                "history may take only {} of the disk of {name}. After a burst of writes, it grows \
+                 again. Otherwise, use a larger disk, or accept the shorter time:",
+                size::format(bytes)
             );
-            (Some(own.name.as_str()), cause, format!("settings history-age {kept}"))
+            (Some(name), cause, format!("settings history-age {kept}"))
         }
     };
     Check::History.finding(
@@ -216,4 +228,20 @@ fn short_history(short: &ShortHistory, own: &MemberView) -> Finding {
         format!("It reaches back {kept} instead of {age}, because {cause}"),
         format!("remex {change}{option}"),
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn advice_for_a_short_history_fits_its_limit() {
+        for (limit, kept_ms, fix) in [
+            (HistoryLimit::Quota(1), 1787, "remex tree"),
+            (HistoryLimit::Disk(1), 7_200_000, "remex settings history-age 2h"),
+        ] {
+            let short = ShortHistory { prefix: Bytes::new(), limit, kept_ms, age_ms: 86_400_000 };
+            assert_eq!(short_history(&short, "n1").fix, fix);
+        }
+    }
 }

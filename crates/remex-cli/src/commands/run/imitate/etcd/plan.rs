@@ -17,7 +17,7 @@ use crate::server::etcd::EtcdSettings;
 /// The quota that etcd uses for the value 0.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
 
-/// In the mode `revision`, older revisions stay for this time. Otherwise, a burst of writes would end watches and paged reads.
+/// In the mode `revision`, a pause of the writes for this time drops older revisions.
 const REVISION_MODE_AGE: Duration = Duration::from_secs(5);
 
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);

@@ -85,6 +85,9 @@ impl<'a> Parts<'a> {
             (1 | 2, None) => set(&mut self.day, word.parse().ok()?),
             (4, None) => set(&mut self.year, word.parse().ok()?),
             (1.., Some('-' | '/')) | (8, Some('T' | 't')) => self.add_date(word),
+            (1 | 2, Some('.')) if word.rsplit('.').next()?.len() == 4 => {
+                self.set_date(Date::strptime("%d.%m.%Y", word).ok()?)
+            }
             (1 | 2, Some(_)) => self.add_time(word),
             _ => self.add_name(word),
         }
@@ -98,11 +101,14 @@ impl<'a> Parts<'a> {
         let format = if date.find('-') == Some(4) { "%Y-%m-%d" } else { "%d-%b-%Y" };
         // A year of two digits could also be the day.
         date.split('-').find(|part| part.len() >= 4)?;
-        let date = Date::strptime(format, &date).or_else(|_| date.parse()).ok()?;
+        self.set_date(Date::strptime(format, &date).or_else(|_| date.parse()).ok()?)?;
+        end.map_or(Some(()), |end| self.add_time(&word[end + 1..]))
+    }
+
+    fn set_date(&mut self, date: Date) -> Option<()> {
         set(&mut self.year, date.year())?;
         set(&mut self.month, date.month())?;
-        set(&mut self.day, date.day())?;
-        end.map_or(Some(()), |end| self.add_time(&word[end + 1..]))
+        set(&mut self.day, date.day())
     }
 
     /// Reads a time of day, and a zone, `am` or `pm` that follows without a space.
@@ -129,6 +135,8 @@ impl<'a> Parts<'a> {
         match (lower.as_str(), find(MONTHS), find(WEEKDAYS)) {
             ("at", ..) => Some(()),
             ("today" | "yesterday", ..) => set(&mut self.is_yesterday, lower == "yesterday"),
+            ("noon", ..) => self.add_time("12:00"),
+            ("midnight", ..) => self.add_time("00:00"),
             ("am" | "pm", ..) => set(&mut self.is_pm, lower == "pm"),
             ("z" | "utc" | "gmt", ..) => set(&mut self.zone_name, "UTC"),
             (_, Some(month), _) => set(&mut self.month, month),

@@ -56,10 +56,7 @@ impl Moment {
                 format!("a revision must be a number from 1 to {}, not {text}", u64::MAX)
             });
         }
-        if text.eq_ignore_ascii_case("now") {
-            return Ok(Self::Ago(Duration::ZERO));
-        }
-        if let Ok(age) = duration(text.strip_suffix("ago").unwrap_or(text).trim_end()) {
+        if let Some(age) = age(text) {
             return Ok(Self::Ago(age));
         }
         if let Some(time) = text.parse().ok().or_else(|| unix_time(text)) {
@@ -86,6 +83,22 @@ impl Moment {
             }
         }
     }
+}
+
+/// Reads an age, also in the forms of Git (`2.hours.ago`), `journalctl` (`-2h`) and Grafana (`now-2h`).
+fn age(text: &str) -> Option<Duration> {
+    if text.eq_ignore_ascii_case("now") {
+        return Some(Duration::ZERO);
+    }
+    let after = |prefixes: [&str; 2]| prefixes.into_iter().find_map(|it| text.strip_prefix(it));
+    let text = match (text.strip_suffix(".ago"), after(["a ", "an "])) {
+        (Some(dotted), _) => {
+            dotted.rsplit_once('.').map(|(count, unit)| format!("{count} {unit}"))?
+        }
+        (None, Some(unit)) => format!("1 {unit}"),
+        (None, None) => after(["now-", "-"]).unwrap_or(text).to_owned(),
+    };
+    duration(text.strip_suffix("ago").unwrap_or(&text).trim_end()).ok()
 }
 
 /// Reads seconds since 1970 after an `@`, as `date` and `journalctl` do.
@@ -183,7 +196,7 @@ mod tests {
 
     #[test]
     fn unclear_times_are_refused() {
-        let texts = "01/02/2026|01-02-03|26-Dec-07|2026-02-30|25:00|13:00 pm|5M|3mon|Dec 2026|UTC|\
+        let texts = "01/02/2026|01-02-03|01.02.26|-5|a 5m|now+1h|26-Dec-07|2026-02-30|25:00|13:00 pm|5M|3mon|Dec 2026|UTC|\
             Tue 2026-12-07|today 2026-12-07|14:00 15:00|2026-12-07 18:00 CST|18:00 (UTC)|\
             2026-12-24+18:00|2026-12-24T|@|@1m1|@1796665615000|1é|1-é:é";
         for text in texts.split('|') {
@@ -202,6 +215,13 @@ mod tests {
             ("2026-12-23 18:00", "2026-12-23T17:00:00Z"),
             ("2026-12-23", "2026-12-22T23:00:00Z"),
             ("now", "0ms"),
+            ("an hour ago", "3600000ms"),
+            ("2.minutes.ago", "120000ms"),
+            ("now-1s", "1000ms"),
+            ("-1s", "1000ms"),
+            ("yesterday noon", "2026-12-23T11:00:00Z"),
+            ("midnight", "2026-12-23T23:00:00Z"),
+            ("01.02.2026 18:00", "2026-02-01T17:00:00Z"),
             ("Today", "2026-12-23T23:00:00Z"),
             ("yesterday", "2026-12-22T23:00:00Z"),
             ("yesterday 14:00", "2026-12-23T13:00:00Z"),

@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 
 use remex_model::{
     Caller, Change, Command, Condition, Consistency, Context, Error, ErrorCode, Get, GetResponse,
-    Item, Key, KeyRange, LeasePage, Limits, List, ListResponse, Outcome, Predicate, ReadLeases,
-    Record, Refusal, ResultFuture, Revision, RevisionChanges, Service, Settings, Value, Watch,
-    Watcher, Write, WriteResult, Written,
+    Item, Key, KeyRange, Lease, LeasePage, Limits, List, ListResponse, Outcome, ReadLeases, Record,
+    Refusal, ResultFuture, Revision, RevisionChanges, Service, Settings, Value, Watch, Watcher,
+    Write, WriteResult, Written,
 };
 use tokio::sync::watch;
 
@@ -34,6 +34,8 @@ pub(crate) struct State {
     pub(crate) watch_error: Option<ErrorCode>,
     /// A key that is deleted right after the next list.
     pub(crate) delete_after_list: Option<Key>,
+    /// A command of another client, which is applied right before the next write.
+    pub(crate) before_write: Option<Command>,
     pub(crate) lists: Vec<List>,
     faults: VecDeque<Fault>,
     renewals: Vec<Instant>,
@@ -89,7 +91,7 @@ impl Fake {
         let (mut state, revision) = (self.state(), self.revision());
         for (condition, Condition { key, test }) in command.conditions.iter().enumerate() {
             let current = state.keys.get(key).map(|record| record.mod_revision);
-            if current.map(Predicate::Revision).as_ref() != Some(test) {
+            if !test.holds(state.keys.get(key)) {
                 return Outcome::Refused(Refusal { revision, condition, current });
             }
         }
@@ -165,6 +167,8 @@ impl Service for Fake {
     }
 
     fn write<'a>(&'a self, _: &'a Context<'a>, command: Command) -> ResultFuture<'a, Outcome> {
+        let other = self.state().before_write.take();
+        other.map(|other| self.apply(other));
         let fault = self.state().faults.pop_front();
         match fault {
             None => Box::pin(ready(Ok(self.apply(command)))),
@@ -188,8 +192,14 @@ impl Service for Fake {
         Box::pin(pending())
     }
 
-    fn leases<'a>(&'a self, _: &'a Context<'a>, _: ReadLeases) -> ResultFuture<'a, LeasePage> {
-        Box::pin(pending())
+    fn leases<'a>(&'a self, _: &'a Context<'a>, read: ReadLeases) -> ResultFuture<'a, LeasePage> {
+        let ReadLeases::One { lease: id, .. } = read else { return Box::pin(pending()) };
+        let state = self.state();
+        let keys = state.keys.iter().filter(|(_, it)| it.lease == id).map(|(key, _)| key.clone());
+        let lease =
+            |&ttl_ms: &u64| Lease { id, ttl_ms, remaining_ms: ttl_ms, keys: keys.collect() };
+        let leases = Vec::from_iter(state.leases.get(&id).map(lease));
+        Box::pin(ready(Ok(LeasePage { revision: self.revision(), leases, more: false })))
     }
 
     fn settings<'a>(&'a self, _: &'a Context<'a>) -> ResultFuture<'a, Arc<Settings>> {

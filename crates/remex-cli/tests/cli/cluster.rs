@@ -158,6 +158,11 @@ fn snapshot_save_writes_complete_file_or_nothing() {
     run(&["snapshot", "save", path, "-e", &server.url]).expect(1, "");
     assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1, "a temporary file was left");
 
+    let special = directory.path().join("socket");
+    let _listener = std::os::unix::net::UnixListener::bind(&special).unwrap();
+    run(&["snapshot", "save", special.to_str().unwrap(), "-e", &server.url]).expect(2, "");
+    assert!(!special.is_file());
+
     // If the target of `remex snapshot save` is a directory, the node proposes the file name. The target `-` means
     // standard output.
     let parent = directory.path().to_str().unwrap();

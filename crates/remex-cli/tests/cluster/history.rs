@@ -199,10 +199,21 @@ fn days_are_whole_and_future_or_unix_times_are_explained() {
     ] {
         assert!(expect_success(run(line)).contains("blue"), "{line}");
     }
+    for keys in ["k", "--prefix k", "--start a --end z"] {
+        // The failing command ends the watch at its first change.
+        let output = run(&format!("watch {keys} --from yesterday --exec cat;false"));
+        assert_eq!(output.stdout, "blue", "{output:?}");
+    }
     let hint = format!("write @{unix}");
-    for command in
-        ["get k --at", "tree --at", "export --at", "history k --from", "diff k", "revert k --to"]
-    {
+    for command in [
+        "get k --at",
+        "tree --at",
+        "export --at",
+        "history k --from",
+        "diff k",
+        "revert k --to",
+        "watch k --from",
+    ] {
         for (moment, text) in [("2999-01-01", "in the future"), (&unix.to_string(), &hint)] {
             let output = run(&format!("{command} {moment}"));
             assert!(output.code == Some(3) && output.stderr.contains(text), "{output:?}");

@@ -9,7 +9,7 @@ use remex_testkit::cluster::{Deadline, Logs, Process, TEST_TIMEOUT, new_command}
 use rustix::process::Signal;
 use serde_json::Value;
 
-use crate::cluster::{binary, prepare, run, run_on, start};
+use crate::cluster::{binary, expect_success, prepare, run, run_on, start};
 
 /// An etcd of one member on the loopback interface.
 struct Etcd {
@@ -184,6 +184,7 @@ fn replacing_import_takes_back_the_access_that_etcd_does_not_grant() {
     for line in ["user add app --no-password", "role add old", "user grant-role app old"]
         .into_iter()
         .chain(["role add reader", "role grant-permission reader read /old"])
+        .chain(["user add former --no-password", "user grant-role former root"])
     {
         etcdctl(remex, line);
     }
@@ -194,9 +195,10 @@ fn replacing_import_takes_back_the_access_that_etcd_does_not_grant() {
     {
         etcdctl(etcd.address, line);
     }
-    let imported = run_on(node, &["import", "--from", "etcd", &url, "--replace"]);
+    let imported = run_on(node, &["import", "--from", "etcd", &url]);
     assert!(imported.stderr.contains("the role `old` stays"), "{imported:?}");
-    for line in ["user get app", "role get reader"] {
+    expect_success(run_on(node, &["import", "--from", "etcd", &url, "--replace"]));
+    for line in ["user get app", "role get reader", "user list", "role list"] {
         assert_eq!(etcdctl(remex, line), etcdctl(etcd.address, line));
     }
     etcdctl(remex, "auth enable");

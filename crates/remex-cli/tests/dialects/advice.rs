@@ -56,7 +56,8 @@ fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
     let late = start(sandbox, 0, "");
     let error = wait_for_error(sandbox, late);
     assert!(error.contains("stop all other nodes, start n0 first"), "{error}");
-    eventually("a warning", || sandbox.stderr(one).contains("from a restore").then_some(()));
+    let advice = "start n0 with an empty --data-dir (and --wal-dir)";
+    sandbox.until(two, clients[2], ("GET", "/v1/doctor", ""), |it| it.text().contains(advice));
 
     for node in [one, two] {
         sandbox.process(node).kill().unwrap();

@@ -104,7 +104,8 @@ pub struct Importer {
 }
 
 impl Importer {
-    /// Copies the keys and leases of a snapshot. With `replace`, first deletes all keys of the target.
+    /// Copies the keys and leases of a snapshot. With `replace`, first deletes all keys of the target, and
+    /// [`Importer::finish`] replaces its users and roles.
     ///
     /// # Errors
     /// Fails before the first write if the target has keys or too low limits.

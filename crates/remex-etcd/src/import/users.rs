@@ -12,8 +12,9 @@ use super::link::Link;
 use super::snapshot::decode;
 use super::target::Target;
 use crate::proto::method::{
-    AUTH_STATUS, ROLE_ADD, ROLE_GET, ROLE_GRANT_PERMISSION, ROLE_LIST, ROLE_REVOKE_PERMISSION,
-    USER_ADD, USER_CHANGE_PASSWORD, USER_GET, USER_GRANT_ROLE, USER_LIST, USER_REVOKE_ROLE,
+    AUTH_STATUS, ROLE_ADD, ROLE_DELETE, ROLE_GET, ROLE_GRANT_PERMISSION, ROLE_LIST,
+    ROLE_REVOKE_PERMISSION, USER_ADD, USER_CHANGE_PASSWORD, USER_DELETE, USER_GET, USER_GRANT_ROLE,
+    USER_LIST, USER_REVOKE_ROLE,
 };
 use crate::proto::{
     Empty, NameRequest, Permission, RoleGrantPermissionRequest, RoleRequest,
@@ -76,12 +77,12 @@ impl ImportedAccounts {
         if status == Status::ROLE_EXISTS {
             return Ok(true);
         }
-        let reason = match status.code() {
-            _ if status == Status::USER_EXISTS => "it already exists, and keeps its password",
-            Code::Unavailable | Code::Unauthenticated | Code::PermissionDenied => {
-                return Err(Error::Target(status));
-            }
-            _ => status.message(),
+        if is_fatal(&status) {
+            return Err(Error::Target(status));
+        }
+        let reason = match status == Status::USER_EXISTS {
+            true => "it already exists, and keeps its password",
+            false => status.message(),
         };
         self.omissions.push(format!("{subject} was not imported: {reason}"));
         Ok(status == Status::USER_EXISTS)
@@ -120,7 +121,7 @@ impl Accounts {
         }
     }
 
-    /// Adds the roles and the users. With `replace`, those that exist become equal to etcd's. Otherwise they are extended.
+    /// Adds the roles and the users. With `replace`, the target then has only those of etcd. Otherwise its own are extended.
     pub(super) async fn import(
         &self,
         target: &mut Target,
@@ -129,23 +130,56 @@ impl Accounts {
         let mut result = ImportedAccounts::default();
         let mut users = target.link.call(USER_LIST, &Empty {}).await.map_err(Error::Target)?.users;
         let mut roles = target.link.call(ROLE_LIST, &Empty {}).await.map_err(Error::Target)?.roles;
-        roles.retain(|name| name != ROOT);
+        users.retain(|name| self.users.iter().all(|user| user.name != *name));
+        roles.retain(|name| name != ROOT && self.roles.iter().all(|role| role.name != *name));
+        let stays = |subject| format!("{subject} stays, although etcd does not have it");
+        for name in users {
+            let (subject, request) = (format!("the user `{name}`"), NameRequest { name });
+            let link = &mut target.link;
+            let roles = link.call(USER_GET, &request).await.map_err(Error::Target)?.roles;
+            let may_delete = replace && !may_run_import(link, &roles).await?;
+            if !may_delete || !is_deleted(link.call(USER_DELETE, &request).await)? {
+                result.extras.push(stays(subject));
+            }
+            target.extend_leases().await?;
+        }
+        for role in roles {
+            let (subject, request) = (format!("the role `{role}`"), RoleRequest { role });
+            if !replace || !is_deleted(target.link.call(ROLE_DELETE, &request).await)? {
+                result.extras.push(stays(subject));
+            }
+            target.extend_leases().await?;
+        }
         for role in &self.roles {
-            roles.retain(|name| *name != role.name);
             role.import(&mut target.link, replace, &mut result).await?;
             target.extend_leases().await?;
         }
         for user in &self.users {
-            users.retain(|name| *name != user.name);
             user.import(&mut target.link, replace, &mut result).await?;
             target.extend_leases().await?;
         }
-        for (kind, names) in [("user", users), ("role", roles)] {
-            let extra = |name| format!("the {kind} `{name}` stays, although etcd does not have it");
-            result.extras.extend(names.into_iter().map(extra));
-        }
         Ok(result)
     }
+}
+
+/// Returns whether a user of Remex with these roles may be running this import, and so must not lose its access.
+async fn may_run_import(target: &mut Link, roles: &[String]) -> Result<bool, Error> {
+    Ok(roles.iter().any(|role| role == ROOT)
+        && target.call(AUTH_STATUS, &Empty {}).await.map_err(Error::Target)?.enabled)
+}
+
+fn is_deleted<T>(result: Result<T, Status>) -> Result<bool, Error> {
+    match result {
+        Ok(_) => Ok(true),
+        Err(status) if is_fatal(&status) => Err(Error::Target(status)),
+        // The response to an earlier attempt was lost.
+        Err(status) => Ok(status == Status::USER_NOT_FOUND || status == Status::ROLE_NOT_FOUND),
+    }
+}
+
+/// Returns whether the requests for all other accounts would fail too.
+fn is_fatal(status: &Status) -> bool {
+    matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::PermissionDenied)
 }
 
 impl Role {
@@ -209,8 +243,7 @@ impl User {
             let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
             stored = found.map_err(Error::Target)?.roles;
         }
-        // A root user of Remex may be running this import, and must not lose its access.
-        let replace = replace && !stored.iter().any(|role| role == ROOT);
+        let replace = replace && !may_run_import(target, &stored).await?;
         if replace && added == Err(Status::USER_EXISTS) {
             let UserAddRequest { name, password, hashed_password, .. } = request;
             let request = UserChangePasswordRequest { name, password, hashed_password };

@@ -108,7 +108,8 @@ impl Limits {
         if command.writes.is_empty() {
             return Err(Error::new(ErrorCode::BadRequest, "the batch has no writes"));
         }
-        let is_shared = command.writes.len() > 1 || !command.conditions.is_empty();
+        let is_revoke = matches!(command.writes[0], Write::RevokeLease { .. });
+        let is_shared = command.writes.len() > 1 || !(command.conditions.is_empty() || is_revoke);
         let grants_first = matches!(command.writes[0], Write::GrantLease { .. });
         let mut others = command.writes.iter().skip(usize::from(grants_first));
         if is_shared && let Some(name) = others.find_map(separate) {

@@ -10,7 +10,7 @@ use remex_model::{
 
 use super::entry::{Content, Entry, located, quoted};
 use super::file_value::{Warning, is_saved_form, value_of_file};
-use super::grants::Grants;
+use super::grants::{Grants, NeededLease};
 use crate::Call;
 use crate::diff::{self, KeyDifference};
 
@@ -74,8 +74,7 @@ pub struct Batch {
     pub report: BatchReport,
     /// The line of each write, or 0 for a pruned key.
     pub lines: Vec<u64>,
-    /// The time to live of each lease that the writes need.
-    leases: BTreeMap<u64, Duration>,
+    leases: BTreeMap<u64, NeededLease>,
 }
 
 struct Change {
@@ -178,8 +177,9 @@ impl Batch {
             (_, false) => counts.added += 1,
         }
         if let Content::Value { lease: lease @ 1.., ttl_ms, .. } = entry.content {
-            let ttl = if ttl_ms == 0 { DEFAULT_TTL } else { Duration::from_millis(ttl_ms) };
-            self.leases.insert(lease, ttl);
+            let needed = self.leases.entry(lease).or_default();
+            needed.ttl = if ttl_ms == 0 { DEFAULT_TTL } else { Duration::from_millis(ttl_ms) };
+            needed.keys.push(entry.key.clone());
         }
         self.report.differing.push(position);
         self.lines.push(entry.number);
@@ -211,17 +211,17 @@ impl Batch {
         call: &Call,
         request_key: Option<RequestKey>,
     ) -> Result<BatchReport, Error> {
-        let Self { command, report, leases, .. } = self;
+        let Self { command, mut report, leases, .. } = self;
         if command.writes.is_empty() {
             return Ok(report);
         }
-        let mut grants = Grants::default();
-        let error = match grants.add(call, leases).await {
+        let mut grants = Grants::new(leases);
+        let error = match grants.grant_missing(call).await {
             Err(error) => error,
             Ok(()) => match write_keys(call, Command { request_key, ..command }).await {
                 Ok(Written { revision, repeated, .. }) => {
                     if repeated {
-                        grants.revoke_unused(call).await;
+                        report.warnings.extend(grants.revoke_unused(call).await);
                     }
                     return Ok(BatchReport { revision, is_applied: true, ..report });
                 }
@@ -230,10 +230,8 @@ impl Batch {
                 Err(error) => error,
             },
         };
-        if grants.revoke_unused(call).await {
-            return Err(error);
-        }
-        let detail = format!("{}; leases without keys may remain until they expire", error.detail);
+        let Some(effect) = grants.revoke_unused(call).await else { return Err(error) };
+        let detail = format!("{}; {effect}", error.detail);
         Err(Error { detail, ..error }.effect_unknown())
     }
 }

@@ -39,7 +39,8 @@ pub(super) fn check_before_opening(config: &Config) -> Result<(), OpenError> {
     let (directory, name) = (quoted(&directory.to_string_lossy()), quoted(name));
     Err(OpenError::Identity(format!(
         "the data directory {directory} was restored for node {own}, not for {name}; move it away, \
-         and restore with this name: remex snapshot restore FILE --data-dir {directory} --name {name}"
+         and repeat the restore or the import with this name, as in: \
+         remex snapshot restore FILE --data-dir {directory} --name {name}"
     )))
 }
 

@@ -5,7 +5,9 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{Change, ChangeKind, Watch as WatchOptions, WatchEvent, WatchStream};
+use remex_client::{
+    Call, Change, ChangeKind, Moment, Page, Watch as WatchOptions, WatchEvent, WatchStream,
+};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Instant, timeout_at};
 
@@ -53,9 +55,9 @@ pub(crate) struct Watch {
     /// Also print the previous value of each key
     #[arg(long, conflicts_with = "exec")]
     prev: bool,
-    /// Start with the changes of this revision instead of the next change
-    #[arg(long, value_name = "R", value_parser = crate::options::revision)]
-    from: Option<u64>,
+    /// Start with the changes of this revision, or since an age such as 10m or a time
+    #[arg(long, alias = "since", value_name = "WHEN", value_parser = crate::options::moment)]
+    from: Option<Moment>,
     /// Start with the existing keys, and load them again if changes are missing, as after a restore
     #[arg(long, conflicts_with = "from")]
     initial: bool,
@@ -78,18 +80,21 @@ impl Watch {
         let session = Session::open_long(globals)?;
         let mut known = KnownKeys::new(&self.types).filter(|_| self.initial);
         let (keys, prefixes) = selection::resolve_for_watch(self.key, self.prefix, globals)?;
-        let watch = WatchOptions {
+        let mut watch = WatchOptions {
             keys,
             prefixes,
             range: self.start.zip(self.end).map(|(start, end)| start..end),
             kinds: self.types,
-            from: self.from,
+            from: None,
             initial: self.initial,
             previous: self.prev,
         };
+        let failure = |error| failure(error, self.from.is_some());
+        if let Some(from) = self.from {
+            watch.from = Some(first_revision(&session, &watch, from).await.map_err(failure)?);
+        }
         session.print_verbose(&watch.call());
         let end = globals.timeout.map(|timeout| Instant::now() + timeout);
-        let failure = |error| failure(error, self.from.is_some());
         let mut stream =
             session.begin(|| session.client.watch(watch.clone())).await.map_err(failure)?;
         while let Some(mut event) =
@@ -108,6 +113,30 @@ impl Watch {
             }
         }
         Ok(())
+    }
+}
+
+/// Returns the first revision to print. A listing of watched keys resolves the moment, so it needs no further permission.
+async fn first_revision(
+    session: &Session<'_>,
+    watch: &WatchOptions,
+    from: Moment,
+) -> Result<u64, remex_client::Error> {
+    const UNIX_TIME_MIN: u64 = 1_000_000_000;
+    let call = Call::read("/v1/kv?keys&limit=1&count=false").as_of(Some(from));
+    let key = watch.keys.first().map(|key| key.clone()..format!("{key}\0"));
+    let call = match key.as_ref().or(watch.range.as_ref()) {
+        Some(range) => call.query("start", &range.start).query("end", &range.end),
+        None => call.query("prefix", watch.prefixes.first().map_or("", String::as_str)),
+    };
+    match from {
+        Moment::Revision(revision @ ..UNIX_TIME_MIN) => Ok(revision),
+        // A watch may wait for a future revision, unless the node recognizes a Unix time that lacks its `@`.
+        Moment::Revision(revision) => match session.send(&call).await {
+            Err(error) if error.problem.detail.contains("read as a revision") => Err(error),
+            _ => Ok(revision),
+        },
+        _ => Ok(session.send(&call).await?.json::<Page>()?.revision.saturating_add(1)),
     }
 }
 

@@ -10,12 +10,12 @@
 //!   with an error. The operator then decides which data to keep. The other node also stops if it is the only
 //!   member of its cluster.
 //!
-//! A cluster with several members never stops because it has found another cluster.
+//! A cluster with several members never stops because it has found another cluster. `remex doctor` reports it instead.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use remex_model::{ClusterId, Error, ErrorCode, Member};
+use remex_model::{ClusterId, ClusterView, Error, ErrorCode, Member};
 use remex_replica::{Fatal, Step};
 
 use super::{Invitation, MembershipService, NodeDescription, Pristine, RunningReplica};
@@ -139,14 +139,29 @@ impl MembershipService {
                 node_cluster,
             ));
         } else {
+            *lock(&self.conflicting) = Some((from.node.clone(), Instant::now()));
             tracing::warn!(
                 target: LOG_TARGET,
                 node = %from.node.name, cluster = %node_cluster,
                 "a listed node has data of another cluster, for example from a restore, and this \
-                 cluster serves without that data; the error of that node names the next steps"
+                 cluster serves without that data; for the next steps, run: remex doctor"
             );
         }
         Ok(PeerResponse::Accepted)
+    }
+
+    /// Returns the name of the node that has stopped with data of another cluster, and the choices of the operator. The
+    /// conflict ends when the member at the address of that node responds or is removed.
+    pub(crate) fn open_conflict(&self, view: &ClusterView) -> Option<(String, String)> {
+        let mut conflicting = lock(&self.conflicting);
+        let (node, since) = conflicting.as_ref()?;
+        let member = (view.members.iter())
+            .find(|it| it.peer_address == node.peer_address || it.name == node.name)?;
+        if member.last_contact_ms.is_some_and(|ms| Duration::from_millis(ms) < since.elapsed()) {
+            *conflicting = None;
+            return None;
+        }
+        Some((node.name.clone(), describe_choices(&node.name)))
     }
 
     fn describe_conflict(
@@ -166,14 +181,20 @@ impl MembershipService {
         };
         format!(
             "this node ({own}) {origin} cluster {own_cluster}, but {name} at {peer_address} in its \
-             --join list has data of cluster {node_cluster}{cause}; to keep the data of {own}, stop \
-             all other nodes, start {own} first, and once it runs, start each of the others with an \
-             empty --data-dir, which drops their writes; to keep the other cluster, \
-             start {own} with an empty --data-dir; to \
+             --join list has data of cluster {node_cluster}{cause}; {}; to \
              copy the data of a node before that, run while only its cluster runs: remex snapshot \
-             save FILE -e URL"
+             save FILE -e URL",
+            describe_choices(&own)
         )
     }
+}
+
+fn describe_choices(stopped: &str) -> String {
+    format!(
+        "to keep the data of {stopped}, stop all other nodes, start {stopped} first, and once it \
+         runs, start each of the others with an empty --data-dir, which drops their writes; to keep \
+         their data instead, start {stopped} with an empty --data-dir"
+    )
 }
 
 fn is_only_member(replica: &RunningReplica) -> bool {

@@ -20,6 +20,7 @@ mod restored;
 use std::io;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, OnceLock, Weak};
+use std::time::Instant;
 
 use arc_swap::ArcSwapOption;
 use remex_input::option_names::OptionNames;
@@ -113,6 +114,8 @@ pub(crate) struct MembershipService {
     /// Peer addresses of the nodes with which this node forms a cluster.
     join: Vec<String>,
     restored: Restored,
+    /// The listed node that has last reported data of another cluster, and when it did.
+    conflicting: Mutex<Option<(Member, Instant)>>,
     /// Adapts advice to the command line of this node. The caller of the node adapts the errors that stop it.
     pub(crate) option_names: OptionNames,
     pub(crate) timeouts: PeerTimeouts,
@@ -142,6 +145,7 @@ impl MembershipService {
     ) -> Self {
         Self {
             restored: Restored::new(&directory, config, &peer_address),
+            conflicting: Mutex::new(None),
             option_names: OptionNames::default(),
             directory,
             identity: Mutex::new(identity),

@@ -65,6 +65,7 @@ pub(super) fn report(node: &NodeContext, view: &ClusterView, since: u64) -> Node
         let histories = short_histories(node);
         let histories = histories.iter().take(SHORT_HISTORIES_MAX);
         report.findings.extend(histories.map(|short| short_history(short, &own.name)));
+        report.findings.extend(other_data(node, view));
         report.findings.extend(refusals::findings(node));
         report.findings.extend(security::findings(node, own, view));
         report.findings.extend(backups::of_member(node, &own.name));
@@ -86,6 +87,18 @@ fn clock_leap(node: &NodeContext, name: &str) -> Option<Finding> {
         let fix = "sudo timedatectl set-ntp true";
         Check::Clocks.finding("clock_jumped", Some(name), title, detail, fix)
     })
+}
+
+fn other_data(node: &NodeContext, view: &ClusterView) -> Option<Finding> {
+    let (name, choices) = node.membership_service.open_conflict(view)?;
+    let title = format!("The cluster serves without the data of {name}");
+    let detail = format!(
+        "{name} has stopped, because its data belongs to a different cluster, for example after a \
+         restore. Only one of the two can continue: {choices}. First save the data of the running \
+         nodes:"
+    );
+    let fix = "remex snapshot save running.snap";
+    Some(critical_if(true, Check::Quorum.finding("other_data", Some(&name), title, detail, fix)))
 }
 
 /// Returns the short histories, or the last known ones while the driver changes the state.

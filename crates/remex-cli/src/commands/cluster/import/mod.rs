@@ -75,7 +75,7 @@ pub(crate) struct Import {
     /// Repeat the changes of etcd until Ctrl-C or SIGTERM
     #[arg(long, conflicts_with = "data_dir")]
     follow: bool,
-    /// First delete all keys of the cluster; on a terminal, this needs a confirmation or --yes
+    /// First delete all keys of the cluster, and replace its users and roles; on a terminal, this needs a confirmation or --yes
     #[arg(long, conflicts_with = "data_dir")]
     replace: bool,
     /// Create this data directory for a new cluster, without a server
@@ -180,7 +180,8 @@ impl Import {
         if self.replace && !self.dry_run && !globals.yes && io::stdin().is_terminal() {
             // The question names the context only after its selection.
             globals.target()?;
-            let question = "Delete all keys of the cluster before the import? [y/N] ";
+            let question =
+                "Delete all keys of the cluster, and replace its users and roles? [y/N] ";
             output::confirm(question, &["y", "yes"], "nothing was changed").await?;
         }
         // Ctrl-C at a prompt must end the program, so the handlers come later.
@@ -239,10 +240,13 @@ impl Import {
                 Exit::Protected,
                 format!("the cluster has {}", counted(removed, "key")),
             )
-            .hint("to delete all of its keys first, add --replace"));
+            .hint("to delete all of its keys, and replace its users and roles, add --replace"));
         }
         let keys = snapshot.keys();
         let action = format!("delete {} and copy {keys}", counted(removed, "key"));
+        if self.replace {
+            globals.note("The import would also replace the users and roles by those of etcd.");
+        }
         dry_run::print_with(
             globals,
             &[action],

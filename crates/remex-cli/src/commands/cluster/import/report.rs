@@ -14,7 +14,6 @@ use super::source::SOURCE_HINT;
 use crate::options::Globals;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
-use crate::terminal::shell;
 
 /// Without a terminal, each phase prints a line at this interval.
 const LINE_INTERVAL: Duration = Duration::from_secs(5);
@@ -131,10 +130,7 @@ pub(super) fn print(
         globals.note("Authentication is enabled, as in etcd. To log in: remex auth login root");
     }
     if let Some(data_dir) = data_dir {
-        let data_dir = shell::quoted(&data_dir.display().to_string());
-        globals.note(&format!("To start the node: remex serve --data-dir {data_dir}"));
-        globals.note("Other nodes start with empty directories, and copy the data when they join.");
-        globals.note(crate::commands::cluster::snapshot::restore::START_ORDER);
+        crate::commands::cluster::snapshot::restore::note_start(None, data_dir, globals);
     }
     if let Some(Err(status)) = &summary.authentication {
         let message = format!(
@@ -166,9 +162,11 @@ pub(super) fn failure(error: Error, globals: &Globals) -> Failure {
     let (exit, hint) = match &error {
         Error::Source(status) => (exit_of(status), SOURCE_HINT.to_owned()),
         Error::Target(status) => match (status.code(), exit_of(status)) {
-            (Code::AlreadyExists, _) => {
-                (Exit::Protected, "to delete all of its keys first, add --replace".to_owned())
-            }
+            (Code::AlreadyExists, _) => (
+                Exit::Protected,
+                "to delete all of its keys, and replace its users and roles, add --replace"
+                    .to_owned(),
+            ),
             (Code::Unimplemented, exit) => {
                 (exit, "check that -e names a node of Remex, and upgrade the cluster".to_owned())
             }

@@ -111,7 +111,12 @@ fn check_lost(
             member.name, member.peer_address
         );
         let join = format!("remex serve --name {name} --join {}", member.peer_address);
-        return refused(message, format!("join that cluster with an empty data directory: {join}"));
+        let hint = format!(
+            "to join that cluster, move {data_dir} away, and start the node with its usual command \
+             if that lists {}, or else with: {join}",
+            member.name
+        );
+        return refused(message, hint);
     }
     if answering.is_empty() {
         return Ok(());

@@ -15,10 +15,6 @@ use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
 /// Tells how the nodes of a former cluster start, after one of them has got a new data directory.
-pub(crate) const START_ORDER: &str = "Nodes can also keep their usual command lines. Start this \
-    one first, because empty nodes that start before it may create an empty cluster. With the \
-    options of etcd, --initial-cluster-state existing prevents that.";
-
 /// Create a new cluster of one node from a snapshot
 #[derive(Debug, Args)]
 #[command(after_help = "\
@@ -108,14 +104,26 @@ pub(crate) fn print_created(
         }));
     }
     output::line(&cluster.to_string())?;
-    let data_dir = shell::quoted(&data_dir.display().to_string());
     globals.note(&format!(
         "{name} is the only member of the new cluster {cluster}, at revision {revision}."
     ));
-    globals.note(&format!("To start {name}: remex serve --name {name} --data-dir {data_dir}"));
-    globals.note("To add another node, with an empty data directory: remex serve --join ADDR");
-    globals
-        .note("Do not repeat this command for the other nodes: they copy the data when they join.");
-    globals.note(START_ORDER);
+    note_start(Some(name), data_dir, globals);
     Ok(())
+}
+
+/// Explains how to start the cluster of a new data directory. The directory does not show which command runs its node.
+pub(crate) fn note_start(name: Option<&str>, data_dir: &Path, globals: &Globals) {
+    let name = name.map(|name| format!(" --name {name}")).unwrap_or_default();
+    let data_dir = shell::quoted(&data_dir.display().to_string());
+    for line in [
+        "Do not repeat this command for the other nodes: they start with empty data directories, \
+         and copy the data.",
+        "Each node keeps its usual command, also with `remex as`. Start this one first, because \
+         empty nodes that start before it may create an empty cluster. With the options of etcd, \
+         --initial-cluster-state existing prevents that.",
+        &format!("If this node has no command yet: remex serve{name} --data-dir {data_dir}"),
+        "To add a new node to that one: remex serve --join ADDR",
+    ] {
+        globals.note(line);
+    }
 }

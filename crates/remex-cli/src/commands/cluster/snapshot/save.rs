@@ -48,6 +48,7 @@ pub(crate) struct Save {
 impl Save {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        check_replaceable(&self.file, globals)?;
         let session = Session::open(globals)?;
         if self.dry_run.is_on {
             return self.preview(&session).await;
@@ -116,6 +117,18 @@ impl Save {
             }
         }
     }
+}
+
+/// Refuses a device or a pipe, because the rename would replace it by a regular file.
+fn check_replaceable(file: &str, globals: &Globals) -> Result<(), Failure> {
+    let path = Path::new(file);
+    // `/dev/stdout` is a link, which can lead to a regular file.
+    let is_in_dev = directory_of(path) == Path::new("/dev");
+    if file != "-" && path.metadata().is_ok_and(|it| !it.is_dir() && (is_in_dev || !it.is_file())) {
+        let hint = format!("to write to standard output: {}", globals.suggest("snapshot save -"));
+        return Err(Failure::usage(format!("{file} is not a regular file")).hint(hint));
+    }
+    Ok(())
 }
 
 /// Returns the path of the new file.

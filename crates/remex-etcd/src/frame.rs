@@ -5,6 +5,7 @@ use std::any::TypeId;
 
 use bytes::{Buf, Bytes};
 use futures_util::stream::BoxStream;
+use remex_ops::json::Plain;
 use serde_json::Value;
 
 use crate::proto::{Message, TxnRequest};
@@ -76,6 +77,7 @@ fn parse_json(bytes: &[u8]) -> Result<Value, Status> {
     if bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count() > ITEMS_MAX {
         return Err(Status::TOO_MANY_OPERATIONS);
     }
+    serde_json::from_slice::<Plain>(bytes).map_err(invalid_json)?;
     serde_json::from_slice(bytes).map_err(invalid_json)
 }
 

@@ -10,10 +10,11 @@ use std::ops::{Bound, Deref};
 
 use remex_engine::Engine;
 use remex_model::{
-    Command, Comparison, Guard, Key, KeyRange, List, Operation, Order, Record, Transaction, Write,
+    Command, Comparison, Field, Guard, Key, KeyRange, List, Operation, Order, Record, Transaction,
+    Write,
 };
 
-use crate::comparison::{Comparer, json_bytes};
+use crate::comparison::{Comparer, embedded_bytes_max, json_bytes};
 use crate::error::ReadError;
 use crate::read::list;
 use crate::state::State;
@@ -187,10 +188,15 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
             is_irrelevant || comparer.holds(comparison, record).unwrap_or(counts_both)
         };
         let (mut result, mut bytes) = (None, self.work.json_bytes);
+        let mut embedded_bytes = 0;
         self.visit(&comparison.range, Access::Compare, |record| {
+            if let Field::Json { .. } = comparison.field {
+                embedded_bytes += embedded_bytes_max(&record.value.bytes);
+            }
             bytes = Transaction::JSON_BYTES_MAX.min(bytes + json_bytes(comparison, record));
-            *result.insert(holds(Some(record)))
+            *result.insert(embedded_bytes <= ATOMIC_BYTES_MAX && holds(Some(record)))
         })?;
+        self.work.bytes += embedded_bytes;
         let result = result.unwrap_or_else(|| holds(None));
         (self.comparer, self.work.json_bytes) = (comparer, bytes);
         Ok(result)

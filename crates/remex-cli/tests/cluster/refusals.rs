@@ -86,13 +86,14 @@ fn full_tables_are_visible() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
     let tables = [
+        ("auth_table_full", r#"POST /v1/auth/roles {"name":"r#x"}"#),
         ("quota_table_full", r#"PUT /v1/quotas/q# {"prefix":"p#/","keys":5}"#),
         ("settings_table_full", "PUT /v1/settings/history-age?prefix=#/ 1h"),
     ];
     for (cause, request) in tables {
         assert!(!is_refusing(node, cause));
         let send = |number: usize| User(node, "").send(&request.replace('#', &number.to_string()));
-        let refused = (0..1000).map(send).find(|reply| reply.status >= 400).unwrap();
+        let refused = (0..=1000).map(send).find(|reply| reply.status >= 400).unwrap();
         assert!(is_refusing(node, cause), "{}", refused.text());
     }
     for finding in Doctor::of(node).wait(&tables.map(|(cause, _)| cause)).findings {
@@ -141,6 +142,48 @@ fn exhausted_streams_and_connections_are_visible() {
     });
     assert!(is_refusing(node, "connections_full"));
     Doctor::of(node).wait(&["connections_full", "streams_full"]);
+}
+
+#[test]
+fn learner_is_visible_until_its_promotion_and_so_is_a_missing_leader() {
+    let mut cluster = start(1);
+    let added = cluster.add(&["--wait"]).unwrap();
+    cluster.node(added).start().unwrap();
+    cluster.node(added).wait_reply("/livez", |reply| reply.status == 200).unwrap();
+    let [voter, learner] = [0, added].map(|it| &cluster.nodes()[it]);
+    let change = |line: String| expect_success(User(voter, "").run(&line, ""));
+    change(format!("cluster add {} --learner", learner.peer_address()));
+    wait_for("refused put", || {
+        User(learner, "").send(r#"POST /v3/kv/put {"key":"YQ=="}"#).text().contains("for learner")
+    });
+    expect_visible(learner, voter, "learner");
+    change(format!("cluster promote {}", learner.name()));
+    put(learner, "a", "1");
+    assert!(!is_refusing(learner, "learner"));
+    cluster.node(0).kill().unwrap();
+    wait_for("no_leader", || is_refusing(&cluster.nodes()[added], "no_leader"));
+}
+
+#[test]
+fn missing_cluster_version_is_visible_until_all_members_support_it() {
+    let mut cluster = start(3);
+    wait_for_settings(&cluster.nodes()[0]);
+    // After its restart, the first node does not know the release of the last one.
+    for node in [2, 0] {
+        cluster.node(node).kill().unwrap();
+    }
+    cluster.node(0).start().unwrap();
+    cluster.node(0).wait_ready().unwrap();
+    let increment = |node: &Node| User(node, "").send("PATCH /v1/kv/a?incr");
+    let node = &cluster.nodes()[0];
+    wait_for("refused patch", || increment(node).text().contains("needs cluster version"));
+    assert!(is_refusing(node, "cluster_version"));
+    wait_for("warning", || {
+        run_on(node, &["status", "-o", "table"]).stdout.contains("need a higher cluster version")
+    });
+    cluster.node(2).start().unwrap();
+    wait_for("patch", || increment(&cluster.nodes()[0]).status < 300);
+    assert!(!is_refusing(&cluster.nodes()[0], "cluster_version"));
 }
 
 #[test]

@@ -74,6 +74,34 @@ fn admin_of_a_prefix_neither_sees_nor_prevents_the_settings_of_others() {
 }
 
 #[test]
+fn json_inside_the_reserved_member_of_the_library_neither_crashes_nor_blocks_a_node() {
+    let embed = |text: String, _| {
+        let escaped = text.replace('\\', r"\u005c").replace('"', r"\u0022");
+        let [open, close] = ["[", "]"].map(|it| it.repeat(120));
+        format!(r#"{open}{{"$serde_json::private::RawValue":"{escaped}"}}{close}"#)
+    };
+    let (cluster, deep) = (start(1), (0..26).fold("1".to_owned(), embed));
+    let node = &cluster.nodes()[0];
+    put(node, "short", &deep);
+    put(node, "long", &(deep.clone() + &" ".repeat(200_000)));
+    for (request, status) in [
+        (r#"POST /v1/txn {"if":[{"key":"a","value":#}]}"#, 400),
+        ("POST /v3/auth/authenticate #", 400),
+        (
+            r#"POST /v3/kv/range {"key":"YQ==","a":{"b":1,"$serde_json::private::RawValue":"1"}}"#,
+            400,
+        ),
+        (r#"POST /v1/import {"key":"a","value":#,"text":"1","json":true}"#, 200),
+        (r#"PUT /v1/settings {"a":#}"#, 400),
+        (r#"PUT /v1/quotas/a {"a":#}"#, 400),
+        (r#"POST /v1/txn {"if":[{"key":"short","path":"/0","to":1}]}"#, 200),
+        (r#"POST /v1/txn {"if":[{"key":"long","path":"/0","to":1}]}"#, 413),
+    ] {
+        assert_eq!(User(node, "").send(&request.replace('#', &deep)).status, status, "{request}");
+    }
+}
+
+#[test]
 fn patch_succeeds_on_every_node_while_puts_never_pause() {
     let cluster = start(3);
     let nodes = cluster.nodes();

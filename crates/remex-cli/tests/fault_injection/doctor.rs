@@ -30,7 +30,9 @@ fn small_disk_fills_up_and_shortens_the_history() {
     fill("first", 22);
     assert_eq!(doctor.find("disk_nearly_full").severity, "warning");
     fill("second", 10);
-    run_fix(&doctor.find("disk_full"), &cluster);
+    let full = doctor.find("disk_full");
+    assert_eq!(cluster.nodes()[0].metric("remex_refusing", "disk_full").unwrap(), Some(1.0));
+    run_fix(&full, &cluster);
     doctor.wait(&[]);
 
     let mut client = cluster.nodes()[0].client();

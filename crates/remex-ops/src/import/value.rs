@@ -6,6 +6,8 @@ use remex_model::{Error, ErrorCode, Value};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
+use crate::json::Plain;
+
 /// [`is_same_json`] does not parse longer values, because their trees need much memory.
 const COMPARED_BYTES_MAX: usize = 256 * 1024;
 
@@ -80,7 +82,8 @@ pub(super) fn is_same_json(value: &RawValue, text: &str) -> bool {
     if value.get() == text.trim_ascii() || value.get().len().max(text.len()) > COMPARED_BYTES_MAX {
         return true;
     }
-    match (serde_json::from_str(value.get()), serde_json::from_str(text)) {
+    let parse = |text| serde_json::from_str::<Plain>(text).and_then(|_| serde_json::from_str(text));
+    match (parse(value.get()), parse(text)) {
         (Ok(value), Ok(text)) => is_similar(&value, &text),
         _ => true,
     }

@@ -12,6 +12,7 @@ mod layout;
 mod number;
 mod operations;
 mod patch;
+mod plain;
 mod pointer;
 mod scan;
 #[cfg(test)]
@@ -21,5 +22,7 @@ mod value;
 
 pub(crate) use patch::NewValue;
 pub use patch::Patch;
+#[doc(hidden)]
+pub use plain::Plain;
 pub use pointer::Pointer;
 pub use value::{Content, DEPTH_MAX, Invalid, Json, Member};

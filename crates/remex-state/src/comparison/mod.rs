@@ -1,6 +1,7 @@
 //! Evaluates the comparisons of transactions. Their results are part of the log format.
 
 mod document;
+mod parser;
 #[cfg(test)]
 mod tests;
 
@@ -10,14 +11,19 @@ use bytes::Bytes;
 use remex_model::{Comparison, Failure, Field, Record, Relation, Transaction, Value};
 
 use document::{Document, Part};
+pub(crate) use parser::embedded_bytes_max;
+
+/// Maximum number and size of the documents that stay in memory while another value is parsed.
+const KEPT_MAX: usize = 8;
+const KEPT_BYTES_MAX: usize = 10 << 20;
 
 /// Evaluates the comparisons of one command.
 #[derive(Debug, Default)]
 pub(crate) struct Comparer {
     /// Sum of [`json_bytes`] for all comparisons so far.
     json_bytes: usize,
-    /// The stored value that was parsed last, with `None` if it is not JSON. Conditions often name several parts of one value.
-    parsed: Option<(Bytes, Option<Document>)>,
+    /// Parsed values, with `None` if one is not JSON. Conditions often name several parts of a few values.
+    parsed: Vec<(Bytes, Option<Document>)>,
 }
 
 /// Returns the size of the data that a comparison reads as JSON.
@@ -67,9 +73,22 @@ impl Comparer {
             // All APIs with JSON responses show text as a string, so it is equal to this string.
             return str::from_utf8(bytes).ok().map(Part::string);
         }
-        self.parsed.take_if(|(known, _)| *known != *bytes);
-        let (_, document) =
-            self.parsed.get_or_insert_with(|| (bytes.clone(), Document::parse(bytes)));
-        document.as_ref()?.root()?.select(pointer)
+        let known = self.parsed.iter().position(|(known, _)| known == bytes);
+        let position = known.unwrap_or_else(|| self.parse(bytes));
+        self.parsed[position].1.as_ref()?.root()?.select(pointer)
+    }
+
+    /// Returns the position of the new document. Beyond the limits, it replaces the newest one, so that conditions which
+    /// cycle through many values still find the others.
+    fn parse(&mut self, bytes: &Bytes) -> usize {
+        let sizes = self
+            .parsed
+            .iter()
+            .map(|(text, it)| text.len() + it.as_ref().map_or(0, Document::bytes));
+        if self.parsed.len() > KEPT_MAX || sizes.sum::<usize>() > KEPT_BYTES_MAX {
+            self.parsed.pop();
+        }
+        self.parsed.push((bytes.clone(), Document::parse(bytes)));
+        self.parsed.len() - 1
     }
 }

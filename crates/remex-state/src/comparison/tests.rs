@@ -5,11 +5,15 @@ use std::cmp::Ordering;
 use fastrand::Rng;
 use serde_json::Value;
 
-use super::document::Document;
+use super::Comparer;
+use super::document::{Document, Part};
+use super::parser::{EMBEDDED, embedded_bytes_max};
 
 const SCALARS: &str = r#"0 -0 0.0 1 1.0 10e-1 1E+0 -1 01 1. 1e999 1e-999 9007199254740993 9007199254740992.0
-    18446744073709551615 18446744073709551616 true false null "" "a" "\u0061" "ä" "\ud83d\ude00" "\ud83d" "\"" "\\" "[1]" "1""#;
-const NAMES: [&str; 7] = ["a", r"\u0061", "0", "", "~/", "~1", "$serde_json::private::RawValue"];
+    18446744073709551615 18446744073709551616 true false null "" "a" "\u0061" "ä" "\ud83d\ude00" "\ud83d" "\"" "\\" "[1]" "1"
+    "😀" "\uD83D\uDE00" "\ude00" "\ud83d\u0061" "\ud83d\n" "\ud83d\ud83d" "\u+061" "\x" "1\u0000}" "\/" "/" "\b\f\n\r\t"
+    "\u0008\u000c\u000A\u000d\u0009" - -01 +1 .5 1e 1e+ 1.e1 -0.0e-00 9e99 1e308 2e308 0e99999999999 nul truefalse"#;
+const NAMES: [&str; 7] = ["a", r"\u0061", "0", "", "~/", "~1", EMBEDDED];
 const POINTERS: [&str; 13] =
     ["", "/", "a", "/a", "/0", "/1", "/01", "/+1", "/-", "/~0~1", "/~01", "/a/0", "/0/a"];
 
@@ -54,12 +58,68 @@ fn check(stored: &[u8], operand: &[u8]) {
     }
 }
 
+/// The name is special only with a feature of the library, which the program has.
+fn library_embeds() -> bool {
+    serde_json::from_str::<Value>(&format!("{{\"{EMBEDDED}\":0}}")).is_err()
+}
+
+/// Embeds a text, below this number of arrays.
+fn embed(text: &str, arrays: usize) -> String {
+    let escaped = text.replace('\\', r"\u005c").replace('"', r"\u0022").replace('\0', r"\u0000");
+    format!(r#"{}{{"{EMBEDDED}":"{escaped}"}}{}"#, "[".repeat(arrays), "]".repeat(arrays))
+}
+
+#[test]
+fn embedded_texts_compare_like_trees() {
+    let (mut rng, scalars) = (Rng::with_seed(2), Vec::from_iter(SCALARS.split_whitespace()));
+    for _ in (0..4000).filter(|_| library_embeds()) {
+        let operand = generate(&mut rng, 1, &scalars, &NAMES);
+        let stored = (0..rng.u8(1..12)).fold(operand.clone(), |text, _| {
+            let arrays = [1, 126, 127].get(rng.usize(..30)).copied().unwrap_or_default();
+            embed(&String::from_utf8_lossy(&damage(&mut rng, text)), arrays)
+        });
+        check(stored.as_bytes(), operand.as_bytes());
+        check(format!("[{stored},{operand}]").as_bytes(), stored.as_bytes());
+    }
+}
+
+#[test]
+fn deepest_embedded_texts_need_no_stack_and_count_as_work() {
+    let texts = ["1", "1.0"].map(|core| (0..200).fold(core.to_owned(), |it, _| embed(&it, 126)));
+    let [a, b] = texts.each_ref().map(|text| Document::parse(text.as_bytes()).unwrap());
+    assert_eq!(a.root().unwrap().compare(b.root().unwrap()), Some(Ordering::Equal));
+    for (start, is_name) in [("$s", true), (r"\u0024s", true), (r"$\u0073", true), ("$S", false)] {
+        let text = texts[0].replacen("$s", start, 1);
+        assert_eq!(embedded_bytes_max(text.as_bytes()) >= 200 * text.len(), is_name, "{start}");
+    }
+}
+
+#[test]
+fn alternating_values_stay_parsed_up_to_a_limit() {
+    for (values, bytes, kept) in [(2, 1_500_000, 2), (6, 1_500_000, 4), (20, 10, 9)] {
+        let mut comparer = Comparer::default();
+        for number in (0..values).chain(0..values) {
+            let value =
+                remex_model::Value::json(format!(r#"["{number}","{}"]"#, "v".repeat(bytes)));
+            assert_eq!(comparer.select(&value, "/0"), Some(Part::string(&number.to_string())));
+        }
+        assert_eq!(comparer.parsed.len(), kept);
+    }
+}
+
+#[test]
+fn long_numbers_compare_like_trees() {
+    for digits in 190..320 {
+        for suffix in ["", ".5", "e99", "e-99"] {
+            check(("9".repeat(digits) + suffix).as_bytes(), b"1e300");
+        }
+    }
+}
+
 #[test]
 fn random_texts_compare_like_trees() {
     let (mut rng, scalars) = (Rng::with_seed(1), Vec::from_iter(SCALARS.split_whitespace()));
-    // The last name is special only with a feature of the library, which the program has.
-    let is_special = serde_json::from_str::<Value>(&format!("{{\"{}\":0}}", NAMES[6])).is_err();
-    let names = &NAMES[..6 + usize::from(is_special)];
+    let names = &NAMES[..6 + usize::from(library_embeds())];
     for _ in 0..60_000 {
         // Few scalars and names make equal values likely.
         let scalars = &scalars[rng.usize(..scalars.len() - 2)..][..3];

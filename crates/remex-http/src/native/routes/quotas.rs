@@ -9,6 +9,8 @@ use remex_model::auth::Name;
 use remex_model::quota::{Quota, QuotaUsage, Resource, Scope};
 use remex_model::{AdminWrite, Command, Error, ErrorCode, Write};
 use remex_ops::Call;
+use remex_ops::json::Plain;
+use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::body;
@@ -56,7 +58,10 @@ pub(crate) async fn set(
     body: Body,
 ) -> HandlerResult {
     let is_pretty = response::is_pretty(&parts.uri)?;
-    let fields = body::json(&call, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
+    let json: Box<RawValue> =
+        body::json(&call, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
+    body::parse::<Plain>(json.get().as_bytes(), HINT)?;
+    let fields = body::parse(json.get().as_bytes(), HINT)?;
     let quota = parse(Name::new(&name)?, fields)?;
     write(&call, &parts, AdminWrite::SetQuota(quota.clone())).await?;
     Ok(response::json(StatusCode::OK, &quota_json(&quota), is_pretty))

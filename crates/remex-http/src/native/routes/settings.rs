@@ -10,6 +10,7 @@ use http::request::Parts;
 use http::{Method, StatusCode, Uri};
 use remex_model::{ClusterSettings, Error, ErrorCode, ExtendedCommand, SettingChange, SettingId};
 use remex_ops::Call;
+use remex_ops::json::Plain;
 use serde_json::{Map, Value};
 
 use super::body;
@@ -64,7 +65,9 @@ pub(crate) async fn change(
     let is_pretty = query.flag("pretty")?;
     let prefix = Bytes::copy_from_slice(query.text("prefix").unwrap_or_default().as_bytes());
     let body = body::bytes(&call, &parts, body).await?;
-    let values = serde_json::from_slice::<Map<String, Value>>(&body).ok();
+    let values = serde_json::from_slice::<Plain>(&body)
+        .and_then(|_| serde_json::from_slice::<Map<String, Value>>(&body))
+        .ok();
     let mut values = values.filter(|values| !values.is_empty()).ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, "the body is not a JSON object with at least one setting")
             .hint(r#"send names and values, such as {"history-age":"2h","max-txn-ops":64}"#)

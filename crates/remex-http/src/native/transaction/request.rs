@@ -8,6 +8,7 @@ use remex_model::{
     Comparison, Error, ErrorCode, Field, Key, KeyRange, Limits, List, Operation, Relation,
     Transaction, Write,
 };
+use remex_ops::json::Plain;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 
@@ -262,10 +263,10 @@ fn json_field(
         ));
     }
     // Some JSON can be stored, but not compared: numbers outside of the range of `f64`, and deeply nested values.
-    let parsed: serde_json::Value = parse(operand, CONDITION_HINT).map_err(|error| {
+    parse::<Plain>(operand, CONDITION_HINT).map_err(|error| {
         invalid(format!("`{name}`: {}", error.detail), "compare smaller values")
     })?;
-    let has_order = parsed.is_number() || parsed.is_string();
+    let has_order = operand.get().starts_with(|first| matches!(first, '"' | '-' | '0'..='9'));
     if matches!(relation, Relation::Less | Relation::Greater) && !has_order {
         let detail = format!("`<` and `>` need a number or a text in `{name}`");
         return Err(invalid(detail, CONDITION_HINT));

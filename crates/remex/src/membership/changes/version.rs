@@ -1,6 +1,8 @@
 //! Raises the cluster version when a client request needs a feature of a newer version.
 
-use remex_model::{ClusterVersion, Context, Error, ErrorCode, MemberChange, Membership};
+use remex_model::{
+    ClusterVersion, Context, Error, ErrorCode, MemberChange, Membership, SupportedVersions,
+};
 
 use super::propose::{LeaderError, Proposer};
 use super::unexpected;
@@ -12,6 +14,14 @@ use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
 const LOG_TARGET: &str = "remex::membership_changes::version";
 
 impl MembershipService {
+    /// Returns whether all members are known to support every cluster version of this node.
+    pub(crate) fn supports_all_versions(&self) -> bool {
+        self.require_replica().is_ok_and(|it| {
+            check_support(&it.cluster, &it.cluster.membership(), SupportedVersions::OWN.newest)
+                .is_ok()
+        })
+    }
+
     /// Waits until the cluster version is at least `version`.
     ///
     /// # Errors

@@ -15,7 +15,7 @@ pub(super) struct Definition {
     /// The code of the finding, and the label of the metric.
     pub(super) code: &'static str,
     pub(super) is_critical: bool,
-    /// `None` if the checks of the quorum, the disks or the versions have a more exact finding.
+    /// `None` if the checks of the quorum or the disks have a more exact finding.
     pub(super) advice: Option<Advice>,
 }
 
@@ -49,7 +49,12 @@ pub(super) const DEFINITIONS: &[Definition] = &[
         cause: RefusalCause::ClusterVersion,
         code: "cluster_version",
         is_critical: false,
-        advice: None,
+        advice: Some(Advice {
+            title: "The cluster refuses requests that need a higher cluster version",
+            step: "Start the members that are down, and upgrade those with an earlier release. \
+                   To list the members:",
+            fix: "remex status",
+        }),
     },
     Definition {
         cause: RefusalCause::AlarmNoSpace,

@@ -55,6 +55,15 @@ fn describe_used_up(QuotaUsage { quota, used, .. }: &QuotaUsage) -> Option<Strin
     })
 }
 
+/// Returns whether a cause can no longer refuse a request, so that advice about a recent refusal would be wrong.
+pub(super) fn has_ended(node: &NodeContext, cause: RefusalCause) -> bool {
+    match cause {
+        RefusalCause::Learner => !node.is_learner(),
+        RefusalCause::ClusterVersion => node.membership_service.supports_all_versions(),
+        _ => false,
+    }
+}
+
 pub(super) fn causes(node: &NodeContext) -> Causes {
     let replica = node.requests.ready_replica();
     if let Some(replica) = &replica

@@ -22,7 +22,8 @@ use crate::unpoisoned::read;
 fn examine(node: &NodeContext) -> impl Iterator<Item = (&'static Definition, Option<String>)> {
     let (mut lasting, now) = (lasting::causes(node), Instant::now());
     DEFINITIONS.iter().map(move |definition| {
-        let recent = node.requests.limits.refusals.recent(definition.cause, now).map(|detail| {
+        let recent = node.requests.limits.refusals.recent(definition.cause, now);
+        let recent = recent.filter(|_| !lasting::has_ended(node, definition.cause)).map(|detail| {
             format!("A request was refused in the last {} s: {detail}.", RECENT.as_secs())
         });
         let sentences = lasting.remove(&definition.cause).into_iter().chain(recent);

@@ -1,6 +1,6 @@
 //! Operators see whatever refuses clients, and users see when their command raises the cluster version.
 
-use std::io::Write;
+use std::io::{Read, Write};
 use std::net::TcpStream;
 
 use remex_client::Finding;
@@ -129,16 +129,15 @@ fn exhausted_streams_and_connections_are_visible() {
     expect_visible(node, node, "streams_full");
     drop(watches);
 
-    // A connection is in use while its request waits for the body.
+    // A connection is in use once the node has asked for the body. Before that, the next connection would replace it.
+    let head = "PUT /v1/kv/a HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n";
     let mut busy = Vec::new();
     wait_for("refused connection", || {
-        busy.extend((0..10).map(|_| {
-            let mut stream = TcpStream::connect(node.address()).unwrap();
-            write!(stream, "PUT /v1/kv/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 1\r\n\r\n")
-                .ok();
-            stream
-        }));
-        node.get("/v1/kv/a").is_ok_and(|reply| reply.status == 429)
+        let (mut stream, mut status) = (TcpStream::connect(node.address()).unwrap(), [0; 12]);
+        stream.write_all(head.as_bytes()).unwrap();
+        stream.read_exact(&mut status).unwrap();
+        busy.push(stream);
+        status == *b"HTTP/1.1 429"
     });
     assert!(is_refusing(node, "connections_full"));
     Doctor::of(node).wait(&["connections_full", "streams_full"]);

@@ -14,7 +14,6 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
-/// Tells how the nodes of a former cluster start, after one of them has got a new data directory.
 /// Create a new cluster of one node from a snapshot
 #[derive(Debug, Args)]
 #[command(after_help = "\

@@ -3,7 +3,8 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use remex_model::{Admin, ClusterId, Revision};
+use remex_model::{Admin, ClusterId, Consistency, Error, Get, ReadOptions, Revision};
+use remex_ops::Call;
 use remex_ops::auth::SlidingLogins;
 use remex_ops::lock::QueueReader;
 use remex_ops::watch::Pacing;
@@ -91,4 +92,10 @@ impl Api {
             raft_term: self.admin().term().get(),
         }
     }
+}
+
+/// Waits until this node can serve a read with this consistency.
+pub(crate) async fn catch_up(call: &Call, consistency: Consistency) -> Result<(), Error> {
+    let get = Get { key: "health".into(), options: ReadOptions::default() };
+    call.get(get, consistency).await.map(drop)
 }

@@ -5,13 +5,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use remex_model::auth::{Need, Verb};
-use remex_model::{
-    Admin, AlarmKind, Caller, Consistency, ErrorCode, Get, Key, ReadOptions, RefusalCause, Revision,
-};
+use remex_model::{Admin, AlarmKind, Caller, Consistency, ErrorCode, Key, RefusalCause, Revision};
 use remex_ops::Call;
 use remex_server::{Connection, Reservation, Stream};
 
-use crate::api::Api;
+use crate::api::{Api, catch_up};
 use crate::frame::Encoding;
 use crate::proto::ResponseHeader;
 use crate::services::maintenance::space;
@@ -63,9 +61,7 @@ impl Context {
 
     /// Waits until this node can serve a read with this consistency. The caller needs no permission.
     pub(crate) async fn catch_up(&self, consistency: Consistency) -> Result<(), Status> {
-        let get = Get { key: "health".into(), options: ReadOptions::default() };
-        self.call.clone().with_caller(Caller::Node).get(get, consistency).await?;
-        Ok(())
+        Ok(catch_up(&self.call.clone().with_caller(Caller::Node), consistency).await?)
     }
 
     /// Keeps the token of `Authenticate` valid until the future is dropped.

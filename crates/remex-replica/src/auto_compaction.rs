@@ -6,7 +6,7 @@ use std::time::Duration;
 use remex_model::Revision;
 use remex_state::SpaceOptions;
 
-/// The revision is noted this many times within the configured age.
+/// The revision is recorded this many times within the configured age.
 const SAMPLES: u32 = 32;
 
 /// While writes continue, a limit for the number of revisions drops only those of this age. etcd compacts at this interval,
@@ -22,7 +22,7 @@ pub(crate) struct AutoCompaction {
 }
 
 impl AutoCompaction {
-    /// Notes the current revision. Returns the newest one that has become old enough since the last call.
+    /// Records the current revision. Returns the newest one that has become old enough since the last call.
     pub(crate) fn advance(
         &mut self,
         revision: Revision,

@@ -65,7 +65,7 @@ pub(crate) struct Maintenance<S: Storage> {
     full_since: Option<Duration>,
     /// Whether the disk stays full until a margin beyond the reserve is free.
     needs_margin: bool,
-    revisions: AutoCompaction,
+    auto_compaction: AutoCompaction,
     /// Changes that did not fit on the disk.
     unwritten: Option<remex_state::FrozenBuffer<S::Engine>>,
     /// Whether the disk had no space for the last flush.
@@ -93,7 +93,7 @@ impl<S: Storage> Maintenance<S> {
             put_was_refused: false,
             full_since: None,
             needs_margin: false,
-            revisions: AutoCompaction::default(),
+            auto_compaction: AutoCompaction::default(),
             unwritten: None,
             flush_has_failed: false,
             flushed_at: now,
@@ -158,7 +158,7 @@ impl<S: Storage, R> Replica<S, R> {
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
             (state.space_options(), state.revision())
         };
-        if let Some(aged) = self.maintenance.revisions.advance(revision, self.now, options) {
+        if let Some(aged) = self.maintenance.auto_compaction.advance(revision, self.now, options) {
             self.state.write().unwrap_or_else(PoisonError::into_inner).compact_automatically(aged);
         }
     }

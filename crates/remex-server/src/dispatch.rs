@@ -140,7 +140,7 @@ impl Dispatch {
         }
         match self.server.memory.reserve_head(head) {
             Err(_) if class.is_health_check => Ok(None),
-            Err(error) => Err(self.server.note_refusal(RefusalCause::Memory, error)),
+            Err(error) => Err(self.server.record_refusal(RefusalCause::Memory, error)),
             Ok(reserved) => Ok(Some(reserved)),
         }
     }
@@ -191,7 +191,7 @@ impl Dispatch {
                 return refuse(error);
             }
             if is_refused {
-                let error = server.note_refusal(RefusalCause::Connections, no_free_connection());
+                let error = server.record_refusal(RefusalCause::Connections, no_free_connection());
                 return closing(refuse(error));
             }
             if !needs_memory {
@@ -202,7 +202,7 @@ impl Dispatch {
                     body.set_reserved_memory();
                     reservation.attach(this.handle(&plan, head, body, call, &connection).await)
                 }
-                Err(error) => refuse(server.note_refusal(RefusalCause::Memory, error)),
+                Err(error) => refuse(server.record_refusal(RefusalCause::Memory, error)),
             }
         })
     }

@@ -168,7 +168,7 @@ impl Server {
         call: Option<&Call>,
     ) -> Result<Stream, Error> {
         let opened = streams.open(activity, call.and_then(|call| self.identify(call)));
-        opened.map_err(|error| self.note_refusal(RefusalCause::Streams, error))
+        opened.map_err(|error| self.record_refusal(RefusalCause::Streams, error))
     }
 
     /// Returns the sender of an authorized request, or `None` while users are disabled.
@@ -179,7 +179,7 @@ impl Server {
     }
 
     /// Records a refusal for the operators, and returns its error.
-    pub(crate) fn note_refusal(&self, cause: RefusalCause, error: Error) -> Error {
+    pub(crate) fn record_refusal(&self, cause: RefusalCause, error: Error) -> Error {
         self.service.record_refusal(cause, &error.detail);
         error
     }
@@ -201,7 +201,7 @@ impl Server {
         deadline: Instant,
     ) -> Result<Reservation, Error> {
         let reserved = self.memory.reserve(&connection.activity, bytes, deadline).await;
-        reserved.map_err(|error| self.note_refusal(RefusalCause::Memory, error))
+        reserved.map_err(|error| self.record_refusal(RefusalCause::Memory, error))
     }
 
     /// Creates the response to a read, and reserves only the memory that this response needs. If the memory is not free, drops

@@ -189,18 +189,25 @@ fn scattered_deletes_on_full_disk_free_space_for_puts() {
     delete_on_full_disk("scattered", 7_919);
 }
 
+/// Starts the first node on a disk of 128 MiB, of which another file takes a part.
+fn start_beside_ballast(cluster: &mut Cluster, ballast_mib: usize) -> Mount {
+    let data = cluster.nodes()[0].data_directory().to_owned();
+    let mount = Mount::make(Kind::Tmpfs, 128, &data, cluster.directory());
+    fs::create_dir(data.join("set-aside")).unwrap();
+    fs::write(data.join("set-aside/ballast"), vec![1; ballast_mib << 20]).unwrap();
+    let node = cluster.node(0);
+    node.start().unwrap();
+    node.wait_ready().unwrap();
+    mount
+}
+
 /// Other files leave less space than the history may take.
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn history_yields_before_the_disk_refuses_a_put() {
     let mut cluster = prepare(1);
-    let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = Mount::make(Kind::Tmpfs, 128, &data, cluster.directory());
-    fs::create_dir(data.join("set-aside")).unwrap();
-    fs::write(data.join("set-aside/ballast"), vec![1; 70 << 20]).unwrap();
+    let mount = start_beside_ballast(&mut cluster, 70);
     let node = cluster.node(0);
-    node.start().unwrap();
-    node.wait_ready().unwrap();
     let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
     for number in 0..400 {
         fastrand::fill(&mut value);
@@ -217,13 +224,8 @@ fn history_yields_before_the_disk_refuses_a_put() {
 #[ignore = "needs root to mount a file system"]
 fn history_yields_to_the_snapshot_for_a_new_member() {
     let mut cluster = prepare(1);
-    let data = cluster.nodes()[0].data_directory().to_owned();
-    let mount = Mount::make(Kind::Tmpfs, 128, &data, cluster.directory());
-    fs::create_dir(data.join("set-aside")).unwrap();
-    fs::write(data.join("set-aside/ballast"), vec![1; 62 << 20]).unwrap();
+    let mount = start_beside_ballast(&mut cluster, 62);
     let node = cluster.node(0);
-    node.start().unwrap();
-    node.wait_ready().unwrap();
     let (mut http, mut value) = (client(node.address()), vec![0; 100_000]);
     for _ in 0..130 {
         fastrand::fill(&mut value);

@@ -48,8 +48,15 @@ pub(super) struct Target {
 impl Target {
     pub(super) fn new(link: Link) -> Self {
         let extended = Instant::now();
-        let (leases, revision, keys, snapshot_revision, request_bytes_max) = Default::default();
-        Self { link, leases, revision, keys, snapshot_revision, request_bytes_max, extended }
+        Self {
+            link,
+            leases: BTreeMap::new(),
+            revision: 0,
+            keys: 0,
+            snapshot_revision: 0,
+            request_bytes_max: 0,
+            extended,
+        }
     }
 
     /// Writes the keys and leases of a snapshot. Writes nothing if the cluster is not empty or its limits are too low.

@@ -6,7 +6,7 @@ use crate::peers::no_leader::no_leader;
 use crate::requests::handler::RequestHandler;
 
 impl RequestHandler {
-    /// Returns the error of the queue, unless the cluster has no leader. Then requests do not wait because of overload.
+    /// Returns the error for a full queue. Without a leader, it names that as the cause instead of overload.
     pub(super) fn explain_full_queue(&self, error: Error) -> Error {
         let leaderless = self.replica().filter(|replica| replica.cluster.leader().is_none());
         leaderless.map_or_else(|| self.limits.refusals.note(error), |it| no_leader(&it.cluster))

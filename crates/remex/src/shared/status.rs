@@ -73,7 +73,7 @@ pub(crate) struct PublishedStatus {
     leader: AtomicU64,
     /// The newest term. Like `leader`, it is in many responses.
     term: AtomicU64,
-    /// The newest cluster version that a client of this node has begun, or 0.
+    /// The highest version to which a client of this node has raised the cluster, or 0.
     raised_version: AtomicU32,
     /// Whether this node refuses puts because a disk is full.
     refuses_puts: AtomicBool,

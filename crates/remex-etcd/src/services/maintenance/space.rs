@@ -5,12 +5,10 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use remex_model::{
-    Admin, Alarm, AlarmKind, Caller, Consistency, Error, Get, MaintenanceWrite, ReadOptions,
-};
+use remex_model::{Admin, Alarm, AlarmKind, Caller, Consistency, Error, MaintenanceWrite};
 use remex_ops::Call;
 
-use crate::api::Api;
+use crate::api::{Api, catch_up};
 
 /// Interval at which a member compares its keys with its quota.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
@@ -54,16 +52,17 @@ pub(crate) async fn watch_quota(api: Weak<Api>) {
                 && !fits(&api, 0)
                 && !api.admin().maintenance().has_alarm(AlarmKind::NoSpace)
         };
-        // A member that catches up may be at keys that were deleted long ago.
-        if !is_due() || (catch_up(&api).await && (!is_due() || raise_alarm(&api).await)) {
+        let mut is_checked = true;
+        if is_due() {
+            // A lagging member may still count keys that were deleted long ago.
+            let caught_up =
+                catch_up(&api.server.call(Caller::Node), Consistency::Linearizable).await;
+            is_checked = caught_up.is_ok() && (!is_due() || raise_alarm(&api).await);
+        }
+        if is_checked {
             checked_bytes = bytes;
         }
         drop(api);
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
-}
-
-async fn catch_up(api: &Api) -> bool {
-    let get = Get { key: "health".into(), options: ReadOptions::default() };
-    api.server.call(Caller::Node).get(get, Consistency::Linearizable).await.is_ok()
 }

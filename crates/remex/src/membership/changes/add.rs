@@ -160,14 +160,7 @@ impl MembershipService {
     ) -> Result<(Member, bool), LeaderError> {
         let cluster = &proposer.replica.cluster;
         let membership = cluster.membership();
-        // The leader knows only after a few seconds which members run. Until then, all of them count as
-        // running.
-        let alive = |id: NodeId| match cluster.peers().get(&id) {
-            _ if id == cluster.local_member.id => true,
-            Some(peer) => !cluster.has_observed_peers() || cluster.has_recent_contact(peer),
-            // A voter whose node has never started has no connection, and counts as stopped.
-            None => false,
-        };
+        let alive = |id| cluster.may_be_running(id);
         let id = member.id;
         if let Ok(other) = self.describe_node(&member.peer_address).await
             && other.member.id != id
@@ -216,11 +209,6 @@ impl MembershipService {
         let mut membership = membership;
         for changes in steps {
             membership = proposer.propose(changes).await?;
-        }
-        // The new member counts as running until it connects. Otherwise, another new node with the same name
-        // could replace it at once.
-        if let Some(peer) = cluster.peers().get(&id).filter(|_| added) {
-            cluster.record_contact(peer);
         }
         match membership.get(id) {
             Some((member, _)) => Ok((member.clone(), added)),

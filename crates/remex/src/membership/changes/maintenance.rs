@@ -67,7 +67,7 @@ impl MembershipService {
             let gone = peers
                 .get(&member.id)
                 .is_some_and(|peer| !peer.is_connected() && silent(cluster.since_contact(peer)));
-            if !gone || !cluster.has_observed_peers() {
+            if !gone || cluster.may_be_running(member.id) {
                 continue;
             }
             let address = &member.peer_address;

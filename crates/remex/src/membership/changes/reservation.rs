@@ -74,10 +74,6 @@ impl MembershipService {
         if cluster.membership().get(id).is_none_or(|(it, _)| it.incarnation != node.incarnation) {
             added?;
         }
-        // The new member counts as running until it connects.
-        if let Some(peer) = cluster.peers().get(&id) {
-            cluster.record_contact(peer);
-        }
         Ok(Some(member))
     }
 }

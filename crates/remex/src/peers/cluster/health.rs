@@ -205,6 +205,14 @@ mod tests {
     }
 
     #[test]
+    fn new_member_may_be_running_before_it_connects() {
+        let cluster = cluster(1);
+        assert!(!cluster.may_be_running(NodeId(4)));
+        cluster.update(&Arc::new(Membership::initial([1, 2, 3, 4].map(member))));
+        assert!(cluster.may_be_running(NodeId(4)));
+    }
+
+    #[test]
     fn leader_counts_no_voter_that_reports_an_obstacle() {
         let cluster = cluster(1);
         report(&cluster, 2, false, &[3]);

@@ -306,6 +306,17 @@ impl Cluster {
         self.since_contact(peer).is_some_and(|since| since < ALIVE)
     }
 
+    /// Returns whether the node of a member may run, so that no other node may replace it. A member that this node has known
+    /// for less than [`ALIVE`] may not have connected yet.
+    pub(crate) fn may_be_running(&self, id: NodeId) -> bool {
+        // `update` publishes the membership before the peers.
+        let _lock = lock(&self.claims);
+        let may_run =
+            |peer: &Arc<Peer>| peer.known_since.elapsed() < ALIVE || self.has_recent_contact(peer);
+        // A voter whose node has never started is no peer.
+        id == self.local_member.id || self.peers().get(&id).is_some_and(may_run)
+    }
+
     /// Returns the peers that have reported a connection to the member `id`.
     pub(crate) fn connected_to(&self, id: NodeId) -> Vec<Arc<Peer>> {
         let is_connected_to = |peer: &&Arc<Peer>| {

@@ -23,6 +23,8 @@ pub(crate) struct Peer {
     provisional: AtomicBool,
     /// Whether the peer was removed. Then no connection to it may stay open.
     is_retired: AtomicBool,
+    /// Time at which this node learned of the peer.
+    pub(super) known_since: Instant,
     /// Time at which the last message from the peer arrived.
     pub(super) contact: Mutex<Option<Instant>>,
     /// The connection that the peer opened, and the connection that this node opened (see [`Direction`]).
@@ -87,6 +89,7 @@ impl Peer {
             }),
             provisional: AtomicBool::new(provisional),
             is_retired: AtomicBool::new(false),
+            known_since: Instant::now(),
             contact: Mutex::new(None),
             connections: Default::default(),
             received: Mutex::new(None),

@@ -92,6 +92,17 @@ impl Seaweed {
         entries.iter().map(|it| it["FullPath"].as_str().unwrap()[path.len()..].to_owned()).collect()
     }
 
+    /// Checks that the backup of a job is the only file of Remex that stays. Each member tests its access at times of its own,
+    /// with a file that it deletes again.
+    fn expect_only_backup(&self, job: &serde_json::Value) {
+        let mut names = Vec::new();
+        wait_for("the removal of the test files", || {
+            names = self.names("remex");
+            !names.iter().any(|name| name.starts_with(".remex-test-"))
+        });
+        assert_eq!(names, ["foreign", job["file"]["name"].as_str().unwrap()]);
+    }
+
     /// Runs `remex backup` without a cluster, and returns its output.
     fn run(&self, line: &str) -> String {
         let mut command = new_command(binary());
@@ -204,7 +215,7 @@ fn interrupted_uploads_never_look_complete_and_are_removed() {
         success["id"] == job && success["member"] != cluster.nodes()[leader].name(),
         "{success}"
     );
-    assert_eq!(server.names("remex"), ["foreign", success["file"]["name"].as_str().unwrap()]);
+    server.expect_only_backup(&success);
     assert_eq!(server.names(".uploads"), [""; 0]);
 
     let snapshot = cluster.directory().join("state.snapshot");
@@ -262,7 +273,7 @@ fn backups_work_with_private_ca_required_checksums_and_single_deletes() {
     trust(&["other.crt", "s3.crt"]);
     expect_success(backup(node, schedule));
     wait_for_state(node, "ok");
-    assert_eq!(server.names("remex").len(), 2, "the file that tests the access is deleted");
+    server.expect_only_backup(&state(node)["schedule"]["last_success"]);
     server.run("verify s3://backups/remex");
 }
 

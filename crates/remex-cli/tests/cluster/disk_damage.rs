@@ -18,6 +18,8 @@ use crate::cluster::{
 /// Size of a block in bytes. In a log segment, the header and each group of log records start at a new block: see
 /// `docs/reference/data-format.md`.
 const BLOCK: usize = 4096;
+/// Bytes of a group before its first record. The padding after its last record has no checksum.
+const GROUP_HEADER: usize = 32;
 const SEGMENT_MAGIC: &[u8] = b"REMEXLOG";
 const GROUP_MAGIC: &[u8] = b"RXLG";
 
@@ -103,7 +105,7 @@ fn damage_inside_log_stops_single_node_with_file_and_offset() {
     let mut segment = Segment::newest(cluster.nodes()[0].data_directory());
     assert!(segment.groups.len() > 10, "{} groups", segment.groups.len());
     let damaged = segment.groups[segment.groups.len() / 2];
-    segment.bytes[damaged + 64] ^= 1;
+    segment.bytes[damaged + GROUP_HEADER] ^= 1;
     segment.write();
 
     let log = log_of_failed_start(cluster.node(0));
@@ -154,7 +156,7 @@ fn log_damage_of_stopped_member_is_repaired_from_other_members() {
     let mut cluster = write_and_kill(3);
     let mut segment = Segment::newest(cluster.nodes()[0].data_directory());
     let damaged = segment.groups[segment.groups.len() / 2];
-    segment.bytes[damaged + 64] ^= 1;
+    segment.bytes[damaged + GROUP_HEADER] ^= 1;
     segment.write();
     let leader = cluster.wait_leader().unwrap();
     put(&cluster.nodes()[leader], "meanwhile", "1");
@@ -205,7 +207,7 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
     }
     let mut segment = Segment::newest(cluster.nodes()[victim].data_directory());
     let damaged = segment.groups[segment.groups.len() / 2];
-    segment.bytes[damaged + 64] ^= 1;
+    segment.bytes[damaged + GROUP_HEADER] ^= 1;
     let file = fs::OpenOptions::new().write(true).open(&segment.path).unwrap();
     file.write_all_at(&segment.bytes[damaged..damaged + BLOCK], damaged as u64).unwrap();
     cluster.node(victim).kill().unwrap();

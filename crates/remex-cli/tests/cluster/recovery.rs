@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::thread;
 
-use remex_testkit::cluster::{Node, new_command};
+use remex_testkit::cluster::{Cluster, Node, Plan, new_command};
 
 use crate::cluster::{binary, expect_success, get, put, run, start, wait_for};
 
@@ -35,12 +35,17 @@ fn files(directory: &Path) -> Vec<(String, Vec<u8>)> {
 
 #[test]
 fn recover_requires_newest_term_not_longest_log() {
-    let mut cluster = start(3);
+    // With this election timeout, the first node keeps leading after its followers have stopped.
+    let arguments = ["--election-timeout", "600s"].map(str::to_owned).into();
+    let mut cluster = Cluster::start(&Plan { arguments, ..super::plan(1) }).unwrap();
+    let (isolated_leader, join) = (0, cluster.nodes()[0].peer_address().to_string());
+    let others = [(); 2].map(|()| cluster.add(&["--join", &join]).unwrap());
+    others.into_iter().for_each(|other| cluster.node(other).start().unwrap());
+    (0..3).for_each(|node| super::wait_voters(&cluster, node, &["n1", "n2", "n3"]));
     put(&cluster.nodes()[0], "color", "blue");
-    let isolated_leader = cluster.wait_leader().unwrap();
-    let others = [(isolated_leader + 1) % 3, (isolated_leader + 2) % 3];
     for other in others {
         cluster.node(other).kill().unwrap();
+        cluster.node(other).set_flags(&[]);
     }
     // The leader without followers still appends log entries, but cannot commit them.
     let begin = last_log_index(&cluster.nodes()[isolated_leader]);

@@ -14,7 +14,7 @@ WORKDIR /src
 COPY Cargo.toml Cargo.lock ./
 COPY crates crates
 COPY patches patches
-COPY xtask xtask
+COPY dev dev
 # The commit that `remex --version` prints: --build-arg REVISION=$(git rev-parse HEAD)
 ARG REVISION=unknown
 # The cache mounts let the next build compile only changed crates. Without debug information, the program

@@ -1,4 +1,5 @@
-# The make targets of the imitated store `raft`. `make` lists them. See docs/reference/dialects/raft.md.
+# `make` lists the targets. After `dev`, `build`, `test` and `verify` come those of the imitated store `raft`:
+# see docs/reference/dialects/raft.md.
 
 # After `make build`, the targets use that program. Otherwise they use the build of `cargo dev`, which compiles faster.
 REMEX = cargo run $(if $(wildcard target/release/remex),--release,--features tokio/test-util) --package remex-cli --
@@ -35,17 +36,25 @@ PUBLISH = $(strip $(or \
 	$(error the cluster needs a registry for the image; run: make k8s-deploy REGISTRY=HOST/PATH)))
 
 .DEFAULT_GOAL = help
-.PHONY: help build test-all setup-local-cluster run-local-cluster stop-local-cluster build-docker-container \
+.PHONY: help dev build test verify test-all setup-local-cluster run-local-cluster stop-local-cluster build-docker-container \
 	run-docker-cluster destroy-docker-cluster k8s-deploy k8s-undeploy clean
 
 help: ## List the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 26
 
+dev: ## Run a cluster on this machine
+	$(REMEX) dev $(FLAGS)
+
 build: ## Build target/release/remex
 	cargo build --release --package remex-cli
 
-test-all: ## Run all tests
+test: ## Run all tests
 	cargo test --workspace
+
+verify: ## Check the format, the lints and the tests
+	cargo verify
+
+test-all: test ## The same as test
 
 setup-local-cluster: ## Write the files of three nodes to local-cluster, and print the commands that start them
 	$(REMEX) dev $(LOCAL_CLUSTER) --write $(CLUSTER_DIR) --as raft

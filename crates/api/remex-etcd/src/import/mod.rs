@@ -1,0 +1,201 @@
+//! Moves the data of etcd into Remex ([guide](../../../../../docs/how-to/move-from-etcd.md)).
+//!
+//! Every import begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
+//! one revision. The import from a running etcd then follows its changes.
+//!
+//! - `bolt`, `snapshot`, `users`: read a file of etcd.
+//! - `link`: the connections. `target`: the writes to Remex. `follow`: the changes after the snapshot.
+//!
+//! Missing: the history before the snapshot.
+
+mod bolt;
+mod follow;
+mod link;
+mod snapshot;
+mod target;
+mod users;
+
+use std::io::{self, Write};
+
+use self::follow::Follower;
+use self::link::in_time;
+pub use self::link::{Credentials, Link};
+pub use self::snapshot::EtcdSnapshot;
+use self::target::Target;
+use self::users::Accounts;
+pub use self::users::ImportedAccounts;
+use crate::proto::Empty;
+use crate::proto::method::{AUTH_ENABLE, SNAPSHOT};
+use crate::status::Status;
+
+/// Number of revisions that Remex skips at the end, because etcd may have used them after the last copied one.
+const REVISION_MARGIN: i64 = 1_000_000_000;
+
+/// Why an import has failed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum Error {
+    /// A request to etcd has failed.
+    #[error("cannot read from etcd: {}", .0.message())]
+    Source(Status),
+    /// A request to Remex has failed. [`Code::AlreadyExists`](crate::Code::AlreadyExists) means that it has keys.
+    #[error("cannot import into Remex: {}", .0.message())]
+    Target(Status),
+    /// The snapshot is invalid, or its file does not work.
+    #[error("cannot use the snapshot of etcd: {0}")]
+    File(io::Error),
+    /// Remex reserves negative ids for client sessions.
+    #[error("the lease {0} has a negative id, which Remex does not support")]
+    NegativeLease(i64),
+    /// The URLs lead to different clusters, or etcd was restored.
+    #[error("etcd responded with another cluster id or an older revision than before")]
+    OtherCluster,
+    /// The import could not extend the leases in time.
+    #[error("the import has paused so long that leases may have expired in Remex")]
+    Stalled,
+}
+
+/// What an import is doing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+#[expect(missing_docs, reason = "the descriptions of the variants explain the fields")]
+pub enum Progress {
+    /// It has received some bytes of the snapshot.
+    Downloading { bytes: u64, total: u64 },
+    /// It has written some keys of the snapshot.
+    Copying { keys: u64, total: u64 },
+    /// It has repeated etcd's changes up to a revision, which is some revisions behind etcd.
+    Following { revision: i64, behind: i64 },
+    /// It has lost the connection to etcd for this reason.
+    Reconnecting(String),
+    /// It copies all keys again, because etcd has compacted the next changes.
+    Compacted,
+}
+
+/// The result of an import.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Summary {
+    /// Number of keys at the end.
+    pub keys: u64,
+    /// Number of leases at the end.
+    pub leases: u64,
+    /// The revision of the snapshot whose keys were copied last.
+    pub snapshot_revision: i64,
+    /// The last revision of etcd that Remex has.
+    pub etcd_revision: i64,
+    /// The revision of Remex.
+    pub revision: i64,
+    /// The users and roles.
+    pub accounts: ImportedAccounts,
+    /// The result of enabling users. `None` if etcd had not enabled them.
+    pub authentication: Option<Result<(), Status>>,
+    /// Why etcd did not confirm that `etcd_revision` is its last revision.
+    pub unconfirmed: Option<Status>,
+}
+
+/// An import that has copied a snapshot. Until [`Importer::finish`], no lease expires in Remex.
+#[derive(Debug)]
+pub struct Importer {
+    target: Target,
+    summary: Summary,
+    accounts: Accounts,
+    replace: bool,
+}
+
+impl Importer {
+    /// Copies the keys and leases of a snapshot. With `replace`, first deletes all keys of the target, and
+    /// [`Importer::finish`] replaces its users and roles.
+    ///
+    /// # Errors
+    /// Fails before the first write if the target has keys or too low limits.
+    pub async fn copy(
+        snapshot: EtcdSnapshot,
+        target: Link,
+        replace: bool,
+        progress: &dyn Fn(Progress),
+    ) -> Result<Self, Error> {
+        let mut target = Target::new(target);
+        target.copy(&snapshot, replace, progress).await?;
+        let summary = Summary { etcd_revision: snapshot.revision, ..Summary::default() };
+        Ok(Self { target, summary, accounts: snapshot.accounts, replace })
+    }
+
+    /// Returns whether [`Importer::finish`] will enable users.
+    pub fn needs_authentication(&self) -> bool {
+        self.accounts.is_enabled
+    }
+
+    /// Repeats the changes of etcd until `should_stop`, and then up to etcd's revision at that time.
+    ///
+    /// # Errors
+    /// A lost connection to etcd is no error: see [`Summary::unconfirmed`].
+    pub async fn follow(
+        &mut self,
+        source: Link,
+        should_stop: &dyn Fn() -> bool,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        let (target, position) = (&mut self.target, self.summary.etcd_revision);
+        let mut follower = Follower {
+            source,
+            target,
+            accounts: &mut self.accounts,
+            position,
+            should_stop,
+            progress,
+            cluster_id: 0,
+            lost: None,
+        };
+        self.summary.unconfirmed = Box::pin(follower.run()).await?;
+        self.summary.etcd_revision = follower.position;
+        Ok(())
+    }
+
+    /// Makes the revisions continue above those of etcd, copies the users and roles, lets the leases expire again, and
+    /// enables users if etcd had.
+    ///
+    /// # Errors
+    /// Fails if Remex is unavailable.
+    pub async fn finish(self) -> Result<Summary, Error> {
+        let Self { mut target, mut summary, accounts, replace } = self;
+        target.skip_to(summary.etcd_revision + REVISION_MARGIN, summary.etcd_revision).await?;
+        summary.accounts = Box::pin(accounts.import(&mut target, replace)).await?;
+        target.release_leases().await?;
+        if accounts.is_enabled {
+            summary.authentication = Some(target.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));
+        }
+        let Target { keys, leases, snapshot_revision, revision, .. } = target;
+        Ok(Summary { keys, leases: leases.len() as u64, snapshot_revision, revision, ..summary })
+    }
+}
+
+/// Saves a snapshot of a running etcd in a temporary file without a name, and checks it.
+///
+/// # Errors
+/// Fails if the user of the link is not root, or if the temporary directory is full.
+pub async fn download(
+    source: &mut Link,
+    progress: &dyn Fn(Progress),
+) -> Result<EtcdSnapshot, Error> {
+    let unwritable = |error: io::Error| {
+        let folder = std::env::temp_dir();
+        let text = format!("cannot store it in {} (TMPDIR): {error}", folder.display());
+        Error::File(io::Error::other(text))
+    };
+    let mut file = tempfile::tempfile().map_err(unwritable)?;
+    let (mut sender, mut parts) = source.open(SNAPSHOT, &Empty {}).await.map_err(Error::Source)?;
+    // Newer releases of etcd respond only after the end of the requests. If the stream has ended, `parts` has the reason.
+    sender.send_bytes(bytes::Bytes::new(), true).ok();
+    let mut bytes = 0;
+    while let Some(part) = in_time(parts.next()).await.map_err(Error::Source)? {
+        file.write_all(&part.blob).map_err(unwritable)?;
+        bytes += part.blob.len() as u64;
+        progress(Progress::Downloading {
+            bytes,
+            total: bytes.saturating_add(part.remaining_bytes),
+        });
+    }
+    let reading = tokio::task::spawn_blocking(|| EtcdSnapshot::read(file));
+    reading.await.unwrap_or_else(|error| Err(error.into())).map_err(Error::File)
+}

@@ -1,0 +1,71 @@
+//! gRPC and the JSON gateway as protocols of the server.
+//!
+//! - `grpc`, `gateway`: find the RPC and the credentials of a request, and write responses and errors.
+//! - `in_process`: calls without a connection.
+//! - `table`: the function and the properties of each RPC.
+//! - `unary`, `streaming`: run a function with bounded memory.
+//! - `parts`: sends a long response of a unary RPC.
+//!
+//! A request reserves memory when its length is known, and a response when its size is known
+//! ([decision 014](../../../../../docs/explanation/decisions/014-etcd-api.md)).
+
+mod gateway;
+mod grpc;
+mod in_process;
+mod parts;
+mod streaming;
+mod table;
+mod unary;
+
+use std::sync::Arc;
+
+use remex_model::auth::Need;
+use remex_model::{AlarmKind, Limits};
+use remex_server::{Class, Protocol, Server};
+
+pub(crate) use self::in_process::InProcess;
+use self::table::Rpc;
+use crate::api::{Api, Options};
+use crate::context::Context;
+use crate::services::maintenance::space;
+use crate::status::Status;
+
+/// Returns the protocols that serve etcd's API on a listener of `server`.
+pub fn protocols(server: &Arc<Server>, options: Options) -> Vec<Arc<dyn Protocol>> {
+    let api = Arc::new(Api::new(Arc::clone(server), options));
+    if api.options.quota_bytes.is_some() {
+        tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
+    }
+    vec![Arc::new(grpc::Grpc::new(Arc::clone(&api))), Arc::new(gateway::Gateway::new(api))]
+}
+
+/// Returns the class of a request. The transport itself reserves the memory and checks the credentials, because etcd has
+/// different errors for a missing and an invalid token.
+fn class(rpc: Option<&Rpc>, limits: &Limits) -> Class {
+    let mut class = Class::new(rpc.map_or(Class::OTHER, |rpc| rpc.label), limits);
+    class.memory = None;
+    class.is_public = true;
+    class.is_health_check = rpc.is_some_and(|rpc| rpc.is_health_check);
+    class.has_fast_path = true;
+    class
+}
+
+/// Checks a request before its body is read. `needs_leader` is the metadata `hasleader`.
+async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), Status> {
+    if !rpc.is_on_learner {
+        context.check_voter()?;
+    }
+    if needs_leader && context.admin().leader().is_none() {
+        return Err(Status::NO_LEADER);
+    }
+    if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
+        if !rpc.is_public {
+            Box::pin(context.authorize(Need::User)).await?;
+        }
+        context.api.logins.touch(&context.call, users);
+    }
+    if rpc.changes_data && context.admin().maintenance().has_alarm(AlarmKind::Corrupt) {
+        return Err(Status::CORRUPT);
+    }
+    Ok(())
+}

@@ -1,0 +1,49 @@
+//! Finds the commit of the source code, for `remex::COMMIT`.
+
+use std::path::Path;
+use std::process::Command;
+use std::{env, fs};
+
+/// Names the commit if the source code is not a Git checkout, as in the build of the image.
+const VARIABLE: &str = "REMEX_COMMIT";
+const DIGITS: usize = 8;
+
+fn main() {
+    println!("cargo::rerun-if-env-changed={VARIABLE}");
+    let named = env::var(VARIABLE).ok().and_then(|hash| shorten(&hash));
+    if let Some(commit) = named.or_else(read_package).or_else(read_checkout) {
+        println!("cargo::rustc-env=COMMIT_OF_REMEX={commit}");
+    }
+}
+
+/// Returns `None` if the text is not a hash.
+fn shorten(hash: &str) -> Option<String> {
+    let short: String = hash.trim().chars().take(DIGITS).collect();
+    (!short.is_empty() && short.chars().all(|it| it.is_ascii_hexdigit())).then_some(short)
+}
+
+/// Reads the file in which `cargo package` has recorded the commit.
+fn read_package() -> Option<String> {
+    let json = fs::read_to_string(".cargo_vcs_info.json").ok()?;
+    shorten(json.split_once(r#""sha1""#)?.1.split('"').nth(1)?)
+}
+
+fn read_checkout() -> Option<String> {
+    // In a vendored copy, Git would find the repository of another project.
+    git(&["rev-parse", "--show-prefix"]).filter(|folder| folder == "crates/node/remex/")?;
+    let branch = git(&["rev-parse", "--symbolic-full-name", "HEAD"])?;
+    // A packed branch has no file, but a commit still adds a line to the log.
+    for name in ["HEAD", "logs/HEAD", &branch] {
+        let path = git(&["rev-parse", "--git-path", name])?;
+        // Cargo would take a missing file as changed, in every build.
+        if Path::new(&path).exists() {
+            println!("cargo::rerun-if-changed={path}");
+        }
+    }
+    shorten(&git(&["rev-parse", "HEAD"])?)
+}
+
+fn git(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}

@@ -1,0 +1,103 @@
+"""Runs judges side by side, each in its own namespaces, and prints one summary line for each."""
+
+import argparse
+import importlib
+import os
+import pkgutil
+import shutil
+import subprocess
+import sys
+import tempfile
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from dev.acceptance import judges, tools
+from dev.acceptance.cluster import Store
+from dev.acceptance.trial import Trial
+
+REPOSITORY = Path(__file__).resolve().parents[2]
+JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
+# These judges use the native API, which etcd does not have.
+REMEX_JUDGES = ["python-client", "schemathesis"]
+# The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
+SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
+JUDGE_SECONDS_MAX = 900
+LOG_LINES_SHOWN = 10
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="dev/acceptance/run", description=__doc__)
+    parser.add_argument("judges", nargs="*", metavar="JUDGE", help=f"{', '.join(JUDGES)} [default: all]")
+    parser.add_argument("--store", choices=["remex", "etcd"], default="remex")
+    parser.add_argument("--program", type=Path, help="the program of the store [default for etcd: 3.5.1]")
+    parser.add_argument("--timed", action="store_true", help="also check speed, one judge at a time")
+    parser.add_argument("--fuzz", type=int, metavar="SECONDS", help="the time for each run of Schemathesis")
+    parser.add_argument("--jobs", type=int, default=3, help="judges that run at the same time [default: 3]")
+    parser.add_argument("--isolated-with-logs", type=Path, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    for unknown in set(options.judges) - set(JUDGES):
+        parser.error(f"unknown judge {unknown}; the judges are {', '.join(JUDGES)}")
+    if options.store == "etcd" and set(options.judges) & set(REMEX_JUDGES):
+        parser.error(f"{' and '.join(REMEX_JUDGES)} need --store remex")
+    if options.store == "remex" and not options.program:
+        parser.error("--store remex needs --program, for example target/release/remex")
+    options.program = (options.program or tools.ETCD_3_5 / "etcd").resolve()
+    if not os.access(options.program, os.X_OK):
+        parser.error(f"{options.program} is not a program")
+    if os.geteuid() != 0:
+        parser.error("the judges need root, because each runs in its own namespaces")
+    return options
+
+
+def run_isolated(judge: str, options: argparse.Namespace) -> tuple[bool, str]:
+    """Runs this program again for one judge. Returns whether the judge passed, and its summary line."""
+    logs = Path(tempfile.mkdtemp(prefix=f"remex-{judge}-"))
+    seconds = JUDGE_SECONDS_MAX + 2 * (options.fuzz or 0)
+    command = [
+        *(["nice", "--adjustment=-10"] if judge in SUITES else []),
+        *[".ci/isolated", "unshare", "--pid", "--fork", "--kill-child", "--mount-proc"],
+        # The shell stays the first process of the namespace, and collects the orphans.
+        *["bash", "-c", f'timeout --foreground --verbose {seconds} "$@"; exit', "bash"],
+        *[sys.executable, "-B", "-m", "dev.acceptance", judge, "--isolated-with-logs", str(logs)],
+        *["--store", options.store, "--program", options.program, *(["--timed"] if options.timed else [])],
+        *([f"--fuzz={options.fuzz}"] if options.fuzz else []),
+    ]
+    # Variables such as ETCD_NAME or HTTP_PROXY must not change the result.
+    variables = {"PATH": f"{tools.ETCD_3_5}:{os.environ['PATH']}", "LANG": "C.UTF-8"}
+    result = subprocess.run(command, cwd=REPOSITORY, env=variables, stdout=subprocess.PIPE, text=True)
+    summary = result.stdout.strip() or f"{judge} on {options.store}: FAILED with code {result.returncode}"
+    if result.returncode == 0:
+        shutil.rmtree(logs)
+        return True, summary
+    for log in sorted(logs.iterdir()):
+        lines = log.read_text(errors="replace").splitlines()[-LOG_LINES_SHOWN:]
+        print(f"--- end of {log}", *(line[:300] for line in lines), sep="\n", file=sys.stderr)
+    return False, f"{summary}; logs: {logs}"
+
+
+def run_here(judge: str, options: argparse.Namespace) -> bool:
+    # The temporary directory is in memory, and disappears with the namespace.
+    os.chdir(tempfile.gettempdir())
+    os.environ["HOME"] = tempfile.mkdtemp()
+    Path("logs").symlink_to(options.isolated_with_logs)
+    trial = Trial(judge, Store(options.store, options.program), options.timed, options.fuzz)
+    trial.run(importlib.import_module(f"{judges.__name__}.{judge.replace('-', '_')}").judge)
+    print(trial.summarize())
+    return not trial.failed
+
+
+def main() -> bool:
+    options = parse_options()
+    if options.isolated_with_logs:
+        return run_here(options.judges[0], options)
+    chosen = options.judges or [it for it in JUDGES if options.store == "remex" or it not in REMEX_JUDGES]
+    if subprocess.run([REPOSITORY / "dev/acceptance/install", *chosen], stdout=subprocess.DEVNULL).returncode:
+        return False
+    with ThreadPoolExecutor(1 if options.timed else options.jobs) as pool:
+        results = list(pool.map(lambda judge: run_isolated(judge, options), chosen))
+    print(*(summary for _, summary in results), sep="\n")
+    return all(passed for passed, _ in results)
+
+
+if __name__ == "__main__":
+    sys.exit(0 if main() else 1)

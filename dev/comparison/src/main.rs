@@ -1,0 +1,201 @@
+//! `cargo xtask throughput`: measures Remex beside etcd, and writes the tables and the chart of docs/performance.md.
+//!
+//! Each part starts new clusters of three nodes on this machine, and `remex bench` sends the loads to both stores. If a
+//! step fails, the run continues without its figures, and the page names the failure. The program needs Linux.
+
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "it shows its progress and results")]
+
+mod chart;
+mod cluster;
+mod failover;
+mod heartbeats;
+mod kubernetes;
+mod listing;
+mod loads;
+mod process;
+mod results;
+mod rounds;
+mod run;
+mod slow_disk;
+mod tables;
+mod wait;
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+use std::{env, fs};
+
+use anyhow::{Context, bail, ensure};
+
+use process::{field, output, size_mb};
+use results::Results;
+use run::Run;
+
+const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
+  --etcd PATH        etcd [default: the one in PATH; without it, only Remex is measured]
+  --program PATH     remex [default: build it with --release]
+  --api-server PATH  kube-apiserver [default: that of `dev/acceptance/install kubernetes`]
+  --only PART,...    run these parts, and keep the other results if the programs are the same
+  --quick            test the command with few keys; its figures mean nothing
+  --page FILE        where to write the tables, and the chart beside them
+                     [default: docs/performance.md; with --quick, without etcd or if parts
+                     lack results, in target/comparison]
+The data is in TMPDIR [default: /var/tmp], and needs 25 GB. The parts are:";
+
+/// Has the results as JSON, and the page of a run that is not for the documentation.
+const SCRATCH: &str = "target/comparison";
+
+type Part = (&'static str, fn(&mut Run));
+
+const PARTS: [Part; 9] = [
+    ("kubernetes", kubernetes::measure),
+    ("memory", loads::memory),
+    ("small-values", loads::small_values),
+    ("large-values", loads::large_values),
+    ("slow-disk", loads::slow_disk),
+    ("heartbeats", heartbeats::measure),
+    ("failover", failover::measure),
+    ("listing", listing::measure),
+    ("sizes", loads::sizes),
+];
+
+#[derive(Debug, Default)]
+struct Options {
+    program: Option<PathBuf>,
+    etcd: Option<PathBuf>,
+    api_server: Option<PathBuf>,
+    page: Option<PathBuf>,
+    only: Option<Vec<String>>,
+    is_quick: bool,
+}
+
+impl Options {
+    fn read(mut arguments: impl Iterator<Item = String>) -> anyhow::Result<Self> {
+        let mut options = Self::default();
+        while let Some(flag) = arguments.next() {
+            let mut value = || arguments.next().with_context(|| format!("{flag} needs a value"));
+            match flag.as_str() {
+                "--program" => options.program = Some(value()?.into()),
+                "--etcd" => options.etcd = Some(value()?.into()),
+                "--api-server" => options.api_server = Some(value()?.into()),
+                "--page" => options.page = Some(value()?.into()),
+                "--only" => options.only = Some(value()?.split(',').map(str::to_owned).collect()),
+                "--quick" => options.is_quick = true,
+                _ => bail!("unknown option {flag}\n{}", usage()),
+            }
+        }
+        for name in options.only.iter().flatten() {
+            ensure!(PARTS.iter().any(|part| part.0 == name), "unknown part {name}\n{}", usage());
+        }
+        Ok(options)
+    }
+}
+
+fn usage() -> String {
+    format!("{USAGE}\n  {}", PARTS.map(|(name, _)| name).join(", "))
+}
+
+fn main() -> anyhow::Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    match &arguments[..] {
+        [first, directory] if first == slow_disk::PROBE => {
+            return slow_disk::print_sync_times(Path::new(directory));
+        }
+        all if all.iter().any(|it| it == "--help" || it == "-h") => {
+            println!("{}", usage());
+            return Ok(());
+        }
+        _ => {}
+    }
+    let options = Options::read(arguments.into_iter())?;
+    wait::catch_signals()?;
+    let mut run = prepare(&options)?;
+    let file = Path::new(SCRATCH).join(if run.is_quick { "quick.json" } else { "results.json" });
+    if options.only.is_some() {
+        run.results.resume(&file);
+    }
+    let is_chosen =
+        |part: &&Part| options.only.iter().all(|only| only.iter().any(|it| it == part.0));
+    let is_whole = PARTS.iter().all(|part| is_chosen(&part) || run.results.has_part(part.0));
+    let is_for_docs = is_whole && !run.is_quick && run.etcd.is_some();
+    let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
+    let page = options.page.clone().unwrap_or_else(|| folder.join("performance.md"));
+    fs::create_dir_all(SCRATCH)?;
+    let opened = fs::OpenOptions::new().create(true).append(true).open(&page);
+    opened.with_context(|| format!("opening {}", page.display()))?;
+    run.show(&run.results.setup);
+    let parts: Vec<&Part> = PARTS.iter().filter(is_chosen).collect();
+    for (number, (name, measure)) in parts.iter().enumerate() {
+        run.show(&format!("part {} of {}: {name}", number + 1, parts.len()));
+        run.results.begin_part(name);
+        measure(&mut run);
+        wait::check_interrupt()?;
+
+        run.attempt("writing the results", |run| save(&run.results, &file, &page));
+    }
+    tables::blocks(&run.results).iter().for_each(|(_, text)| println!("\n{text}"));
+    run.show(&format!("wrote {} with its chart, and {}", page.display(), file.display()));
+    let failures = run.results.failures().join(", ");
+    ensure!(failures.is_empty(), "these parts have failed; repeat them with --only: {failures}");
+    Ok(())
+}
+
+fn prepare(options: &Options) -> anyhow::Result<Run> {
+    let remex =
+        options.program.clone().context("--program PATH is missing: cargo xtask sets it")?;
+    let in_path = || {
+        let path = env::var_os("PATH")?;
+        env::split_paths(&path).map(|folder| folder.join("etcd")).find(|file| file.is_file())
+    };
+    let etcd = options.etcd.clone().or_else(in_path);
+    let api_server = options.api_server.clone().unwrap_or_else(|| {
+        let home = || env::home_dir().unwrap_or_default().join(".cache");
+        let cache = env::var_os("XDG_CACHE_HOME").map_or_else(home, PathBuf::from);
+        cache.join("remex-acceptance/kubernetes/conda/bin/kube-apiserver")
+    });
+    // `/tmp` is often in memory, where a sync takes no time.
+    let parent = env::var_os("TMPDIR").unwrap_or_else(|| "/var/tmp".into());
+    let directory = tempfile::Builder::new().prefix("remex-comparison-").tempdir_in(parent)?;
+    let setup = describe(&remex, etcd.as_deref(), directory.path(), options.is_quick)?;
+    let results = Results::new(setup, format!("{:?}", fs::metadata(&remex)?.modified()?));
+    let (is_quick, begin) = (options.is_quick, Instant::now());
+    Ok(Run { remex, etcd, api_server, is_quick, directory, begin, results })
+}
+
+/// Names the programs and the machine.
+fn describe(
+    remex: &Path,
+    etcd: Option<&Path>,
+    data: &Path,
+    is_quick: bool,
+) -> anyhow::Result<String> {
+    let version = |program: &Path| {
+        let text = output(Command::new(program).arg("--version"))?;
+        let mut words = text.split_whitespace();
+        let version = words.find(|word| word.starts_with(|first: char| first.is_ascii_digit()));
+        anyhow::Ok(version.unwrap_or("of an unknown version").to_owned())
+    };
+    let etcd = etcd.map(version).transpose()?.map(|it| format!(" and etcd {it}"));
+    let file_system = output(Command::new("df").arg("--output=fstype").arg(data))?;
+    Ok(format!(
+        "{}Remex {}{} on {} cores ({}) with {:.0} GB of memory, {} and Linux {}.",
+        if is_quick { "**Quick run: the figures mean nothing.** " } else { "" },
+        version(remex)?,
+        etcd.unwrap_or_default(),
+        std::thread::available_parallelism()?,
+        field("/proc/cpuinfo", "model name").unwrap_or_else(|_| env::consts::ARCH.to_owned()),
+        size_mb("/proc/meminfo", "MemTotal")? / 1e3,
+        file_system.lines().last().unwrap_or_default(),
+        output(Command::new("uname").arg("-r"))?.split('-').next().unwrap_or_default(),
+    ))
+}
+
+fn save(results: &Results, file: &Path, page: &Path) -> anyhow::Result<()> {
+    fs::write(file, serde_json::to_vec_pretty(results)?)?;
+    let mut text = fs::read_to_string(page)?;
+    for (name, block) in tables::blocks(results) {
+        text = tables::insert(&text, name, &block);
+    }
+    fs::write(page, text)?;
+    Ok(fs::write(page.with_extension("svg"), chart::draw(results))?)
+}

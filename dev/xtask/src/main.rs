@@ -1,0 +1,56 @@
+//! Command line of `cargo xtask`.
+
+use std::env;
+
+use anyhow::bail;
+use xtask::{commands, dist, freeze, long_tests, nightly, packages};
+
+const USAGE: &str = "usage: cargo xtask COMMAND
+  verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
+  fix-all               apply the automatic fixes of clippy and rustfmt
+  golden [ARGS]         rewrite the expected output of golden tests; review the diff
+  sim SEED              replay one seed in the simulator
+  sim --seeds N         run N seeds in the simulator; accepts all its options
+  throughput [ARGS]     measure Remex beside etcd, and write the figures of docs/performance.md; --help lists the options
+  range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
+  nightly [--short] [STEP...]  run the checks that are too slow for CI; see docs/explanation/testing.md
+  crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
+  acceptance [NAME...]  run outside programs as judges (--store remex|etcd, --program PATH, --timed, --fuzz S, --jobs N),
+                        and the tests that need root or other programs (--seed N, --operations N)
+  upgrade COMMIT        upgrade a cluster from an earlier commit under load, and downgrade it
+  build-commit COMMIT   only build the program that `upgrade` needs
+  dist [--program PATH] [--output DIR]  build a Debian package and a tar archive in target/packages
+  freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
+  mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
+  packages              check the files in deploy with helm, kubectl, hadolint and other tools
+  rehearse [PART] [--binary F]  run the pods of the `manifests` and of the `chart` as local processes; needs Linux and root
+  tidy                  check the rules of this repository";
+
+fn main() -> anyhow::Result<()> {
+    let arguments: Vec<String> = env::args().skip(1).collect();
+    let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    match arguments.as_slice() {
+        ["verify"] => commands::verify(true),
+        ["verify", "--no-test"] => commands::verify(false),
+        ["fix-all"] => commands::fix_all(),
+        ["golden", rest @ ..] => commands::golden(rest),
+        ["sim", rest @ ..] if !rest.is_empty() => commands::sim(rest),
+        ["throughput", rest @ ..] => commands::benchmark("comparison", rest),
+        ["range-delete", rest @ ..] => commands::benchmark("range_delete", rest),
+        ["crash", rest @ ..] => long_tests::crash(rest),
+        ["acceptance", rest @ ..] => long_tests::acceptance(rest),
+        ["upgrade", commit] => long_tests::upgrade(commit),
+        ["build-commit", commit] => long_tests::build_commit(commit).map(drop),
+        ["dist", rest @ ..] => dist::run(rest),
+        ["nightly", rest @ ..] => nightly::run_steps(rest),
+        ["freeze", part, release] => freeze::run(part, release, None),
+        ["freeze", part, release, from] => freeze::run(part, release, Some(from)),
+        ["mutations"] => commands::mutations("100", "2000"),
+        ["mutations", count] => commands::mutations(count, "2000"),
+        ["mutations", count, seeds] => commands::mutations(count, seeds),
+        ["packages"] => packages::check(&commands::root()),
+        ["rehearse", rest @ ..] => commands::rehearse(rest),
+        ["tidy"] => commands::tidy(),
+        _ => bail!("{USAGE}"),
+    }
+}

@@ -1,7 +1,6 @@
-//! The traits through which every API reaches a node, and the context of a call.
+//! The traits through which every API reaches a node.
 
 pub(crate) mod admin;
-pub(crate) mod context;
 pub(crate) mod metric;
 pub mod monitor;
 pub mod padding;

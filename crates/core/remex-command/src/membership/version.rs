@@ -39,7 +39,7 @@ impl ClusterVersion {
     /// The first version with sliding tokens, and with password hashes of bcrypt.
     pub const SLIDING_TOKENS: Self = Self(4);
 
-    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard) and [`Service::forget`](crate::Service::forget).
+    /// The first version with [`Update`](crate::Update), [`Guard`](crate::Guard) and `Service::forget`.
     pub const UPDATES: Self = Self(5);
 
     /// The first version with [backups](crate::backup).

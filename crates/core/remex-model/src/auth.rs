@@ -1,28 +1,11 @@
-//! Users, roles and tokens, and the decision whether a request is allowed.
-//!
-//! The [`Rules`] are part of the replicated state, and only a [`RuleChange`] in the log changes them.
-//! [`Rules::authorize`] makes every decision. The result depends only on the arguments, so all nodes
-//! agree when they apply a command.
-//!
-//! The rules contain only hashes of tokens and passwords. No type here prints a secret.
-
-mod bcrypt;
-mod change;
-mod credentials;
-mod encoding;
-mod gate;
-mod parts;
-mod permission;
-mod rules;
+//! Users, roles and tokens. [`Rules::authorize`] decides whether a request is allowed, and an API asks through [`Users`].
 
 use std::sync::Arc;
 
-pub use bcrypt::BcryptHash;
-pub use change::RuleChange;
-pub use credentials::{Name, PasswordHash, Secret, TokenHash};
-pub use gate::{Identity, LeaseUse, Need, SettingNeed};
-pub use permission::{Permission, Verb, describe_range};
-pub use rules::{Rules, Token, User};
+pub use remex_command::auth::{
+    BcryptHash, Identity, LeaseUse, Name, Need, PasswordHash, Permission, RuleChange, Rules,
+    Secret, SettingNeed, Token, TokenHash, User, Verb, describe_range,
+};
 
 use crate::{Caller, Context, Error, ResultFuture};
 

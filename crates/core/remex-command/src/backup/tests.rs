@@ -1,6 +1,6 @@
 use super::BackupChange::{End, Request, Start};
 use super::*;
-use crate::{ClusterVersion, Decoder, Encoder, ExtendedCommand, Term};
+use crate::{ClusterId, ClusterVersion, Decoder, Encoder, ExtendedCommand, Term};
 
 const HOUR: u64 = 3_600_000;
 const SINCE: u64 = 1000 * HOUR + 7;

@@ -1,41 +1,13 @@
 //! Backups: the schedule and the recent jobs, which the cluster replicates, and the trait [`BackupAdmin`].
-//!
-//! A backup is a snapshot file in a [`Destination`]. Nothing here contains credentials: each node has its own.
-
-mod destination;
-mod encoding;
-mod retention;
-mod state;
-#[cfg(test)]
-mod tests;
-mod time_of_day;
-mod write;
 
 use std::sync::Arc;
 
-pub use self::destination::Destination;
-pub use self::state::{Backups, Health, Job, JobEnd, Schedule};
-pub use self::time_of_day::TimeOfDay;
-pub use self::write::{BackupChange, BackupWrite};
-use crate::{ClusterId, Context, RequestKey, ResultFuture, Revision};
+pub use remex_command::backup::{
+    BackupChange, BackupFile, BackupWrite, Backups, Destination, Health, Job, JobEnd, Schedule,
+    TimeOfDay,
+};
 
-/// A complete backup in a destination.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct BackupFile {
-    /// The name of the file, which contains all other fields except the size.
-    pub name: String,
-    /// The cluster whose state the file contains.
-    pub cluster: ClusterId,
-    /// The id of the job. It orders the backups of a cluster, even if a clock was wrong.
-    pub job: u64,
-    /// The start of the job in milliseconds since 1970, rounded down to seconds.
-    pub time_ms: u64,
-    /// The revision of the store.
-    pub revision: Revision,
-    /// The size of the file.
-    pub bytes: u64,
-}
+use crate::{Context, RequestKey, ResultFuture};
 
 /// The backups of a cluster. All methods that have a context need the role root.
 pub trait BackupAdmin: Send + Sync {

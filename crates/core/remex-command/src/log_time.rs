@@ -6,7 +6,7 @@ use std::time::Duration;
 ///
 /// All times in the replicated state are on this clock. It follows a step of the leader's wall clock only after 30 seconds,
 /// and the wall clocks of the other members can be wrong by any amount. So compare a stored time only with
-/// [`Service::log_time`](crate::Service::log_time).
+/// `Service::log_time`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogTime(u64);
 

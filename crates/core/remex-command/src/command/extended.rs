@@ -78,7 +78,7 @@ impl ExtendedCommand {
         self.is_privileged() || self.update.is_some() || self.guard.is_some()
     }
 
-    /// Creates a command that erases the earlier values of a key. Send it with [`Service::forget`](crate::Service::forget).
+    /// Creates a command that erases the earlier values of a key. Send it with `Service::forget`.
     pub fn forget(key: Key) -> Self {
         Self { forget: Some(Box::new(key)), ..Self::plain(Command::default()) }
     }
@@ -131,7 +131,7 @@ impl ExtendedCommand {
         self.import.as_deref()
     }
 
-    /// Returns whether the command needs the role root in [`Service::write_extended`](crate::Service::write_extended).
+    /// Returns whether the command needs the role root in `Service::write_extended`.
     pub fn is_privileged(&self) -> bool {
         self.maintenance.is_some()
             || self.import.is_some()

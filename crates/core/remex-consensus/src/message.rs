@@ -3,7 +3,8 @@
 use std::fmt;
 
 use raft::eraftpb::{self, MessageType};
-use remex_model::{Index, NodeId, Proposal, Term};
+use remex_command::EncodedProposal;
+use remex_model::{Index, NodeId, Term};
 
 use crate::entry::payload;
 
@@ -107,7 +108,7 @@ pub enum Message {
         /// The term whose leader may append the proposals.
         term: Term,
         /// The proposals.
-        commands: Vec<Proposal>,
+        commands: Vec<EncodedProposal>,
     },
     /// The leader refused the writes of a [`Message::Forward`] and will never append them.
     ForwardRefused {

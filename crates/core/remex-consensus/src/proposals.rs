@@ -15,7 +15,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use remex_model::{Proposal, ProposalId, Term};
+use remex_command::EncodedProposal;
+use remex_model::{ProposalId, Term};
 
 use crate::Message;
 
@@ -83,7 +84,7 @@ impl Proposals {
     }
 
     /// Takes waiting proposals of up to about `bytes_max` bytes, so that this node appends them.
-    pub(crate) fn take_for_append(&mut self, term: Term, bytes_max: usize) -> Vec<Proposal> {
+    pub(crate) fn take_for_append(&mut self, term: Term, bytes_max: usize) -> Vec<EncodedProposal> {
         self.take(Sent { term, batch: None }, bytes_max)
     }
 
@@ -98,7 +99,7 @@ impl Proposals {
         Message::Forward { session: self.session, batch, term, commands }
     }
 
-    fn take(&mut self, sent: Sent, bytes_max: usize) -> Vec<Proposal> {
+    fn take(&mut self, sent: Sent, bytes_max: usize) -> Vec<EncodedProposal> {
         let mut bytes = 0;
         let mut taken = Vec::new();
         while let Some(&sequence) = self.waiting.first() {
@@ -114,13 +115,13 @@ impl Proposals {
             );
             pending.sent = Some(sent);
             let id = ProposalId { session: self.session, sequence };
-            taken.push(Proposal { id, command: pending.command.clone() });
+            taken.push(EncodedProposal { id, command: pending.command.clone() });
         }
         taken
     }
 
     /// Makes proposals wait again after the log rejected them.
-    pub(crate) fn return_to_waiting(&mut self, proposals: &[Proposal]) {
+    pub(crate) fn return_to_waiting(&mut self, proposals: &[EncodedProposal]) {
         for proposed in proposals {
             self.waiting.insert(proposed.id.sequence);
         }
@@ -183,13 +184,13 @@ impl Proposals {
                 return true;
             }
             let sent = Some(Sent { term: forwarded.term, batch: Some(batch) });
-            let commands: Vec<Proposal> = forwarded
+            let commands: Vec<EncodedProposal> = forwarded
                 .sequences
                 .iter()
                 .filter_map(|&sequence| {
                     let pending = pending.get(&sequence).filter(|found| found.sent == sent)?;
                     let id = ProposalId { session, sequence };
-                    Some(Proposal { id, command: pending.command.clone() })
+                    Some(EncodedProposal { id, command: pending.command.clone() })
                 })
                 .collect();
             if commands.is_empty() {
@@ -217,17 +218,17 @@ mod tests {
         proposals
     }
 
-    fn sequences(commands: &[Proposal]) -> Vec<u64> {
+    fn sequences(commands: &[EncodedProposal]) -> Vec<u64> {
         commands.iter().map(|proposed| proposed.id.sequence).collect()
     }
 
     /// Takes all waiting proposals for a message to the leader. Returns the number of the message,
     /// and the proposals.
-    fn forward(proposals: &mut Proposals, term: u64, now: u64) -> (u64, Vec<Proposal>) {
+    fn forward(proposals: &mut Proposals, term: u64, now: u64) -> (u64, Vec<EncodedProposal>) {
         number_and_commands(proposals.take_for_forward(Term(term), now, usize::MAX))
     }
 
-    fn number_and_commands(forward: Message) -> (u64, Vec<Proposal>) {
+    fn number_and_commands(forward: Message) -> (u64, Vec<EncodedProposal>) {
         let Message::Forward { batch, commands, .. } = forward else { unreachable!() };
         (batch, commands)
     }

@@ -19,7 +19,8 @@
 
 use bytes::Bytes;
 use raft::eraftpb::{self, MessageType};
-use remex_model::{DecodeError, Decoder, Encoder, Index, Proposal, Term};
+use remex_command::EncodedProposal;
+use remex_model::{DecodeError, Decoder, Encoder, Index, Term};
 
 use crate::entry::{payload, raft_entry};
 use crate::{EntryKind, Message, RaftMessage};
@@ -85,7 +86,7 @@ impl Message {
                 session: decoder.u64("session")?,
                 batch: decoder.u64("batch")?,
                 term: Term(decoder.u64("term")?),
-                commands: decoder.list(20, "number of commands", Proposal::decode)?,
+                commands: decoder.list(20, "number of commands", EncodedProposal::decode)?,
             },
             FORWARD_REFUSED => Self::ForwardRefused {
                 session: decoder.u64("session")?,
@@ -220,7 +221,7 @@ mod tests {
         let metadata = snapshot.mut_snapshot().mut_metadata();
         (metadata.index, metadata.term) = (40, 6);
         let id = ProposalId { session: 3, sequence: 9 };
-        let commands = vec![Proposal { id, command: Bytes::from_static(b"command") }];
+        let commands = vec![EncodedProposal { id, command: Bytes::from_static(b"command") }];
         vec![
             Message::Raft(RaftMessage(append)),
             Message::Raft(RaftMessage(snapshot)),

@@ -1,5 +1,5 @@
-//! Shared types of Remex: keys, values, revisions, reads and their responses, log records
-//! ([`Command`], [`Batch`]), errors and limits.
+//! Shared types of Remex: keys, values, revisions, reads and their responses, writes
+//! ([`Command`], [`Outcome`]), errors and limits.
 //!
 //! Every API (HTTP, dialects, the embedded store) reaches a node through the traits [`Service`] and
 //! [`Admin`]. An API converts its request to the argument of one method, adds a [`Context`], and
@@ -35,16 +35,17 @@ pub use reason::{ExtendedError, Reason};
 pub use remex_command::{
     AdminWrite, Alarm, AlarmKind, Base, Batch, BatchBuilder, BatchTime, Caller, ClusterId,
     ClusterSettings, ClusterVersion, Command, Comparison, Condition, Consistency, Context,
-    DecodeError, Decoder, DeleteStep, Effect, Encoder, Error, ErrorCode, ErrorKind,
-    ExtendedCommand, Failure, Field, Get, GetResponse, Guard, Import, ImportedChange,
-    ImportedLease, Incarnation, Index, Item, Key, KeyRange, LEASES_MAX, Lease, LeasePage, Limits,
-    List, ListResponse, LogTime, Maintenance, MaintenanceWrite, Member, MemberChange, Membership,
-    MembershipChange, MembershipError, NodeId, Operation, OperationResult, Order, Origin, Outcome,
-    Predicate, Proposal, ProposalId, QuorumView, ReadLeases, ReadOptions, Record, Refusal,
-    Relation, RequestKey, Retry, Revision, SESSION_ID_MIN, SESSIONS_MAX, SessionRequest, Setting,
-    SettingChange, SettingId, Settings, SupportedVersions, Term, Transaction, TransactionResult,
-    Unit, Update, Value, VotingRole, Write, WriteResult, Written, audit, check_node_name,
-    is_lock_key, lock_key, lock_prefix, majority, new_lease_id, new_session_id, quota, units,
+    DecodeError, Decoder, DeleteStep, Effect, EncodedProposal as Proposal, Encoder, Error,
+    ErrorCode, ErrorKind, ExtendedCommand, Failure, Field, Get, GetResponse, Guard, Import,
+    ImportedChange, ImportedLease, Incarnation, Index, Item, Key, KeyRange, LEASES_MAX, Lease,
+    LeasePage, Limits, List, ListResponse, LogTime, Maintenance, MaintenanceWrite, Member,
+    MemberChange, Membership, MembershipChange, MembershipError, NodeId, Operation,
+    OperationResult, Order, Origin, Outcome, Predicate, ProposalId, QuorumView, ReadLeases,
+    ReadOptions, Record, Refusal, Relation, RequestKey, Retry, Revision, SESSION_ID_MIN,
+    SESSIONS_MAX, SessionRequest, Setting, SettingChange, SettingId, Settings, SupportedVersions,
+    Term, Transaction, TransactionResult, Unit, Update, Value, VotingRole, Write, WriteResult,
+    Written, audit, check_node_name, is_lock_key, lock_key, lock_prefix, majority, new_lease_id,
+    new_session_id, quota, units,
 };
 pub use remex_input::moment::Moment;
 

@@ -5,7 +5,7 @@ use std::sync::PoisonError;
 use remex_consensus::{ChangeRefusal, Effect, Entry, EntryKind};
 use remex_engine::Engine;
 use remex_model::ProposalId;
-use remex_state::{Applied, AppliedMembership, State};
+use remex_state::{AppliedMembership, State};
 
 use crate::{Bug, Ending, Host, Job, Replica, Response, Storage};
 
@@ -24,7 +24,7 @@ pub struct AppliedEntry {
 #[derive(Debug)]
 pub enum EntryEffect {
     /// The entry contained commands.
-    Commands(Applied),
+    Commands(remex_state::AppliedEntry),
     /// The entry contained a membership change. An invalid change has no effect.
     Membership(AppliedMembership),
 }
@@ -99,10 +99,10 @@ impl<S: Storage, R> Replica<S, R> {
             self.checkpoints.note(applied.entry.index, applied.state_hash);
             host.applied(&applied);
             match applied.effect {
-                EntryEffect::Commands(Applied { outcomes, .. }) => {
-                    for (id, outcome) in outcomes {
+                EntryEffect::Commands(commands) => {
+                    for (id, receipt) in commands.receipts {
                         if self.is_own_proposal(id, host) {
-                            self.respond(id.sequence, Response::Written(outcome), host);
+                            self.respond(id.sequence, Response::Written(receipt), host);
                         }
                     }
                 }

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use remex_command::Receipt;
 use remex_consensus::{ChangeRefusal, Core, Marks, Message};
-use remex_model::{Index, LogTime, Membership, NodeId, Outcome};
+use remex_model::{Index, LogTime, Membership, NodeId};
 
 use crate::{AppliedEntry, Bug, Difference, LogRequest, NeededLog, Space, Storage, StorageJob};
 
@@ -66,7 +67,7 @@ pub trait Host<S: Storage, R> {
 #[derive(Clone, Debug)]
 pub enum Response {
     /// The write was applied.
-    Written(Outcome),
+    Written(Receipt),
     /// The read can start: the state contains all writes that were acknowledged before the request.
     Readable,
     /// The write or read has timed out.

@@ -7,8 +7,9 @@
 use std::sync::PoisonError;
 use std::time::Duration;
 
+use remex_command::{Op, Proposal};
 use remex_consensus::{Event, Role};
-use remex_model::{BatchTime, Command, LogTime};
+use remex_model::{BatchTime, LogTime};
 
 use crate::{Bug, Host, Replica, Storage};
 
@@ -87,7 +88,7 @@ impl<S: Storage, R> Replica<S, R> {
         if is_due {
             let (sequence, ttl_ticks) = (self.next_sequence(), self.ticks(TIMEOUT));
             self.lease_write = Some(sequence);
-            let command = Command::default().to_bytes();
+            let command = Proposal::from(Op::NOTHING).to_bytes();
             self.events.push(Event::Propose { sequence, command, ttl_ticks });
         }
     }

@@ -4,7 +4,8 @@ use remex_engine::EngineError;
 use remex_model::{DecodeError, HistoryEnd, Index, Key, Revision};
 use thiserror::Error;
 
-use crate::rows;
+/// Name of the version byte in error messages.
+pub(crate) const VERSION_FIELD: &str = "row version";
 
 /// An error after which the node must stop using this state.
 #[derive(Debug, Error)]
@@ -57,9 +58,7 @@ impl Fatal {
     pub fn is_damage(&self) -> bool {
         match self {
             Self::Engine(EngineError::Corrupt(_)) | Self::Missing { .. } => true,
-            Self::Row { source: DecodeError::Unknown { field, .. }, .. } => {
-                *field != rows::VERSION_FIELD
-            }
+            Self::Row { source: DecodeError::Unknown { field, .. }, .. } => *field != VERSION_FIELD,
             Self::Row { .. } => true,
             Self::Engine(EngineError::Io(_))
             | Self::Entry { .. }

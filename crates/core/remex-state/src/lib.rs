@@ -4,6 +4,18 @@
 //! same state. So this crate must not use clocks, random numbers, threads, files or sockets
 //! (`clippy.toml`). Batches contain the time.
 //!
+//! # Modules
+//!
+//! Each module imports only those below it:
+//!
+//! | module | content |
+//! |---|---|
+//! | `apply` | executes log entries, and measures the [`work`] of an operation |
+//! | `read`, `flush`, [`snapshot`] | read keys, ranges and changes; write the state to the engine or to a file |
+//! | `state` | [`State`], which holds the tables and the layers |
+//! | `tables` | one type for each table, such as leases or settings, with its rows and rules |
+//! | `layers` | the stored record of a key, the write buffers, the caches and the engine |
+//!
 //! # Layers
 //!
 //! Changes go to a write buffer in memory. From time to time, this buffer is frozen, written to the
@@ -39,47 +51,26 @@
 //!   memory at once, so the [`work`] of a command has a limit too.
 
 mod apply;
-mod audit;
-mod backups;
-mod buffer;
-mod comparison;
-mod deleted_keys;
-mod digest;
 mod error;
 mod flush;
-mod forgotten;
-mod gaps;
-mod history;
 mod layers;
-mod lease_keys;
-mod leases;
-mod maintenance;
-mod meta;
-mod prefetch;
+mod options;
 mod read;
-mod record_cache;
-mod requests;
-mod rows;
-mod rules;
-mod sessions;
-mod settings;
-mod short_history;
 pub mod snapshot;
-mod space;
-mod stamps;
 mod state;
-mod usage;
-pub mod work;
+mod tables;
 
-pub use apply::{Applied, AppliedMembership, Change, REVIVED_LEASE_MS, Rewound};
-pub use backups::BackupsView;
+pub use apply::{AppliedEntry, AppliedMembership, REVIVED_LEASE_MS, Rewound, work};
 pub use error::{Fatal, ReadError};
 pub use flush::{FlushedBuffer, FrozenBuffer};
-pub use forgotten::ForgottenView;
-pub use history::Retention;
-pub use leases::LeaseTime;
-pub use maintenance::MaintenanceView;
-pub use read::{ChangePage, ChangedKeys, RangeScan, history, list, list_short, revision_at};
-pub use short_history::{HistoryLimit, ShortHistory};
-pub use space::{FIRST_EXPIRING_ROW, SpaceOptions};
-pub use state::{Options, State};
+pub use layers::rows::FIRST_EXPIRING_ROW;
+pub use options::{Options, Retention, SpaceOptions};
+pub use read::{
+    Change, ChangePage, ChangedKeys, RangeScan, history, list, list_short, revision_at,
+};
+pub use state::State;
+pub use tables::backups::BackupsView;
+pub use tables::forgotten::ForgottenView;
+pub use tables::leases::LeaseTime;
+pub use tables::maintenance::MaintenanceView;
+pub use tables::short_history::{HistoryLimit, ShortHistory};

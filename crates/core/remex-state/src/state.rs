@@ -1,152 +1,36 @@
-//! The replicated state machine and its options.
+//! [`State`]: opens the layers and the tables, and returns what the tables have in memory.
 
+use std::collections::BTreeSet;
 use std::fmt;
-use std::ops::Bound;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
+use std::time::Duration;
 
-use remex_engine::{Direction, Engine};
-use remex_model::{ClusterSettings, Index, KeyRange, Membership, Revision, Term};
+use bytes::Bytes;
+use remex_engine::Engine;
+use remex_model::auth::Rules;
+use remex_model::quota::QuotaUsage;
+use remex_model::{ClusterSettings, HistoryEnd, Index, Key, KeyRange, Membership, Revision, Term};
 
-use crate::audit::AuditIndex;
-use crate::backups::StoredBackups;
-use crate::buffer::Buffer;
 use crate::error::Fatal;
-use crate::flush::{SpareBuffer, flush_bytes};
-use crate::forgotten::{Forgotten, StoredForgotten};
-use crate::history::Retention;
-use crate::layers::LowerLayers;
-use crate::leases::Leases;
-use crate::maintenance::StoredMaintenance;
-use crate::meta::Meta;
-use crate::read::Counts;
-use crate::record_cache::RecordCache;
-use crate::requests::Requests;
-use crate::rows;
-use crate::rules::StoredRules;
-use crate::sessions::Sessions;
-use crate::settings::{PrefixLimits, StoredSettings};
-use crate::space::{SpaceOptions, count_keys};
-use crate::stamps::Stamp;
-use crate::usage::Usage;
-
-/// Options for memory use and retention.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Options {
-    /// Size of the write buffer of a large store in bytes. [`State::should_flush`] returns true above
-    /// it. During a flush, two buffers are in memory.
-    pub buffer_bytes_max: usize,
-    /// Memory limit of the record cache, in bytes.
-    pub recent_bytes_max: usize,
-    /// The limits of the history. They may differ between nodes.
-    pub retention: Retention,
-    /// Size of the history that fits on the disk. It also limits the setting of the cluster.
-    pub history_disk_bytes: u64,
-    /// The quota and the auto-compaction of this node.
-    pub space: SpaceOptions,
-    /// Maximum number of stored idempotency keys. It influences the outcome of commands, so it **must
-    /// be the same on all nodes**. Therefore `remex serve` has no option for it.
-    pub request_keys_max: usize,
-    /// Maximum size of all stored idempotency keys and their outcomes, in bytes. **Must be the same on
-    /// all nodes.**
-    pub request_bytes_max: usize,
-    /// The session of this node. A node responds only to its own proposals, so it does not execute the
-    /// reads in transactions of other sessions. `None` executes all reads.
-    pub session: Option<u64>,
-}
-
-impl Default for Options {
-    fn default() -> Self {
-        Self {
-            buffer_bytes_max: 32 << 20,
-            recent_bytes_max: 48 << 20,
-            retention: Retention::default(),
-            history_disk_bytes: u64::MAX,
-            space: SpaceOptions::default(),
-            request_keys_max: 65_536,
-            request_bytes_max: 32 << 20,
-            session: None,
-        }
-    }
-}
-
-/// The oldest revision and the oldest stored idempotency key that are still needed. Compaction removes
-/// older rows. Both values increase only after a flush is durable: after a crash, the node continues
-/// from the previous flush, which still needs the older rows.
-#[derive(Debug, Default)]
-pub(crate) struct Droppable {
-    oldest: AtomicU64,
-    first_request: AtomicU64,
-    prefixes: RwLock<PrefixLimits>,
-    audit: RwLock<AuditIndex>,
-    forgotten: RwLock<Arc<Forgotten>>,
-}
-
-impl Droppable {
-    pub(crate) fn raise(
-        &self,
-        meta: &Meta,
-        prefixes: PrefixLimits,
-        audit: AuditIndex,
-        forgotten: &Arc<Forgotten>,
-    ) {
-        *self.audit.write().unwrap_or_else(PoisonError::into_inner) = audit;
-        *self.prefixes.write().unwrap_or_else(PoisonError::into_inner) = prefixes;
-        let oldest = self.oldest.swap(meta.history.oldest().get(), Ordering::Release);
-        let first_request = self.first_request.swap(meta.requests.0, Ordering::Release);
-        // The table loses a key only after the oldest revision has passed its values.
-        *self.forgotten.write().unwrap_or_else(PoisonError::into_inner) = Arc::clone(forgotten);
-        debug_assert!(oldest <= meta.history.oldest().get(), "removed history never returns");
-        assert!(first_request <= meta.requests.0, "a removed idempotency key never returns");
-    }
-
-    pub(crate) fn oldest(&self) -> Revision {
-        Revision(self.oldest.load(Ordering::Acquire))
-    }
-
-    fn drops(&self, row: &[u8]) -> bool {
-        if row.first() == Some(&rows::AUDIT) {
-            return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
-        }
-        if self.forgotten.read().unwrap_or_else(PoisonError::into_inner).drops(row) {
-            return true;
-        }
-        let oldest = self.oldest();
-        let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
-        rows::is_expired(row, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
-    }
-}
+use crate::layers::Layers;
+use crate::options::{Options, SpaceOptions};
+use crate::tables::Tables;
+use crate::tables::backups::BackupsView;
+use crate::tables::forgotten::ForgottenView;
+use crate::tables::leases::LeaseTime;
+use crate::tables::maintenance::MaintenanceView;
+use crate::tables::meta::Meta;
+use crate::tables::short_history::{HistoryLimit, ShortHistory};
 
 /// The replicated state machine.
 pub struct State<E> {
-    pub(crate) options: Options,
-    /// The write buffer that receives the changes of applied entries.
-    pub(crate) active: Buffer,
-    /// The size at which the active buffer is full.
-    pub(crate) flush_bytes: usize,
-    pub(crate) spare: SpareBuffer,
-    pub(crate) lower: LowerLayers<E>,
-    pub(crate) counts: Counts,
-    /// The values of the row `meta`. [`Meta::requests`] is outdated here: a flush copies the current
-    /// values from [`State::requests`].
-    pub(crate) meta: Meta,
-    pub(crate) requests: Requests,
-    pub(crate) leases: Leases,
-    pub(crate) sessions: Sessions,
-    pub(crate) settings: StoredSettings,
-    pub(crate) rules: StoredRules,
-    pub(crate) usage: Usage,
-    pub(crate) audit: AuditIndex,
-    pub(crate) maintenance: StoredMaintenance,
-    pub(crate) backups: StoredBackups,
-    pub(crate) forgotten: StoredForgotten,
-    pub(crate) last_stamp: Option<Stamp>,
-    /// The last entry that has created a revision since the state was opened, or 0.
-    pub(crate) stamped_entry: Index,
+    pub(crate) layers: Layers<E>,
+    pub(crate) tables: Tables,
+    /// See [`Options::session`].
+    pub(crate) session: Option<u64>,
     pub(crate) durable: Index,
     /// Whether the next flush removes the history from the engine: see [`State::drop_history`].
     pub(crate) drops_history: bool,
-    pub(crate) droppable: Arc<Droppable>,
     pub(crate) poisoned: bool,
 }
 
@@ -166,78 +50,21 @@ impl<E: Engine> State<E> {
         options: Options,
         founded: Option<Membership>,
     ) -> Result<Self, Fatal> {
-        let meta = match (engine.get(&[rows::META])?, founded) {
-            (Some(row), _) => Meta::decode(row)?,
-            (None, Some(membership)) => {
-                let (meta, mut row) = (Meta::initial(membership), Vec::new());
-                meta.encode(&mut row);
-                engine.ingest(&mut |sink| sink.put(&[rows::META], &row))?;
-                meta
-            }
-            (None, None) => Meta::new(),
-        };
-        let requests = read_requests(&*engine, &options, meta.requests)?;
-        let (leases, sessions) = (Leases::read(&*engine)?, Sessions::read(&*engine)?);
-        let droppable = Arc::new(Droppable::default());
-        let mut settings = StoredSettings::read(&*engine)?;
-        let ((quotas, mut usage), audit) = (Usage::read(&*engine)?, AuditIndex::read(&*engine)?);
-        usage.total = options.space.quota_bytes.map(|_| count_keys(&*engine)).transpose()?;
-        Arc::make_mut(&mut settings.settings).set_quotas(Arc::new(quotas));
-        let (forgotten, last_stamp) =
-            (StoredForgotten::read(&*engine)?, Stamp::read_last(&*engine)?);
-        droppable.raise(&meta, settings.limits(), audit, &forgotten.current);
-        let filter = Arc::clone(&droppable);
-        engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
-        engine.expect_gets_below(&[rows::HISTORY]);
-        let flush_bytes = flush_bytes(&options, engine.disk_bytes());
-        let durable = meta.applied;
-        let rules = StoredRules::read(&*engine)?;
-        let maintenance = StoredMaintenance::read(&*engine)?;
-        let backups = StoredBackups::read(&*engine)?;
-        let state = Self {
-            options,
-            active: Buffer::default().reserved(flush_bytes),
-            flush_bytes,
-            spare: SpareBuffer::default(),
-            lower: LowerLayers {
-                engine,
-                frozen: None,
-                record_cache: RecordCache::new(
-                    options.recent_bytes_max,
-                    options.session.unwrap_or(0),
-                ),
-            },
-            counts: Counts::default(),
-            meta,
-            requests,
-            leases,
-            sessions,
-            settings,
-            rules,
-            usage,
-            audit,
-            maintenance,
-            backups,
-            forgotten,
-            last_stamp,
-            stamped_entry: Index(0),
-            durable,
-            drops_history: false,
-            droppable,
-            poisoned: false,
-        };
-        state.publish_sizes();
-        Ok(state)
+        let Options { buffer_bytes_max, recent_bytes_max, session, .. } = options;
+        let tables = Tables::read(&*engine, Meta::open(&*engine, founded)?, &options)?;
+        let layers = Layers::new(engine, buffer_bytes_max, recent_bytes_max, session.unwrap_or(0));
+        let durable = tables.meta.applied;
+        Ok(Self { layers, tables, session, durable, drops_history: false, poisoned: false })
     }
 
     /// Returns the last applied entry, or 0 before the first one.
     pub fn applied(&self) -> Index {
-        self.meta.applied
+        self.tables.meta.applied
     }
 
     /// Returns the term of the last applied entry.
     pub fn applied_term(&self) -> Term {
-        self.meta.term
+        self.tables.meta.term
     }
 
     /// Returns the last entry whose changes are in the engine. The log must keep all entries after
@@ -248,42 +75,129 @@ impl<E: Engine> State<E> {
 
     /// Returns the membership after the last applied entry.
     pub fn membership(&self) -> Arc<Membership> {
-        Arc::clone(&self.meta.membership)
+        Arc::clone(&self.tables.meta.membership)
     }
 
     /// Returns the revision of the store.
     pub fn revision(&self) -> Revision {
-        self.meta.revision
+        self.tables.meta.revision
     }
 
     /// Returns the time of the last batch, in milliseconds since 1970.
     pub fn time_ms(&self) -> u64 {
-        self.meta.time_ms
+        self.tables.meta.time_ms
     }
 
-    /// Returns the oldest readable revision. Changes after this revision are available, but its own
-    /// changes may not be.
-    pub fn oldest_revision(&self) -> Revision {
-        self.meta.history.oldest()
-    }
-
-    /// Returns the oldest revision at which all keys of a range are readable.
-    pub fn oldest_in(&self, range: &KeyRange) -> Revision {
-        self.settings.oldest_in(range).unwrap_or_default().max(self.oldest_revision())
+    /// Returns the state hash, which is equal on all nodes after the same entry.
+    pub fn hash(&self) -> u64 {
+        self.tables.meta.digest.0
     }
 
     /// Returns the settings of the cluster.
     pub fn settings(&self) -> &Arc<ClusterSettings> {
-        &self.settings.settings
+        &self.tables.settings.current
+    }
+
+    /// Returns the users, roles and tokens.
+    pub fn rules(&self) -> &Arc<Rules> {
+        &self.tables.rules.current
+    }
+
+    /// Returns all quotas with their usage of bytes, keys and leases.
+    pub fn quotas(&self) -> Vec<QuotaUsage> {
+        let Tables { usage, rules, leases, .. } = &self.tables;
+        let quotas = self.settings().quotas.0.values();
+        quotas.map(|quota| usage.report(quota, &rules.current, leases)).collect()
+    }
+
+    /// Returns the compaction mark and the alarms. A clone of the view shows later changes too.
+    pub fn maintenance(&self) -> &MaintenanceView {
+        &self.tables.maintenance.current
+    }
+
+    /// Returns the schedule and the jobs of backups.
+    pub fn backups(&self) -> &BackupsView {
+        &self.tables.backups.current
+    }
+
+    /// Returns the erased keys.
+    pub fn forgotten(&self) -> &ForgottenView {
+        &self.tables.forgotten.view
+    }
+
+    /// Returns the last entry that has erased a key, or 0. Older snapshots contain the erased values.
+    pub fn last_erasure(&self) -> Index {
+        self.tables.forgotten.current.index
+    }
+
+    /// Returns the keys that the table must keep, each with the size of its entry. The result can differ between nodes.
+    pub fn erased_keys(&self) -> impl Iterator<Item = (&Bytes, usize)> {
+        self.tables.forgotten.current.needed(self.oldest_revision(), &self.tables.audit)
+    }
+}
+
+/// The extent of the history, which can differ between nodes.
+impl<E: Engine> State<E> {
+    /// Returns the oldest readable revision. Changes after this revision are available, but its own
+    /// changes may not be.
+    pub fn oldest_revision(&self) -> Revision {
+        self.tables.meta.history.oldest()
+    }
+
+    /// Returns the oldest readable revision of the state in the engine.
+    pub fn durable_oldest_revision(&self) -> Revision {
+        self.tables.droppable.oldest()
+    }
+
+    /// Returns the oldest revision at which all keys of a range are readable.
+    pub fn oldest_in(&self, range: &KeyRange) -> Revision {
+        self.tables.timeline().oldest_in(range)
+    }
+
+    /// Returns the revision from which on a key is readable at every revision.
+    pub fn oldest_of(&self, key: &Key) -> Revision {
+        self.tables.timeline().oldest_of(key)
+    }
+
+    /// Returns [`State::oldest_in`] with the setting that has removed the earlier revisions. The result has no time.
+    pub fn history_end(&self, range: &KeyRange) -> HistoryEnd {
+        self.tables.timeline().history_end(range)
+    }
+
+    /// Returns the size of the readable history before compression.
+    pub fn history_bytes(&self) -> u64 {
+        self.tables.meta.history.sizes().0
+    }
+
+    /// Returns the prefixes that have or recently had their own history limits. The result can differ between nodes.
+    pub fn history_prefixes(&self) -> impl Iterator<Item = &Bytes> {
+        self.tables.settings.histories().map(|(prefix, _)| prefix)
+    }
+
+    /// Returns the quota and the auto-compaction of this node.
+    pub fn space_options(&self) -> SpaceOptions {
+        self.tables.space.options
+    }
+
+    /// Returns the short histories of the store, and of the prefixes that have their own age limit.
+    pub fn short_histories(&self, now_ms: u64) -> Vec<ShortHistory> {
+        ShortHistory::find(&self.tables, now_ms)
+    }
+
+    /// Returns the oldest readable revision if the quota of this node has ended the history there.
+    pub fn dropped_for_quota(&self) -> Option<Revision> {
+        let short = self.short_histories(self.time_ms());
+        let is_quota = short.iter().any(|it| matches!(it.limit, HistoryLimit::Quota(_)));
+        is_quota.then(|| self.oldest_revision())
     }
 
     /// Drops the whole history, independent of retention. The current revision becomes the oldest
     /// readable one, and the next flush removes the history from the engine. This frees space on a
     /// full disk. Other nodes and the state hash are not affected.
     pub fn drop_history(&mut self) {
-        self.meta.drop_history();
+        self.tables.meta.drop_history();
         self.drops_history = true;
-        self.publish_sizes();
+        self.tables.publish_sizes();
     }
 
     /// Drops the history before the compaction mark. After the next flush, a compaction of the engine removes its rows.
@@ -291,29 +205,105 @@ impl<E: Engine> State<E> {
     pub fn drop_compacted_history(&mut self) {
         let mark = self.maintenance().get().compaction_mark.unwrap_or_default();
         // The oldest revision is readable, so it must not be in a gap.
-        let oldest = self.meta.history.end_of_gap(mark).unwrap_or(mark);
-        self.meta.history.drop_before(oldest);
-        self.publish_sizes();
+        let oldest = self.tables.meta.history.end_of_gap(mark).unwrap_or(mark);
+        self.tables.meta.history.drop_before(oldest);
+        self.tables.publish_sizes();
     }
 
-    /// Returns the oldest readable revision of the state in the engine.
-    pub fn durable_oldest_revision(&self) -> Revision {
-        self.droppable.oldest()
+    /// Drops the history before the compaction mark, or else the older half of the history.
+    pub fn shorten_history(&mut self) {
+        let oldest = self.oldest_revision();
+        self.drop_compacted_history();
+        if self.oldest_revision() == oldest {
+            match self.tables.meta.history.middle() {
+                Some(middle) => self.tables.meta.history.drop_before(middle),
+                None => self.tables.meta.drop_history(),
+            }
+        }
+        self.tables.publish_sizes();
     }
 
-    /// Returns the state hash, which is equal on all nodes after the same entry.
-    pub fn hash(&self) -> u64 {
-        self.meta.digest.0
+    /// Drops the history before a revision that has reached [`SpaceOptions::compaction_age`].
+    pub fn compact_automatically(&mut self, aged: Revision) {
+        let history = &mut self.tables.meta.history;
+        let mark = history.before(aged, self.tables.space.options.spared_revisions);
+        if mark > Revision(1) {
+            // A watch may start at the mark, so the changes of that revision stay.
+            history.drop_before(history.before(mark, 1));
+            self.maintenance().raise_own_mark(mark);
+            self.tables.publish_sizes();
+        }
+    }
+}
+
+/// Leases and client sessions.
+impl<E: Engine> State<E> {
+    /// Returns all leases except client sessions, ordered by id.
+    pub fn leases(&self) -> impl Iterator<Item = LeaseTime> {
+        self.tables.leases.after(0)
     }
 
-    /// Returns the write buffers, from the newest to the oldest.
-    pub(crate) fn buffers(&self) -> impl Iterator<Item = &Buffer> {
-        [Some(&self.active), self.lower.frozen.as_deref()].into_iter().flatten()
+    /// Returns a lease. `None` if it does not exist.
+    pub fn lease(&self, lease: u64) -> Option<LeaseTime> {
+        self.tables.leases.time(lease)
     }
 
-    /// Returns the memory use of changes that are not in the engine yet, in bytes.
-    pub fn buffer_bytes(&self) -> usize {
-        self.active.bytes + self.lower.frozen.as_ref().map_or(0, |frozen| frozen.bytes)
+    /// Returns the number of leases, without client sessions.
+    pub fn lease_count(&self) -> usize {
+        self.tables.leases.count()
+    }
+
+    /// Returns the number of client sessions.
+    pub fn session_count(&self) -> usize {
+        self.tables.leases.sessions
+    }
+
+    /// Returns the id of the user that has granted a lease, or 0. `None` if the lease does not exist.
+    pub fn lease_owner(&self, lease: u64) -> Option<u64> {
+        self.tables.leases.get(lease).map(|lease| lease.owner)
+    }
+
+    /// Returns the ids of all users that have a lease or a client session, including removed users.
+    pub fn lease_owners(&self) -> BTreeSet<u64> {
+        self.tables.leases.owners()
+    }
+
+    /// Returns the leases and client sessions of a user with a higher id than `after`.
+    pub fn leases_of(&self, owner: u64, after: u64) -> impl Iterator<Item = u64> {
+        self.tables.leases.owned_by(owner, after)
+    }
+
+    /// Returns the number of leases or of client sessions that a user has.
+    pub fn count_owned(&self, owner: u64, is_session: bool) -> u64 {
+        self.tables.leases.count_owned(owner, is_session)
+    }
+
+    /// Stores the clock of this node when it applied the last entry, for [`State::read_leases`].
+    pub fn set_applied_at(&mut self, now: Duration) {
+        self.tables.leases.applied_at = now;
+    }
+
+    /// Returns whether the leader must make a batch now: a lease has ended, the last batch is too old, or keys
+    /// must be counted for a quota.
+    /// `term` and `steady_ms` are the term and the monotonic clock of the leader.
+    pub fn needs_lease_batch(&self, term: Term, steady_ms: u64) -> bool {
+        self.tables.usage.is_counting() || self.tables.leases.needs_batch(term, steady_ms)
+    }
+
+    /// Returns the time of the lease clock after `ahead_ms`, and the leases that expire after `after_ms` and up to that
+    /// time. Omits client sessions. `now` is the clock of [`State::set_applied_at`].
+    pub fn leases_expiring(&self, after_ms: u64, ahead_ms: u64, now: Duration) -> (u64, Vec<u64>) {
+        self.tables.leases.expiring(after_ms, ahead_ms, now)
+    }
+
+    /// Returns whether a lease has ended, but still has keys.
+    pub fn has_remaining_keys(&self, lease: u64) -> bool {
+        self.tables.leases.has_remaining_keys(lease)
+    }
+
+    /// Returns the ended lease for which the leader must propose the next step, which is a revoke.
+    pub fn next_unfinished_lease(&self) -> Option<u64> {
+        self.tables.leases.next_unfinished()
     }
 }
 
@@ -321,33 +311,10 @@ impl<E> fmt::Debug for State<E> {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         formatter
             .debug_struct("State")
-            .field("applied", &self.meta.applied)
+            .field("applied", &self.tables.meta.applied)
             .field("durable", &self.durable)
-            .field("revision", &self.meta.revision)
-            .field("buffered_changes", &self.active.log.len())
+            .field("revision", &self.tables.meta.revision)
+            .field("buffered_changes", &self.layers.active.log.len())
             .finish_non_exhaustive()
     }
-}
-
-fn read_requests<E: Engine>(
-    engine: &E,
-    options: &Options,
-    (first, next): (u64, u64),
-) -> Result<Requests, Fatal> {
-    let mut requests = Requests::new(options.request_keys_max, options.request_bytes_max, first);
-    let start = rows::numbered_key(rows::REQUESTS, first);
-    let end = rows::numbered_key(rows::REQUESTS, next);
-    let (start, end) = (Bound::Included(&start[..]), Bound::Excluded(&end[..]));
-    for row in engine.scan(start, end, Direction::Forward) {
-        let (key, value) = row?;
-        if rows::number(&key) != Some(requests.next()) {
-            break;
-        }
-        requests.restore(value)?;
-    }
-    if requests.next() != next {
-        let found = requests.next() - first;
-        return Err(Fatal::Missing { table: "requests", found, expected: next - first });
-    }
-    Ok(requests)
 }

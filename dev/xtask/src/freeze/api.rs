@@ -124,7 +124,7 @@ fn implemented_traits(syntax: &Syntax<'_>, blocks: &[&Value]) -> Vec<String> {
     let syntax = Syntax { is_static: true, ..syntax.clone() };
     let mut bounds = BTreeMap::<String, Vec<String>>::new();
     for block in blocks {
-        let name = syntax.of_path(&block["trait"]);
+        let (name, of_type) = (syntax.of_path(&block["trait"]), syntax.of_type(&block["for"]));
         let mut parameters = list(&block["generics"]["params"]).iter();
         let is_promised = block["blanket_impl"].is_null()
             && block["is_negative"] == false
@@ -133,9 +133,11 @@ fn implemented_traits(syntax: &Syntax<'_>, blocks: &[&Value]) -> Vec<String> {
             // The derive macros also implement unstable traits.
             && !name.ends_with("StructuralPartialEq")
             && !name.ends_with("TrivialClone")
-            && !name.ends_with("<_>");
+            && !name.ends_with("<_>")
+            // Programs cannot name the inner types to which a released type converts.
+            && of_type != "_";
         if is_promised {
-            bounds.entry(syntax.of_type(&block["for"])).or_default().push(name);
+            bounds.entry(of_type).or_default().push(name);
         }
     }
     let line = |(of_type, traits): (String, Vec<String>)| {

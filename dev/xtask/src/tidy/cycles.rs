@@ -18,6 +18,7 @@ const CRATES: &[&str] = &[
     "core/remex-input",
     "node/remex-ops",
     "api/remex-server",
+    "core/remex-state",
     "node/remex-tls",
 ];
 

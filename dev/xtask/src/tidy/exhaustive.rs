@@ -6,6 +6,9 @@ use super::{Finding, Tree};
 pub const PUBLIC_CRATES: &[&str] =
     &["remex-model", "remex-tls", "remex", "remex-client", "remex-http", "remex-dialects"];
 
+/// Of this crate, only the items that `remex-model` exports are public.
+const INNER_CRATE: &str = "remex-command";
+
 /// The folder with one folder of frozen files for each release.
 pub const RELEASES: &str = "crates/app/remex-cli/tests/releases";
 
@@ -15,12 +18,16 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
         let ["crates", _, owner, "src", ..] = path.split('/').collect::<Vec<_>>()[..] else {
             continue;
         };
+        let is_inner = owner == INNER_CRATE;
+        let owner = if is_inner { "remex-model" } else { owner };
         if !PUBLIC_CRATES.contains(&owner) {
             continue;
         }
         let lines: Vec<&str> = text.lines().map(str::trim).collect();
         for at in 0..lines.len() {
             let Some(name) = exhaustive_type(&lines[at..]) else { continue };
+            let exported = if is_inner { exported_name(tree, path, name) } else { Some(name) };
+            let Some(name) = exported else { continue };
             if !is_marked(&lines[..at]) && !is_released(tree, owner, name) {
                 findings.push(format!(
                     "{path}:{}: the new public type {name} could never grow; give it \
@@ -31,6 +38,19 @@ pub(super) fn check(tree: &Tree) -> Vec<Finding> {
         }
     }
     findings
+}
+
+/// Returns the name under which `remex-model` exports a type of [`INNER_CRATE`], by itself or with its module.
+fn exported_name<'a>(tree: &'a Tree, path: &str, name: &'a str) -> Option<&'a str> {
+    let files = tree.files_ending(".rs").filter(|(path, _)| path.contains("/remex-model/src/"));
+    let uses = files.flat_map(|(_, text)| text.split("pub use remex_command::").skip(1));
+    let items =
+        uses.filter_map(|rest| rest.split(';').next()).flat_map(|list| list.split([',', '{', '}']));
+    items.filter_map(|item| item.trim().rsplit("::").next()).find_map(|item| {
+        let (own, exported) = item.split_once(" as ").unwrap_or((item, name));
+        let is_module = path.trim_end_matches(".rs").split('/').any(|part| part == own);
+        (own == name || own == "*" || is_module).then_some(exported)
+    })
 }
 
 /// Returns the name of the public enum, or struct without private fields, that starts in the first
@@ -106,6 +126,27 @@ mod tests {
             assert_eq!(findings("remex-log", source), 0, "{source}");
         }
         assert_eq!(findings("remex-client", "pub enum Old {}"), 1);
+    }
+
+    #[test]
+    fn type_of_the_inner_crate_is_found_only_if_it_is_exported() {
+        for (export, count) in [
+            ("{A, New}", 1),
+            ("quota::New", 1),
+            ("{New as B}", 1),
+            ("{quota}", 1),
+            ("quota::{A}", 0),
+            ("{A as New}", 0),
+        ] {
+            let files = [
+                (
+                    "crates/core/remex-model/src/lib.rs",
+                    &format!("pub use remex_command::{export};")[..],
+                ),
+                ("crates/core/remex-command/src/quota.rs", "pub enum New {}"),
+            ];
+            assert_eq!(check(&Tree::of(&files)).len(), count, "{export}");
+        }
     }
 
     #[test]

@@ -1,6 +1,6 @@
 //! Encoding of a [`RuleChange`] in the log, and of the [`Rules`] as rows.
 //!
-//! A change is a tag and the fields of its variant in their order. See [`crate::Command`] for `bytes` and `range`.
+//! A change is a tag and the fields of its variant in their order. See the module `codec` for `bytes` and `range`.
 //!
 //! ```text
 //! name         bytes

@@ -2,14 +2,12 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
-use std::collections::BTreeSet;
-
 use bytes::Bytes;
 
 use super::{Name, Permission, RuleChange, Rules, User, Verb, describe_range};
 use crate::{
-    Caller, Command, Error, ErrorCode, Key, KeyRange, Operation, RequestKey, SESSION_ID_MIN,
-    SettingId, Write,
+    Action, Caller, Command, Error, ErrorCode, Key, KeyRange, Keys, Op, SESSION_ID_MIN, SettingId,
+    Touch,
 };
 
 /// The access that a request needs.
@@ -120,10 +118,20 @@ impl Rules {
         now_ms: u64,
         need: Need<'_>,
     ) -> Result<Identity, Error> {
+        self.check_caller(caller, now_ms, |check| check.need(need))
+    }
+
+    /// Identifies a caller, and runs `check` unless everything is allowed.
+    fn check_caller(
+        &self,
+        caller: &Caller,
+        now_ms: u64,
+        check: impl FnOnce(Check<'_>) -> Result<(), Error>,
+    ) -> Result<Identity, Error> {
         let identity = self.identify(caller, now_ms);
         if !identity.is_unrestricted {
             let name = identity.user.as_ref().ok_or_else(|| caller.unauthenticated())?;
-            Check { rules: self, name, user: self.user(name)?, caller }.need(need)?;
+            check(Check { rules: self, name, user: self.user(name)?, caller })?;
         }
         Ok(identity)
     }
@@ -157,6 +165,23 @@ impl Rules {
     }
 }
 
+impl Op {
+    /// Decides whether a caller may do everything in the footprint, in all branches. `wants_previous` means that the caller gets
+    /// the replaced values. Each of [`Proposal::lease_uses`](crate::Proposal::lease_uses) also needs [`Need::Lease`].
+    ///
+    /// # Errors
+    /// See [`Rules::authorize`].
+    pub fn authorize(
+        &self,
+        rules: &Rules,
+        caller: &Caller,
+        now_ms: u64,
+        wants_previous: bool,
+    ) -> Result<Identity, Error> {
+        rules.check_caller(caller, now_ms, |check| check.op(self, wants_previous))
+    }
+}
+
 /// Checks the requests of a user without the role root.
 struct Check<'a> {
     rules: &'a Rules,
@@ -174,12 +199,7 @@ impl<'a> Check<'a> {
             Need::Range(verb, range) => self.range(verb, range),
             Need::Ranges(verb, ranges) => ranges.iter().try_for_each(|it| self.range(verb, it)),
             Need::Command { command, wants_previous } => {
-                let Command { conditions, writes, delete_step, request_key: _, origin: _ } =
-                    command;
-                conditions.iter().try_for_each(|it| self.key(Verb::Read, it.key.as_bytes()))?;
-                // The range comes first, so that the error does not name an existing key.
-                delete_step.iter().try_for_each(|step| self.range(Verb::Write, &step.range))?;
-                writes.iter().try_for_each(|write| self.write(write, wants_previous))
+                self.op(&command.to_proposal().op, wants_previous)
             }
             Need::Lease { lease, owner, verb, keys } => {
                 if owner != 0 && owner != self.user.id {
@@ -196,41 +216,44 @@ impl<'a> Check<'a> {
         }
     }
 
-    fn write(&self, write: &Write, wants_previous: bool) -> Result<(), Error> {
-        let verbs: &[Verb] =
-            if wants_previous { &[Verb::Write, Verb::Read] } else { &[Verb::Write] };
-        match write {
-            Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
-                verbs.iter().try_for_each(|verb| self.key(*verb, key.as_bytes()))
+    fn op(&self, op: &Op, wants_previous: bool) -> Result<(), Error> {
+        op.footprint().try_for_each(|touch| self.touch(touch, wants_previous))
+    }
+
+    fn touch(&self, touch: Touch<'_>, wants_previous: bool) -> Result<(), Error> {
+        let keys = |verb| match touch.keys {
+            Keys::One(key) => self.key(verb, key.as_bytes()),
+            Keys::Range(range) => self.range(verb, range),
+            Keys::None => self.need(Need::Root),
+        };
+        match touch.action {
+            Action::Branch => Ok(()),
+            Action::Check(_) | Action::Guard(_) | Action::Compare(_) | Action::Read(_) => {
+                keys(Verb::Read)
             }
-            Write::DeleteRange { range } => {
-                verbs.iter().try_for_each(|verb| self.range(*verb, range))
+            Action::Put(_) | Action::SetLease | Action::Delete if wants_previous => {
+                keys(Verb::Write).and_then(|()| keys(Verb::Read))
             }
-            Write::Transaction(transaction) => {
-                transaction
-                    .comparisons
-                    .iter()
-                    .try_for_each(|it| self.range(Verb::Read, &it.range))?;
-                transaction.operations().try_for_each(|operation| match operation {
-                    Operation::Read(list) => self.range(Verb::Read, &list.range),
-                    Operation::Write(write) => self.write(write, wants_previous),
-                })
+            Action::Put(_) | Action::SetLease | Action::Delete | Action::DeleteInSteps => {
+                keys(Verb::Write)
             }
-            Write::GrantLease { lease, .. }
-            | Write::RenewLease { lease }
-            | Write::RevokeLease { lease } => {
+            Action::Grant | Action::Renew | Action::Revoke | Action::Abort => {
                 // Clients also open a session for a transaction that only reads.
-                let is_enough = |verb: Verb| *lease >= SESSION_ID_MIN || verb.includes(Verb::Write);
+                let is_enough =
+                    |verb: Verb| touch.lease >= SESSION_ID_MIN || verb.includes(Verb::Write);
                 match self.rules.permissions(self.user).any(|(_, it)| is_enough(it.verb)) {
                     true => Ok(()),
                     false => Err(self.lacks(Verb::Write, "any key")),
                 }
             }
-            Write::Set { setting, prefix, .. } => {
-                self.need(SettingNeed::of(setting.id(), prefix).need())
+            Action::Manage => keys(Verb::Admin),
+            Action::Configure(setting, prefix, _) => {
+                self.need(SettingNeed::of(setting, prefix).need())
             }
-            Write::Auth(change) if self.is_own(change) => Ok(()),
-            Write::Admin(_) | Write::Auth(_) | Write::SetFirst { .. } => self.need(Need::Root),
+            Action::ChangeRules(change) if self.is_own(change) => Ok(()),
+            Action::ChangeRules(_) | Action::Admin(_) | Action::Initialize(..) | Action::Import => {
+                self.need(Need::Root)
+            }
         }
     }
 
@@ -300,42 +323,5 @@ impl<'a> Check<'a> {
     fn deny(&self, reason: &str) -> Error {
         Error::new(ErrorCode::Denied, format!("the user `{}` {reason}", self.name))
             .hint("to see the permissions of this user, run: remex auth whoami")
-    }
-}
-
-impl Command {
-    /// Returns the leases and the session that the command names, in all branches.
-    pub fn lease_uses(&self) -> BTreeSet<(u64, LeaseUse)> {
-        let mut uses = BTreeSet::new();
-        if let Some(RequestKey::Session(request)) = &self.request_key {
-            uses.insert((request.lease, LeaseUse::Attach));
-        }
-        self.writes.iter().for_each(|write| add_lease_uses(write, &mut uses));
-        uses
-    }
-}
-
-fn add_lease_uses(write: &Write, uses: &mut BTreeSet<(u64, LeaseUse)>) {
-    match write {
-        Write::Put { lease, .. } | Write::SetLease { lease, .. } => {
-            uses.extend((*lease != 0).then_some((*lease, LeaseUse::Attach)));
-        }
-        Write::RenewLease { lease } | Write::RevokeLease { lease } => {
-            uses.insert((*lease, LeaseUse::Control));
-        }
-        Write::Transaction(transaction) => {
-            for operation in transaction.operations() {
-                if let Operation::Write(write) = operation {
-                    add_lease_uses(write, uses);
-                }
-            }
-        }
-        Write::Delete { .. }
-        | Write::DeleteRange { .. }
-        | Write::GrantLease { .. }
-        | Write::Set { .. }
-        | Write::SetFirst { .. }
-        | Write::Auth(_)
-        | Write::Admin(_) => {}
     }
 }

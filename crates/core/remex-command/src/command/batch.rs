@@ -40,14 +40,14 @@ pub struct ProposalId {
 
 /// A command that a node proposes for the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposal {
+pub struct EncodedProposal {
     /// Id of the proposal.
     pub id: ProposalId,
-    /// The encoded [`crate::Command`].
+    /// The encoded command.
     pub command: Bytes,
 }
 
-impl Proposal {
+impl EncodedProposal {
     /// Returns the size of the proposal in a batch, in bytes.
     pub fn encoded_bytes(&self) -> usize {
         20 + self.command.len()
@@ -78,7 +78,7 @@ pub struct Batch {
     /// The time of the leader.
     pub time: BatchTime,
     /// The commands, in the order in which they are applied.
-    pub commands: Vec<Proposal>,
+    pub commands: Vec<EncodedProposal>,
 }
 
 impl Batch {
@@ -89,7 +89,7 @@ impl Batch {
     pub fn decode(input: Bytes) -> Result<Self, DecodeError> {
         let mut decoder = Decoder::new(input);
         let time = Self::decode_time(&mut decoder)?;
-        let commands = decoder.list(20, "number of commands", Proposal::decode)?;
+        let commands = decoder.list(20, "number of commands", EncodedProposal::decode)?;
         decoder.finish()?;
         Ok(Self { time, commands })
     }
@@ -147,7 +147,7 @@ impl BatchBuilder {
     }
 
     /// Adds a command.
-    pub fn push(&mut self, proposal: &Proposal) {
+    pub fn push(&mut self, proposal: &EncodedProposal) {
         proposal.encode(&mut Encoder::new(&mut self.out));
         self.count += 1;
     }
@@ -177,7 +177,7 @@ mod tests {
 
     #[test]
     fn batch_decodes_to_its_commands_and_truncated_batch_is_rejected() {
-        let proposal = |sequence, text: &'static str| Proposal {
+        let proposal = |sequence, text: &'static str| EncodedProposal {
             id: ProposalId { session: 9, sequence },
             command: Bytes::from_static(text.as_bytes()),
         };

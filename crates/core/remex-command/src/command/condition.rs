@@ -1,8 +1,8 @@
-//! Conditions of a command. [`crate::Command`] describes their encoding.
+//! Conditions of a command. The module `codec` describes their encoding.
 
 use bytes::Bytes;
 
-use crate::{DecodeError, Decoder, Encoder, Key, Record, Revision};
+use crate::{ClusterVersion, DecodeError, Decoder, Encoder, Key, Record, Revision};
 
 /// A condition on one key, checked immediately before the writes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,6 +39,10 @@ impl Predicate {
 }
 
 impl Condition {
+    pub(crate) fn since(&self) -> ClusterVersion {
+        ClusterVersion(if matches!(self.test, Predicate::Value(_)) { 2 } else { 1 })
+    }
+
     pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u8(match self.test {
             Predicate::Revision(_) => 0,

@@ -1,10 +1,6 @@
 //! [`Guard`]: the condition that no key of a range has changed.
 //!
-//! A guarded command is encoded like a command whose only write has the kind 41:
-//!
-//! ```text
-//! u8 41, range, u64 revision, u64 number of keys, bytes request, u32 number of writes, puts and deletes
-//! ```
+//! Its encoding is `range, u64 revision, u64 number of keys, bytes request`.
 
 use bytes::Bytes;
 
@@ -34,64 +30,25 @@ impl Guard {
     /// the log format.
     pub const WORK_BYTES_MAX: usize = 20 << 20;
 
-    pub(super) const KIND: u8 = 41;
-
-    pub(super) fn encode(&self, writes: &[Write], encoder: &mut Encoder<'_>) {
-        encoder.u8(Self::KIND);
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         self.range.encode(encoder);
         encoder.u64(self.revision.get());
         encoder.u64(self.keys);
         encoder.bytes(&self.request);
-        encoder.count(writes.len());
-        writes.iter().for_each(|write| write.encode(encoder));
     }
 
-    /// Decodes the fields after the kind.
-    pub(super) fn decode(decoder: &mut Decoder) -> Result<(Self, Vec<Write>), DecodeError> {
-        let guard = Self {
+    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+        Ok(Self {
             range: KeyRange::decode(decoder)?,
             revision: Revision(decoder.u64("guarded revision")?),
             keys: decoder.u64("number of guarded keys")?,
             request: decoder.bytes("guarded request")?,
-        };
-        let writes: Vec<_> =
-            decoder.list(3, "number of writes", |decoder| Write::decode(decoder, 0))?;
-        match guard.allows(&writes) {
-            true => Ok((guard, writes)),
-            false => Err(DecodeError::unknown("kind of write", Self::KIND)),
-        }
+        })
     }
 
     /// Returns whether the range has few enough keys, and all writes are puts and deletes.
     pub(crate) fn allows(&self, writes: &[Write]) -> bool {
         self.keys <= Write::LARGE_RANGE_KEYS_MAX
             && writes.iter().all(|write| matches!(write, Write::Put { .. } | Write::Delete { .. }))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::{ClusterVersion, ExtendedCommand, RequestKey, Value};
-
-    #[test]
-    fn guarded_command_can_be_decoded() {
-        let (range, revision) = (KeyRange::prefix("a/"), Revision(7));
-        let guard = Guard { range, revision, keys: 3, request: "id".into() };
-        let put = Write::Put { key: "a/1".into(), value: Value::json("1"), lease: 5 };
-        let command = |writes| {
-            ExtendedCommand::guarded(guard.clone(), writes, Some(RequestKey::Text("key".into())))
-        };
-        for command in [vec![put, Write::Delete { key: "a/2".into() }], Vec::new()].map(command) {
-            assert_eq!(command.cluster_version(), ClusterVersion::UPDATES);
-            assert_eq!(command.to_released(), None);
-            let bytes = command.to_bytes();
-            assert_eq!(ExtendedCommand::decode(&bytes), Ok(command));
-            for end in 0..bytes.len() {
-                assert!(ExtendedCommand::decode(&bytes.slice(..end)).is_err(), "{end} bytes");
-            }
-        }
-        let other = command(vec![Write::RevokeLease { lease: 5 }]);
-        assert!(ExtendedCommand::decode(&other.to_bytes()).is_err());
     }
 }

@@ -1,6 +1,6 @@
 //! [`Import`]: keys and leases from another store, with their revisions.
 //!
-//! Encoding, in the notation of the module `command`:
+//! Encoding, in the notation of the module `codec`:
 //!
 //! ```text
 //! u64 revision, u8 is copy
@@ -112,8 +112,13 @@ impl Import {
     /// The highest revision. Later revisions of the store stay below 2^53, so they are exact in JSON.
     pub const REVISION_MAX: Revision = Revision(1 << 52);
 
-    /// The kind of write in the encoding.
-    pub(super) const KIND: u8 = 32;
+    /// Returns the size of all keys and values.
+    pub(crate) fn data_bytes(&self) -> usize {
+        let bytes = |ImportedChange { key, record, .. }: &ImportedChange| {
+            key.bytes().len() + record.as_ref().map_or(0, |it| it.value.bytes.len())
+        };
+        self.changes.iter().map(bytes).sum()
+    }
 
     /// Checks that the step respects the limits, and that a store can have its revisions.
     ///
@@ -147,8 +152,7 @@ impl Import {
         Ok(())
     }
 
-    pub(super) fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.u8(Self::KIND);
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         encoder.u64(self.revision.get());
         encoder.bool(self.is_copy);
         encoder.count(self.leases.len());
@@ -161,8 +165,7 @@ impl Import {
         self.changes.iter().for_each(|change| change.encode(encoder));
     }
 
-    /// Decodes the fields after the kind.
-    pub(super) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         let lease = |decoder: &mut Decoder| {
             Ok(ImportedLease {
                 id: decoder.u64("lease")?,

@@ -125,7 +125,7 @@ impl MaintenanceWrite {
         }
     }
 
-    pub(super) fn encode(self, encoder: &mut Encoder<'_>) {
+    pub(crate) fn encode(self, encoder: &mut Encoder<'_>) {
         match self {
             Self::Compact(revision) => {
                 encoder.u8(0);
@@ -142,7 +142,7 @@ impl MaintenanceWrite {
         }
     }
 
-    pub(super) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         match decoder.u8("kind of maintenance")? {
             0 => Ok(Self::Compact(Revision(decoder.u64("compaction mark")?))),
             1 => Alarm::decode(decoder).map(Self::Raise),

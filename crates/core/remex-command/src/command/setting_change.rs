@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 
-use crate::{DecodeError, Decoder, Encoder, Error, ErrorCode, SettingId};
+use crate::codec::tag;
+use crate::{DecodeError, Decoder, Encoder, Error, ErrorCode, Setting, SettingId, Write};
 
 /// Maximum length of a prefix with its own settings. Every write is compared with these prefixes.
 const PREFIX_BYTES_MAX: usize = 1024;
 
-/// Changes a setting of the cluster. It is the successor of [`Write::Set`](crate::Write::Set), and has the same
+/// Changes a setting of the cluster. It is the successor of [`Write::Set`], and has the same
 /// encoding.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -21,9 +22,6 @@ pub struct SettingChange {
 }
 
 impl SettingChange {
-    /// The kind of write in the log format.
-    pub(super) const KIND: u8 = 9;
-
     /// Creates a change from its fields.
     pub fn new(setting: SettingId, prefix: Bytes, value: Option<u64>) -> Self {
         Self { setting, prefix, value }
@@ -46,8 +44,14 @@ impl SettingChange {
         value.map_or(Ok(()), |value| setting.check(value))
     }
 
-    pub(super) fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.u8(Self::KIND);
+    /// Returns the write with the same encoding. It cannot name a setting that is newer than [`Setting`].
+    pub(crate) fn into_write(self) -> Result<Write, DecodeError> {
+        let Self { setting, prefix, value } = self;
+        Ok(Write::Set { setting: Setting::from_number(setting.number())?, prefix, value })
+    }
+
+    pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
+        encoder.u8(tag::SETTING);
         encoder.u8(self.setting.number());
         encoder.bytes(&self.prefix);
         encoder.bool(self.value.is_some());
@@ -55,7 +59,7 @@ impl SettingChange {
     }
 
     /// Decodes the fields after the kind of write.
-    pub(super) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
+    pub(crate) fn decode(decoder: &mut Decoder) -> Result<Self, DecodeError> {
         Ok(Self {
             setting: SettingId::from_number(decoder.u8("setting")?)?,
             prefix: decoder.bytes("prefix of the setting")?,

@@ -1,6 +1,6 @@
 //! Transactions: operations that are selected by comparisons and applied at one revision.
 //!
-//! Encoding (little-endian; see [`crate::Command`] for `bytes` and `range`):
+//! Encoding (little-endian; see the module `codec` for `bytes` and `range`):
 //!
 //! ```text
 //! transaction: u32 number of comparisons, comparisons, operations of `then`, operations of `otherwise`
@@ -14,12 +14,15 @@
 
 use bytes::Bytes;
 
+use crate::codec::{ABORT, tag};
 use crate::{
-    DecodeError, Decoder, Encoder, KeyRange, List, ListResponse, Order, Write, WriteResult,
+    DecodeError, Decoder, Encoder, KeyRange, List, ListResponse, Order, Visit, Walk, Write,
+    WriteResult,
 };
 
-/// Upper bound for the encoded size of a comparison or an operation without its keys and values, in bytes.
-const ITEM_BYTES: usize = 32;
+// The kinds of operations in the encoding.
+const WRITE: u8 = 0;
+const READ: u8 = 1;
 
 /// Operations that depend on the state of some keys. The semantics are those of etcd:
 /// - All comparisons, also those of inner transactions, are evaluated before the first operation.
@@ -125,40 +128,38 @@ impl Transaction {
 
     /// Returns whether no branch contains a write. Such a transaction needs no log entry.
     pub fn is_read_only(&self) -> bool {
-        self.operations().all(|operation| match operation {
-            Operation::Read(_) => true,
-            Operation::Write(Write::Transaction(inner)) => inner.is_read_only(),
-            Operation::Write(_) => false,
-        })
-    }
-
-    /// Returns an upper bound for the encoded size in bytes. Operations without data, for example reads of all
-    /// keys, also count for the size limit of a request.
-    pub(crate) fn data_bytes(&self) -> usize {
-        let comparisons = self.comparisons.iter().map(|comparison| {
-            let operand = match &comparison.field {
-                Field::Value(value) => value.len(),
-                Field::Json { pointer, operand } => pointer.len() + operand.len(),
-                _ => 0,
-            };
-            ITEM_BYTES + comparison.range.data_bytes() + operand
-        });
-        let operations = self.operations().map(|operation| match operation {
-            Operation::Write(write) => ITEM_BYTES + write.data_bytes(),
-            Operation::Read(list) => ITEM_BYTES + list.range.data_bytes(),
-        });
-        comparisons.chain(operations).sum()
+        !Walk::new(self).any(|visit| matches!(visit, Visit::Write(_) | Visit::Abort))
     }
 
     pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
-        encoder.count(self.comparisons.len());
-        for comparison in &self.comparisons {
-            comparison.encode(encoder);
-        }
-        for operations in [&self.then, &self.otherwise] {
-            encoder.count(operations.len());
-            for operation in operations {
-                operation.encode(encoder);
+        for (position, visit) in Walk::new(self).enumerate() {
+            match visit {
+                Visit::Begin(Self { comparisons, then, .. }) => {
+                    if position > 0 {
+                        encoder.raw(&[WRITE, tag::TRANSACTION]);
+                    }
+                    encoder.count(comparisons.len());
+                    comparisons.iter().for_each(|comparison| comparison.encode(encoder));
+                    encoder.count(then.len());
+                }
+                Visit::Otherwise(transaction) => encoder.count(transaction.otherwise.len()),
+                Visit::End => {}
+                Visit::Write(write) => {
+                    encoder.u8(WRITE);
+                    write.encode(encoder);
+                }
+                Visit::Abort => {
+                    encoder.u8(WRITE);
+                    ABORT.encode(encoder);
+                }
+                Visit::Read(List { range, limit, order, keys_only, count_max, .. }) => {
+                    encoder.u8(READ);
+                    range.encode(encoder);
+                    encoder.u32(u32::try_from(*limit).unwrap_or(u32::MAX));
+                    encoder.bool(*order == Order::Descending);
+                    encoder.bool(*keys_only);
+                    encoder.u64(*count_max);
+                }
             }
         }
     }
@@ -177,31 +178,10 @@ impl Transaction {
 }
 
 impl Operation {
-    /// Fails its transaction with [`Failure::ABORTED`](crate::Failure::ABORTED) if its branch is selected, so that nothing is
-    /// written. It renews the lease 0, which never exists, so every release with transactions applies it.
-    pub const ABORT: Self = Self::Write(Write::RenewLease { lease: 0 });
-
-    fn encode(&self, encoder: &mut Encoder<'_>) {
-        match self {
-            Self::Write(write) => {
-                encoder.u8(0);
-                write.encode(encoder);
-            }
-            Self::Read(List { range, limit, order, keys_only, count_max, .. }) => {
-                encoder.u8(1);
-                range.encode(encoder);
-                encoder.u32(u32::try_from(*limit).unwrap_or(u32::MAX));
-                encoder.bool(*order == Order::Descending);
-                encoder.bool(*keys_only);
-                encoder.u64(*count_max);
-            }
-        }
-    }
-
     fn decode(decoder: &mut Decoder, depth: u32) -> Result<Self, DecodeError> {
         match decoder.u8("kind of operation")? {
-            0 => Ok(Self::Write(Write::decode(decoder, depth + 1)?)),
-            1 => Ok(Self::Read(List {
+            WRITE => Ok(Self::Write(Write::decode(decoder, depth + 1)?)),
+            READ => Ok(Self::Read(List {
                 range: KeyRange::decode(decoder)?,
                 limit: decoder.u32("limit")? as usize,
                 order: match decoder.bool("is descending")? {
@@ -307,7 +287,7 @@ mod tests {
             otherwise: vec![Operation::Write(Write::Transaction(Box::new(inner)))],
         };
         let bytes = command(transaction.clone()).to_bytes();
-        assert!(bytes.len() <= 16 + transaction.data_bytes());
+        assert!(bytes.len() <= command(transaction.clone()).to_proposal().capacity());
         assert_eq!(Command::decode(bytes.clone()), Ok(command(transaction)));
         for end in 0..bytes.len() {
             assert!(Command::decode(bytes.slice(..end)).is_err(), "decoded only {end} bytes");

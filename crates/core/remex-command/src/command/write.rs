@@ -1,6 +1,6 @@
 //! One write of a command.
 //!
-//! Encoding, in the notation of the module `command`:
+//! Encoding, in the notation of the module `codec`:
 //!
 //! ```text
 //! u8 kind
@@ -16,16 +16,15 @@
 //!     10 set a first value:  u8 setting, u64 value
 //!     11 change the rules:   see `auth`
 //!     12 quotas and audit:   see `admin_write`
-//!     32 step of an import:  see `import`; only an `ExtendedCommand` has it
-//!     40 update:             see `update`; only an `ExtendedCommand` has it
 //! ```
 
 use bytes::Bytes;
 
 use crate::auth::RuleChange;
+use crate::codec::tag;
 use crate::{
-    AdminWrite, ClusterVersion, DecodeError, Decoder, Encoder, Key, KeyRange, Operation, Setting,
-    SettingChange, Transaction, Value,
+    AdminWrite, ClusterVersion, DecodeError, Decoder, Encoder, Footprint, Key, KeyRange, Setting,
+    SettingChange, Touch, Transaction, Value,
 };
 
 /// One write of a command.
@@ -120,41 +119,20 @@ impl Write {
 
     /// Returns whether the audit log always records the write.
     pub fn is_administrative(&self) -> bool {
-        matches!(self, Self::Set { .. } | Self::Auth(_) | Self::Admin(_))
+        Touch::of_write(self).is_administrative()
     }
 
     /// Returns whether the write permanently needs disk space. Deletes free it.
     pub fn needs_disk_space(&self) -> bool {
-        match self {
-            Self::Put { .. } | Self::SetLease { .. } => true,
-            Self::Transaction(transaction) => transaction.operations().any(|operation| {
-                matches!(operation, Operation::Write(write) if write.needs_disk_space())
-            }),
-            Self::Delete { .. }
-            | Self::DeleteRange { .. }
-            | Self::GrantLease { .. }
-            | Self::RenewLease { .. }
-            | Self::RevokeLease { .. }
-            | Self::Auth(_)
-            | Self::Admin(_)
-            | Self::Set { .. } | Self::SetFirst { .. } => false,
-        }
+        Footprint::of_writes(std::slice::from_ref(self)).any(Touch::needs_disk_space)
     }
 
-    /// Returns the number of bytes of all keys and values.
-    pub(crate) fn data_bytes(&self) -> usize {
+    pub(crate) fn since(&self) -> ClusterVersion {
         match self {
-            Self::Put { key, value, .. } => key.bytes().len() + value.bytes.len(),
-            Self::Delete { key } | Self::SetLease { key, .. } => key.bytes().len(),
-            Self::DeleteRange { range } => range.data_bytes(),
-            Self::Transaction(transaction) => transaction.data_bytes(),
-            // A low limit must not block the administration, which has its own limits.
-            Self::Set { .. } | Self::Auth(_) => 0,
-            Self::GrantLease { .. }
-            | Self::RenewLease { .. }
-            | Self::RevokeLease { .. }
-            | Self::Admin(_)
-            | Self::SetFirst { .. } => 0,
+            Self::Put { lease: 0, .. } | Self::Delete { .. } | Self::DeleteRange { .. } => {
+                ClusterVersion::FIRST
+            }
+            _ => ClusterVersion::LEASES,
         }
     }
 
@@ -175,7 +153,7 @@ impl Write {
                 range.encode(encoder);
             }
             Self::Transaction(transaction) => {
-                encoder.u8(4);
+                encoder.u8(tag::TRANSACTION);
                 transaction.encode(encoder);
             }
             Self::SetLease { key, lease } => {
@@ -197,11 +175,11 @@ impl Write {
                 encoder.u64(*lease);
             }
             Self::Auth(change) => {
-                encoder.u8(11);
+                encoder.u8(tag::AUTH);
                 encoder.raw(&change.to_bytes());
             }
             Self::Admin(write) => {
-                encoder.u8(12);
+                encoder.u8(tag::ADMIN);
                 write.encode(encoder);
             }
             Self::SetFirst { setting, value } => {
@@ -225,7 +203,9 @@ impl Write {
             }
             2 => Ok(Self::Delete { key: Key::new(decoder.bytes("delete key")?) }),
             3 => Ok(Self::DeleteRange { range: KeyRange::decode(decoder)? }),
-            4 => Ok(Self::Transaction(Box::new(Transaction::decode(decoder, depth)?))),
+            tag::TRANSACTION => {
+                Ok(Self::Transaction(Box::new(Transaction::decode(decoder, depth)?)))
+            }
             5 => {
                 let key = Key::new(decoder.bytes("key of the lease")?);
                 Ok(Self::SetLease { key, lease: decoder.u64("lease")? })
@@ -236,16 +216,13 @@ impl Write {
             }),
             7 => Ok(Self::RenewLease { lease: decoder.u64("lease")? }),
             8 => Ok(Self::RevokeLease { lease: decoder.u64("lease")? }),
-            SettingChange::KIND => {
-                let SettingChange { setting, prefix, value } = SettingChange::decode(decoder)?;
-                Ok(Self::Set { setting: Setting::from_number(setting.number())?, prefix, value })
-            }
+            tag::SETTING => SettingChange::decode(decoder)?.into_write(),
             10 => Ok(Self::SetFirst {
                 setting: Setting::from_number(decoder.u8("setting")?)?,
                 value: decoder.u64("value of the setting")?,
             }),
-            11 => Ok(Self::Auth(Box::new(RuleChange::decode(decoder)?))),
-            12 => Ok(Self::Admin(Box::new(AdminWrite::decode(decoder)?))),
+            tag::AUTH => Ok(Self::Auth(Box::new(RuleChange::decode(decoder)?))),
+            tag::ADMIN => Ok(Self::Admin(Box::new(AdminWrite::decode(decoder)?))),
             other => Err(DecodeError::unknown("kind of write", other)),
         }
     }

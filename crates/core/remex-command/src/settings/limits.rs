@@ -1,9 +1,6 @@
 //! All limits on requests.
 
-use crate::{
-    Command, Error, ErrorCode, ExtendedCommand, Key, Predicate, RequestKey, SettingChange,
-    SettingId, Write,
-};
+use crate::{Error, ErrorCode, Key, SettingId};
 
 /// Limits on requests. A node checks them when a request arrives, before it proposes anything. The
 /// limits may differ between nodes, because every node applies what another node has accepted.
@@ -100,122 +97,6 @@ impl Limits {
         Ok(())
     }
 
-    /// Checks a command.
-    ///
-    /// # Errors
-    /// The error has the value, the limit, and the option that raises the limit.
-    pub fn admit_command(&self, command: &Command) -> Result<(), Error> {
-        if command.writes.is_empty() {
-            return Err(Error::new(ErrorCode::BadRequest, "the batch has no writes"));
-        }
-        let is_revoke = matches!(command.writes[0], Write::RevokeLease { .. });
-        let is_shared = command.writes.len() > 1 || !(command.conditions.is_empty() || is_revoke);
-        let grants_first = matches!(command.writes[0], Write::GrantLease { .. });
-        let mut others = command.writes.iter().skip(usize::from(grants_first));
-        if is_shared && let Some(name) = others.find_map(separate) {
-            let detail = format!("a {name} cannot have conditions or be part of a batch");
-            return Err(Error::new(ErrorCode::BadRequest, detail)
-                .hint(format!("send the {name} as a separate request")));
-        }
-        let (count, max) =
-            (command.writes.len().max(command.conditions.len()), self.batch_writes_max);
-        if count > max {
-            let detail = format!("the batch has {count} operations, the limit is {max}");
-            return Err(Error::new(ErrorCode::RequestTooLarge, detail)
-                .hint("split the batch, or raise the cluster setting max-batch-ops"));
-        }
-        self.admit_request_key(command)?;
-        for condition in &command.conditions {
-            self.admit_key(&condition.key)?;
-            if let Predicate::Value(value) = &condition.test {
-                self.admit_value_bytes(value)?;
-            }
-        }
-        for (position, write) in command.writes.iter().enumerate() {
-            self.admit_write(write).map_err(|mut error| {
-                if command.writes.len() > 1 {
-                    error.detail = format!("operation {position}: {}", error.detail);
-                }
-                error
-            })?;
-        }
-        let (bytes, max) = (command.data_bytes(), self.request_bytes_max);
-        if bytes > max {
-            let name = match command.writes[..] {
-                [Write::Transaction(_)] => "transaction",
-                _ => "batch",
-            };
-            let detail = format!("the {name} has {bytes} bytes, the limit is {max}");
-            return Err(Error::new(ErrorCode::RequestTooLarge, detail).hint(format!(
-                "split the {name}, or raise the cluster setting max-request-bytes"
-            )));
-        }
-        Ok(())
-    }
-
-    /// Checks a command that may change any setting.
-    ///
-    /// # Errors
-    /// See [`Limits::admit_command`].
-    pub fn admit_extended(&self, command: &ExtendedCommand) -> Result<(), Error> {
-        if let Some(import) = command.as_import() {
-            return self.admit_request_key(command.command()).and_then(|()| import.check(self));
-        }
-        if let Some(guard) = command.guard() {
-            let writes = &command.command().writes;
-            if !guard.allows(writes) {
-                let detail =
-                    "a guarded command has too many keys, or other writes than puts and deletes";
-                return Err(Error::new(ErrorCode::BadRequest, detail));
-            }
-            if writes.is_empty() {
-                return self.admit_request_key(command.command());
-            }
-        }
-        if let Some(key) = command.as_forget() {
-            return self.admit_key(key);
-        }
-        let has_failed = command.as_update().is_some_and(|update| update.base.is_none());
-        if command.settings().is_empty() && !command.is_privileged() && !has_failed {
-            return self.admit_command(command.command());
-        }
-        self.admit_request_key(command.command())?;
-        command.settings().iter().try_for_each(SettingChange::check)
-    }
-
-    fn admit_request_key(&self, command: &Command) -> Result<(), Error> {
-        if let Some(RequestKey::Text(key)) = &command.request_key {
-            let (length, max) = (key.len(), self.request_key_bytes_max);
-            if length == 0 || length > max {
-                let detail =
-                    format!("the idempotency key has {length} bytes; it must have 1 to {max}");
-                return Err(Error::new(ErrorCode::BadRequest, detail));
-            }
-        }
-        Ok(())
-    }
-
-    pub(crate) fn admit_write(&self, write: &Write) -> Result<(), Error> {
-        match write {
-            Write::Put { key, value, .. } => {
-                self.admit_key(key)?;
-                self.admit_value_bytes(&value.bytes)
-            }
-            Write::Delete { key } | Write::SetLease { key, .. } => self.admit_key(key),
-            Write::Transaction(transaction) => self.admit_transaction(transaction),
-            Write::DeleteRange { .. }
-            | Write::GrantLease { .. }
-            | Write::RenewLease { .. }
-            | Write::Auth(_)
-            | Write::Admin(_)
-            | Write::RevokeLease { .. } => Ok(()),
-            Write::SetFirst { setting, value } => setting.check(*value),
-            Write::Set { setting, prefix, value } => {
-                SettingChange::new(setting.id(), prefix.clone(), *value).check()
-            }
-        }
-    }
-
     /// Checks that a key is not empty and not longer than the limit.
     ///
     /// # Errors
@@ -247,25 +128,6 @@ impl Limits {
     }
 }
 
-/// Returns the name of a write that must be the only write of its command. A lease can also be granted by the
-/// first of several writes.
-fn separate(write: &Write) -> Option<&'static str> {
-    match write {
-        Write::Put { .. }
-        | Write::Delete { .. }
-        | Write::SetLease { .. }
-        | Write::Set { .. }
-        | Write::SetFirst { .. } => None,
-        Write::DeleteRange { .. } => Some("range delete"),
-        Write::Transaction(_) => Some("transaction"),
-        Write::Auth(_) => Some("change of users"),
-        Write::Admin(_) => Some("change of a quota"),
-        Write::GrantLease { .. } | Write::RenewLease { .. } | Write::RevokeLease { .. } => {
-            Some("change of a lease")
-        }
-    }
-}
-
 /// Returns the hint of an error: `advice`, and the command that raises the limit. Omits the command if
 /// `limit` cannot be raised.
 fn hint(advice: &str, setting: SettingId, limit: usize) -> String {
@@ -280,7 +142,6 @@ fn hint(advice: &str, setting: SettingId, limit: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Value;
 
     #[test]
     fn hint_names_setting_only_below_its_ceiling() {
@@ -316,36 +177,5 @@ mod tests {
         assert_eq!((limits.check(), limits.fitted().value_bytes_max), (Ok(()), 65_536));
         assert!(Limits { value_bytes_max: 100_000, ..limits }.check().is_err());
         assert_eq!(Limits::default().fitted(), Limits::default());
-    }
-
-    #[test]
-    fn lease_is_granted_only_by_first_write() {
-        let limits = Limits::default();
-        let grant = |lease| Write::GrantLease { lease, ttl_ms: 2_000 };
-        let put = || Write::Put { key: "a".into(), value: Value::raw("1"), lease: 7 };
-        let admit = |writes| limits.admit_command(&Command { writes, ..Command::default() });
-        assert_eq!(admit(vec![grant(7), put()]), Ok(()));
-        for writes in [vec![put(), grant(7)], vec![grant(7), grant(8)]] {
-            let error = admit(writes).unwrap_err();
-            assert_eq!(
-                error.detail,
-                "a change of a lease cannot have conditions or be part of a batch"
-            );
-        }
-    }
-
-    #[test]
-    fn error_for_batch_has_position_of_invalid_operation() {
-        let limits = Limits::default();
-        let command = Command {
-            writes: vec![
-                Write::Delete { key: "a".into() },
-                Write::Put { key: "b".into(), value: Value::raw(vec![0; 1_600_000]), lease: 0 },
-            ],
-            ..Command::default()
-        };
-        let error = limits.admit_command(&command).unwrap_err();
-        assert_eq!(error.code, ErrorCode::ValueTooLarge);
-        assert!(error.detail.starts_with("operation 1: "), "{}", error.detail);
     }
 }

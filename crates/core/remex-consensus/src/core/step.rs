@@ -2,7 +2,8 @@
 
 use raft::StateRole;
 use raft::eraftpb::{self, MessageType};
-use remex_model::{BatchBuilder, ExtendedCommand, Index, NodeId, Proposal, Term};
+use remex_command::{EncodedProposal, Proposal};
+use remex_model::{BatchBuilder, Index, NodeId, Term};
 
 use super::Core;
 use super::validation::Validation;
@@ -137,7 +138,7 @@ impl Core {
         from: NodeId,
         (session, batch): (u64, u64),
         term: Term,
-        mut commands: Vec<Proposal>,
+        mut commands: Vec<EncodedProposal>,
         effects: &mut Vec<Effect>,
     ) {
         // The core reads the role from the Raft library, because an earlier event of this call may
@@ -148,7 +149,7 @@ impl Core {
         let outcome = self.received_forwards.outcome(term, session, batch).unwrap_or_else(|| {
             // All nodes must be able to decode the entries of the log, so invalid commands are
             // dropped here.
-            commands.retain(|proposed| ExtendedCommand::decode(&proposed.command).is_ok());
+            commands.retain(|proposed| Proposal::decode(proposed.command.clone()).is_ok());
             let outcome = match self.append(&commands) {
                 true => ForwardOutcome::Appended,
                 false => ForwardOutcome::Refused,
@@ -234,7 +235,7 @@ impl Core {
 
     /// Appends proposals to the log of the leader as one batch. Returns false if the log rejects
     /// it.
-    fn append(&mut self, proposals: &[Proposal]) -> bool {
+    fn append(&mut self, proposals: &[EncodedProposal]) -> bool {
         if proposals.is_empty() {
             return true;
         }
@@ -243,7 +244,7 @@ impl Core {
             // later leader could then append it a second time.
             return false;
         }
-        let bytes = proposals.iter().map(Proposal::encoded_bytes).sum();
+        let bytes = proposals.iter().map(EncodedProposal::encoded_bytes).sum();
         let mut batch = BatchBuilder::new(self.membership.version(), self.time, bytes);
         for proposed in proposals {
             batch.push(proposed);

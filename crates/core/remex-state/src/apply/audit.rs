@@ -1,72 +1,63 @@
-//! Creates the audit records of applied commands.
+//! Creates the audit records of applied operations.
 
+use remex_command::{Action, Op};
 use remex_engine::Engine;
 use remex_model::audit::AuditRecord;
 use remex_model::auth::{Name, RuleChange};
-use remex_model::{AdminWrite, Command, Origin, Outcome, Setting, SettingChange, Write, Written};
+use remex_model::{AdminWrite, Caller, Origin, Setting, SettingId};
 
-use super::Change;
-use crate::audit::Class;
+use crate::read::Change;
 use crate::state::State;
+use crate::tables::Tables;
+use crate::tables::audit::Class;
+use crate::tables::meta::Meta;
 
-impl<E: Engine> State<E> {
-    /// Returns the records for the administrative writes of a command that is not applied yet.
-    pub(super) fn describe_command(
-        &self,
-        command: &Command,
-        settings: &[SettingChange],
-        user: Option<Name>,
-    ) -> Vec<(Class, AuditRecord)> {
-        let Some(origin) = command.origin.as_deref() else { return Vec::new() };
-        let (time_ms, revision) = (self.meta.time_ms, self.meta.revision);
-        let sender = || AuditRecord { time_ms, revision, ..AuditRecord::of(Some(origin), user) };
-        let is_renewal =
-            |write: &Write| matches!(write, Write::Auth(it) if it.is_renewal_by(&origin.caller));
-        let writes =
-            command.writes.iter().filter(|write| write.is_administrative() && !is_renewal(write));
-        let settings = settings.iter().map(|change| {
-            let (action, detail) = describe_setting(change);
-            sender().with_action(action, detail)
-        });
-        let records = writes.filter_map(|write| describe(write, sender())).chain(settings);
+/// Who has sent a proposal. The default stands for the cluster itself.
+#[derive(Clone, Copy, Default)]
+pub(super) struct Sender<'a> {
+    pub(super) origin: Option<&'a Origin>,
+    pub(super) user: Option<Name>,
+}
+
+impl Sender<'_> {
+    /// Returns a record without an action, at the time and the revision of the store.
+    pub(super) fn record(self, meta: &Meta) -> AuditRecord {
+        let Meta { time_ms, revision, .. } = *meta;
+        AuditRecord { time_ms, revision, ..AuditRecord::of(self.origin, self.user) }
+    }
+
+    /// Returns the records for the administration in an operation that is not applied yet.
+    pub(super) fn describe(self, op: &Op, tables: &Tables) -> Vec<(Class, AuditRecord)> {
+        let Some(origin) = self.origin else { return Vec::new() };
+        let rules = &tables.rules.current;
         let classify = |record: AuditRecord| {
-            let user = record.user.and_then(|name| self.rules().users.get(&name));
-            let is_restricted = self.rules().is_enabled && user.is_some_and(|user| !user.is_root());
+            let user = record.user.and_then(|name| rules.users.get(&name));
+            let is_restricted = rules.is_enabled && user.is_some_and(|user| !user.is_root());
             (if is_restricted { Class::User } else { Class::Root }, record)
         };
+        let touches = op.footprint().filter(|touch| touch.is_administrative());
+        let records =
+            touches.filter_map(|it| describe(it.action, &origin.caller, self.record(&tables.meta)));
         records.map(classify).collect()
     }
 
-    /// Stores the records of a command if it has taken effect.
-    pub(super) fn audit_command(&mut self, records: &[(Class, AuditRecord)], outcome: &Outcome) {
-        if let Outcome::Written(Written { repeated: false, .. }) = outcome {
-            records.iter().for_each(|(class, record)| self.append_audit(*class, record));
-        }
-    }
-
     /// Stores a record for each change of an audited key.
-    pub(super) fn audit_keys(
-        &mut self,
-        changes: &[Change],
-        origin: Option<&Origin>,
-        user: Option<Name>,
-    ) {
-        if !self.settings.audits_keys {
+    pub(super) fn audit_keys(self, state: &mut State<impl Engine>, changes: &[Change]) {
+        if !state.tables.settings.audits_keys {
             return;
         }
         for Change { revision, key, record, is_expired, .. } in changes {
-            let is_on = |setting| self.settings().is_on(setting, key.as_bytes());
+            let is_on = |setting| state.settings().is_on(setting, key.as_bytes());
             if !is_on(Setting::AuditKeys) {
                 continue;
             }
-            let sender = AuditRecord::of(origin, user);
+            let sender = self.record(&state.tables.meta);
             let (action, credential) = match record {
                 Some(_) => ("key.put", sender.credential),
                 None if *is_expired => ("key.expire", "node".to_owned()),
                 None => ("key.delete", sender.credential),
             };
             let record = AuditRecord {
-                time_ms: self.meta.time_ms,
                 revision: *revision,
                 action: action.to_owned(),
                 credential,
@@ -77,30 +68,37 @@ impl<E: Engine> State<E> {
                     .map(|it| it.value.clone()),
                 ..sender
             };
-            self.append_audit(Class::Key, &record);
+            append(state, Class::Key, &record);
         }
     }
 }
 
-fn describe(write: &Write, sender: AuditRecord) -> Option<AuditRecord> {
-    let (action, detail) = match write {
-        Write::Auth(change) => (action_of(change), change.to_string()),
-        Write::Admin(write) => match &**write {
+pub(super) fn append(state: &mut State<impl Engine>, class: Class, record: &AuditRecord) {
+    let Tables { audit, meta, .. } = &mut state.tables;
+    audit.append(&mut state.layers.active, &mut meta.digest, class, record);
+}
+
+fn describe(action: Action<'_>, caller: &Caller, sender: AuditRecord) -> Option<AuditRecord> {
+    let (action, detail) = match action {
+        Action::ChangeRules(change) if change.is_renewal_by(caller) => return None,
+        Action::ChangeRules(change) => (action_of(change), change.to_string()),
+        Action::Admin(write) => match write {
             AdminWrite::SetQuota(quota) => ("quota.set", format!("set {quota}")),
             AdminWrite::RemoveQuota(name) => ("quota.remove", format!("remove the quota `{name}`")),
             AdminWrite::Audit(record) => return Some(record.clone()),
         },
-        Write::Set { setting, prefix, value } => {
-            describe_setting(&SettingChange::new(setting.id(), prefix.clone(), *value))
-        }
+        Action::Configure(setting, prefix, value) => describe_setting(setting, prefix, value),
         _ => return None,
     };
     Some(sender.with_action(action, detail))
 }
 
 /// Returns the action and the detail of the record for a change of a setting.
-fn describe_setting(change: &SettingChange) -> (&'static str, String) {
-    let SettingChange { setting, prefix, value, .. } = change;
+fn describe_setting(
+    setting: SettingId,
+    prefix: &[u8],
+    value: Option<u64>,
+) -> (&'static str, String) {
     let keys = match prefix.is_empty() {
         true => String::new(),
         false => format!(" for the prefix `{}`", String::from_utf8_lossy(prefix)),

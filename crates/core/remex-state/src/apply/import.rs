@@ -3,159 +3,104 @@
 //! A change whose revision is still ahead of the store is an ordinary write at this revision. Any other change keeps its
 //! older revision, which the history cannot express. So the history ends, and clients that need it list the keys again.
 
-use std::collections::BTreeSet;
-
 use remex_engine::Engine;
-use remex_model::auth::Need;
-use remex_model::{
-    Caller, Command, Failure, Import, ImportedChange, LEASES_MAX, Outcome, Record, Revision, Write,
-    Written,
-};
-use xxhash_rust::xxh3::xxh3_64;
+use remex_model::{Import, ImportedChange, Record, Revision, Write};
 
-use super::Change;
-use super::condition::Fetched;
-use crate::buffer::Version;
+use super::stop::Stop;
+use super::write::RevisionWriter;
 use crate::error::Fatal;
-use crate::requests::StoredResult;
+use crate::layers::Fetched;
+use crate::layers::buffer::Version;
+use crate::layers::counts::Counts;
+use crate::layers::record::StoredRecord;
+use crate::read::Change;
 use crate::state::State;
+use crate::tables::Tables;
 
-impl<E: Engine> State<E> {
-    /// Applies a step if its sender is root, unless it was applied before. `bytes` is the encoded command.
-    pub(super) fn apply_import(
-        &mut self,
-        command: &Command,
-        import: &Import,
-        bytes: &[u8],
-        changes: &mut Vec<Change>,
-    ) -> Result<Outcome, Fatal> {
-        let origin = command.origin.as_deref();
-        let caller = origin.map_or(&Caller::Anonymous, |origin| &origin.caller);
-        let identity = match self.rules().authorize(caller, self.meta.time_ms, Need::Root) {
-            Ok(identity) => identity,
-            Err(error) => return Ok(self.reject(error)),
-        };
-        let (key, fingerprint) = (command.request_key.as_ref(), xxh3_64(bytes));
-        if let Some((number, StoredResult::Done(outcome))) =
-            key.and_then(|key| self.find(key, fingerprint))
-        {
-            self.meta.digest.repeat(number);
-            return Ok(outcome);
-        }
-        if let Err(failure) = self.import_leases(import) {
-            self.meta.digest.failure(self.meta.revision);
-            return Ok(Outcome::Failed { revision: self.meta.revision, failure });
-        }
-        let first_change = changes.len();
-        if import.is_copy {
-            self.overwrite(import.revision.max(self.meta.revision), &import.changes, changes)?;
-        } else {
-            for group in import.changes.chunk_by(|a, b| a.revision == b.revision) {
-                self.repeat_revision(group, changes)?;
-            }
-            if import.revision > self.meta.revision {
-                self.skip_until(import.revision);
-                self.meta.revision = import.revision;
-            }
-        }
-        self.audit_keys(&changes[first_change..], origin, identity.user);
-        let revision = self.meta.revision;
-        let outcome = Outcome::Written(Written { revision, results: Vec::new(), repeated: false });
-        if let Some(key) = key.filter(|key| self.find(key, fingerprint).is_none()) {
-            self.store(key, fingerprint, &outcome, None);
-        }
-        Ok(outcome)
+/// Writes the leases and the keys of one step.
+pub(super) fn write(
+    state: &mut State<impl Engine>,
+    import: &Import,
+    changes: &mut Vec<Change>,
+) -> Result<(), Stop> {
+    state.tables.leases.import(import, &mut state.tables.meta.digest)?;
+    if import.is_copy {
+        let revision = import.revision.max(state.revision());
+        return Ok(overwrite(state, revision, &import.changes, changes)?);
     }
-
-    /// Creates or replaces the leases of a step. Changes nothing if a key would have a lease that does not exist.
-    fn import_leases(&mut self, import: &Import) -> Result<(), Failure> {
-        let ids: BTreeSet<u64> = import.leases.iter().map(|it| it.id).collect();
-        // The lease has ended, but still has keys.
-        if let Some(id) = ids.iter().find(|id| self.has_remaining_keys(**id)) {
-            return Err(Failure::LeaseExists(*id));
-        }
-        let added = ids.iter().filter(|id| !self.leases.exists(**id)).count();
-        if self.lease_count() + added > LEASES_MAX {
-            return Err(Failure::TooManyLeases);
-        }
-        let mut used = import.changes.iter().filter_map(|it| Some(it.record.as_ref()?.lease));
-        let is_missing =
-            |id: &u64| *id != 0 && !ids.contains(id) && self.leases.live(*id).is_none();
-        if let Some(id) = used.find(is_missing) {
-            return Err(Failure::LeaseNotFound(id));
-        }
-        for lease in &import.leases {
-            let end_ms = self.leases.import(lease);
-            self.meta.digest.lease(lease.id, end_ms);
-        }
-        Ok(())
+    for group in import.changes.chunk_by(|a, b| a.revision == b.revision) {
+        repeat_revision(state, group, changes)?;
     }
-
-    /// Applies the changes that share one revision in the other store.
-    fn repeat_revision(
-        &mut self,
-        group: &[ImportedChange],
-        changes: &mut Vec<Change>,
-    ) -> Result<(), Fatal> {
-        if group[0].revision <= self.meta.revision {
-            return self.overwrite(self.meta.revision.next(), group, changes);
-        }
-        self.skip_until(group[0].revision);
-        let write = |change: &ImportedChange| match (change.key.clone(), change.record.clone()) {
-            (key, Some(Record { value, lease, .. })) => Write::Put { key, value, lease },
-            (key, None) => Write::Delete { key },
-        };
-        let mut writer = self.writer(Fetched::new(), changes);
-        writer.run(group.iter().map(write).collect(), Vec::new())?;
-        writer.finish();
-        Ok(())
+    if import.revision > state.revision() {
+        skip_until(&mut state.tables, import.revision);
+        state.tables.meta.revision = import.revision;
     }
+    Ok(())
+}
 
-    /// Makes `next` the revision of the next write.
-    fn skip_until(&mut self, next: Revision) {
-        let before = Revision(next.get() - 1);
-        if before > self.meta.revision {
-            self.add_revision_gap(before);
-        }
+/// Applies the changes that share one revision in the other store.
+fn repeat_revision(
+    state: &mut State<impl Engine>,
+    group: &[ImportedChange],
+    changes: &mut Vec<Change>,
+) -> Result<(), Fatal> {
+    if group[0].revision <= state.revision() {
+        return overwrite(state, state.revision().next(), group, changes);
     }
+    skip_until(&mut state.tables, group[0].revision);
+    let write = |change: &ImportedChange| match (change.key.clone(), change.record.clone()) {
+        (key, Some(Record { value, lease, .. })) => Write::Put { key, value, lease },
+        (key, None) => Write::Delete { key },
+    };
+    let mut writer = RevisionWriter::new(state, Fetched::new(), changes);
+    writer.run(group.iter().map(write).collect::<Vec<_>>(), Vec::new())?;
+    writer.finish();
+    Ok(())
+}
 
-    /// Writes records with their own revisions. `revision` becomes the revision of the store, and the only readable one.
-    fn overwrite(
-        &mut self,
-        revision: Revision,
-        imported: &[ImportedChange],
-        changes: &mut Vec<Change>,
-    ) -> Result<(), Fatal> {
-        self.meta.revision = revision;
-        self.meta.drop_history();
-        self.counts = Default::default();
-        let time_ms = self.meta.time_ms;
-        for ImportedChange { key, revision: changed, record, .. } in imported {
-            let mod_revision = revision.min(*changed);
-            let record = record.clone().map(|it| Record { mod_revision, owner: 0, time_ms, ..it });
-            let previous = self.current(key.bytes(), &mut Fetched::new())?.cloned();
-            match (&record, &previous) {
-                (Some(record), _) => {
-                    self.meta.digest.put(key.bytes(), record);
-                    self.lower.record_cache.put(key.bytes(), record);
+/// Makes `next` the revision of the next write.
+fn skip_until(tables: &mut Tables, next: Revision) {
+    let before = Revision(next.get() - 1);
+    if before > tables.meta.revision {
+        tables.add_revision_gap(before);
+    }
+}
+
+/// Writes records with their own revisions. `revision` becomes the revision of the store, and the only readable one.
+fn overwrite(
+    state: &mut State<impl Engine>,
+    revision: Revision,
+    imported: &[ImportedChange],
+    changes: &mut Vec<Change>,
+) -> Result<(), Fatal> {
+    let State { layers, tables, .. } = state;
+    tables.meta.revision = revision;
+    tables.meta.drop_history();
+    layers.counts = Counts::default();
+    let (owner, time_ms) = (0, tables.meta.time_ms);
+    for ImportedChange { key, revision: changed, record, .. } in imported {
+        let mod_revision = revision.min(*changed);
+        let record =
+            record.clone().map(|Record { create_revision, version, lease, value, .. }| {
+                StoredRecord {
+                    create_revision,
+                    mod_revision,
+                    version,
+                    lease,
+                    owner,
+                    time_ms,
+                    value,
                 }
-                (None, Some(previous)) => {
-                    self.meta.digest.delete(key.bytes(), revision, previous.version);
-                    self.lower.record_cache.remove(key.bytes());
-                }
-                (None, None) => continue,
-            }
-            self.usage.replace(key.bytes(), previous.as_ref(), record.as_ref());
-            let version = record.clone().map_or(Version::Deleted(revision), Version::Put);
-            self.active.overwrite(key.bytes(), previous.clone(), version);
-            changes.push(Change {
-                revision,
-                key: key.clone(),
-                record,
-                previous,
-                is_expired: false,
             });
+        let previous = layers.current(key.bytes(), &mut Fetched::new())?.cloned();
+        if record.is_none() && previous.is_none() {
+            continue;
         }
-        Ok(())
+        tables.count_change(key.bytes(), previous.as_ref(), record.as_ref());
+        let version = record.clone().map_or(Version::Deleted(revision), Version::Put);
+        layers.overwrite(key.bytes(), previous.clone(), version);
+        let (record, previous) = (record.map(Into::into), previous.map(Into::into));
+        changes.push(Change { revision, key: key.clone(), record, previous, is_expired: false });
     }
+    Ok(())
 }

@@ -7,57 +7,66 @@
 //! All writes of a command have the same revision. etcd refuses two writes of the same key in a
 //! transaction. Remex applies them in order: each put increases the version, the revision contains
 //! the last value, and the change log contains the key once.
+//!
+//! Each proposal takes these steps, and writes nothing before the last one:
+//!
+//! 1. `auth` checks its footprint against the permissions.
+//! 2. [`apply_op`] selects the code for its operation.
+//! 3. `attempt` answers a retry with the stored result, and checks the conditions.
+//! 4. `plan` selects the branches of transactions, and `quota` checks their effect.
+//! 5. `write` changes the keys, and `audit` records what has happened.
 
+mod admin;
+mod attempt;
 mod audit;
 mod auth;
-mod backup;
+mod comparison;
 mod condition;
-mod forget;
-mod guard;
+mod expiry;
+mod forecast;
 mod import;
 mod lease;
-mod maintenance;
-mod membership;
+mod plan;
 mod quota;
+mod retry;
 mod rewind;
+mod stop;
 mod transaction;
-mod update;
+pub mod work;
 mod write;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_engine::Engine;
-use remex_model::auth::{Identity, Rules};
-use remex_model::{
-    Batch, ClusterSettings, Command, DecodeError, DeleteStep, ExtendedCommand, Failure, Index, Key,
-    Operation, Origin, Outcome, Proposal, ProposalId, Record, RequestKey, Revision, SettingChange,
-    Term, Write, WriteResult, Written,
+use remex_command::{
+    Action, Applied, Declined, EncodedProposal, Keys, Op, Proposal, Receipt, Touch,
 };
-use xxhash_rust::xxh3::xxh3_64;
+use remex_engine::Engine;
+use remex_model::auth::Rules;
+use remex_model::{
+    Batch, ClusterSettings, DecodeError, Index, Key, Membership, MembershipChange, MembershipError,
+    Origin, ProposalId, RequestKey, Revision, Term, Transaction,
+};
 
+use self::attempt::Attempt;
+use self::audit::Sender;
+use self::stop::Stop;
+use self::transaction::Reads;
 use crate::error::Fatal;
-use crate::history::Retention;
-use crate::requests::{Progress, StoredRequest, StoredResult};
+use crate::layers::deleted_keys::find_gaps;
+use crate::read::Change;
 use crate::state::State;
-use condition::Fetched;
-use transaction::Reads;
 
-pub use membership::AppliedMembership;
 pub use rewind::{REVIVED_LEASE_MS, Rewound};
-
-/// If the clock of a new leader is late by at most this many milliseconds, the store keeps its
-/// previous time.
-const CLOCK_DIFFERENCE_MS: u64 = 60_000;
 
 /// Number of commands whose records are prefetched together.
 const PREFETCHED_COMMANDS: usize = 32;
 
 /// The result of applying one entry.
 #[derive(Debug)]
-pub struct Applied {
-    /// The outcome of each command in order, with the id of its proposal.
-    pub outcomes: Vec<(ProposalId, Outcome)>,
+pub struct AppliedEntry {
+    /// The result of each proposal, in order.
+    pub receipts: Vec<(ProposalId, Receipt)>,
     /// All changes, ordered by revision.
     pub changes: Vec<Change>,
     /// The revision of the store after this entry.
@@ -66,24 +75,40 @@ pub struct Applied {
     pub settings: Option<Arc<ClusterSettings>>,
     /// The users, roles and tokens, if this entry has changed them.
     pub rules: Option<Arc<Rules>>,
-    /// The key of each [`Update`](remex_model::Update), and whether it was refused because another write was faster.
+    /// The key of each [`Op::Update`], and whether it was refused because another write was faster.
     pub updates: Vec<(Key, bool)>,
 }
 
-/// The change of one key at one revision.
+/// The result of applying a membership change. All nodes get the same result.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Change {
-    /// The revision.
-    pub revision: Revision,
-    /// The key. Key and record share the memory of the whole log entry. Copy changes that are kept
-    /// for long.
-    pub key: Key,
-    /// The new record, or `None` if the key was deleted.
-    pub record: Option<Record>,
-    /// The record of the key in the revision before, or `None` if the key did not exist.
-    pub previous: Option<Record>,
-    /// Whether the key was deleted because the time of its lease had passed.
-    pub is_expired: bool,
+pub struct AppliedMembership {
+    /// The id of the proposal.
+    pub id: ProposalId,
+    /// The membership after this entry.
+    pub membership: Arc<Membership>,
+    /// Whether the change was valid. An invalid change does not modify the membership.
+    pub accepted: Result<(), MembershipError>,
+}
+
+/// Applies an operation that the rules allow.
+fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, Stop> {
+    match op {
+        Op::Writes { conditions, writes } => attempt.only_if(conditions).write(writes),
+        Op::DeleteStep { step, writes } => attempt.in_step(Some(step)).write(writes),
+        Op::Transaction(transaction) => attempt.transact(transaction),
+        Op::Update { fingerprint, put } => attempt.update(fingerprint, put),
+        Op::Guarded { guard, writes } => attempt.write_guarded(*guard, writes),
+        Op::Settings(changes) => attempt.change_once(|it| admin::change_settings(it, changes)),
+        Op::Auth(change) => admin::change_rules(attempt.state, &change),
+        Op::Admin(write) => attempt.change_once(|it| admin::write(it, &write)),
+        Op::Maintenance(write) => admin::maintain(attempt, write),
+        Op::Import(step) => attempt.import(&step),
+        Op::Forget(key) => admin::forget(attempt, &key),
+        Op::Backup(write) => admin::change_backups(attempt, &write),
+        Op::Irregular(it) => {
+            apply_op(attempt.only_if(it.conditions).in_step(it.step.map(Box::new)), it.op)
+        }
+    }
 }
 
 impl<E: Engine> State<E> {
@@ -94,12 +119,17 @@ impl<E: Engine> State<E> {
     /// # Errors
     /// Returns an error if the entry is not the next one or cannot be decoded, or if the engine
     /// fails.
-    pub fn apply(&mut self, index: Index, term: Term, payload: Bytes) -> Result<Applied, Fatal> {
+    pub fn apply(
+        &mut self,
+        index: Index,
+        term: Term,
+        payload: Bytes,
+    ) -> Result<AppliedEntry, Fatal> {
         self.check_next(index)?;
-        let mut applied = Applied {
-            outcomes: Vec::new(),
+        let mut applied = AppliedEntry {
+            receipts: Vec::new(),
             changes: Vec::new(),
-            revision: self.meta.revision,
+            revision: self.tables.meta.revision,
             settings: None,
             rules: None,
             updates: Vec::new(),
@@ -108,55 +138,18 @@ impl<E: Engine> State<E> {
         let rules_revision = self.rules().revision;
         self.poisoned = true;
         if !payload.is_empty() {
-            let entry = |source| Fatal::Entry { index, source };
-            let batch = Batch::decode(payload.clone()).map_err(entry)?;
-            // The keys and values in the buffer share the memory of the whole entry.
-            self.active.bytes += payload.len();
-            self.set_time(batch.time.wall_ms);
-            self.leases.advance(term, batch.time.steady_ms);
-            let audit = self.audit;
-            self.end_leases(&mut applied.changes)?;
-            self.audit_keys(&applied.changes, None, None);
-            applied.outcomes.reserve(batch.commands.len());
-            applied.changes.reserve(batch.commands.len());
-            for proposals in batch.commands.chunks(PREFETCHED_COMMANDS) {
-                let decoded = proposals.iter().map(decode_command).collect::<Result<Vec<_>, _>>();
-                let decoded = decoded.map_err(entry)?;
-                let writes = decoded.iter().flat_map(|(command, _)| &command.command().writes);
-                self.lower.prefetch(writes.filter_map(put_key));
-                for (Proposal { id, .. }, (command, bytes)) in proposals.iter().zip(decoded) {
-                    let is_own = self.options.session.is_none_or(|own| own == id.session);
-                    let reads = if is_own { Reads::new() } else { Reads::skipped() };
-                    let changes = &mut applied.changes;
-                    let updated = update::updated_key(&command);
-                    let outcome = self.apply_command(command, &bytes, reads, changes)?;
-                    if let Some(key) = updated {
-                        applied.updates.push((key, matches!(outcome, Outcome::Refused(_))));
-                    }
-                    applied.outcomes.push((*id, outcome));
-                }
-            }
-            self.find_gaps(&applied.changes);
-            self.count_older_keys()?;
-            self.trim_audit(&audit)?;
-            let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);
-            let retention = self.retention();
-            self.meta.history.advance(revision, time_ms, &retention);
-            self.settings
-                .update(|history, retention| history.advance(revision, time_ms, retention));
-            self.settings.forget_prefixes(self.meta.history.oldest());
-            self.publish_sizes();
+            self.apply_batch(index, term, payload, &mut applied)?;
         }
-        self.meta.applied = index;
-        self.meta.term = term;
+        self.tables.meta.applied = index;
+        self.tables.meta.term = term;
         self.poisoned = false;
         // Only an import raises the revision without a change.
         assert!(
             applied.changes.last().map_or(applied.revision, |change| change.revision)
-                <= self.meta.revision,
+                <= self.tables.meta.revision,
             "no change is after the revision of the store"
         );
-        applied.revision = self.meta.revision;
+        applied.revision = self.tables.meta.revision;
         if !Arc::ptr_eq(&settings, self.settings()) {
             applied.settings = Some(Arc::clone(self.settings()));
         }
@@ -166,29 +159,52 @@ impl<E: Engine> State<E> {
         Ok(applied)
     }
 
-    /// Sets the time of the store to the time in a batch. A small difference between the clocks of
-    /// two leaders does not turn the time back. A corrected clock does.
-    fn set_time(&mut self, batch_ms: u64) {
-        let before_ms = self.meta.time_ms;
-        if batch_ms < before_ms && before_ms - batch_ms <= CLOCK_DIFFERENCE_MS {
-            return;
-        }
-        self.meta.time_ms = batch_ms;
-        let retention = self.retention();
-        self.meta.history.adapt_marks(before_ms, batch_ms, &retention);
-        self.settings.update(|history, retention| {
-            history.adapt_marks(before_ms, batch_ms, retention);
-        });
+    /// Applies a committed entry with an encoded [`MembershipChange`]. Modifies only memory.
+    ///
+    /// # Errors
+    /// Returns an error if the entry is not the next one or cannot be decoded. Then the state is
+    /// unchanged.
+    pub fn apply_membership(
+        &mut self,
+        index: Index,
+        term: Term,
+        payload: Bytes,
+    ) -> Result<AppliedMembership, Fatal> {
+        self.check_next(index)?;
+        let change =
+            MembershipChange::decode(payload).map_err(|source| Fatal::Entry { index, source })?;
+        let meta = &mut self.tables.meta;
+        let accepted = meta.change_membership(&change);
+        (meta.applied, meta.term) = (index, term);
+        Ok(AppliedMembership { id: change.id, membership: self.membership(), accepted })
     }
 
-    pub(crate) fn retention(&self) -> Retention {
-        let retention = self.settings.retention(&Bytes::new(), self.options.retention);
-        let history_bytes_max = retention.history_bytes_max.min(self.history_space_bytes());
-        // Auto-compaction also promises that younger revisions stay.
-        let promised_ms = self.options.space.compaction_age.unwrap_or_default().as_millis();
-        let history_age_ms =
-            retention.history_age_ms.max(promised_ms.try_into().unwrap_or(u64::MAX));
-        Retention { history_bytes_max, history_age_ms, ..retention }
+    /// Executes a transaction at the newest revision. The transaction must be read-only:
+    /// [`Transaction::is_read_only`].
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn read_transaction(&self, transaction: Transaction) -> Result<Receipt, Fatal> {
+        let applied = match transaction::read(self, transaction) {
+            Ok(result) => Applied::Transaction(result),
+            Err(stop) => Applied::Declined(stop.into_declined()?),
+        };
+        Ok(Receipt { revision: self.revision(), applied })
+    }
+
+    /// Returns the branches that a proposal would select as the next one in the log, or why it would be declined. It ignores
+    /// the idempotency key. For operations other than writes, transactions and changes of rules or quotas, it checks only
+    /// the permissions.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn forecast(&self, proposal: &Proposal) -> Result<Result<Vec<bool>, Declined>, Fatal> {
+        forecast::decide(self, proposal).map(Ok).or_else(|stop| stop.into_declined().map(Err))
+    }
+
+    /// Returns whether a command with this idempotency key gets a stored result, and is not executed.
+    pub fn knows_request(&self, user_id: u64, key: &RequestKey) -> bool {
+        retry::is_known(&self.tables, user_id, key)
     }
 
     /// Checks that an entry is the next one, and that no earlier entry has failed.
@@ -196,242 +212,83 @@ impl<E: Engine> State<E> {
         if self.poisoned {
             return Err(Fatal::Poisoned);
         }
-        if index != self.meta.applied.next() {
-            return Err(Fatal::Gap { applied: self.meta.applied, got: index });
+        if index != self.tables.meta.applied.next() {
+            return Err(Fatal::Gap { applied: self.tables.meta.applied, got: index });
         }
         Ok(())
     }
 
-    /// Applies a command if the rules allow it. `bytes` is the encoded command without its origin.
-    fn apply_command(
+    fn apply_batch(
         &mut self,
-        command: ExtendedCommand,
-        bytes: &[u8],
-        reads: Reads,
-        changes: &mut Vec<Change>,
-    ) -> Result<Outcome, Fatal> {
-        if let Some(write) = command.maintenance() {
-            return Ok(self.apply_maintenance(write, command.command().origin.as_deref()));
+        index: Index,
+        term: Term,
+        payload: Bytes,
+        entry: &mut AppliedEntry,
+    ) -> Result<(), Fatal> {
+        let undecodable = |source| Fatal::Entry { index, source };
+        // The keys and values in the buffer share the memory of the whole entry.
+        self.layers.active.bytes += payload.len();
+        let batch = Batch::decode(payload).map_err(undecodable)?;
+        self.tables.set_time(batch.time.wall_ms);
+        self.tables.leases.advance(term, batch.time.steady_ms);
+        let audit_before = self.tables.audit;
+        expiry::end_leases(self, &mut entry.changes)?;
+        Sender::default().audit_keys(self, &entry.changes);
+        entry.receipts.reserve(batch.commands.len());
+        entry.changes.reserve(batch.commands.len());
+        for encoded in batch.commands.chunks(PREFETCHED_COMMANDS) {
+            let decoded = encoded.iter().map(decode).collect::<Result<Vec<_>, _>>();
+            let decoded = decoded.map_err(undecodable)?;
+            let touches = decoded.iter().flat_map(|(proposal, _)| proposal.op.footprint());
+            self.layers.lower.prefetch(touches.filter_map(put_key));
+            for (EncodedProposal { id, .. }, (proposal, request)) in encoded.iter().zip(decoded) {
+                self.apply_proposal(*id, proposal, request, entry)?;
+            }
         }
-        if let Some(key) = command.as_forget() {
-            return self.apply_forget(key, command.command().origin.as_deref());
-        }
-        if let Some(write) = command.as_backup() {
-            return Ok(self.apply_backup(write, command.command().origin.as_deref()));
-        }
-        if let Some(import) = command.as_import() {
-            return self.apply_import(command.command(), import, bytes, changes);
-        }
-        let (update, guard) = (command.as_update(), command.guard().cloned());
-        let (mut command, settings) = command.into_parts();
-        let identity = match self.authorize(&command, &settings)? {
-            Ok(identity) => identity,
-            Err(error) => return Ok(self.reject(error)),
-        };
-        if let Some(guard) = &guard
-            && let Some(error) = self.check_guard(guard, &command, &identity)?
-        {
-            return Ok(self.reject(error));
-        }
-        let bytes = guard.as_ref().map_or(bytes, |guard| &guard.request[..]);
-        let records = self.describe_command(&command, &settings, identity.user);
-        if let [Write::Auth(change)] = &command.writes[..] {
-            let outcome = self.change_rules(change);
-            self.audit_command(&records, &outcome);
-            return Ok(outcome);
-        }
-        let gets_previous =
-            identity.is_unrestricted || command.origin.as_ref().is_some_and(|it| it.wants_previous);
-        let (origin, first_change) = (command.origin.take(), changes.len());
-        let mut outcome = match update {
-            Some(update) => self.apply_update(command, update, &identity, changes)?,
-            None => self.apply_once(command, settings, &identity, bytes, reads, changes)?,
-        };
-        self.audit_command(&records, &outcome);
-        self.audit_keys(&changes[first_change..], origin.as_deref(), identity.user);
-        if !gets_previous && let Outcome::Written(written) = &mut outcome {
-            written.results.iter_mut().for_each(auth::remove_previous);
-        }
-        Ok(outcome)
+        let Self { layers, tables, .. } = self;
+        let deleted = entry.changes.iter().filter(|change| change.record.is_none());
+        find_gaps(layers, deleted.map(|it| (it.key.bytes(), it.revision)), tables.meta.revision);
+        tables.usage.count_older_keys(layers)?;
+        tables.audit.trim(&audit_before, layers, &tables.settings.current, tables.meta.time_ms)?;
+        tables.expire_history();
+        Ok(())
     }
 
-    /// Applies an allowed command, unless the same request was applied before.
-    fn apply_once(
+    fn apply_proposal(
         &mut self,
-        command: Command,
-        settings: Vec<SettingChange>,
-        identity: &Identity,
-        bytes: &[u8],
-        reads: Reads,
-        changes: &mut Vec<Change>,
-    ) -> Result<Outcome, Fatal> {
-        let Command { request_key, conditions, mut writes, delete_step, origin: _ } = command;
-        let named = request_key.map(|key| {
-            let fingerprint = match &delete_step {
-                Some(step) => fingerprint_of_request(&key, step),
-                None => xxh3_64(bytes),
-            };
-            (self.request_key_of(identity.user_id, key, fingerprint), fingerprint)
-        });
-        let revoked =
-            if let [Write::RevokeLease { lease }] = writes[..] { Some(lease) } else { None };
-        let through = delete_step.as_ref().map(|step| step.through);
-        let through = through.or(revoked.map(|_| Revision(u64::MAX)));
-        let mut progress = through.map(|through| Progress { through, count: 0 });
-        let revision = self.meta.revision;
-        let known = named.as_ref().and_then(|(key, fingerprint)| self.find(key, *fingerprint));
-        if let Some((number, known)) = known {
-            let outcome = match known {
-                StoredResult::Done(outcome) => Some(outcome),
-                StoredResult::OtherCommand => Some(Outcome::KeyReused { revision }),
-                StoredResult::Failed(failure) => Some(Outcome::Failed { revision, failure }),
-                StoredResult::Deleting(so_far) => {
-                    progress = Some(so_far);
-                    if revoked.is_some_and(|lease| !self.has_remaining_keys(lease)) {
-                        // Other commands have finished the lease, and a new lease may have its id.
-                        writes.clear();
-                    }
-                    None
-                }
-            };
-            if let Some(outcome) = outcome {
-                self.meta.digest.repeat(number);
-                return Ok(outcome);
-            }
-        }
-        let (refusal, fetched) = self.check(&conditions)?;
-        let outcome = match refusal {
-            Some(refusal) => {
-                self.meta.digest.refusal(&refusal);
-                Outcome::Refused(refusal)
-            }
-            None if !settings.is_empty() => self.apply_settings(settings),
-            None => {
-                self.apply_writes(writes, identity, fetched, reads, progress.as_mut(), changes)?
-            }
+        id: ProposalId,
+        proposal: Proposal,
+        request: Bytes,
+        entry: &mut AppliedEntry,
+    ) -> Result<(), Fatal> {
+        let is_own = self.session.is_none_or(|own| own == id.session);
+        let reads = if is_own { Reads::new() } else { Reads::skipped() };
+        let updated = updated_key(&proposal.op);
+        let result = Attempt::run(self, proposal, request, reads, &mut entry.changes, apply_op);
+        let meta = &mut self.tables.meta;
+        let receipt = match result {
+            Ok(receipt) => receipt,
+            Err(stop) => Receipt { revision: meta.revision, applied: stop.into_applied(meta)? },
         };
-        let is_rejected = matches!(outcome, Outcome::Failed { failure: Failure::Rejected(_), .. });
-        if !is_rejected && let Some((key, fingerprint)) = &named {
-            let has_more_steps = delete_step.is_some_and(|step| !step.is_last)
-                || revoked.is_some_and(|lease| self.expect_next_revoke(lease));
-            let progress = progress.filter(|_| has_more_steps);
-            self.store(key, *fingerprint, &outcome, progress);
-        }
-        Ok(outcome)
-    }
-
-    /// Returns the stored result for an idempotency key, with its number.
-    fn find(&self, key: &RequestKey, fingerprint: u64) -> Option<(u64, StoredResult)> {
-        let request = match key {
-            RequestKey::Text(key) => return self.requests.find(key, fingerprint),
-            RequestKey::Session(request) => request,
-        };
-        let result = match self.leases.exists(request.lease) {
-            true => self.sessions.find(request, fingerprint)?,
-            false => StoredResult::Failed(Failure::SessionEnded(request.lease)),
-        };
-        Some((request.number, result))
-    }
-
-    /// Stores the result for an idempotency key. A request of a session renews its lease.
-    fn store(
-        &mut self,
-        key: &RequestKey,
-        fingerprint: u64,
-        outcome: &Outcome,
-        progress: Option<Progress>,
-    ) {
-        match key {
-            RequestKey::Text(key) => {
-                self.requests.store(StoredRequest::new(key, fingerprint, outcome, progress));
-            }
-            RequestKey::Session(request) => {
-                // The command itself may have revoked the lease.
-                if let Some(lease) = self.leases.renew(request.lease) {
-                    self.meta.digest.lease(request.lease, lease.end_ms);
-                    self.sessions.store(request, fingerprint, outcome, progress);
-                }
-            }
-        }
-    }
-
-    /// Applies the changes of a command that only changes settings. They create no revision.
-    fn apply_settings(&mut self, settings: Vec<SettingChange>) -> Outcome {
-        let results = vec![WriteResult::Set; settings.len()];
-        settings.into_iter().for_each(|change| self.change_setting(change));
-        Outcome::Written(Written { revision: self.meta.revision, results, repeated: false })
-    }
-
-    /// Applies the writes of a command. A step of a range delete or of a revoke adds to its `progress`.
-    fn apply_writes(
-        &mut self,
-        writes: Vec<Write>,
-        identity: &Identity,
-        mut fetched: Fetched,
-        reads: Reads,
-        progress: Option<&mut Progress>,
-        changes: &mut Vec<Change>,
-    ) -> Result<Outcome, Fatal> {
-        if let [Write::Admin(write)] = &writes[..] {
-            return Ok(self.apply_admin_write(write));
-        }
-        let branches = match self.select_branches(&writes, &mut fetched)? {
-            Ok(branches) => branches,
-            Err(failure) => {
-                let revision = self.meta.revision;
-                self.meta.digest.failure(revision);
-                return Ok(Outcome::Failed { revision, failure });
-            }
-        };
-        if let Err(error) = self.check_quotas(&writes, &branches, identity, &mut fetched)? {
-            return Ok(self.reject(error));
-        }
-        let mut writer = self.writer(fetched, changes);
-        if let Some(progress) = &progress {
-            writer.deletes_through = progress.through;
-        }
-        writer.reads = reads;
-        writer.user_id = identity.user_id;
-        let mut results = writer.run(writes, branches)?;
-        writer.finish();
-        if let Some(progress) = progress {
-            let deleted = |result: &WriteResult| match result {
-                WriteResult::Deleted { count, .. } => *count,
-                _ => 0,
-            };
-            progress.count += results.iter().map(deleted).sum::<u64>();
-            results = vec![WriteResult::Deleted { count: progress.count, previous: None }];
-        }
-        Ok(Outcome::Written(Written { revision: self.meta.revision, results, repeated: false }))
+        let is_refused = matches!(receipt.applied, Applied::Declined(Declined::Condition { .. }));
+        entry.updates.extend(updated.map(|key| (key, is_refused)));
+        entry.receipts.push((id, receipt));
+        Ok(())
     }
 }
 
-/// Returns the command of a proposal, and its encoded form without the origin.
-fn decode_command(proposal: &Proposal) -> Result<(ExtendedCommand, Bytes), DecodeError> {
-    let (origin, bytes) = Origin::split(proposal.command.clone())?;
-    let mut command = ExtendedCommand::decode(&bytes)?;
-    command.set_origin(origin);
-    Ok((command, bytes))
+/// Returns a proposal, and its encoded form without the origin.
+fn decode(encoded: &EncodedProposal) -> Result<(Proposal, Bytes), DecodeError> {
+    let (origin, request) = Origin::split(encoded.command.clone())?;
+    Ok((Proposal { origin, ..Proposal::decode(request.clone())? }, request))
 }
 
-/// Returns the fingerprint of the request that a delete step belongs to. All steps of a request
-/// have the same fingerprint. Older versions wrote one command for the whole request, which also
-/// has this fingerprint.
-fn fingerprint_of_request(key: &RequestKey, step: &DeleteStep) -> u64 {
-    let request = Command {
-        request_key: Some(key.clone()),
-        writes: vec![Write::DeleteRange { range: step.range.clone() }],
-        ..Command::default()
-    };
-    xxh3_64(&request.to_bytes())
+fn put_key(touch: Touch<'_>) -> Option<&[u8]> {
+    let (Action::Put(_), Keys::One(key)) = (touch.action, touch.keys) else { return None };
+    Some(key.as_bytes())
 }
 
-/// Returns the key of a put, or of the put with which a transaction starts. Kubernetes sends such transactions.
-fn put_key(write: &Write) -> Option<&[u8]> {
-    if let Write::Transaction(transaction) = write
-        && let Some(Operation::Write(Write::Put { key, .. })) = transaction.then.first()
-    {
-        return Some(key.as_bytes());
-    }
-    if let Write::Put { key, .. } = write { Some(key.as_bytes()) } else { None }
+fn updated_key(op: &Op) -> Option<Key> {
+    let Op::Update { put: Some(put), .. } = op.regular() else { return None };
+    Some(put.key.clone())
 }

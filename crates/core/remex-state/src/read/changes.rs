@@ -1,15 +1,14 @@
 //! Returns the changes since a revision. A lagging watcher catches up with them.
 
-use std::ops::{Bound, Deref};
+use std::ops::Deref;
 
-use remex_engine::{Direction, Engine};
-use remex_model::{Key, KeyRange, Revision};
+use remex_engine::Engine;
+use remex_model::{Key, KeyRange, Record, Revision};
 
-use crate::apply::Change;
-use crate::buffer::{Buffer, ChangeKind, ChangeLine};
 use crate::error::{Fatal, ReadError};
-use crate::rows;
+use crate::layers::buffer::{ChangeKind, ChangeLine};
 use crate::state::State;
+use crate::tables::change_log::ChangeLog;
 
 /// A page ends after values of this size, in bytes. Each watcher holds a page in memory.
 const PAGE_BYTES_MAX: usize = 64 * 1024;
@@ -19,6 +18,22 @@ const ACCESS_CHANGES_MAX: usize = 256;
 
 /// A revision with more watched changes than this is long. It has a page of its own, which watchers can share.
 const LONG_CHANGES_MIN: usize = 1024;
+
+/// The change of one key at one revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Change {
+    /// The revision.
+    pub revision: Revision,
+    /// The key. Key and record share the memory of the whole log entry. Copy changes that are kept
+    /// for long.
+    pub key: Key,
+    /// The new record, or `None` if the key was deleted.
+    pub record: Option<Record>,
+    /// The record of the key in the revision before, or `None` if the key did not exist.
+    pub previous: Option<Record>,
+    /// Whether the key was deleted because the time of its lease had passed.
+    pub is_expired: bool,
+}
 
 /// A page of changes.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +52,29 @@ pub struct ChangedKeys {
 }
 
 impl ChangedKeys {
+    /// Finds the page after a revision. `newest` is the revision of the store.
+    pub(super) fn find(
+        log: &ChangeLog<'_, impl Engine>,
+        ranges: &[KeyRange],
+        after: Revision,
+        newest: Revision,
+        changes_max: usize,
+    ) -> Result<Self, Fatal> {
+        let mut lines = log.lines(after, changes_max)?;
+        let mut through = lines.last().map_or(after, |line| line.revision);
+        if lines.len() < changes_max {
+            through = through.max(newest);
+        }
+        lines.retain(|line| ranges.iter().any(|range| range.contains(&line.key)));
+        let long =
+            lines.chunk_by(|a, b| a.revision == b.revision).find(|it| it.len() > LONG_CHANGES_MIN);
+        if let Some(long) = long.map(|lines| lines[0].revision) {
+            through = if long == after.next() { long } else { Revision(long.get() - 1) };
+            lines.truncate(lines.partition_point(|line| line.revision <= through));
+        }
+        Ok(Self { lines, through })
+    }
+
     pub(super) fn count(&self) -> usize {
         self.lines.len()
     }
@@ -78,108 +116,5 @@ impl ChangedKeys {
             }
         }
         Ok(ChangePage { changes, through: self.through })
-    }
-}
-
-impl<E: Engine> State<E> {
-    /// Returns the changes after a revision for the keys in some ranges. The page ends after the
-    /// revision in which it has compared `changes_max` (at least 1) changes of any keys, or found
-    /// about 64 KiB of values. Only returned records are read, and [`Change::previous`] only with
-    /// `has_previous`.
-    ///
-    /// # Errors
-    /// Returns an error if the changes after the revision are no longer available, or if the engine
-    /// fails.
-    pub fn changes_within(
-        &self,
-        ranges: &[KeyRange],
-        after: Revision,
-        changes_max: usize,
-        has_previous: bool,
-    ) -> Result<ChangePage, ReadError> {
-        self.changed_keys(ranges, after, changes_max)?.read(|| self, has_previous)
-    }
-
-    /// The first half of [`State::changes_within`].
-    ///
-    /// # Errors
-    /// See [`State::changes_within`].
-    pub fn changed_keys(
-        &self,
-        ranges: &[KeyRange],
-        after: Revision,
-        changes_max: usize,
-    ) -> Result<ChangedKeys, ReadError> {
-        let mut lines = self.lines(ranges, after, changes_max)?;
-        let mut through = lines.last().map_or(after, |line| line.revision);
-        if lines.len() < changes_max {
-            through = through.max(self.revision());
-        }
-        lines.retain(|line| ranges.iter().any(|range| range.contains(&line.key)));
-        let long =
-            lines.chunk_by(|a, b| a.revision == b.revision).find(|it| it.len() > LONG_CHANGES_MIN);
-        if let Some(long) = long.map(|lines| lines[0].revision) {
-            through = if long == after.next() { long } else { Revision(long.get() - 1) };
-            lines.truncate(lines.partition_point(|line| line.revision <= through));
-        }
-        Ok(ChangedKeys { lines, through })
-    }
-
-    /// Checks that the changes of some ranges after a revision are stored.
-    ///
-    /// # Errors
-    /// Returns why they are not available.
-    pub fn check_changes_in(&self, ranges: &[KeyRange], after: Revision) -> Result<(), ReadError> {
-        if let Some(shortest) = ranges.iter().max_by_key(|range| self.oldest_in(range)) {
-            self.check_retained(shortest, after)?;
-        }
-        self.check_changes_after(after)
-    }
-
-    /// Returns the keys that were changed after a revision. Stops after the revision that reaches
-    /// `changes_max`.
-    fn lines(
-        &self,
-        ranges: &[KeyRange],
-        after: Revision,
-        changes_max: usize,
-    ) -> Result<Vec<ChangeLine>, ReadError> {
-        self.check_changes_in(ranges, after)?;
-        let mut lines = self.stored_lines(after, changes_max)?;
-        for buffer in [self.lower.frozen.as_deref(), Some(&self.active)].into_iter().flatten() {
-            let start = buffer.log.partition_point(|line| line.revision <= after);
-            for revision in buffer.log[start..].chunk_by(|a, b| a.revision == b.revision) {
-                if lines.len() >= changes_max {
-                    break;
-                }
-                lines.extend_from_slice(revision);
-            }
-        }
-        Ok(lines)
-    }
-
-    /// Returns lines of the change log from the engine. Leaves out the lines that a buffer in memory
-    /// still contains.
-    fn stored_lines(&self, after: Revision, changes_max: usize) -> Result<Vec<ChangeLine>, Fatal> {
-        let mut lines = Vec::new();
-        let first = |buffer: &Buffer| buffer.log.first().map(|line| line.revision);
-        let buffered = self.lower.frozen.as_deref().and_then(first).or(first(&self.active));
-        // The buffers contain all requested changes, so the disk is not read.
-        if buffered.is_some_and(|revision| revision <= after.next()) {
-            return Ok(lines);
-        }
-        let start = rows::numbered_key(rows::CHANGES, after.get());
-        let end = rows::numbered_key(rows::CHANGES, buffered.map_or(u64::MAX, Revision::get));
-        let (start, end) = (Bound::Excluded(&start[..]), Bound::Excluded(&end[..]));
-        for row in self.lower.engine.scan(start, end, Direction::Forward) {
-            if lines.len() >= changes_max {
-                break;
-            }
-            let (row_key, value) = row?;
-            let revision = Revision(rows::number(&row_key).unwrap_or_default());
-            let keys = rows::decode_changes(value)?.into_iter();
-            lines.extend(keys.map(|(key, kind)| ChangeLine { revision, key, kind }));
-        }
-        Ok(lines)
     }
 }

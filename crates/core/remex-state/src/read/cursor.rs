@@ -4,11 +4,12 @@ use std::ops::Deref;
 
 use bytes::Bytes;
 use remex_engine::{Engine, SEEK_COST};
-use remex_model::{Item, Key, KeyRange, Order, Record, Revision};
+use remex_model::{Item, Key, KeyRange, Order, Revision};
 
-use super::bounds::Bounds;
-use super::merge::Merge;
 use crate::error::ReadError;
+use crate::layers::bounds::Bounds;
+use crate::layers::merge::Merge;
+use crate::layers::record::StoredRecord;
 use crate::state::State;
 
 /// Number of keys that the first part copies from each write buffer, in addition to the page size.
@@ -47,7 +48,7 @@ pub(super) struct Cursor {
 }
 
 impl Cursor {
-    /// Begins after the key `after`. The two revisions are a result of [`State::readable`].
+    /// Begins after the key `after`. The two revisions are a result of `Timeline::readable`.
     pub(super) fn new<E: Engine>(
         state: &State<E>,
         (range, after): (&KeyRange, Option<&Key>),
@@ -55,7 +56,13 @@ impl Cursor {
         (revision, at): (Revision, Option<Revision>),
         buffered_max: usize,
     ) -> Self {
-        let merge = state.merge(Bounds::of(range).after(after, order), order, at, buffered_max);
+        let merge = Merge::new(
+            &state.layers,
+            Bounds::of(range).after(after, order),
+            order,
+            at,
+            buffered_max,
+        );
         let (range, is_past) = (range.clone(), at.is_some());
         Self {
             range,
@@ -81,7 +88,14 @@ impl Cursor {
             range: range.clone(),
             order,
             revision: state.revision(),
-            merge: state.merge_limited(bounds, order, None, buffered_max, SHORT_DELETED_COST_MAX),
+            merge: Merge::limited(
+                &state.layers,
+                bounds,
+                order,
+                None,
+                buffered_max,
+                SHORT_DELETED_COST_MAX,
+            ),
             is_past: false,
             buffered_max,
             short_bytes_left: Some(SHORT_BYTES_MAX),
@@ -98,7 +112,7 @@ impl Cursor {
         &mut self,
         state: &impl Fn() -> S,
         should_continue: &impl Fn() -> bool,
-    ) -> Result<Option<(Bytes, Record)>, ReadError> {
+    ) -> Result<Option<(Bytes, StoredRecord)>, ReadError> {
         loop {
             self.visited += 1;
             if self.visited.is_multiple_of(KEYS_BETWEEN_CHECKS) && !should_continue() {
@@ -124,12 +138,12 @@ impl Cursor {
 
     /// Starts the next part after the key `last`, at the same revision.
     fn next_part<E: Engine>(&mut self, state: &State<E>, last: Key) -> Result<(), ReadError> {
-        let (_, at) = state.readable(Some(self.revision), &self.range)?;
+        let (_, at) = state.tables.timeline().readable(Some(self.revision), &self.range)?;
         if self.buffered_max < BUFFERED_KEYS_MAX {
             self.buffered_max = BUFFERED_KEYS_MAX.min(self.buffered_max * BUFFERED_GROWTH);
         }
         let bounds = Bounds::of(&self.range).after(Some(&last), self.order);
-        self.merge = state.merge(bounds, self.order, at, self.buffered_max);
+        self.merge = Merge::new(&state.layers, bounds, self.order, at, self.buffered_max);
         self.is_past |= at.is_some();
         Ok(())
     }
@@ -153,6 +167,10 @@ impl Cursor {
         &self,
         state: &impl Fn() -> S,
     ) -> Result<(), ReadError> {
-        if self.is_past { state().check_stored(&self.range, self.revision) } else { Ok(()) }
+        if self.is_past {
+            state().tables.timeline().check_stored(&self.range, self.revision)
+        } else {
+            Ok(())
+        }
     }
 }

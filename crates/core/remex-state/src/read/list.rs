@@ -16,38 +16,6 @@ pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum number of items for which memory is allocated before the first key is read.
 const ITEMS_RESERVED_MAX: usize = 256;
 
-impl<E: Engine> State<E> {
-    /// Lists a page of a range at one revision. See [`list`].
-    ///
-    /// # Errors
-    /// Returns an error if the revision is no longer available or does not exist yet, or if the
-    /// engine fails.
-    pub fn list(&self, request: &List) -> Result<ListResponse, ReadError> {
-        let Some(key) = request.range.as_key().filter(|_| request.after.is_none()) else {
-            return list(|| self, request, || true);
-        };
-        // Each failed compare-and-swap reads one key. A lookup uses the caches and filters, which a scan cannot.
-        let (revision, at) = self.listed_revision(request)?;
-        let mut record = self.get(&key, at)?.record;
-        if let Some(record) = record.as_mut().filter(|_| request.keys_only) {
-            record.value.bytes = Bytes::new();
-        }
-        let items: Vec<Item> = record.map(|record| Item { key, record }).into_iter().collect();
-        let count = (request.count_max > 0).then_some(items.len() as u64);
-        Ok(ListResponse { revision, items, more: false, count })
-    }
-
-    /// Returns the revision that a listing uses, like [`State::readable`], but prefers [`State::written_revision`].
-    fn listed_revision(&self, request: &List) -> Result<(Revision, Option<Revision>), ReadError> {
-        let written = self.written_revision();
-        let is_exact = request.options.at.is_some() || request.options.min_revision > Some(written);
-        if written < self.revision() && !is_exact && written >= self.oldest_in(&request.range) {
-            return Ok((written, None));
-        }
-        self.readable(request.options.at, &request.range)
-    }
-}
-
 /// Lists a page of a range at one revision, and counts the keys of the range if requested.
 ///
 /// `state` gives access to the state, for example by locking it. The function uses this access only
@@ -86,7 +54,9 @@ pub fn list_short<E: Engine, S: Deref<Target = State<E>>>(
 ) -> Option<ListResponse> {
     let (revision, cursors) = {
         let access = state();
-        let (revision, None) = access.listed_revision(request).ok()? else { return None };
+        let (revision, None) = access.tables.timeline().listed_revision(request).ok()? else {
+            return None;
+        };
         let begin = |after| Cursor::short(&access, (&request.range, after), request.order);
         (revision, cursors(request, begin))
     };
@@ -101,7 +71,7 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
 ) -> Result<ListResponse, ReadError> {
     let (revision, cursors) = {
         let access = state();
-        let revisions = access.listed_revision(request)?;
+        let revisions = access.tables.timeline().listed_revision(request)?;
         let begin = |after| {
             Cursor::new(&access, (&request.range, after), request.order, revisions, buffered_max)
         };
@@ -140,7 +110,7 @@ fn read_page<E: Engine, S: Deref<Target = State<E>>>(
             record.value.bytes = Bytes::new();
         }
         bytes += record.value.bytes.len();
-        items.push(Item { key: Key::new(key), record });
+        items.push(Item { key: Key::new(key), record: record.into() });
     }
     let count_on = |cursor: &mut Cursor, counted: u64| {
         let keys_max = count_max.saturating_add(1).saturating_sub(counted);

@@ -4,30 +4,29 @@
 //! or none: the caller holds a reference to the state while the read copies data from the buffers,
 //! and the read of the engine uses a consistent view.
 
-mod bounds;
 mod changes;
-mod counts;
 mod cursor;
 mod history;
 mod list;
-mod merge;
-mod past;
 mod scan;
 mod time;
 
-use std::cmp::Ordering;
+use std::collections::BTreeSet;
+use std::ops::Bound;
+use std::time::Duration;
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::{GetResponse, Key, KeyRange, Record, Revision};
+use remex_model::audit::AuditPage;
+use remex_model::{
+    GetResponse, Item, Key, KeyRange, LeasePage, List, ListResponse, ReadLeases, Revision,
+};
 
-use crate::buffer::Lookup;
 use crate::error::{Fatal, ReadError};
 use crate::state::State;
+use crate::tables::change_log::ChangeLog;
 
-pub(crate) use bounds::Bounds;
-pub use changes::{ChangePage, ChangedKeys};
-pub(crate) use counts::Counts;
+pub use changes::{Change, ChangePage, ChangedKeys};
 pub use history::history;
 pub use list::{list, list_short};
 pub use scan::RangeScan;
@@ -41,52 +40,119 @@ impl<E: Engine> State<E> {
     /// engine fails.
     pub fn get(&self, key: &Key, at: Option<Revision>) -> Result<GetResponse, ReadError> {
         let (revision, at) = match at {
-            Some(_) => self.readable(at, &KeyRange::single(key))?,
+            Some(_) => self.tables.timeline().readable(at, &KeyRange::single(key))?,
             None => (self.revision(), None),
         };
-        // The record cache is faster than the write buffer, and its records are always the newest ones.
-        if let Some(record) = self.lower.record_cache.get(key.bytes(), Bytes::copy_from_slice)
-            && record.mod_revision <= revision
-        {
-            return Ok(GetResponse { revision, record: Some(record) });
-        }
-        Ok(GetResponse { revision, record: self.record_at(key.bytes(), at)? })
+        Ok(GetResponse { revision, record: self.layers.get(key.bytes(), at)?.map(Into::into) })
     }
 
-    /// Returns the record of a key at a readable revision. `None` means the newest revision.
-    pub(crate) fn record_at(
+    /// Lists a page of a range at one revision. See [`list`].
+    ///
+    /// # Errors
+    /// Returns an error if the revision is no longer available or does not exist yet, or if the
+    /// engine fails.
+    pub fn list(&self, request: &List) -> Result<ListResponse, ReadError> {
+        let Some(key) = request.range.as_key().filter(|_| request.after.is_none()) else {
+            return list(|| self, request, || true);
+        };
+        // Each failed compare-and-swap reads one key. A lookup uses the caches and filters, which a scan cannot.
+        let (revision, at) = self.tables.timeline().listed_revision(request)?;
+        let mut record = self.get(&key, at)?.record;
+        if let Some(record) = record.as_mut().filter(|_| request.keys_only) {
+            record.value.bytes = Bytes::new();
+        }
+        let items: Vec<Item> = record.map(|record| Item { key, record }).into_iter().collect();
+        let count = (request.count_max > 0).then_some(items.len() as u64);
+        Ok(ListResponse { revision, items, more: false, count })
+    }
+
+    /// Returns the changes after a revision for the keys in some ranges. The page ends after the
+    /// revision in which it has compared `changes_max` (at least 1) changes of any keys, or found
+    /// about 64 KiB of values. Only returned records are read, and [`Change::previous`] only with
+    /// `has_previous`.
+    ///
+    /// # Errors
+    /// Returns an error if the changes after the revision are no longer available, or if the engine
+    /// fails.
+    pub fn changes_within(
         &self,
-        key: &Bytes,
-        at: Option<Revision>,
-    ) -> Result<Option<Record>, Fatal> {
-        match self.active.chain(key).map_or(Lookup::Unknown, |chain| chain.at(at)) {
-            Lookup::Record(record) => Ok(Some(record.clone())),
-            Lookup::Absent => Ok(None),
-            Lookup::Unknown => self.lower.record(key, at),
-        }
+        ranges: &[KeyRange],
+        after: Revision,
+        changes_max: usize,
+        has_previous: bool,
+    ) -> Result<ChangePage, ReadError> {
+        self.changed_keys(ranges, after, changes_max)?.read(|| self, has_previous)
     }
 
-    /// Checks that the history has all keys of a range at a revision.
-    fn check_stored(&self, range: &KeyRange, at: Revision) -> Result<(), ReadError> {
-        self.check_retained(range, at)?;
-        self.forgotten.current.check(range, at)
-    }
-
-    /// Returns the revision that a read uses. The second value is `None` if this is the newest
-    /// revision.
-    fn readable(
+    /// The first half of [`State::changes_within`].
+    ///
+    /// # Errors
+    /// See [`State::changes_within`].
+    pub fn changed_keys(
         &self,
-        at: Option<Revision>,
-        range: &KeyRange,
-    ) -> Result<(Revision, Option<Revision>), ReadError> {
-        let current = self.revision();
-        let Some(at) = at else { return Ok((current, None)) };
-        self.check_stored(range, at)?;
-        self.check_not_skipped(at)?;
-        match at.cmp(&current) {
-            Ordering::Less => Ok((at, Some(at))),
-            Ordering::Equal => Ok((current, None)),
-            Ordering::Greater => Err(ReadError::Future { current }),
+        ranges: &[KeyRange],
+        after: Revision,
+        changes_max: usize,
+    ) -> Result<ChangedKeys, ReadError> {
+        self.check_changes_in(ranges, after)?;
+        Ok(ChangedKeys::find(
+            &ChangeLog(&self.layers),
+            ranges,
+            after,
+            self.revision(),
+            changes_max,
+        )?)
+    }
+
+    /// Checks that the changes of some ranges after a revision are stored.
+    ///
+    /// # Errors
+    /// Returns why they are not available.
+    pub fn check_changes_in(&self, ranges: &[KeyRange], after: Revision) -> Result<(), ReadError> {
+        self.tables.timeline().check_changes_in(ranges, after)
+    }
+
+    /// Checks that a client which has seen all changes up to `position` can continue with the changes of this store.
+    /// The state must not lag far behind the cluster.
+    ///
+    /// # Errors
+    /// Returns [`ReadError::RolledBack`] if the position comes from a former cluster.
+    pub fn check_position(&self, position: Revision) -> Result<(), ReadError> {
+        self.tables.timeline().check_position(position)
+    }
+
+    /// Reads leases with their remaining time. `now` is the clock of [`State::set_applied_at`]. With `owner`, a page of
+    /// all leases has only the leases of this user.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn read_leases(
+        &self,
+        read: &ReadLeases,
+        owner: Option<u64>,
+        now: Duration,
+    ) -> Result<LeasePage, Fatal> {
+        let (leases, more) = self.tables.leases.page(&self.layers, read, owner, now)?;
+        Ok(LeasePage { revision: self.tables.timeline().written_revision(), leases, more })
+    }
+
+    /// Returns the first `limit` keys of a lease.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn first_lease_keys(&self, lease: u64, limit: usize) -> Result<BTreeSet<Bytes>, Fatal> {
+        self.tables.leases.keys(&self.layers, lease, Bound::Unbounded, limit)
+    }
+
+    /// Returns the next audit records, starting at a sequence number.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn read_audit(&self, from: u64) -> Result<AuditPage, Fatal> {
+        let mut page = self.tables.audit.page(&self.layers, from)?;
+        for (_, record) in &mut page.records {
+            self.tables.forgotten.current.take_erased(record);
         }
+        Ok(page)
     }
 }

@@ -10,10 +10,23 @@ use remex_model::{Item, Key, KeyRange, Order, Revision, Scan, ScanPage};
 use super::cursor::{BUFFERED_KEYS, BUFFERED_KEYS_MAX, Cursor};
 use super::list::PAGE_BYTES_MAX;
 use crate::error::ReadError;
+use crate::layers::counts::Counted;
 use crate::state::State;
 
 /// Number of keys that one step counts.
 const COUNTED_KEYS_MAX: u64 = 16 * 1024;
+
+/// Number of changes that [`count_at`] reads in one page.
+const PAGE_CHANGES: usize = 256;
+
+/// [`count_at`] reads at most this number of pages.
+const PAGES_MAX: usize = 256;
+
+/// [`count_at`] reads the records of at most this number of changes, because each can need a search in the history.
+const CHANGES_MAX: usize = 1024;
+
+/// Reading a change costs about as much as counting this number of keys.
+const KEYS_PER_CHANGE: u64 = 4;
 
 /// The progress of a [`Scan`].
 pub struct RangeScan {
@@ -95,13 +108,13 @@ impl RangeScan {
 
     fn begin<E: Engine>(&self, state: &State<E>) -> Result<Attempt, ReadError> {
         let Scan { range, order, limit, at, .. } = &self.request;
-        let revisions = state.readable(*at, range)?;
+        let revisions = state.tables.timeline().readable(*at, range)?;
         let cursor = |range: &KeyRange, buffered_max| {
             Cursor::new(state, (range, None), *order, revisions, buffered_max)
         };
         let larger = at.and_then(|at| {
-            let counted = state.counts.find(range, at)?;
-            let is_readable = state.check_stored(&counted.range, at).is_ok();
+            let counted = state.layers.counts.find(range, at)?;
+            let is_readable = state.tables.timeline().check_stored(&counted.range, at).is_ok();
             let difference = counted.without(range).filter(|_| is_readable)?;
             Some((counted.count, cursor(&difference, BUFFERED_KEYS)))
         });
@@ -137,7 +150,7 @@ impl Attempt {
             }
             bytes += size_of::<Item>() + key.len() + record.value.bytes.len();
             self.returned += 1;
-            page.items.push(Item { key: Key::new(key), record });
+            page.items.push(Item { key: Key::new(key), record: record.into() });
         }
         if let Some(item) = page.items.last() {
             self.last = Some(item.key.clone());
@@ -164,8 +177,8 @@ impl Attempt {
         if request.at.is_some() || self.skipped > 0 || self.cursor.is_short() {
             return None;
         }
-        let earlier = state().counts.find_earlier(&request.range, self.newest)?;
-        earlier.count_at(state, self.newest)
+        let earlier = state().layers.counts.find_earlier(&request.range, self.newest)?;
+        count_at(&earlier, state, self.newest)
     }
 
     /// Counts some keys. Returns the number of keys in the range once it is known.
@@ -203,8 +216,8 @@ impl Attempt {
             Order::Descending => rest.end = Some(last.bytes().clone()),
         }
         let (state, revision) = (state(), request.at.unwrap_or(self.newest));
-        state.counts.add(&request.range, revision, count);
-        state.counts.add(&rest, revision, remaining);
+        state.layers.counts.add(&request.range, revision, count);
+        state.layers.counts.add(&rest, revision, remaining);
     }
 }
 
@@ -214,15 +227,47 @@ impl fmt::Debug for RangeScan {
     }
 }
 
+/// Returns the number of keys at the same or a later revision. `None` if the changes since the count are too many, too
+/// large, or not readable.
+fn count_at<E: Engine, S: Deref<Target = State<E>>>(
+    counted: &Counted,
+    state: &impl Fn() -> S,
+    revision: Revision,
+) -> Option<u64> {
+    if revision.get() - counted.revision.get() > counted.count / KEYS_PER_CHANGE {
+        return None;
+    }
+    let (ranges, mut after, mut count) = ([counted.range.clone()], counted.revision, counted.count);
+    let (mut changes, mut bytes) = (0, 0);
+    for _ in 0..PAGES_MAX {
+        if after >= revision {
+            return Some(count);
+        }
+        let keys = state().changed_keys(&ranges, after, PAGE_CHANGES).ok()?;
+        if changes + keys.count() > CHANGES_MAX || bytes > PAGE_BYTES_MAX {
+            return None;
+        }
+        let page = keys.read(state, true).ok()?;
+        for change in page.changes.iter().take_while(|change| change.revision <= revision) {
+            count += u64::from(change.record.is_some());
+            count = count.checked_sub(u64::from(change.previous.is_some()))?;
+            let records = change.record.iter().chain(&change.previous);
+            bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
+        }
+        changes += page.changes.len();
+        after = page.through;
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
     use std::sync::Arc;
 
+    use remex_command::{EncodedProposal, Op, Proposal};
     use remex_engine::MemoryEngine;
-    use remex_model::{
-        BatchBuilder, BatchTime, ClusterVersion, Command, Proposal, ProposalId, Term, Value, Write,
-    };
+    use remex_model::{BatchBuilder, BatchTime, ClusterVersion, ProposalId, Term, Value, Write};
 
     use super::*;
     use crate::{Options, Retention};
@@ -240,10 +285,10 @@ mod tests {
     }
 
     fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) {
-        let command = Command { writes, ..Command::default() };
+        let command = Proposal::from(Op::writes(writes));
         let time = BatchTime { wall_ms: 0, steady_ms: 0 };
         let mut batch = BatchBuilder::new(ClusterVersion::FIRST, time, 0);
-        batch.push(&Proposal {
+        batch.push(&EncodedProposal {
             id: ProposalId { session: 1, sequence: 1 },
             command: command.to_bytes(),
         });

@@ -2,13 +2,12 @@
 
 use std::ops::Deref;
 
-use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::{HistoryEnd, Key, KeyRange, Revision, SettingId};
+use remex_model::{HistoryEnd, KeyRange, Revision};
 
-use crate::error::{Fatal, ReadError};
-use crate::history::Retention;
+use crate::error::Fatal;
 use crate::state::State;
+use crate::tables::stamps::{stamp_of, time_of};
 
 /// The search tries this number of revisions without a time one by one, and then doubles its steps.
 const UNTIMED_MAX: u64 = 64;
@@ -30,7 +29,7 @@ pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
         if time_ms >= state.time_ms() {
             return Ok(Ok(state.revision()));
         }
-        (state.revision(), state.last_stamp, state.oldest_in(range))
+        (state.revision(), state.tables.stamps.last, state.oldest_in(range))
     };
     // Each round searches the revisions between two corrections of the clock.
     while high > oldest {
@@ -39,14 +38,14 @@ pub fn revision_at<E: Engine, S: Deref<Target = State<E>>>(
         if let Some(found) = search(&state, low, high, time_ms)? {
             return Ok(Ok(found));
         }
-        (high, stamp) = (low, state().stamp_of(low)?);
+        (high, stamp) = (low, stamp_of(&state().layers, low)?);
     }
     // Revision 1 is the empty store.
     if oldest == Revision(1) {
         return Ok(Ok(oldest));
     }
     let state = state();
-    let end = state.with_time(state.history_end(range))?;
+    let end = with_time(&state, state.history_end(range))?;
     let is_reached = end.revision == oldest && end.time_ms.is_some_and(|it| it <= time_ms);
     Ok(if is_reached { Ok(oldest) } else { Err(end) })
 }
@@ -77,11 +76,11 @@ fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
     first: Revision,
     last: Revision,
 ) -> Result<Option<(Revision, u64)>, Fatal> {
-    let first = state().meta.history.end_of_gap(first).unwrap_or(first);
+    let first = state().tables.meta.history.end_of_gap(first).unwrap_or(first);
     let mut offset = 0;
     while first.get() + offset <= last.get() {
         let revision = Revision(first.get() + offset);
-        if let Some(time_ms) = state().time_of(revision)? {
+        if let Some(time_ms) = time_of(&state().layers, revision)? {
             return Ok(Some((revision, time_ms)));
         }
         offset += if offset < UNTIMED_MAX { 1 } else { offset };
@@ -89,44 +88,12 @@ fn next_timed<E: Engine, S: Deref<Target = State<E>>>(
     Ok(None)
 }
 
-impl<E: Engine> State<E> {
-    /// Returns [`State::oldest_in`] with the setting that has removed the earlier revisions. The result has no time.
-    pub fn history_end(&self, range: &KeyRange) -> HistoryEnd {
-        let (revision, now_ms) = (self.revision(), self.time_ms());
-        let mut end = HistoryEnd::default();
-        let limited = self.settings.shortest_history_in(range);
-        let setting = match limited.filter(|(_, it)| it.oldest() > self.oldest_revision()) {
-            Some((prefix, history)) => {
-                (end.revision, end.prefix) = (history.oldest(), Some(Key::new(prefix.clone())));
-                let retention = self.settings.retention(prefix, Retention::UNLIMITED);
-                history.limiting_setting(revision, now_ms, &retention)
-            }
-            None => {
-                end.revision = self.oldest_revision();
-                let configured = self.settings.retention(&Bytes::new(), self.options.retention);
-                let lacks_space = self.history_space_bytes() < configured.history_bytes_max;
-                let setting =
-                    self.meta.history.limiting_setting(revision, now_ms, &self.retention());
-                setting.filter(|it| !(lacks_space && *it == SettingId::HISTORY_BYTES))
-            }
-        };
-        end.setting = setting.map(SettingId::name);
-        end
-    }
-
-    /// Adds the time to the end of a history.
-    pub(super) fn with_time(&self, mut end: HistoryEnd) -> Result<HistoryEnd, Fatal> {
-        let marked = || self.meta.history.marked_time(end.revision);
-        end.time_ms = self.time_of(end.revision)?.or_else(marked);
-        Ok(end)
-    }
-
-    /// Checks that the history of a range still has a revision.
-    pub(super) fn check_retained(&self, range: &KeyRange, at: Revision) -> Result<(), ReadError> {
-        let oldest = self.oldest_in(range);
-        if at < oldest {
-            return Err(ReadError::Compacted { oldest, end: Box::new(self.history_end(range)) });
-        }
-        Ok(())
-    }
+/// Adds the time to the end of a history.
+pub(super) fn with_time(
+    state: &State<impl Engine>,
+    mut end: HistoryEnd,
+) -> Result<HistoryEnd, Fatal> {
+    let marked = || state.tables.meta.history.marked_time(end.revision);
+    end.time_ms = time_of(&state.layers, end.revision)?.or_else(marked);
+    Ok(end)
 }

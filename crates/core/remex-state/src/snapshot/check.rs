@@ -6,12 +6,16 @@ use remex_model::auth::Rules;
 
 use super::{Damage, Header};
 use crate::error::Fatal;
-use crate::forgotten::Forgotten;
-use crate::history::History;
-use crate::meta::Meta;
-use crate::requests::StoredRequest;
-use crate::usage::Usage;
-use crate::{audit, backups, maintenance, rows, rules};
+use crate::layers::record::StoredRecord;
+use crate::layers::rows;
+use crate::tables::forgotten::Forgotten;
+use crate::tables::history::History;
+use crate::tables::lease::{Clock, Lease};
+use crate::tables::meta::Meta;
+use crate::tables::requests::StoredRequest;
+use crate::tables::sessions::Sessions;
+use crate::tables::usage::Usage;
+use crate::tables::{audit, backups, change_log, lease_keys, maintenance, rules, settings};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -107,40 +111,35 @@ fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, D
             }
         }
         Some(&rows::CURRENT) => {
-            let record = rows::decode_record("current", value.clone()).map_err(undecodable)?;
+            let record = StoredRecord::decode("current", value.clone()).map_err(undecodable)?;
             known("current", record.mod_revision)?;
         }
         Some(&rows::HISTORY) => {
             let (_, superseded) = rows::parse_history_key(key).map_err(undecodable)?;
             known("history", superseded)?;
-            let record = rows::decode_record("history", value.clone()).map_err(undecodable)?;
+            let record = StoredRecord::decode("history", value.clone()).map_err(undecodable)?;
             known("history", record.mod_revision)?;
         }
         Some(&rows::CHANGES) => {
             known("changes", Revision(number("changes")?))?;
-            rows::decode_changes(value.clone()).map_err(undecodable)?;
+            change_log::decode(value.clone()).map_err(undecodable)?;
         }
         Some(&rows::REQUESTS) => {
             StoredRequest::decode(value.clone()).map_err(undecodable)?;
             return number("requests").map(Some);
         }
         Some(&rows::LEASES) if key.len() == 1 => {
-            rows::decode_lease_clock(value.clone()).map_err(undecodable)?;
+            Clock::decode(value.clone()).map_err(undecodable)?;
         }
         Some(&rows::LEASES) => {
             number("leases")?;
-            rows::decode_lease(value.clone()).map_err(undecodable)?;
+            Lease::decode(value.clone()).map_err(undecodable)?;
         }
-        Some(&rows::LEASED) if key.len() > rows::LEASED_PREFIX => {}
-        Some(&rows::SESSIONS) => match rows::parse_session_key(key).map_err(undecodable)? {
-            (_, None) => drop(rows::decode_first_request(value.clone()).map_err(undecodable)?),
-            (_, Some(_)) => drop(StoredRequest::decode(value.clone()).map_err(undecodable)?),
-        },
-        Some(&rows::SETTINGS) => {
-            rows::parse_setting_key(key).map_err(undecodable)?;
-            let value = rows::decode_value("settings", value.clone(), |it| it.u64("setting"));
-            value.map_err(undecodable)?;
+        Some(&rows::LEASED) if key.len() > lease_keys::LEASED_PREFIX => {}
+        Some(&rows::SESSIONS) => {
+            Sessions::default().read_row(key, value.clone()).map_err(undecodable)?
         }
+        Some(&rows::SETTINGS) => drop(settings::decode(key, value.clone()).map_err(undecodable)?),
         Some(&rows::PREFIXES) => {
             let history = rows::decode_value("prefixes", value.clone(), History::decode);
             if !history.map_err(undecodable)?.fits(current) {

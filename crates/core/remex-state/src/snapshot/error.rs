@@ -6,7 +6,7 @@ use remex_engine::EngineError;
 use remex_model::DecodeError;
 use thiserror::Error;
 
-use super::format::VERSION;
+use super::VERSION;
 use crate::error::Fatal;
 
 /// The reason why a snapshot could not be written, read or installed.

@@ -8,11 +8,12 @@ use remex_model::ClusterId;
 
 use super::writer::Writer;
 use super::{Header, SnapshotError, Summary, format};
-use crate::audit::{AuditIndex, without_erased};
-use crate::forgotten::Forgotten;
-use crate::meta::Meta;
-use crate::rows;
-use crate::settings::StoredSettings;
+use crate::layers::rows;
+use crate::tables::audit::AuditIndex;
+use crate::tables::droppable::is_expired;
+use crate::tables::forgotten::Forgotten;
+use crate::tables::meta::Meta;
+use crate::tables::settings::StoredSettings;
 
 /// Writes a snapshot of the engine at this moment, which is the state at [`crate::State::durable`].
 /// Writes and compactions can continue and do not change the snapshot, but the data that they
@@ -54,8 +55,11 @@ pub fn export<E: Engine>(
         }
         // Rows are selected by the retention limits in the row `meta`, not by the current limits.
         // So equal states have equal snapshots.
-        if !meta.drops(&key, &prefixes) && !audit.drops(&key) && !forgotten.drops(&key) {
-            writer.put(&key, &without_erased(&key, value, &forgotten)?)?;
+        if !is_expired(&key, meta.history.oldest(), meta.requests.0, &prefixes)
+            && !audit.drops(&key)
+            && !forgotten.drops(&key)
+        {
+            writer.put(&key, &forgotten.without_erased(&key, value)?)?;
         }
     }
     writer.finish()

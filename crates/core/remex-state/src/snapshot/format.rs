@@ -26,9 +26,8 @@ use crc32c::{crc32c, crc32c_append};
 use remex_model::{ClusterId, DecodeError, Decoder, Encoder, Index, Membership, Revision, Term};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::{Damage, Header};
+use super::{Damage, Header, VERSION};
 
-pub(super) const VERSION: u32 = 1;
 pub(super) const MAGIC: [u8; 8] = *b"REMEXSNP";
 
 /// Length of a header without its body, in bytes.

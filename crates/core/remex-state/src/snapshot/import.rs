@@ -9,7 +9,7 @@ use remex_model::Membership;
 
 use super::reader::Reader;
 use super::{SnapshotError, Summary};
-use crate::meta::Meta;
+use crate::tables::meta::Meta;
 
 /// Writes the rows of a snapshot to an empty engine as one atomic run. After success, the state is
 /// durable. After an error or a crash, the engine is still empty.
@@ -56,10 +56,7 @@ fn copy_rows<R: Read>(
                 let meta = Meta::decode(value)?;
                 // The stored data may need the cluster version, for example leases.
                 Arc::make_mut(&mut membership).raise_version(meta.membership.version());
-                let meta = Meta { membership, ..meta };
-                let mut row = Vec::new();
-                meta.encode(&mut row);
-                sink.put(&key, &row)?;
+                Meta { membership, ..meta }.fill(sink)?;
             }
             None => sink.put(&key, &value)?,
         }

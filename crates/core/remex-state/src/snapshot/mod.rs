@@ -31,6 +31,9 @@ pub use export::export;
 pub use import::import;
 pub use reader::Reader;
 
+/// The version of the format.
+const VERSION: u32 = 1;
+
 /// Returns whether a file with this start has the format of a snapshot.
 pub fn is_snapshot(start: &[u8]) -> bool {
     start.starts_with(&format::MAGIC)

@@ -7,10 +7,10 @@ use crc32c::{crc32c, crc32c_append};
 
 use super::check::RowCheck;
 use super::format::{
-    BODY_BYTES_MAX, HEADER_BYTES, Kind, MAGIC, PART_BYTES, PartStart, ROW_BYTES, Totals, VERSION,
+    BODY_BYTES_MAX, HEADER_BYTES, Kind, MAGIC, PART_BYTES, PartStart, ROW_BYTES, Totals,
     decode_body,
 };
-use super::{Damage, Header, SnapshotError, Summary};
+use super::{Damage, Header, SnapshotError, Summary, VERSION};
 
 /// Reads a snapshot from any input. It needs memory for one chunk (1 MiB) and one row. It allocates
 /// memory only for verified data, not for the lengths that the input claims.

@@ -7,9 +7,10 @@ use remex_model::{DecodeError, Encoder, Index};
 use super::format::{CHUNK_BYTES, Kind, PartStart, Totals, encode_header};
 use super::writer::Writer;
 use super::*;
-use crate::history::History;
-use crate::meta::Meta;
-use crate::rows;
+use crate::layers::record::StoredRecord;
+use crate::layers::rows;
+use crate::tables::history::History;
+use crate::tables::meta::Meta;
 
 const SALT: u64 = 77;
 
@@ -39,7 +40,7 @@ fn row(meta: &Meta) -> Vec<u8> {
 }
 
 fn record(revision: u64) -> Vec<u8> {
-    let record = remex_model::Record {
+    let record = StoredRecord {
         create_revision: Revision(2),
         mod_revision: Revision(revision),
         version: 1,
@@ -49,7 +50,7 @@ fn record(revision: u64) -> Vec<u8> {
         value: remex_model::Value::raw("value"),
     };
     let mut row = Vec::new();
-    rows::encode_record(&record, &mut row);
+    record.encode(&mut row);
     row
 }
 

@@ -116,7 +116,8 @@ fn rows_of_version_1_are_readable() {
     );
     // The repeated request returns the stored outcomes.
     let again = state.apply(Index(4), Term(3), entries()[1].clone()).unwrap();
-    let outcomes: Vec<Outcome> = again.outcomes.into_iter().map(|(_, it)| it).collect();
+    let outcomes: Vec<Outcome> =
+        again.receipts.into_iter().map(|(_, it)| it.into_outcome()).collect();
     assert!(matches!(&outcomes[0], Outcome::Written(it) if it.repeated && it.results.len() == 2));
     assert!(matches!(&outcomes[1], Outcome::Refused(it) if it.current == Some(Revision(3))));
     assert_eq!(state.revision(), Revision(3));

@@ -8,7 +8,7 @@ use remex_model::{
     ClusterVersion, Command, Failure, MemberChange, Membership, Outcome, RequestKey, Term, Value,
     Write, WriteResult,
 };
-use remex_state::{Applied, Options, State};
+use remex_state::{AppliedEntry, Options, State};
 
 const LARGE: u64 = 1;
 const TTL_MS: u64 = 60_000;
@@ -44,7 +44,7 @@ impl Store {
         self.apply(Command { writes: (0..count).map(put).collect(), ..Command::default() });
     }
 
-    fn apply(&mut self, command: Command) -> Applied {
+    fn apply(&mut self, command: Command) -> AppliedEntry {
         let index = self.state.applied().next();
         let batch = crate::batch_of(ClusterVersion::LEASES, self.now_ms, &[command]);
         let applied = self.state.apply(index, Term(1), batch.clone()).unwrap();
@@ -56,11 +56,11 @@ impl Store {
         applied
     }
 
-    fn write(&mut self, write: Write) -> Applied {
+    fn write(&mut self, write: Write) -> AppliedEntry {
         self.apply(Command { writes: vec![write], ..Command::default() })
     }
 
-    fn pass(&mut self, ms: u64) -> Applied {
+    fn pass(&mut self, ms: u64) -> AppliedEntry {
         self.now_ms += ms;
         self.apply(Command::default())
     }
@@ -79,7 +79,12 @@ impl Store {
     fn revoke(&mut self) -> (u64, bool) {
         let request_key = Some(RequestKey::Text("revoke".into()));
         let writes = vec![Write::RevokeLease { lease: LARGE }];
-        match self.apply(Command { request_key, writes, ..Command::default() }).outcomes.remove(0).1
+        match self
+            .apply(Command { request_key, writes, ..Command::default() })
+            .receipts
+            .remove(0)
+            .1
+            .into_outcome()
         {
             Outcome::Written(written) => match written.results[..] {
                 [WriteResult::Deleted { count, .. }] => (count, written.repeated),
@@ -107,7 +112,7 @@ fn large_lease_ends_at_once_and_loses_its_keys_in_steps() {
     assert_eq!(store.state.lease(LARGE), None);
     let attach = Write::Put { key: "late".into(), value: Value::raw("v"), lease: LARGE };
     for write in [Write::RenewLease { lease: LARGE }, attach] {
-        let outcome = store.write(write).outcomes.remove(0).1;
+        let outcome = store.write(write).receipts.remove(0).1.into_outcome();
         assert!(matches!(outcome, Outcome::Failed { failure: Failure::LeaseNotFound(LARGE), .. }));
     }
     store.write(Write::Put { key: "1/000021".into(), value: Value::raw("kept"), lease: 0 });

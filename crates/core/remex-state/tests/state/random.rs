@@ -157,7 +157,8 @@ impl<E: Engine> Run<'_, E> {
         let index = self.twin.applied().next();
         let applied = self.state().apply(index, term, payload.clone()).unwrap();
         self.twin.apply(index, term, payload).unwrap();
-        let outcomes: Vec<Outcome> = applied.outcomes.into_iter().map(|(_, it)| it).collect();
+        let outcomes: Vec<Outcome> =
+            applied.receipts.into_iter().map(|(_, it)| it.into_outcome()).collect();
         assert_eq!(outcomes, expected, "outcomes of {commands:?}");
         assert_eq!(applied.changes, self.model.changes(before));
         assert_eq!(applied.revision, self.model.revision);

@@ -279,7 +279,7 @@ impl Runner {
         self.log.push((self.term, payload.clone()));
         let index = Index(self.log.len() as u64);
         let applied = self.state.apply(index, self.term, payload).unwrap();
-        lines(applied.outcomes.iter().map(|(_, outcome)| show_outcome(outcome)))
+        lines(applied.receipts.into_iter().map(|(_, it)| show_outcome(&it.into_outcome())))
     }
 
     fn list(&self, line: &Line<'_>) -> String {

@@ -20,7 +20,7 @@ fn apply(state: &mut State<MemoryEngine>, writes: Vec<Write>) -> Outcome {
     let command = Command { writes, ..Command::default() };
     let batch = batch_of(ClusterVersion::LEASES, 0, &[command]);
     let mut applied = state.apply(state.applied().next(), Term(1), batch).unwrap();
-    applied.outcomes.pop().unwrap().1
+    applied.receipts.pop().unwrap().1.into_outcome()
 }
 
 fn put(key: &str, bytes: usize) -> Write {
@@ -61,7 +61,7 @@ fn all_reads_of_a_transaction_share_one_size_limit() {
     }
     apply(&mut state, vec![put("b", 1)]);
     let reads = || vec![read("b"), read("a"), read("a1"), read("b"), read("missing")];
-    let read_only = state.read_transaction(transaction(reads())).unwrap();
+    let read_only = state.read_transaction(transaction(reads())).unwrap().into_outcome();
     let writing = [vec![Operation::Write(put("c", 1))], reads()].concat();
     let writing = apply(&mut state, vec![Write::Transaction(Box::new(transaction(writing)))]);
     for outcome in [read_only, writing] {
@@ -98,7 +98,10 @@ fn json_comparisons_share_one_size_limit() {
         for (count, expected) in [(15, None), (16, Some(Failure::TooMuchJson))] {
             let comparisons = vec![comparison.clone(); count];
             let transaction = Transaction { comparisons, ..Transaction::default() };
-            assert_eq!(failure(state.read_transaction(transaction).unwrap()), expected);
+            assert_eq!(
+                failure(state.read_transaction(transaction).unwrap().into_outcome()),
+                expected
+            );
         }
     }
 }

@@ -1,5 +1,7 @@
 //! [`Request`]: the steps of a transaction, and their translation into operations of the log.
 
+use std::ops::{Add, BitOr};
+
 use remex_model::{
     Comparison, Error, Field, Key, KeyRange, List, Operation, OperationResult, Relation, Revision,
     Transaction, TransactionResult, Value, Write, WriteResult,
@@ -96,33 +98,43 @@ impl Request {
 
     /// Returns the size of the keys and values that the larger branch puts. `None` if no branch has a put.
     pub fn put_bytes(&self) -> Option<usize> {
-        let of_step = |Step(kind): &Step| match kind {
-            Kind::Put { key, value, .. } => {
-                Some(key.bytes().len() + value.as_ref().map_or(0, |value| value.bytes.len()))
-            }
-            Kind::Transaction(inner) => inner.put_bytes(),
-            Kind::Read { .. } | Kind::PastRead { .. } | Kind::Delete { .. } => None,
+        let of_step = |kind: &Kind| {
+            let Kind::Put { key, value, .. } = kind else { return None };
+            Some(key.bytes().len() + value.as_ref().map_or(0, |value| value.bytes.len()))
         };
-        let of_branch = |steps: &[Step]| steps.iter().filter_map(of_step).reduce(|a, b| a + b);
-        of_branch(&self.then).max(of_branch(&self.otherwise))
+        self.fold(&of_step, |a, b| a.into_iter().chain(b).reduce(Add::add), Option::max)
     }
 
     /// Returns the keys that any branch puts.
     pub fn put_keys(&self) -> Vec<Key> {
-        let of_step = |Step(kind): &Step| match kind {
-            Kind::Put { key, .. } => vec![key.clone()],
-            Kind::Transaction(inner) => inner.put_keys(),
-            Kind::Read { .. } | Kind::PastRead { .. } | Kind::Delete { .. } => Vec::new(),
+        let of_step = |kind: &Kind| {
+            if let Kind::Put { key, .. } = kind { vec![key.clone()] } else { Vec::new() }
         };
-        self.then.iter().chain(&self.otherwise).flat_map(of_step).collect()
+        let append = |mut keys: Vec<Key>, others| {
+            keys.extend(others);
+            keys
+        };
+        self.fold(&of_step, append, append)
     }
 
     /// Returns whether a step of any branch passes the test, also in inner transactions.
     pub(super) fn any(&self, test: &impl Fn(&Kind) -> bool) -> bool {
-        self.then.iter().chain(&self.otherwise).any(|Step(kind)| match kind {
-            Kind::Transaction(inner) => inner.any(test),
-            kind => test(kind),
-        })
+        self.fold(test, BitOr::bitor, BitOr::bitor)
+    }
+
+    /// Combines a value of each step: with `both` within a branch, and with `either` for the two branches of a transaction.
+    fn fold<T: Default>(
+        &self,
+        of_step: &impl Fn(&Kind) -> T,
+        both: fn(T, T) -> T,
+        either: fn(T, T) -> T,
+    ) -> T {
+        let value = |Step(kind): &Step| match kind {
+            Kind::Transaction(inner) => inner.fold(of_step, both, either),
+            kind => of_step(kind),
+        };
+        let of_branch = |steps: &[Step]| steps.iter().map(value).fold(T::default(), both);
+        either(of_branch(&self.then), of_branch(&self.otherwise))
     }
 
     /// Returns the steps of all branches, with the steps of each inner transaction in its place.

@@ -4,11 +4,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
+use remex_command::Receipt;
 use remex_engine::LsmEngine;
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Context, Effect, Error, ErrorCode, HistoryEnd, Key, LeasePage, List, ListResponse, Outcome,
-    ReadLeases, Revision, Transaction,
+    Context, Effect, Error, ErrorCode, HistoryEnd, Key, LeasePage, List, ListResponse, ReadLeases,
+    Revision, Transaction,
 };
 use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
@@ -182,6 +183,25 @@ impl ReplicaHandle {
         self.clock.authorize(read(&self.state).rules(), &context.caller, need).map(drop)
     }
 
+    /// Returns the error for a put that finds no disk space.
+    pub(crate) fn no_space(&self) -> Error {
+        let snapshot = self.cluster.status.values();
+        let detail = if snapshot.disk.full {
+            format!(
+                "only {} bytes are free on this node's disk: puts are refused until {} more are free",
+                snapshot.disk.free_bytes, snapshot.missing_bytes
+            )
+        } else {
+            "the leader's disk is full: puts are refused".to_owned()
+        };
+        Error::new(ErrorCode::NoSpace, detail)
+            .hint(
+                "delete keys, or free space on the disk: puts are then accepted again without a \
+                restart",
+            )
+            .retry_after(1000)
+    }
+
     /// Lists a page of keys.
     pub(crate) async fn list(
         self: &Arc<Self>,
@@ -206,7 +226,7 @@ impl ReplicaHandle {
     pub(crate) async fn read_transaction(
         self: &Arc<Self>,
         transaction: Transaction,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<Receipt, Error> {
         let execute = move |replica: &Self| {
             read(&replica.state).read_transaction(transaction).map_err(ReadError::from)
         };

@@ -6,10 +6,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remex_command::{Op, Proposal};
 use remex_model::audit::AuditRecord;
 use remex_model::{
-    AdminWrite, ClusterVersion, Command, Context, MemberAction, MemberRequest, Membership, Origin,
-    RequestKey, Write, new_lease_id,
+    AdminWrite, ClusterVersion, Context, MemberAction, MemberRequest, Membership, Origin,
+    RequestKey, new_lease_id,
 };
 
 use crate::requests::context::NodeContext;
@@ -34,13 +35,9 @@ impl NodeContext {
         let detail: String = detail.chars().take(DETAIL_CHARS_MAX).collect();
         let sender =
             AuditRecord { time_ms, revision, ..AuditRecord::of(Some(&Origin::of(context)), user) };
-        let command = Command {
-            request_key: Some(RequestKey::Text(format!("audit-{:x}", new_lease_id(None)).into())),
-            writes: vec![Write::Admin(Box::new(AdminWrite::Audit(
-                sender.with_action(action, detail.clone()),
-            )))],
-            ..Command::default()
-        };
+        let request_key = RequestKey::Text(format!("audit-{:x}", new_lease_id(None)).into());
+        let write = AdminWrite::Audit(sender.with_action(action, detail.clone()));
+        let command = Proposal::new(Op::Admin(Box::new(write)), Some(request_key));
         // The record is queued first, because the client can cancel this call. The idempotency key prevents duplicates.
         {
             let mut postponed = lock(&self.requests.audit_queue);
@@ -63,7 +60,7 @@ impl NodeContext {
     }
 
     /// Proposes a record, and removes it from the queue. Returns whether the record is stored.
-    async fn store_audit(&self, command: Command, timeout: Duration) -> bool {
+    async fn store_audit(&self, command: Proposal, timeout: Duration) -> bool {
         let context = Context::of_node(Instant::now() + timeout);
         let is_stored = self.status.leader().is_some()
             && self.status.membership().version() >= ClusterVersion::LEASES

@@ -9,10 +9,11 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remex_command::{Action, Keys, Op, Proposal, Receipt, Touch};
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Command, Consistency, Context, Error, ErrorCode, Failure, Field, KeyRange,
-    Limits, Operation, Outcome, Transaction, Write,
+    ClusterVersion, Comparison, Consistency, Context, Error, ErrorCode, Failure, Field, Limits,
+    Write,
 };
 use remex_state::work::{self, ATOMIC_BYTES_MAX, Branches, Work};
 use tokio::sync::SemaphorePermit;
@@ -35,9 +36,8 @@ const FLUSH_WAIT_MAX: Duration = Duration::from_secs(2);
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
 /// The keys that a command names, in all branches.
-#[derive(Debug)]
-struct Shape<'a> {
-    large_values: &'a LargeValues,
+#[derive(Debug, Default)]
+struct Shape {
     keys: usize,
     deletes: usize,
     json_comparisons: usize,
@@ -49,72 +49,27 @@ struct Shape<'a> {
     has_range: bool,
 }
 
-impl<'a> Shape<'a> {
-    fn of(command: &Command, large_values: &'a LargeValues) -> Self {
-        let mut shape = Self {
-            large_values,
-            keys: 0,
-            deletes: 0,
-            json_comparisons: 0,
-            put_bytes: 0,
-            large_bytes: 0,
-            has_range: false,
-        };
-        command.conditions.iter().for_each(|condition| shape.add_key(condition.key.as_bytes()));
-        command.writes.iter().for_each(|write| shape.add_write(write));
-        shape
-    }
-
-    fn add_key(&mut self, key: &[u8]) {
-        self.keys += 1;
-        self.large_bytes += self.large_values.bytes(key);
-    }
-
-    fn add_range(&mut self, range: &KeyRange) {
-        self.has_range |= range.as_key().is_none();
-        self.add_key(&range.start);
-    }
-
-    fn add_write(&mut self, write: &Write) {
-        match write {
-            Write::Put { key, value, .. } => {
-                self.put_bytes += value.bytes.len();
-                self.add_key(key.as_bytes());
-            }
-            Write::Delete { key } => {
-                self.deletes += 1;
-                self.add_key(key.as_bytes());
-            }
-            Write::DeleteRange { range } => {
-                self.deletes += 1;
-                self.add_range(range);
-            }
-            Write::SetLease { key, .. } => self.add_key(key.as_bytes()),
-            Write::Transaction(transaction) => self.add_transaction(transaction),
-            Write::GrantLease { .. }
-            | Write::RenewLease { .. }
-            | Write::RevokeLease { .. }
-            | Write::Set { .. }
-            | Write::SetFirst { .. }
-            | Write::Auth(_)
-            | Write::Admin(_) => {}
-        }
-    }
-
-    fn add_transaction(&mut self, transaction: &Transaction) {
-        for comparison in &transaction.comparisons {
-            self.add_range(&comparison.range);
-            self.json_comparisons += usize::from(matches!(comparison.field, Field::Json { .. }));
-        }
-        for operation in transaction.operations() {
-            match operation {
-                Operation::Write(write) => self.add_write(write),
-                Operation::Read(list) if list.keys_only || list.count_max > 0 => {
-                    self.add_range(&list.range);
+impl Shape {
+    fn of(op: &Op, large_values: &LargeValues) -> Self {
+        let mut shape = Self::default();
+        for Touch { action, keys, .. } in op.footprint() {
+            let Some(start) = keys.start() else { continue };
+            shape.keys += 1;
+            match action {
+                Action::Put(value) => shape.put_bytes += value.bytes.len(),
+                Action::Delete => shape.deletes += 1,
+                Action::Compare(Comparison { field: Field::Json { .. }, .. }) => {
+                    shape.json_comparisons += 1
                 }
-                Operation::Read(_) => self.keys += 1,
+                Action::Guard(_) => shape.has_range = true,
+                // The values of a result have their own limit.
+                Action::Read(list) if !list.keys_only && list.count_max == 0 => continue,
+                _ => {}
             }
+            shape.has_range |= matches!(keys, Keys::Range(range) if range.as_key().is_none());
+            shape.large_bytes += large_values.bytes(start);
         }
+        shape
     }
 
     /// Returns the work that must wait for its turn. The request queue already limits the work that is proportional to the
@@ -126,12 +81,12 @@ impl<'a> Shape<'a> {
 
 /// Returns whether the work of a command must be measured. Measuring reads each key once more, so a put or a transaction of
 /// a few keys is measured only if a key is known to have a large value.
-pub(crate) fn may_be_bulk(command: &Command, limits: &Limits, large_values: &LargeValues) -> bool {
-    // A range delete measures its own steps.
-    if let [Write::DeleteRange { .. }] = command.writes[..] {
+pub(crate) fn may_be_bulk(op: &Op, limits: &Limits, large_values: &LargeValues) -> bool {
+    // A range delete measures its own steps, and the node has just read the one key of an update.
+    if matches!(op.as_writes(), [Write::DeleteRange { .. }]) || matches!(op, Op::Update { .. }) {
         return false;
     }
-    let shape = Shape::of(command, large_values);
+    let shape = Shape::of(op, large_values);
     let other_bytes_max = match large_values.is_complete() {
         true => limits.value_bytes_max.min(SMALL_BYTES_MAX),
         false => limits.value_bytes_max,
@@ -150,45 +105,59 @@ impl RequestHandler {
         &self,
         context: &Context<'_>,
         identity: &Identity,
-        command: &Command,
+        proposal: &Proposal,
     ) -> Result<Option<SemaphorePermit<'_>>, Error> {
-        let replica = self.local_replica(context).await?;
-        let mut work = measure(&replica, command, Branches::Both).await?;
-        if work.is_too_much() {
-            // A refusal is a result of the request, so it must not depend on outdated data.
-            let current = context.with(Consistency::Linearizable);
-            let replica = self.wait_readable(&current, None).await?;
-            if let Some(key) = &command.request_key
-                && read(&replica.state).knows_request(identity.user_id, key)
-            {
-                return Ok(None);
-            }
-            work = measure(&replica, command, Branches::Selected).await?;
-        }
-        match &command.writes[..] {
-            _ if work.bytes > ATOMIC_BYTES_MAX => return Err(too_much_work(command)),
-            _ if work.is_too_much() => return Err(Failure::TooManyKeys.into()),
-            [Write::Transaction(transaction)] if transaction.is_read_only() => return Ok(None),
-            _ => {}
+        let (op, work) = (&proposal.op, self.check_work(context, identity, proposal).await?);
+        if op.as_read().is_some() {
+            return Ok(None);
         }
         if work.range_keys > Write::DELETE_RANGE_KEYS_MAX {
             let version = ClusterVersion::LARGE_LEASES;
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
             self.membership_service.require_version(version, context).await.ok();
         }
-        let bytes = Shape::of(command, &self.limits.large_values).paced(work.bytes);
+        let bytes = Shape::of(op, &self.limits.large_values).paced(work.bytes);
         self.pace(context, bytes + JSON_FACTOR * work.json_bytes).await
+    }
+
+    /// Returns the work of an atomic command, and refuses too much. A retry that gets a stored result is never refused.
+    pub(super) async fn check_work(
+        &self,
+        context: &Context<'_>,
+        identity: &Identity,
+        Proposal { request_key, op, .. }: &Proposal,
+    ) -> Result<Work, Error> {
+        let replica = self.local_replica(context).await?;
+        let mut work = measure(&replica, op, Branches::Both).await?;
+        if work.is_too_much() {
+            // A refusal is a result of the request, so it must not depend on outdated data.
+            let current = context.with(Consistency::Linearizable);
+            let replica = self.wait_readable(&current, None).await?;
+            if let Some(key) = request_key
+                && read(&replica.state).knows_request(identity.user_id, key)
+            {
+                return Ok(Work::default());
+            }
+            work = measure(&replica, op, Branches::Selected).await?;
+        }
+        if work.bytes > ATOMIC_BYTES_MAX {
+            return Err(too_much_work(op));
+        }
+        if work.is_too_much() {
+            return Err(Failure::TooManyKeys.into());
+        }
+        Ok(work)
     }
 
     /// Proposes one step of a large delete when it has its turn.
     pub(crate) async fn commit_step(
         &self,
         context: &Context<'_>,
-        command: Command,
+        proposal: Proposal,
         bytes: usize,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<Receipt, Error> {
         let _permit = self.pace(context, bytes).await?;
-        self.commit(context, command).await
+        self.commit(context, proposal).await
     }
 
     /// Waits until a command with this work may be proposed. Keep the permit until the command has a result.
@@ -229,22 +198,14 @@ impl RequestHandler {
     }
 }
 
-async fn measure(
-    replica: &Arc<ReplicaHandle>,
-    command: &Command,
-    branches: Branches,
-) -> Result<Work, Error> {
-    let command = command.clone();
-    replica
-        .read_in_thread(move |replica| {
-            work::of_command(|| read(&replica.state), &command, branches)
-        })
-        .await
+async fn measure(replica: &Arc<ReplicaHandle>, op: &Op, branches: Branches) -> Result<Work, Error> {
+    let op = op.clone();
+    replica.read_in_thread(move |replica| work::of_op(|| read(&replica.state), &op, branches)).await
 }
 
-fn too_much_work(command: &Command) -> Error {
-    let (name, access) = match command.writes[..] {
-        [Write::Transaction(_)] => ("transaction", "deletes, replaces or reads"),
+fn too_much_work(op: &Op) -> Error {
+    let (name, access) = match op.regular() {
+        Op::Transaction(_) | Op::Guarded { .. } => ("transaction", "deletes, replaces or reads"),
         _ => ("batch", "deletes or replaces"),
     };
     let detail = format!(
@@ -258,7 +219,7 @@ fn too_much_work(command: &Command) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::{Comparison, Relation, Value};
+    use remex_model::{KeyRange, Relation, Transaction, Value};
 
     use super::*;
 
@@ -267,8 +228,7 @@ mod tests {
     }
 
     fn is_measured(large_values: &LargeValues, write: &Write, count: usize) -> bool {
-        let command = Command { writes: vec![write.clone(); count], ..Command::default() };
-        may_be_bulk(&command, &Limits::default(), large_values)
+        may_be_bulk(&Op::writes(vec![write.clone(); count]), &Limits::default(), large_values)
     }
 
     #[test]

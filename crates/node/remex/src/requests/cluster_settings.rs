@@ -3,7 +3,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_model::{ClusterVersion, Command, Context, Setting, SettingId, Write};
+use remex_command::Op;
+use remex_model::{ClusterVersion, Context, Setting, SettingId, Write};
 
 use crate::Config;
 use crate::requests::context::NodeContext;
@@ -41,8 +42,8 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
         let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
         let is_supported = replica.cluster.membership().version() >= ClusterVersion::LEASES;
         if leads && (is_new || is_supported) {
-            let command = Command { writes, ..Command::default() };
-            if let Err(error) = requests.commit(&context, command).await {
+            let proposal = Op::writes(writes).into();
+            if let Err(error) = requests.commit(&context, proposal).await {
                 tracing::debug!(
                     target: LOG_TARGET,
                     %error, "cannot store the first settings of the cluster, still retrying"
@@ -53,9 +54,9 @@ pub(crate) async fn store_first_values(node_context: Arc<NodeContext>) {
 }
 
 /// Returns the default of a setting that is also in the configuration of a node.
-pub(crate) fn default_value(setting: Setting) -> Option<u64> {
-    let is_configured = first_values(&Config::new("")).any(|(other, _)| other == setting);
-    is_configured.then(|| setting.id().default_value())
+pub(crate) fn default_value(setting: SettingId) -> Option<u64> {
+    let is_configured = first_values(&Config::new("")).any(|(other, _)| other.id() == setting);
+    is_configured.then(|| setting.default_value())
 }
 
 /// Returns the settings that are also in the configuration of a node, with their values there.

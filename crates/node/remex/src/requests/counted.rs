@@ -1,7 +1,8 @@
 //! Counts the requests of all APIs for the [`Traffic`](crate::shared::traffic::Traffic) of the node.
 
 use futures_util::FutureExt;
-use remex_model::{Command, Context, Error, Operation, ResultFuture, SESSION_ID_MIN, Write};
+use remex_command::{Action, Op};
+use remex_model::{Context, Error, ResultFuture, SESSION_ID_MIN, Write};
 
 use crate::requests::context::NodeContext;
 use crate::shared::traffic::{Access, Request};
@@ -15,12 +16,14 @@ impl NodeContext {
         }
     }
 
-    pub(super) fn count_command(&self, context: &Context<'_>, command: &Command) -> Request<'_> {
-        let key = command.writes.iter().find_map(first_key);
-        match &command.writes[..] {
-            [Write::Transaction(transaction)] if transaction.is_read_only() => {
-                self.count_read(context, key.unwrap_or_default())
-            }
+    pub(super) fn count_op(&self, context: &Context<'_>, op: &Op) -> Request<'_> {
+        let first =
+            op.footprint().find(|it| it.changes_keys() || matches!(it.action, Action::Read(_)));
+        let key = first.and_then(|touch| touch.keys.start()).map(|key| &key[..]);
+        if op.as_read().is_some() {
+            return self.count_read(context, key.unwrap_or_default());
+        }
+        match op.as_writes() {
             // A client opens a session by itself, and its user would not expect these writes.
             [
                 Write::GrantLease { lease, .. }
@@ -40,19 +43,5 @@ impl<'a> Request<'a> {
     ) -> ResultFuture<'a, T> {
         // An async block would store the future twice.
         Box::pin(work.inspect(move |result| self.end(result.is_err())))
-    }
-}
-
-fn first_key(write: &Write) -> Option<&[u8]> {
-    match write {
-        Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
-            Some(key.as_bytes())
-        }
-        Write::DeleteRange { range } => Some(&range.start),
-        Write::Transaction(transaction) => transaction.operations().find_map(|it| match it {
-            Operation::Write(write) => first_key(write),
-            Operation::Read(list) => Some(&list.range.start[..]),
-        }),
-        _ => None,
     }
 }

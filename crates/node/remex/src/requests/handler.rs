@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
+use remex_command::{Applied, Declined, Op, Proposal, Receipt, Touch};
 use remex_engine::LsmEngine;
-use remex_model::auth::{Identity, Need};
+use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
-    Caller, ClusterVersion, Command, Consistency, Context, Effect, Encoder, Error, ErrorCode,
-    ExtendedCommand, Failure, Origin, Outcome, Revision, Write,
+    Caller, ClusterVersion, Consistency, Context, Effect, Encoder, Error, ErrorCode, Failure,
+    Origin, Revision,
 };
 use remex_state::{BackupsView, ForgottenView, MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
@@ -80,7 +81,7 @@ pub(crate) struct RequestHandler {
     pub(crate) recovery_thread: Arc<Semaphore>,
     catch_ups: Semaphore,
     /// Commands with audit records that are not stored yet.
-    pub(crate) audit_queue: Mutex<Vec<Command>>,
+    pub(crate) audit_queue: Mutex<Vec<Proposal>>,
 }
 
 impl RequestHandler {
@@ -220,15 +221,24 @@ impl RequestHandler {
         drop(draining.wait_for(|&draining| draining).await);
     }
 
-    /// Checks a request against the rules of this node. Before a denial, the node catches up with the leader, so
-    /// that a new token or permission works at once on every node.
-    pub(crate) async fn authorize(
+    pub(crate) fn authorize(
         &self,
         context: &Context<'_>,
         need: Need<'_>,
+    ) -> impl Future<Output = Result<Identity, Error>> {
+        self.authorize_with(context, move |rules| {
+            self.clock.authorize(rules, &context.caller, need)
+        })
+    }
+
+    /// Checks a request against the rules of this node. Before a denial, the node catches up with the leader, so
+    /// that a new token or permission works at once on every node.
+    pub(super) async fn authorize_with(
+        &self,
+        context: &Context<'_>,
+        check: impl Fn(&Rules) -> Result<Identity, Error>,
     ) -> Result<Identity, Error> {
-        let check = || self.clock.authorize(&self.rules.get(), &context.caller, need);
-        if let Ok(identity) = check() {
+        if let Ok(identity) = check(&self.rules.get()) {
             return Ok(identity);
         }
         let caught_up = Box::pin(async {
@@ -244,7 +254,7 @@ impl RequestHandler {
                 ),
                 ..error
             }),
-            Ok(()) | Err(_) => check(),
+            Ok(()) | Err(_) => check(&self.rules.get()),
         }
     }
 
@@ -286,10 +296,8 @@ impl RequestHandler {
 
     /// Returns whether the log must contain the sender of a command. An origin needs cluster version 3, so a
     /// write of keys gets one only for users or for the audit log.
-    fn needs_origin(&self, context: &Context<'_>, command: &ExtendedCommand) -> bool {
-        command.command().writes.iter().any(Write::is_administrative)
-            || !command.settings().is_empty()
-            || (command.is_privileged() && command.as_import().is_none())
+    fn needs_origin(&self, context: &Context<'_>, op: &Op) -> bool {
+        op.footprint().any(Touch::is_audited)
             || self.limits.audits_keys()
             || (context.caller != Caller::Anonymous && self.rules.get().revision > 0)
     }
@@ -298,23 +306,21 @@ impl RequestHandler {
     pub(crate) fn commit(
         &self,
         context: &Context<'_>,
-        command: impl Into<ExtendedCommand>,
-    ) -> impl Future<Output = Result<Outcome, Error>> {
-        let mut command = command.into();
-        let has_origin = self.needs_origin(context, &command);
-        command.set_origin(has_origin.then(|| Box::new(Origin::of(context))));
+        mut proposal: Proposal,
+    ) -> impl Future<Output = Result<Receipt, Error>> {
+        let has_origin = self.needs_origin(context, &proposal.op);
+        proposal.origin = has_origin.then(|| Box::new(Origin::of(context)));
         let mut write = PendingWrite {
-            command: command.to_bytes(),
-            version: command.cluster_version(),
+            command: proposal.to_bytes(),
+            version: proposal.since(),
             has_origin,
-            needs_disk_space: command.command().writes.iter().any(Write::needs_disk_space)
-                || command.as_import().is_some_and(|import| !import.changes.is_empty()),
-            is_repeatable: command.command().request_key.is_some(),
+            needs_disk_space: proposal.op.footprint().any(Touch::needs_disk_space),
+            is_repeatable: proposal.request_key.is_some(),
             is_in_doubt: false,
         };
         async move {
-            let outcome = self.propose(context, &mut write).await;
-            outcome.map_err(|error| if write.is_in_doubt { error.effect_unknown() } else { error })
+            let receipt = self.propose(context, &mut write).await;
+            receipt.map_err(|error| if write.is_in_doubt { error.effect_unknown() } else { error })
         }
     }
 
@@ -323,7 +329,7 @@ impl RequestHandler {
         &self,
         context: &Context<'_>,
         write: &mut PendingWrite,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<Receipt, Error> {
         let _active = self.enter_queue(context, write.command.len()).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
@@ -341,7 +347,7 @@ impl RequestHandler {
             }
             let disk_bytes = DISK_BYTES_FACTOR * write.command.len();
             if write.needs_disk_space && !replica.reserve_disk_space(context, disk_bytes).await {
-                return Err(no_space(&replica));
+                return Err(replica.no_space());
             }
             let (reply, replied) = oneshot::channel();
             let (timeout, begun) = (remaining_time(context)?, Instant::now());
@@ -350,14 +356,16 @@ impl RequestHandler {
                 .inbox
                 .push_request(Input::Write { command: write.command.clone(), timeout, reply })
                 .await;
-            let outcome = replica.wait(context, replied, Effect::Unknown).await;
-            match outcome {
+            match replica.wait(context, replied, Effect::Unknown).await {
                 Err(RequestFailure::GenerationEnded)
                     if write.is_repeatable && !self.is_draining() =>
                 {
                     write.is_in_doubt = true;
                 }
-                Ok(Outcome::Failed { failure: Failure::Rejected(error), .. }) => {
+                Ok(Receipt {
+                    applied: Applied::Declined(Declined::Failed(Failure::Rejected(error))),
+                    ..
+                }) => {
                     let lacks_origin = !write.has_origin && context.caller != Caller::Anonymous;
                     if !lacks_origin || error.code != ErrorCode::Unauthenticated {
                         return Err(self.limits.refusals.note(*error));
@@ -368,9 +376,9 @@ impl RequestHandler {
                     bytes.extend_from_slice(&write.command);
                     (write.command, write.has_origin) = (bytes.into(), true);
                 }
-                Ok(outcome) => {
+                Ok(receipt) => {
                     self.measurements.commit.record(begun.elapsed());
-                    return Ok(outcome);
+                    return Ok(receipt);
                 }
                 Err(unanswered) => {
                     self.measurements.proposals_failed.add();
@@ -474,22 +482,4 @@ impl RequestHandler {
     pub(crate) fn check_open(&self) -> Result<(), Error> {
         if self.is_draining() { Err(stopped(Effect::None)) } else { Ok(()) }
     }
-}
-
-fn no_space(replica: &ReplicaHandle) -> Error {
-    let snapshot = replica.cluster.status.values();
-    let detail = if snapshot.disk.full {
-        format!(
-            "only {} bytes are free on this node's disk: puts are refused until {} more are free",
-            snapshot.disk.free_bytes, snapshot.missing_bytes
-        )
-    } else {
-        "the leader's disk is full: puts are refused".to_owned()
-    };
-    Error::new(ErrorCode::NoSpace, detail)
-        .hint(
-            "delete keys, or free space on the disk: puts are then accepted again without a \
-            restart",
-        )
-        .retry_after(1000)
 }

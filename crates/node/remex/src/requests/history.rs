@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use remex_command::Op;
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Context, Error, ErrorCode, ExtendedCommand, HistoryEnd, HistoryPage, Key, KeyRange, Limits,
-    LogTime, ReadHistory, Revision, SettingId,
+    Context, Error, ErrorCode, HistoryEnd, HistoryPage, Key, KeyRange, Limits, LogTime,
+    ReadHistory, Revision, SettingId,
 };
 
 use crate::config::timeouts::millis;
@@ -67,7 +68,7 @@ impl RequestHandler {
         let limits = Limits::clone(&self.limits.get());
         Limits { key_chars_max: Limits::KEY_CHARS_CEILING, ..limits }.admit_key(&key)?;
         let _addition = self.admit_forget(context, &key).await?;
-        self.commit(context, ExtendedCommand::forget(key.clone())).await?;
+        self.commit(context, Op::Forget(key.clone()).into()).await?;
         let replica = self.local_replica(context).await.map_err(Error::effect_unknown)?;
         Ok(read(&replica.state).oldest_of(&key))
     }

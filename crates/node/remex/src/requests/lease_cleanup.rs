@@ -9,8 +9,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remex_command::Op;
 use remex_engine::LsmEngine;
-use remex_model::{ClusterVersion, Command, Context, Error, Key, Outcome, Write, is_lock_key};
+use remex_model::{ClusterVersion, Context, Error, Key, Write, is_lock_key};
 use remex_state::work::{self, ATOMIC_BYTES_MAX};
 use remex_state::{ReadError, State};
 
@@ -217,6 +218,6 @@ async fn revoke(
     leases: Vec<u64>,
 ) -> Result<bool, Error> {
     let writes = leases.into_iter().map(|lease| Write::RevokeLease { lease }).collect();
-    let outcome = requests.commit(context, Command { writes, ..Command::default() }).await?;
-    Ok(matches!(outcome, Outcome::Written(_)))
+    let receipt = requests.commit(context, Op::writes(writes).into()).await?;
+    Ok(receipt.applied.has_taken_effect())
 }

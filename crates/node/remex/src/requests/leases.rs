@@ -2,10 +2,11 @@
 
 use std::time::Instant;
 
+use remex_command::{Proposal, Receipt};
 use remex_model::auth::Identity;
 use remex_model::{
-    ClusterVersion, Command, Context, Effect, Error, ErrorCode, LEASES_MAX, Outcome, RefusalCause,
-    SESSION_ID_MIN, SESSIONS_MAX,
+    ClusterVersion, Context, Effect, Error, ErrorCode, LEASES_MAX, RefusalCause, SESSION_ID_MIN,
+    SESSIONS_MAX,
 };
 use remex_ops::pool::Pool;
 use remex_state::work::{self, ATOMIC_BYTES_MAX, STEP_BYTES};
@@ -49,30 +50,30 @@ impl RequestHandler {
             .map_err(|detail| Error::new(ErrorCode::Conflict, detail).hint(hint))
     }
 
-    /// Proposes the revoke in `command` until the lease has no keys. The first step ends the lease, and the deadline
+    /// Proposes the revoke in `proposal` until the lease has no keys. The first step ends the lease, and the deadline
     /// applies to each step.
     pub(crate) async fn revoke_lease(
         &self,
         context: &Context<'_>,
         identity: &Identity,
         lease: u64,
-        mut command: Command,
-    ) -> Result<Outcome, Error> {
+        mut proposal: Proposal,
+    ) -> Result<Receipt, Error> {
         let step_timeout = context.deadline.saturating_duration_since(Instant::now());
         let bytes = self.measure_revoke(context, identity, lease).await?;
         if bytes > ATOMIC_BYTES_MAX {
             let deadline = Instant::now() + step_timeout / 2;
             self.enable_lease_steps(&Context { deadline, ..*context }).await;
         }
-        if bytes > STEP_BYTES && command.request_key.is_none() {
+        if bytes > STEP_BYTES && proposal.request_key.is_none() {
             // The steps of one idempotency key add up their counts.
-            command.request_key = Some(fresh_key()?);
+            proposal.request_key = Some(fresh_key()?);
         }
-        let mut outcome = self.commit_step(context, command.clone(), bytes).await?;
+        let mut receipt = self.commit_step(context, proposal.clone(), bytes).await?;
         loop {
             let context = Context { deadline: Instant::now() + step_timeout, ..*context };
-            if !matches!(&outcome, Outcome::Written(written) if !written.repeated) {
-                return Ok(outcome);
+            if !receipt.applied.has_taken_effect() {
+                return Ok(receipt);
             }
             // A node that is repairing its data cannot know whether keys remain.
             let has_keys = match self.ready_replica() {
@@ -80,13 +81,13 @@ impl RequestHandler {
                 None => bytes > ATOMIC_BYTES_MAX,
             };
             if !has_keys {
-                return Ok(outcome);
+                return Ok(receipt);
             }
             if self.is_draining() {
                 return Err(interrupted(stopped(Effect::None)));
             }
-            outcome = self
-                .commit_step(&context, command.clone(), STEP_BYTES)
+            receipt = self
+                .commit_step(&context, proposal.clone(), STEP_BYTES)
                 .await
                 .map_err(interrupted)?;
         }

@@ -12,9 +12,10 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
+use remex_command::{Applied, Op, Proposal, Receipt};
 use remex_model::{
-    Command, Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List,
-    Outcome, ReadOptions, RequestKey, Revision, Write, WriteResult,
+    Consistency, Context, DeleteStep, Effect, Error, ErrorCode, Key, KeyRange, List, ReadOptions,
+    RequestKey, Revision, Write,
 };
 use remex_state::work::{ATOMIC_BYTES_MAX, STEP_BYTES};
 use tokio::sync::SemaphorePermit;
@@ -82,7 +83,7 @@ impl RequestHandler {
         context: &Context<'_>,
         range: KeyRange,
         request_key: Option<RequestKey>,
-    ) -> Result<Outcome, Error> {
+    ) -> Result<Receipt, Error> {
         let request_key = match request_key {
             Some(key) => key,
             None => fresh_key()?,
@@ -102,20 +103,20 @@ impl RequestHandler {
                 return Err(interrupted(stopped(Effect::None), progress.deleted));
             }
             match self.delete_page(context, &mut progress).await {
-                Ok(Some(outcome)) => return Ok(outcome),
+                Ok(Some(receipt)) => return Ok(receipt),
                 Ok(None) => {}
                 Err(error) => return Err(interrupted(error, progress.deleted)),
             }
         }
     }
 
-    /// Deletes the next keys of the range. Returns the outcome of the whole delete after the last key, and
+    /// Deletes the next keys of the range. Returns the receipt of the whole delete after the last key, and
     /// `None` before that.
     async fn delete_page<'d>(
         &'d self,
         request: &Context<'_>,
         progress: &mut Progress<'d>,
-    ) -> Result<Option<Outcome>, Error> {
+    ) -> Result<Option<Receipt>, Error> {
         let mut page = Page { more: true, last: progress.after.clone(), ..Page::default() };
         let through = loop {
             let through = self.list_keys(request, progress, &mut page).await?;
@@ -142,19 +143,14 @@ impl RequestHandler {
         let count = steps.len();
         for (number, Step { keys, bytes }) in (1..).zip(steps) {
             let is_last = number == count && !page.more;
-            let command = Command {
-                request_key: Some(progress.request_key.clone()),
-                writes: keys.into_iter().map(|key| Write::Delete { key }).collect(),
-                delete_step: Some(DeleteStep { range: progress.range.clone(), through, is_last }),
-                ..Command::default()
-            };
-            let outcome = self.commit_step(&progress.context(request), command, bytes).await?;
-            let Outcome::Written(written) = &outcome else { return Ok(Some(outcome)) };
-            if is_last || written.repeated {
-                return Ok(Some(outcome));
-            }
-            if let [WriteResult::Deleted { count, .. }] = written.results[..] {
-                progress.deleted = count;
+            let step = Box::new(DeleteStep { range: progress.range.clone(), through, is_last });
+            let writes = keys.into_iter().map(|key| Write::Delete { key }).collect();
+            let proposal =
+                Proposal::new(Op::DeleteStep { step, writes }, Some(progress.request_key.clone()));
+            let receipt = self.commit_step(&progress.context(request), proposal, bytes).await?;
+            match receipt.applied {
+                Applied::Deleted(count) if !is_last => progress.deleted = count,
+                _ => return Ok(Some(receipt)),
             }
         }
         progress.after = page.last;
@@ -265,7 +261,7 @@ fn interrupted(mut error: Error, deleted: u64) -> Error {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::{Value, WriteResult};
+    use remex_model::{Command, Outcome, Value, WriteResult};
 
     use super::*;
     use crate::{Config, Node};
@@ -294,8 +290,11 @@ mod tests {
                 let end = if start == 0 { keys / 2 } else { keys };
                 let writes = (start..end).map(|number| put(format!("{prefix}{number}"))).collect();
                 let context = Context::until(Instant::now() + Duration::from_secs(60));
-                let command = Command { writes, ..Command::default() };
-                node.node_context.requests.commit(&context, command).await.unwrap();
+                node.node_context
+                    .requests
+                    .commit(&context, Op::writes(writes).into())
+                    .await
+                    .unwrap();
             }
         }
 

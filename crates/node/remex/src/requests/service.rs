@@ -2,39 +2,29 @@
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-use remex_model::auth::{Need, SettingNeed, Verb};
+use futures_util::TryFutureExt;
+use remex_command::{Proposal, Receipt};
+use remex_model::auth::{Need, Verb};
 use remex_model::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
     HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
-    ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, SESSION_ID_MIN, Scan, Scanner,
-    Service, SettingChange, SettingId, Settings, Watch, Watcher as WatcherPort, Write,
+    ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, Scan, Scanner, Service,
+    Settings, Watch, Watcher as WatcherPort,
 };
 
-use crate::requests::bulk::may_be_bulk;
-use crate::requests::cluster_settings::default_value;
 use crate::requests::context::NodeContext;
 use crate::requests::watcher::{Watcher, compacted};
 use crate::unpoisoned::read;
 
-/// Returns the setting and the prefix for which a write stores a value.
-fn setting_value(write: &Write) -> Option<(SettingId, &Bytes)> {
-    let Write::Set { setting, prefix, value: Some(_) } = write else { return None };
-    Some((setting.id(), prefix))
-}
-
 impl NodeContext {
-    /// Returns limits that allow a key which was stored before `max-key-chars` was lowered. Otherwise returns `error`.
-    fn limits_for_stored_key(&self, key: &Key, error: Error) -> Result<Limits, Error> {
-        if error.code == ErrorCode::KeyTooLong
-            && key.chars() <= Limits::KEY_CHARS_CEILING
-            && let Some(replica) = self.requests.ready_replica()
-            && replica.check_running(read(&replica.state).get(key, None))?.record.is_some()
-        {
-            let limits = Limits::clone(&self.requests.limits.get());
-            return Ok(Limits { key_chars_max: key.chars(), ..limits });
-        }
-        Err(error)
+    /// Carries out a write that has arrived as a released type.
+    fn write_released<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        proposal: Proposal,
+    ) -> ResultFuture<'a, Outcome> {
+        let request = self.count_op(context, &proposal.op);
+        request.run(self.requests.write(context, proposal).map_ok(Receipt::into_outcome))
     }
 
     async fn open_watch(&self, context: &Context<'_>, watch: Watch) -> Result<Watcher, Error> {
@@ -75,7 +65,7 @@ impl Service for NodeContext {
             let need = Need::Key(Verb::Read, get.key.as_bytes());
             requests.admit(context, need).await?;
             if let Err(error) = requests.limits.get().admit_key(&get.key) {
-                self.limits_for_stored_key(&get.key, error)?;
+                requests.limits_for_stored_key(&get.key, error)?;
             }
             let replica = requests.wait_readable(context, get.options.min_revision).await?;
             let state = read(&replica.state);
@@ -162,56 +152,9 @@ impl Service for NodeContext {
     fn write<'a>(
         &'a self,
         context: &'a Context<'a>,
-        mut command: Command,
+        command: Command,
     ) -> ResultFuture<'a, Outcome> {
-        let requests = &self.requests;
-        self.count_command(context, &command).run(async move {
-            requests.check_open()?;
-            // This check keeps forbidden commands out of the log. The check at apply time decides.
-            let wants_previous = context.wants_previous;
-            let need = Need::Command { command: &command, wants_previous };
-            let identity = requests.admit(context, need).await?;
-            let limits = requests.limits.get();
-            if let Err(error) = limits.admit_command(&command) {
-                let [Write::Delete { key }] = &command.writes[..] else { return Err(error) };
-                self.limits_for_stored_key(key, error)?.admit_command(&command)?;
-            }
-            let values = command.writes.iter().filter_map(setting_value).collect();
-            let _addition = requests.admit_prefixes(context, values).await?;
-            if let Some(pause) = requests.limits.contested_keys.find_pause(&command.writes) {
-                Box::pin(pause.wait(context.deadline)).await;
-            }
-            if let [Write::GrantLease { lease, .. }, ..] = command.writes[..] {
-                requests.check_lease_share(&identity, lease)?;
-            }
-            // The boxes keep the future of a put small, which is copied several times.
-            let _permit = match may_be_bulk(&command, &limits, &requests.limits.large_values) {
-                true => Box::pin(requests.admit_bulk(context, &identity, &command)).await?,
-                false => None,
-            };
-            match &mut command.writes[..] {
-                [Write::Transaction(transaction)] if transaction.is_read_only() => {
-                    let transaction = (**transaction).clone();
-                    let replica = Box::pin(requests.wait_readable(context, None)).await?;
-                    let outcome = Box::pin(replica.read_transaction(transaction)).await;
-                    let need = Need::Command { command: &command, wants_previous };
-                    replica.authorize_read(context, need).and(outcome)
-                }
-                [Write::DeleteRange { range }] => {
-                    Box::pin(requests.delete_range(context, range.clone(), command.request_key))
-                        .await
-                }
-                &mut [Write::RevokeLease { lease: lease @ ..SESSION_ID_MIN }] => {
-                    Box::pin(requests.revoke_lease(context, &identity, lease, command)).await
-                }
-                [Write::Set { setting, prefix, value }] if prefix.is_empty() => {
-                    // Without a stored value, each node would use its own option.
-                    *value = value.or_else(|| default_value(*setting));
-                    requests.commit(context, command).await
-                }
-                _ => requests.commit(context, command).await,
-            }
-        })
+        self.write_released(context, Proposal::from_command(command))
     }
 
     fn write_extended<'a>(
@@ -219,33 +162,7 @@ impl Service for NodeContext {
         context: &'a Context<'a>,
         command: ExtendedCommand,
     ) -> ResultFuture<'a, Outcome> {
-        if let Some(command) = command.to_released() {
-            return self.write(context, command);
-        }
-        let requests = &self.requests;
-        self.count_command(context, command.command()).run(async move {
-            requests.check_open()?;
-            if let Some(guard) = command.guard() {
-                return Box::pin(requests.write_guarded(context, &command, guard)).await;
-            }
-            // This check keeps forbidden commands out of the log. The check at apply time decides.
-            if command.is_privileged() {
-                requests.admit(context, Need::Root).await?;
-            }
-            if command.as_update().is_some() {
-                let need = Need::Command { command: command.command(), wants_previous: false };
-                requests.admit(context, need).await?;
-            }
-            for SettingChange { setting, prefix, .. } in command.settings() {
-                requests.admit(context, SettingNeed::of(*setting, prefix).need()).await?;
-            }
-            requests.limits.get().admit_extended(&command)?;
-            let changes = command.settings().iter();
-            let values =
-                changes.filter_map(|it| it.value.map(|_| (it.setting, &it.prefix))).collect();
-            let _addition = requests.admit_prefixes(context, values).await?;
-            requests.commit(context, command).await
-        })
+        self.write_released(context, Proposal::from_extended(command))
     }
 
     fn watch<'a>(

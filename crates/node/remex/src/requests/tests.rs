@@ -2,10 +2,11 @@
 
 use std::time::{Duration, Instant};
 
+use remex_command::Proposal;
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{
-    Caller, Command, Context, ErrorCode, KeyRange, List, NodeId, Outcome, SESSION_ID_MIN, Value,
-    Write, lock_key,
+    Caller, Command, Context, ErrorCode, KeyRange, List, NodeId, SESSION_ID_MIN, Value, Write,
+    lock_key,
 };
 
 use crate::peers::no_leader::unconfirmed;
@@ -29,8 +30,9 @@ fn grant(lease: u64) -> Write {
 
 /// Proposes writes without the checks of the receiving node.
 async fn commit(node: &Node, user: &str, writes: Vec<Write>) {
-    let outcome = node.node_context.requests.commit(&context(user), command(writes)).await;
-    assert!(matches!(outcome, Ok(Outcome::Written(_))), "{outcome:?}");
+    let proposal = Proposal::from_command(command(writes));
+    let receipt = node.node_context.requests.commit(&context(user), proposal).await.unwrap();
+    assert!(receipt.applied.has_taken_effect(), "{receipt:?}");
 }
 
 async fn change(node: &Node, change: RuleChange) {

@@ -68,8 +68,11 @@ impl LogClock {
         caller: &Caller,
         need: Need<'_>,
     ) -> Result<Identity, Error> {
-        // Only tokens expire, so other requests do not read the clock.
-        let now_ms = if matches!(caller, Caller::Token(_)) { self.now().to_stored_ms() } else { 0 };
-        rules.authorize(caller, now_ms, need)
+        rules.authorize(caller, self.now_for(caller), need)
+    }
+
+    /// Returns the time at which to check a caller. Only tokens expire, so other requests do not read the clock.
+    pub(crate) fn now_for(&self, caller: &Caller) -> u64 {
+        if matches!(caller, Caller::Token(_)) { self.now().to_stored_ms() } else { 0 }
     }
 }

@@ -6,7 +6,8 @@ use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-use remex_model::{Key, Operation, Write};
+use remex_command::{Keys, Op};
+use remex_model::Key;
 use tokio::sync::watch;
 
 use crate::unpoisoned::lock;
@@ -38,7 +39,7 @@ struct Contest {
 pub(crate) struct Pause(watch::Receiver<Instant>);
 
 impl ContestedKeys {
-    /// Records the [updates](remex_state::Applied::updates) of a log entry.
+    /// Records the [updates](remex_state::AppliedEntry::updates) of a log entry.
     pub(crate) fn record(&self, updates: &[(Key, bool)]) {
         if updates.is_empty() && !self.has_any.load(Relaxed) {
             return;
@@ -59,32 +60,19 @@ impl ContestedKeys {
         self.has_any.store(!contests.is_empty(), Relaxed);
     }
 
-    /// Returns the pause of a key that one of these writes may change.
-    pub(crate) fn find_pause(&self, writes: &[Write]) -> Option<Pause> {
-        self.has_any.load(Relaxed).then(|| writes.iter().find_map(|write| self.pause_of(write)))?
-    }
-
-    fn pause_of(&self, write: &Write) -> Option<Pause> {
-        match write {
-            Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
-                let until = lock(&self.contests).get(key.as_bytes())?.until.subscribe();
-                let is_running = Instant::now() < *until.borrow();
-                is_running.then_some(Pause(until))
-            }
-            Write::Transaction(transaction) => transaction.operations().find_map(|it| match it {
-                Operation::Write(write) => self.pause_of(write),
-                Operation::Read(_) => None,
-            }),
-            // A range delete changes a key again only after a put.
-            Write::DeleteRange { .. }
-            | Write::GrantLease { .. }
-            | Write::RenewLease { .. }
-            | Write::RevokeLease { .. }
-            | Write::Set { .. }
-            | Write::SetFirst { .. }
-            | Write::Auth(_)
-            | Write::Admin(_) => None,
+    /// Returns the pause of a key that the operation may change.
+    pub(crate) fn find_pause(&self, op: &Op) -> Option<Pause> {
+        // These were computed from stored values, so a pause would make them fail.
+        if !self.has_any.load(Relaxed) || matches!(op, Op::Update { .. } | Op::Guarded { .. }) {
+            return None;
         }
+        op.footprint().filter(|touch| touch.changes_keys()).find_map(|touch| {
+            // A range delete changes a key again only after a put.
+            let Keys::One(key) = touch.keys else { return None };
+            let until = lock(&self.contests).get(key.as_bytes())?.until.subscribe();
+            let is_running = Instant::now() < *until.borrow();
+            is_running.then_some(Pause(until))
+        })
     }
 }
 

@@ -6,8 +6,9 @@
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Instant;
 
+use remex_command::Receipt;
 use remex_consensus::ChangeRefusal;
-use remex_model::{Error, Membership, Outcome};
+use remex_model::{Error, Membership};
 use remex_replica::Step;
 use tokio::sync::{Notify, oneshot};
 
@@ -23,7 +24,7 @@ pub(crate) type Input = remex_replica::Input<NodeStorage, ResponseSender>;
 /// Channel for the response to a request.
 #[derive(Debug)]
 pub(crate) enum ResponseSender {
-    Write(oneshot::Sender<Result<Outcome, Error>>),
+    Write(oneshot::Sender<Result<Receipt, Error>>),
     /// The response to a read: from now on, the node may read from its state.
     Read(oneshot::Sender<Result<(), Error>>),
     /// The response to a change of the membership: the new membership.

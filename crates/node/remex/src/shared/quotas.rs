@@ -5,9 +5,10 @@ use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
 use arc_swap::ArcSwap;
+use remex_command::{Action, Keys, Op, Touch};
 use remex_model::auth::{Identity, Need};
 use remex_model::quota::{Quota, Quotas, Resource, Scope};
-use remex_model::{Context, Error, KeyRange, Operation, SESSION_ID_MIN, Write};
+use remex_model::{Context, Error, KeyRange, SESSION_ID_MIN};
 
 use crate::unpoisoned::lock;
 
@@ -70,28 +71,54 @@ impl NodeQuotas {
         self.0.load().get(scope).map_or(0, |(_, meter)| lock(meter).watches)
     }
 
-    /// Counts an authorized request.
+    /// Counts an authorized request that is no [`Op`].
     pub(crate) fn admit(
         &self,
         context: &Context<'_>,
         identity: &Identity,
         need: Need<'_>,
     ) -> Result<(), Error> {
+        self.count(context, identity, false, |prefix| touches(need, prefix))
+    }
+
+    /// Counts an authorized operation.
+    pub(crate) fn admit_op(
+        &self,
+        context: &Context<'_>,
+        identity: &Identity,
+        op: &Op,
+    ) -> Result<(), Error> {
+        let mut writes = op.footprint().filter(|touch| !matches!(touch.action, Action::Check(_)));
+        let only = writes.next().filter(|_| writes.next().is_none());
+        // Root must be able to remove a quota that is too low.
+        if identity.is_unrestricted && only.is_some_and(Touch::is_administrative) {
+            return Ok(());
+        }
+        let is_upkeep = matches!(
+            only.map(|touch| (touch.action, touch.lease)),
+            Some((Action::Renew, _) | (Action::Grant | Action::Revoke, SESSION_ID_MIN..))
+        );
+        self.count(context, identity, is_upkeep, |prefix| {
+            op.footprint().any(|touch| match touch.keys {
+                Keys::None => false,
+                Keys::One(key) => key.as_bytes().starts_with(prefix),
+                Keys::Range(range) => overlaps(range, prefix),
+            })
+        })
+    }
+
+    fn count(
+        &self,
+        context: &Context<'_>,
+        identity: &Identity,
+        is_upkeep: bool,
+        touches: impl Fn(&[u8]) -> bool,
+    ) -> Result<(), Error> {
         let quotas = self.0.load();
         if quotas.is_empty() || context.is_follow_up || context.caller.is_node() {
             return Ok(());
         }
-        let writes =
-            if let Need::Command { command, .. } = need { &command.writes[..] } else { &[] };
-        let is_upkeep = match writes {
-            // Root must be able to remove a quota that is too low.
-            [write] if write.is_administrative() && identity.is_unrestricted => return Ok(()),
-            [Write::GrantLease { lease, .. } | Write::RevokeLease { lease }] => {
-                *lease >= SESSION_ID_MIN
-            }
-            writes => matches!(writes, [Write::RenewLease { .. }]),
-        };
-        matching(&quotas, identity, need).try_for_each(|(quota, meter)| {
+        matching(&quotas, identity, touches).try_for_each(|(quota, meter)| {
             match quota.limit(Resource::Rate) {
                 Some(rate) if !lock(meter).take(rate, is_upkeep, Instant::now()) => {
                     quota.check(Resource::Rate, rate, 1)
@@ -108,7 +135,7 @@ impl NodeQuotas {
         need: Need<'_>,
     ) -> Result<WatchPermit, Error> {
         let mut permit = WatchPermit::default();
-        for (quota, meter) in matching(&self.0.load(), identity, need) {
+        for (quota, meter) in matching(&self.0.load(), identity, |prefix| touches(need, prefix)) {
             let mut counts = lock(meter);
             quota.check(Resource::Watches, counts.watches, 1)?;
             counts.watches += 1;
@@ -122,10 +149,10 @@ impl NodeQuotas {
 fn matching<'a>(
     quotas: &'a BTreeMap<Scope, MeteredQuota>,
     identity: &Identity,
-    need: Need<'_>,
+    touches: impl Fn(&[u8]) -> bool,
 ) -> impl Iterator<Item = &'a MeteredQuota> {
     let prefixes = quotas.iter().map_while(move |(scope, quota)| match scope {
-        Scope::Prefix(prefix) => Some(touches(need, prefix).then_some(quota)),
+        Scope::Prefix(prefix) => Some(touches(prefix).then_some(quota)),
         Scope::User(_) => None,
     });
     identity
@@ -140,34 +167,7 @@ fn touches(need: Need<'_>, prefix: &[u8]) -> bool {
         Need::Key(_, key) => key.starts_with(prefix),
         Need::Range(_, range) => overlaps(range, prefix),
         Need::Ranges(_, ranges) => ranges.iter().any(|range| overlaps(range, prefix)),
-        Need::Command { command, .. } => {
-            command.conditions.iter().any(|it| it.key.as_bytes().starts_with(prefix))
-                || command.writes.iter().any(|write| write_touches(write, prefix))
-        }
-        Need::User | Need::Lease { .. } | Need::Root => false,
-    }
-}
-
-fn write_touches(write: &Write, prefix: &[u8]) -> bool {
-    match write {
-        Write::Put { key, .. } | Write::Delete { key } | Write::SetLease { key, .. } => {
-            key.as_bytes().starts_with(prefix)
-        }
-        Write::DeleteRange { range } => overlaps(range, prefix),
-        Write::Transaction(transaction) => {
-            transaction.comparisons.iter().any(|it| overlaps(&it.range, prefix))
-                || transaction.operations().any(|operation| match operation {
-                    Operation::Read(list) => overlaps(&list.range, prefix),
-                    Operation::Write(write) => write_touches(write, prefix),
-                })
-        }
-        Write::GrantLease { .. }
-        | Write::RenewLease { .. }
-        | Write::RevokeLease { .. }
-        | Write::Set { .. }
-        | Write::SetFirst { .. }
-        | Write::Auth(_)
-        | Write::Admin(_) => false,
+        Need::User | Need::Command { .. } | Need::Lease { .. } | Need::Root => false,
     }
 }
 

@@ -434,7 +434,7 @@ fn change_rejected_by_the_log_does_not_block_the_next_one() {
     let others = cluster.nodes.keys().copied().filter(|id| id.get() != leader);
     cluster.disconnected = others.collect();
     let value = vec![b'x'; usize::try_from(UNCOMMITTED_BYTES_MAX).unwrap()];
-    let command = Command::put(Key::from("k"), Value::raw(value)).to_bytes();
+    let command = Proposal::from(Op::put(Key::from("k"), Value::raw(value))).to_bytes();
     cluster.handle(leader, Event::Propose { sequence: 1, command, ttl_ticks: 100 });
     let add = vec![MemberChange::Add(member(4))];
     assert_eq!(cluster.change(leader, add.clone()), Some(ChangeRefusal::Busy));

@@ -15,9 +15,10 @@ mod validation;
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
+use remex_command::{Op, Proposal};
 use remex_model::{
-    Batch, BatchTime, Command, Incarnation, Index, Key, Member, MemberChange, Membership,
-    MembershipChange, NodeId, Term, Value, VotingRole,
+    Batch, BatchTime, Incarnation, Index, Key, Member, MemberChange, Membership, MembershipChange,
+    NodeId, Term, Value, VotingRole,
 };
 
 use super::Core;
@@ -399,7 +400,8 @@ impl Cluster {
     }
 
     fn propose(&mut self, id: u64, sequence: u64) {
-        let command = Command::put(Key::from("k"), Value::raw(sequence.to_string())).to_bytes();
+        let command =
+            Proposal::from(Op::put(Key::from("k"), Value::raw(sequence.to_string()))).to_bytes();
         self.handle(id, Event::Propose { sequence, command, ttl_ticks: 100 });
     }
 

@@ -12,12 +12,13 @@ use remex_model::{KeyRange, Revision};
 
 use super::STEP_COST;
 use super::selection::Selection;
-use crate::buffer::{Chain, Lookup};
 use crate::error::Fatal;
-use crate::read::Bounds;
+use crate::layers::bounds::Bounds;
+use crate::layers::buffer::{Chain, Lookup};
+use crate::layers::past::{Found, stored_current};
+use crate::layers::record::StoredRecord;
+use crate::layers::rows;
 use crate::read::list::PAGE_BYTES_MAX;
-use crate::read::past::{Found, stored_current};
-use crate::rows;
 use crate::state::State;
 
 pub(super) struct KeySearch<E> {
@@ -37,7 +38,8 @@ enum Phase {
 
 impl<E: Engine> KeySearch<E> {
     pub(super) fn new(state: &State<E>, range: &KeyRange) -> Self {
-        let (engine, phase) = (Arc::clone(&state.lower.engine), Phase::Buffers(Bounds::of(range)));
+        let (engine, phase) =
+            (Arc::clone(&state.layers.lower.engine), Phase::Buffers(Bounds::of(range)));
         Self { engine, phase, buffered_keys: 0, stored_keys: 0 }
     }
 
@@ -101,7 +103,7 @@ fn search_buffers<E: Engine>(
     cost: &mut u64,
 ) -> (usize, Option<Bytes>) {
     let (mut keys_max, mut last) = (0, None::<Bytes>);
-    for buffer in state.buffers() {
+    for buffer in state.layers.buffers() {
         let (mut keys, cost_max) = (0, *cost + STEP_COST);
         for (key, chain) in buffer.chains((bounds.start.clone(), bounds.end.clone())) {
             *cost += search_chain(key, chain, selection);
@@ -199,7 +201,7 @@ impl Replaced {
         row: Bytes,
         selection: &mut Selection,
     ) -> Result<Revision, Fatal> {
-        let record = rows::decode_record("history", row)?;
+        let record = StoredRecord::decode("history", row)?;
         let written = record.mod_revision;
         selection.offer(by, &self.key);
         selection.offer(written, &self.key);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::ops::{Bound, Deref};
+use std::ops::Deref;
 
 use bytes::Bytes;
 use remex_engine::{Direction, Engine, Rows, SEEK_COST};
@@ -11,8 +11,10 @@ use remex_model::Revision;
 use super::STEP_COST;
 use super::selection::Selection;
 use crate::error::Fatal;
-use crate::rows;
+use crate::layers::rows;
 use crate::state::State;
+use crate::tables::change_log;
+use crate::tables::change_log::ChangeLog;
 
 pub(super) struct RevisionSearch {
     /// The newest revision that was not searched yet.
@@ -60,7 +62,7 @@ impl RevisionSearch {
                 break;
             };
             let revision = rows::number(&row_key).ok_or_else(|| rows::bad_key("changes"))?;
-            let keys = rows::decode_changes(value)?;
+            let keys = change_log::decode(value)?;
             cost += self.search(Revision(revision), keys.iter().map(|(key, _)| key), selection);
         }
         for (revision, key) in std::mem::take(&mut self.doubtful) {
@@ -71,7 +73,7 @@ impl RevisionSearch {
                 Entry::Occupied(entry) => *entry.get(),
                 Entry::Vacant(entry) => {
                     cost += SEEK_COST + key.len() as u64;
-                    let record = state().record_at(&key, Some(selection.oldest_of(&key)))?;
+                    let record = state().layers.record_at(&key, Some(selection.oldest_of(&key)))?;
                     *entry.insert(record.map(|record| record.mod_revision))
                 }
             };
@@ -85,12 +87,11 @@ impl RevisionSearch {
     /// Searches some revisions in a buffer. Opens the table of the engine if no buffer has the next one.
     fn search_buffers<E: Engine>(&mut self, state: &State<E>, selection: &mut Selection) -> u64 {
         let unread = self.unread;
-        let mut logs = state.buffers().map(|buffer| &buffer.log);
+        let mut logs = state.layers.buffers().map(|buffer| &buffer.log);
         let Some(log) = logs.find(|log| log.first().is_some_and(|line| line.revision <= unread))
         else {
-            let [start, end] = [self.end, unread].map(|it| rows::numbered_key(rows::CHANGES, it.0));
-            let (start, end) = (Bound::Excluded(&start[..]), Bound::Included(&end[..]));
-            self.rows = Some(state.lower.engine.scan(start, end, Direction::Backward));
+            self.rows =
+                Some(ChangeLog(&state.layers).stored_rows(self.end, unread, Direction::Backward));
             return 0;
         };
         let log = &log[..log.partition_point(|line| line.revision <= unread)];

@@ -25,10 +25,11 @@ use self::by_key::KeySearch;
 use self::by_revision::RevisionSearch;
 use self::selection::Selection;
 use super::list::PAGE_BYTES_MAX;
-use crate::buffer::ChangeKind;
+use super::time::with_time;
 use crate::error::{Fatal, ReadError};
-use crate::rows;
 use crate::state::State;
+use crate::tables::change_log::ChangeLog;
+use crate::tables::stamps::stamp_of;
 
 /// The [`row_cost`](remex_engine::row_cost) of one turn of a search. Writes wait for at most one turn.
 const STEP_COST: u64 = 256;
@@ -72,7 +73,7 @@ pub fn history<E: Engine, S: Deref<Target = State<E>>>(
         selection.next().or(unread.map(|revision| HistoryPosition { revision, after: None }));
     read_changes(&state, &selection, &mut page)?;
     if page.next.is_none() {
-        page.end = state().end_of_changes(request)?;
+        page.end = end_of_changes(&state(), request)?;
     }
     Ok(page)
 }
@@ -110,27 +111,20 @@ fn search_range<E: Engine, S: Deref<Target = State<E>>>(
     }
 }
 
-/// What several changes of a page have in common.
-#[derive(Default)]
-struct Known {
-    users: BTreeMap<u64, Option<String>>,
-    expiries: BTreeMap<Revision, bool>,
-}
-
 /// Adds the selected changes to the page, until their values are too large.
 fn read_changes<E: Engine, S: Deref<Target = State<E>>>(
     state: &impl Fn() -> S,
     selection: &Selection,
     page: &mut HistoryPage,
 ) -> Result<(), Fatal> {
-    let (mut known, mut bytes) = (Known::default(), 0);
+    let (mut reader, mut bytes) = (ChangeReader::default(), 0);
     for (revision, key) in selection.changes() {
         if let Some(last) = page.changes.last().filter(|_| bytes > PAGE_BYTES_MAX) {
             let after = Some(last.key.clone());
             page.next = Some(HistoryPosition { revision: last.revision, after });
             break;
         }
-        let Some(change) = state().past_change(revision, key, &mut known)? else { continue };
+        let Some(change) = reader.read(&state(), revision, key)? else { continue };
         let records = change.record.iter().chain(&change.previous);
         bytes += change.key.as_bytes().len();
         bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
@@ -139,66 +133,70 @@ fn read_changes<E: Engine, S: Deref<Target = State<E>>>(
     Ok(())
 }
 
-impl<E: Engine> State<E> {
+/// Reads the changes of a page, and remembers what several of them have in common.
+#[derive(Default)]
+struct ChangeReader {
+    users: BTreeMap<u64, Option<String>>,
+    expiries: BTreeMap<Revision, bool>,
+}
+
+impl ChangeReader {
     /// Reads the change of a key at a revision. Returns `None` if it is no longer stored, or had no effect.
-    fn past_change(
-        &self,
+    fn read(
+        &mut self,
+        state: &State<impl Engine>,
         revision: Revision,
         key: Key,
-        known: &mut Known,
     ) -> Result<Option<PastChange>, Fatal> {
-        let oldest = self.oldest_of(&key);
-        let record = self.record_at(key.bytes(), Some(revision.max(oldest)))?;
-        let mut change = PastChange::new(revision, key, record);
+        let oldest = state.oldest_of(&key);
+        let record = state.layers.record_at(key.bytes(), Some(revision.max(oldest)))?;
+        let mut change = PastChange::new(revision, key, record.map(Into::into));
         if revision > oldest {
             let before = Revision(revision.get() - 1);
-            change.previous = self.record_at(change.key.bytes(), Some(before))?;
+            change.previous =
+                state.layers.record_at(change.key.bytes(), Some(before))?.map(Into::into);
         }
         let ends_erased_value =
-            || revision == oldest && oldest > self.oldest_in(&KeyRange::single(&change.key));
+            || revision == oldest && oldest > state.oldest_in(&KeyRange::single(&change.key));
         let written = match &change.record {
             Some(it) if it.mod_revision == revision => Some((it.time_ms, it.owner)),
             None if change.previous.is_some() || ends_erased_value() => {
                 if change.previous.as_ref().is_none_or(|previous| previous.lease != 0) {
-                    change.is_expired = match known.expiries.entry(revision) {
+                    change.is_expired = match self.expiries.entry(revision) {
                         Entry::Occupied(entry) => *entry.get(),
-                        Entry::Vacant(entry) => *entry.insert(self.is_expiry(revision)?),
+                        Entry::Vacant(entry) => {
+                            *entry.insert(ChangeLog(&state.layers).is_expiry(revision)?)
+                        }
                     };
                 }
-                self.stamp_of(revision)?.map(|stamp| (stamp.time_ms, stamp.user_id))
+                stamp_of(&state.layers, revision)?.map(|stamp| (stamp.time_ms, stamp.user_id))
             }
             Some(_) | None => return Ok(None),
         };
         if let Some((time_ms, user_id)) = written {
             change.time_ms = Some(time_ms);
-            change.user = match known.users.entry(user_id) {
+            change.user = match self.users.entry(user_id) {
                 Entry::Occupied(entry) => entry.get().clone(),
-                Entry::Vacant(entry) => entry.insert(self.user_name(user_id)?).clone(),
+                Entry::Vacant(entry) => {
+                    entry.insert(state.tables.rules.user_name(&state.layers, user_id)?).clone()
+                }
             };
         }
         Ok(Some(change))
     }
+}
 
-    /// Returns whether a revision has deleted the keys of an expired lease.
-    fn is_expiry(&self, revision: Revision) -> Result<bool, Fatal> {
-        for buffer in self.buffers() {
-            if let Ok(line) = buffer.log.binary_search_by_key(&revision, |line| line.revision) {
-                return Ok(buffer.log[line].kind == ChangeKind::Expired);
-            }
-        }
-        let row = self.lower.engine.get(&rows::numbered_key(rows::CHANGES, revision.get()))?;
-        let keys = row.map(rows::decode_changes).transpose()?.unwrap_or_default();
-        Ok(keys.first().is_some_and(|(_, kind)| *kind == ChangeKind::Expired))
+/// Returns where the history ends, if requested changes may be missing.
+fn end_of_changes(
+    state: &State<impl Engine>,
+    request: &ReadHistory,
+) -> Result<Option<HistoryEnd>, Fatal> {
+    let mut end = state.history_end(&request.range);
+    let erased =
+        state.tables.forgotten.current.within(&request.range).map(|(_, until)| until).max();
+    if let Some(until) = erased.filter(|until| *until > end.revision) {
+        (end.revision, end.setting, end.prefix, end.is_forgotten) = (until, None, None, true);
     }
-
-    /// Returns where the history ends, if requested changes may be missing.
-    fn end_of_changes(&self, request: &ReadHistory) -> Result<Option<HistoryEnd>, Fatal> {
-        let mut end = self.history_end(&request.range);
-        let erased = self.forgotten.current.within(&request.range).map(|(_, until)| until).max();
-        if let Some(until) = erased.filter(|until| *until > end.revision) {
-            (end.revision, end.setting, end.prefix, end.is_forgotten) = (until, None, None, true);
-        }
-        let is_reached = end.revision > Revision(1) && request.from <= Some(end.revision);
-        is_reached.then(|| self.with_time(end)).transpose()
-    }
+    let is_reached = end.revision > Revision(1) && request.from <= Some(end.revision);
+    is_reached.then(|| with_time(state, end)).transpose()
 }

@@ -9,9 +9,9 @@ use remex_engine::Engine;
 use remex_model::{HistoryPosition, Key, KeyRange, ReadHistory, Revision};
 
 use crate::error::ReadError;
-use crate::forgotten::Forgotten;
-use crate::settings::{PrefixLimits, oldest_of_key};
 use crate::state::State;
+use crate::tables::forgotten::Forgotten;
+use crate::tables::settings::{PrefixLimits, oldest_of_key};
 
 /// Maximum number of changes in a page.
 const LIMIT_MAX: usize = 10_000;
@@ -49,13 +49,13 @@ impl Selection {
             }
             Some(_) | None => HistoryPosition { revision: current, after: None },
         };
-        let forgotten = &state.forgotten.current;
+        let forgotten = &state.tables.forgotten.current;
         let mut selection = Self {
             range: request.range.clone(),
             start,
             from: request.from.unwrap_or_default(),
             oldest: state.oldest_revision(),
-            prefixes: state.settings.limits(),
+            prefixes: state.tables.settings.limits(),
             forgotten: Arc::clone(forgotten),
             limit: request.limit.clamp(1, LIMIT_MAX),
             found: BTreeSet::new(),

@@ -30,7 +30,11 @@ fn only_an_admin_of_the_key_may_forget() {
         forget.set_origin(command(token, grant(1)).origin);
         let batch = crate::forget::batch(BatchTime { wall_ms: 0, steady_ms: 0 }, &forget);
         let applied = store.state.apply(store.state.applied().next(), Term(1), batch).unwrap();
-        assert_eq!(matches!(applied.outcomes[0].1, Outcome::Written(_)), is_allowed, "{token}");
+        assert_eq!(
+            matches!(applied.receipts[0].1.clone().into_outcome(), Outcome::Written(_)),
+            is_allowed,
+            "{token}"
+        );
     }
     let (_, record) = store.state.read_audit(0).unwrap().records.pop().unwrap();
     assert_eq!((record.action.as_str(), record.user), ("key.forget", Some(name("ada"))));

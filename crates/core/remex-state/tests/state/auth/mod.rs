@@ -7,11 +7,12 @@ mod quotas;
 
 use std::sync::Arc;
 
+use remex_command::{Applied, Proposal};
 use remex_engine::MemoryEngine;
 use remex_model::auth::{Name, PasswordHash, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{
     Caller, ClusterId, Command, ErrorCode, Failure, KeyRange, Membership, Operation, Origin,
-    Outcome, Term, Transaction, Value, Write,
+    Outcome, Predicate, Term, Transaction, Value, Write,
 };
 use remex_state::{Options, State, snapshot};
 
@@ -60,7 +61,7 @@ impl Store {
     fn apply(&mut self, command: Command) -> Result<Outcome, ErrorCode> {
         let (index, batch) = (self.state.applied().next(), crate::batch(self.now_ms, &[command]));
         let mut applied = self.state.apply(index, Term(1), batch).unwrap();
-        match applied.outcomes.remove(0).1 {
+        match applied.receipts.remove(0).1.into_outcome() {
             Outcome::Failed { failure: Failure::Rejected(error), .. } => {
                 assert!(applied.changes.is_empty() && applied.rules.is_none());
                 Err(error.code)
@@ -118,6 +119,27 @@ fn nest(operation: Operation, is_else: bool) -> Write {
     let (then, otherwise) =
         if is_else { (Vec::new(), vec![operation]) } else { (vec![operation], Vec::new()) };
     Write::Transaction(Box::new(Transaction { comparisons: Vec::new(), then, otherwise }))
+}
+
+#[test]
+fn forecast_makes_the_decisions_of_apply() {
+    let mut store = Store::new();
+    for (command, branches) in [
+        (command("ada", nest(Operation::Write(put("a/1", 0)), false)), Some(vec![true])),
+        (command("ada", put("a/1", 0)).only_if("a/1".into(), Predicate::Absent), None),
+        (command("ada", put("a/1", 7)), None),
+        (command("ada", put("b/1", 0)), None),
+        (command("root", Write::Auth(Box::new(RuleChange::RemoveUser(name("eve"))))), None),
+    ] {
+        let forecast = store.state.forecast(&Proposal::from_command(command.clone())).unwrap();
+        let (index, batch) = (store.state.applied().next(), crate::batch(0, &[command]));
+        let (_, receipt) = store.state.apply(index, Term(1), batch).unwrap().receipts.remove(0);
+        assert_eq!(forecast.clone().ok(), branches);
+        match forecast {
+            Ok(_) => assert!(receipt.applied.has_taken_effect()),
+            Err(declined) => assert_eq!(receipt.applied, Applied::Declined(declined)),
+        }
+    }
 }
 
 #[test]

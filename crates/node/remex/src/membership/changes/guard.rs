@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use remex_command::{Op, Proposal};
 use remex_consensus::Role;
 use remex_model::{
-    Command, Error, ErrorCode, MemberChange, Membership, MembershipError, NodeId, QuorumView,
-    VotingRole,
+    Error, ErrorCode, MemberChange, Membership, MembershipError, NodeId, QuorumView, VotingRole,
 };
 use tokio::sync::oneshot;
 
@@ -69,7 +69,7 @@ impl Proposer<'_> {
     }
 
     fn write_empty_entry(&self) {
-        let (command, timeout) = (Command::default().to_bytes(), CHANGE_TIMEOUT);
+        let (command, timeout) = (Proposal::from(Op::NOTHING).to_bytes(), CHANGE_TIMEOUT);
         let reply = ResponseSender::Write(oneshot::channel().0);
         self.replica.inbox.push(Input::Write { command, timeout, reply });
     }

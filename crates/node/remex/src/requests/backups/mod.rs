@@ -6,13 +6,12 @@ pub(crate) mod runner;
 
 use std::sync::Arc;
 
+use remex_command::Op;
 use remex_model::auth::Need;
 use remex_model::backup::{
     BackupAdmin, BackupChange, BackupFile, BackupWrite, Backups, Destination, Job, Schedule,
 };
-use remex_model::{
-    Context, Error, ErrorCode, ExtendedCommand, RequestKey, ResultFuture, new_lease_id,
-};
+use remex_model::{Context, Error, ErrorCode, RequestKey, ResultFuture, new_lease_id};
 
 use crate::backup;
 use crate::requests::context::NodeContext;
@@ -27,8 +26,8 @@ impl NodeContext {
         let replica = self.requests.wait_readable(context, None).await?;
         // This check keeps forbidden commands out of the log. The check at apply time decides.
         replica.authorize_read(context, Need::Root)?;
-        let command = ExtendedCommand::backup(BackupWrite::new(replica.cluster.id, change));
-        self.requests.commit(context, command).await.map(drop)
+        let op = Op::Backup(Box::new(BackupWrite::new(replica.cluster.id, change)));
+        self.requests.commit(context, op.into()).await.map(drop)
     }
 }
 

@@ -129,7 +129,7 @@ pub(super) fn commands(entry: &Entry) -> Vec<(u64, String)> {
         return Vec::new();
     }
     let batch = Batch::decode(entry.data.clone()).unwrap();
-    let value = |command: Bytes| match Command::decode(command).unwrap().writes.pop() {
+    let value = |command: Bytes| match Proposal::decode(command).unwrap().op.as_writes().last() {
         Some(Write::Put { value, .. }) => String::from_utf8(value.bytes.to_vec()).unwrap(),
         other => panic!("transcripts contain only put commands, not {other:?}"),
     };

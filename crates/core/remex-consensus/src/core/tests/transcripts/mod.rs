@@ -253,7 +253,8 @@ impl Cluster {
         let sequence = self.sequence;
         let transcript = self.transcript.as_mut().expect("a cluster was started");
         transcript.writes.insert(sequence, (value.to_owned(), NodeId(id)));
-        let command = Command::put(Key::from("k"), Value::raw(value.to_owned())).to_bytes();
+        let command =
+            Proposal::from(Op::put(Key::from("k"), Value::raw(value.to_owned()))).to_bytes();
         self.handle(id, Event::Propose { sequence, command, ttl_ticks: 60 });
     }
 }

@@ -1,0 +1,339 @@
+//! [`Footprint`]: what an operation touches, as a flat sequence.
+//!
+//! Permissions, quotas, limits, the audit log and the bounds on work read the footprint, so none of them knows the variants of
+//! [`Op`](crate::Op) or how transactions nest.
+
+#![warn(clippy::wildcard_enum_match_arm)]
+
+use std::slice::Iter;
+
+use bytes::Bytes;
+
+use crate::auth::{LeaseUse, RuleChange};
+use crate::{
+    AdminWrite, Comparison, Condition, DeleteStep, Field, Guard, Key, KeyRange, List, Predicate,
+    SettingChange, SettingId, Transaction, Value, Visit, Walk, Write,
+};
+
+/// Upper bound for the encoded size of a comparison or an operation of a transaction without its keys and values, in bytes.
+const ITEM_BYTES: usize = 32;
+
+/// One thing that an operation touches.
+#[derive(Clone, Copy, Debug)]
+pub struct Touch<'a> {
+    /// What is done.
+    pub action: Action<'a>,
+    /// To which keys it is done.
+    pub keys: Keys<'a>,
+    /// The lease that a key gets, or that is granted, renewed or revoked. Otherwise 0.
+    pub lease: u64,
+    /// Size of the keys and values in the request. Each part of a transaction adds a constant, so that parts without data
+    /// also count.
+    pub bytes: usize,
+    /// Whether this is a part of a transaction.
+    pub is_nested: bool,
+}
+
+/// The verb of a [`Touch`].
+#[derive(Clone, Copy, Debug)]
+pub enum Action<'a> {
+    /// Checks a condition on a key.
+    Check(&'a Predicate),
+    /// Checks that a range has not changed.
+    Guard(&'a Guard),
+    /// Compares a range for the next [`Action::Branch`].
+    Compare(&'a Comparison),
+    /// Follows the comparisons of a transaction: see [`Footprint::select`].
+    Branch,
+    /// Fails the transaction.
+    Abort,
+    /// Returns the keys of a range.
+    Read(&'a List),
+    /// Sets the value and the lease of a key.
+    Put(&'a Value),
+    /// Sets the lease of a key, and keeps its value.
+    SetLease,
+    /// Deletes a key or a range.
+    Delete,
+    /// Names the whole range of a delete in steps. The deletes of this step follow.
+    DeleteInSteps,
+    /// Creates a lease.
+    Grant,
+    /// Starts the time to live of a lease again.
+    Renew,
+    /// Ends a lease, and deletes its keys.
+    Revoke,
+    /// Stores or removes the value of a setting for a prefix.
+    Configure(SettingId, &'a Bytes, Option<u64>),
+    /// Stores the first value of a setting.
+    Initialize(SettingId, u64),
+    /// Changes users, roles or tokens.
+    ChangeRules(&'a RuleChange),
+    /// Changes a quota, or adds an audit record.
+    Admin(&'a AdminWrite),
+    /// Writes any keys and leases, without regard to quotas.
+    Import,
+    /// Any other administration. It needs the admin of its keys, or root if it has no keys.
+    Manage,
+}
+
+/// The keys of a [`Touch`]. One key is not a range here, because the end of that range would need an allocation.
+#[derive(Clone, Copy, Debug)]
+pub enum Keys<'a> {
+    /// The action names no key.
+    None,
+    /// One key.
+    One(&'a Key),
+    /// A range, which may also be that of one key.
+    Range(&'a KeyRange),
+}
+
+impl<'a> Keys<'a> {
+    pub(crate) fn contain(self, key: &[u8]) -> bool {
+        match self {
+            Self::None => false,
+            Self::One(own) => own.as_bytes() == key,
+            Self::Range(range) => range.contains(key),
+        }
+    }
+
+    /// Returns the key, or the start of the range.
+    pub fn start(self) -> Option<&'a Bytes> {
+        match self {
+            Self::None => None,
+            Self::One(key) => Some(key.bytes()),
+            Self::Range(range) => Some(&range.start),
+        }
+    }
+}
+
+impl<'a> Touch<'a> {
+    /// Returns whether the action permanently needs disk space. Deletes free it.
+    pub fn needs_disk_space(self) -> bool {
+        matches!(self.action, Action::Put(_) | Action::SetLease)
+            || (matches!(self.action, Action::Import) && self.bytes > 0)
+    }
+
+    /// Returns whether the action replaces or deletes the records of its keys.
+    pub fn changes_keys(self) -> bool {
+        matches!(self.action, Action::Put(_) | Action::SetLease | Action::Delete)
+    }
+
+    /// Returns whether the action changes settings, users or quotas, or adds an audit record.
+    pub fn is_administrative(self) -> bool {
+        use Action::{Admin, ChangeRules, Configure};
+        !self.is_nested && matches!(self.action, Configure(..) | ChangeRules(_) | Admin(_))
+    }
+
+    /// Returns whether the audit log records the action, whatever the settings are.
+    pub fn is_audited(self) -> bool {
+        self.is_administrative() || matches!(self.action, Action::Manage)
+    }
+
+    pub(crate) fn lease_use(self) -> Option<(u64, LeaseUse)> {
+        if matches!(self.action, Action::Renew | Action::Revoke | Action::Abort) {
+            return Some((self.lease, LeaseUse::Control));
+        }
+        (self.changes_keys() && self.lease != 0).then_some((self.lease, LeaseUse::Attach))
+    }
+
+    pub(crate) fn new(action: Action<'a>) -> Self {
+        Self { action, keys: Keys::None, lease: 0, bytes: 0, is_nested: false }
+    }
+
+    pub(crate) fn key(action: Action<'a>, key: &'a Key) -> Self {
+        Self { keys: Keys::One(key), bytes: key.bytes().len(), ..Self::new(action) }
+    }
+
+    pub(crate) fn range(action: Action<'a>, range: &'a KeyRange) -> Self {
+        Self { keys: Keys::Range(range), bytes: range.data_bytes(), ..Self::new(action) }
+    }
+
+    pub(crate) fn put(key: &'a Key, value: &'a Value, lease: u64) -> Self {
+        Self { lease, ..Self::key(Action::Put(value), key).plus(value.bytes.len()) }
+    }
+
+    pub(crate) fn plus(self, bytes: usize) -> Self {
+        Self { bytes: self.bytes + bytes, ..self }
+    }
+
+    pub(crate) fn nested(self) -> Self {
+        Self { is_nested: true, ..self.plus(ITEM_BYTES) }
+    }
+
+    fn of_condition(Condition { key, test }: &'a Condition) -> Self {
+        let bytes = if let Predicate::Value(value) = test { value.len() } else { 0 };
+        Self::key(Action::Check(test), key).plus(bytes)
+    }
+
+    pub(crate) fn of_comparison(comparison: &'a Comparison) -> Self {
+        let bytes = match &comparison.field {
+            Field::Value(value) => value.len(),
+            Field::Json { pointer, operand } => pointer.len() + operand.len(),
+            Field::CreateRevision(_)
+            | Field::ModRevision(_)
+            | Field::Version(_)
+            | Field::Lease(_) => 0,
+        };
+        Self::range(Action::Compare(comparison), &comparison.range).plus(bytes).nested()
+    }
+
+    pub(crate) fn of_read(list: &'a List) -> Self {
+        Self::range(Action::Read(list), &list.range).nested()
+    }
+
+    #[inline]
+    pub(crate) fn of_write(write: &'a Write) -> Self {
+        match *write {
+            Write::Put { ref key, ref value, lease } => Self::put(key, value, lease),
+            Write::SetLease { ref key, lease } => {
+                Self { lease, ..Self::key(Action::SetLease, key) }
+            }
+            Write::Delete { ref key } => Self::key(Action::Delete, key),
+            Write::DeleteRange { ref range } => Self::range(Action::Delete, range),
+            Write::Transaction(_) => Self::new(Action::Branch),
+            Write::GrantLease { lease, .. } => Self { lease, ..Self::new(Action::Grant) },
+            Write::RenewLease { lease } => Self { lease, ..Self::new(Action::Renew) },
+            Write::RevokeLease { lease } => Self { lease, ..Self::new(Action::Revoke) },
+            Write::Set { setting, ref prefix, value } => {
+                Self::new(Action::Configure(setting.id(), prefix, value))
+            }
+            Write::SetFirst { setting, value } => {
+                Self::new(Action::Initialize(setting.id(), value))
+            }
+            Write::Auth(ref change) => Self::new(Action::ChangeRules(change)),
+            Write::Admin(ref write) => Self::new(Action::Admin(write)),
+        }
+    }
+}
+
+/// The touches of an operation in the order of their execution, by default in both branches of each transaction.
+#[derive(Clone, Debug, Default)]
+pub struct Footprint<'a> {
+    // The iterator empties the fields in this order.
+    conditions: Iter<'a, Condition>,
+    step: Option<&'a DeleteStep>,
+    settings: Iter<'a, SettingChange>,
+    comparisons: Iter<'a, Comparison>,
+    single: Option<Touch<'a>>,
+    walk: Walk<'a>,
+    writes: Iter<'a, Write>,
+}
+
+impl<'a> Footprint<'a> {
+    /// Returns the part of a footprint that these writes make up.
+    #[inline]
+    pub fn of_writes(writes: &'a [Write]) -> Self {
+        Self { writes: writes.iter(), ..Self::default() }
+    }
+
+    /// Returns the footprint of a transaction.
+    pub fn of_transaction(transaction: &'a Transaction) -> Self {
+        Self { walk: Walk::new(transaction), ..Self::default() }
+    }
+
+    pub(crate) fn of_guarded(guard: &'a Guard, writes: &'a [Write]) -> Self {
+        Self { writes: writes.iter(), ..Touch::range(Action::Guard(guard), &guard.range).into() }
+    }
+
+    pub(crate) fn of_settings(changes: &'a [SettingChange]) -> Self {
+        Self { settings: changes.iter(), ..Self::default() }
+    }
+
+    /// Puts conditions and the range of a step first, so that a denial names the range and not an existing key.
+    #[inline]
+    pub(crate) fn after(self, conditions: &'a [Condition], step: Option<&'a DeleteStep>) -> Self {
+        Self { conditions: conditions.iter(), step, ..self }
+    }
+
+    /// Continues with only one branch of a transaction. Call it directly after an [`Action::Branch`].
+    pub fn select(&mut self, succeeded: bool) {
+        self.walk.select(succeeded);
+    }
+}
+
+impl<'a> From<Touch<'a>> for Footprint<'a> {
+    fn from(touch: Touch<'a>) -> Self {
+        Self { single: Some(touch), ..Self::default() }
+    }
+}
+
+impl<'a> Iterator for Footprint<'a> {
+    type Item = Touch<'a>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Touch<'a>> {
+        if let Some(condition) = self.conditions.next() {
+            return Some(Touch::of_condition(condition));
+        }
+        if let Some(step) = self.step.take() {
+            return Some(Touch::range(Action::DeleteInSteps, &step.range));
+        }
+        if let Some(SettingChange { setting, prefix, value }) = self.settings.next() {
+            return Some(Touch::new(Action::Configure(*setting, prefix, *value)));
+        }
+        loop {
+            if let Some(comparison) = self.comparisons.next() {
+                return Some(Touch::of_comparison(comparison));
+            }
+            if self.single.is_some() {
+                return self.single.take();
+            }
+            match self.walk.next() {
+                Some(Visit::Begin(transaction)) => {
+                    let (branch, is_inner) =
+                        (Touch::new(Action::Branch), self.walk.outer().len() > 0);
+                    self.comparisons = transaction.comparisons.iter();
+                    self.single = Some(if is_inner { branch.nested() } else { branch });
+                }
+                Some(Visit::Otherwise(_) | Visit::End) => {}
+                Some(Visit::Read(list)) => return Some(Touch::of_read(list)),
+                Some(Visit::Write(write)) => return Some(Touch::of_write(write).nested()),
+                Some(Visit::Abort) => return Some(Touch::new(Action::Abort).nested()),
+                None => {
+                    let write = self.writes.next()?;
+                    let Write::Transaction(transaction) = write else {
+                        return Some(Touch::of_write(write));
+                    };
+                    self.walk = Walk::new(transaction);
+                }
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{Operation, Relation};
+
+    #[test]
+    fn footprint_has_both_branches_unless_one_is_selected() {
+        let delete = |key: &str| Write::Delete { key: key.into() };
+        let nest = |key: &'static str, then: Vec<Write>, otherwise| {
+            let (range, field) = (KeyRange::prefix(key), Field::Version(0));
+            Write::Transaction(Box::new(Transaction {
+                comparisons: vec![Comparison { range, relation: Relation::Equal, field }],
+                then: then.into_iter().map(Operation::Write).collect(),
+                otherwise: vec![Operation::Write(otherwise)],
+            }))
+        };
+        let inner = nest("b", vec![delete("c")], delete("d"));
+        let writes = [nest("a", vec![inner, delete("e")], delete("f")), delete("g")];
+        for (branches, expected) in
+            [(&[][..], "abcdefg"), (&[true, false], "abdeg"), (&[false], "afg")]
+        {
+            let (mut footprint, mut branches) = (Footprint::of_writes(&writes), branches.iter());
+            let mut keys: Vec<u8> = Vec::new();
+            while let Some(touch) = footprint.next() {
+                keys.extend(touch.keys.start().into_iter().flatten());
+                if let Action::Branch = touch.action
+                    && let Some(succeeded) = branches.next()
+                {
+                    footprint.select(*succeeded);
+                }
+            }
+            assert_eq!(keys, expected.as_bytes());
+        }
+    }
+}

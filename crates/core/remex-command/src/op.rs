@@ -1,0 +1,232 @@
+//! [`Op`]: everything that the log can ask of the state, and [`Applied`]: what the state has done.
+
+#![warn(clippy::wildcard_enum_match_arm)]
+
+use crate::auth::RuleChange;
+use crate::backup::BackupWrite;
+use crate::{
+    Action, AdminWrite, ClusterVersion, Condition, DeleteStep, Error, Failure, Footprint, Guard,
+    Import, Key, Limits, MaintenanceWrite, Replacement, Revision, SettingChange, Touch,
+    Transaction, TransactionResult, Value, Write, WriteResult,
+};
+
+/// The operation of a [`Proposal`](crate::Proposal). The boxes keep a put small.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Op {
+    /// Changes keys and leases at one revision.
+    Writes {
+        /// Nothing is written unless all of them hold.
+        conditions: Vec<Condition>,
+        /// They are applied in order. The log format allows any mix, so apply must handle every kind.
+        writes: Vec<Write>,
+    },
+    /// Deletes some keys of a large range.
+    DeleteStep {
+        /// The request to which the step belongs.
+        step: Box<DeleteStep>,
+        /// A delete for each key.
+        writes: Vec<Write>,
+    },
+    /// Applies the branch that the comparisons select.
+    Transaction(Box<Transaction>),
+    /// One attempt to write a value that was computed from the stored one: see [`Update`](crate::Update).
+    Update {
+        /// A hash of the request, which all attempts share.
+        fingerprint: u64,
+        /// `None` ends a failed request, so that no delayed attempt is applied.
+        put: Option<Box<Replacement>>,
+    },
+    /// Changes keys at one revision if a range has not changed.
+    Guarded {
+        /// The range and its expected state.
+        guard: Box<Guard>,
+        /// Puts and deletes.
+        writes: Vec<Write>,
+    },
+    /// Changes one or more settings of the cluster.
+    Settings(Vec<SettingChange>),
+    /// Changes users, roles or tokens. It ignores an idempotency key.
+    Auth(Box<RuleChange>),
+    /// Changes a quota, or adds an audit record.
+    Admin(Box<AdminWrite>),
+    /// Changes the compaction mark or an alarm. Its encoding has no idempotency key.
+    Maintenance(MaintenanceWrite),
+    /// Adds keys and leases from another store.
+    Import(Box<Import>),
+    /// Erases the earlier values of a key. Its encoding has no idempotency key.
+    Forget(Key),
+    /// Changes the schedule or a job of the backups. Its encoding has no idempotency key.
+    Backup(Box<BackupWrite>),
+    /// A combination that no API sends, but that the log format allows.
+    Irregular(Box<Irregular>),
+}
+
+/// An operation with conditions or a delete step for which its variant has no field. A program that embeds a node can
+/// propose one, and all releases must apply it alike.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Irregular {
+    /// The sender needs the permissions for them, although [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore them.
+    pub conditions: Vec<Condition>,
+    /// The same operations ignore it.
+    pub step: Option<DeleteStep>,
+    /// It has no conditions and no step of its own.
+    pub op: Op,
+}
+
+/// What an [`Op`] has done. All nodes compute the same result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Applied {
+    /// Keys or leases were written, with one result for each write.
+    Written(Vec<WriteResult>),
+    /// All steps of a range delete or of a revoke have deleted this number of keys so far.
+    Deleted(u64),
+    /// A branch of the transaction was applied.
+    Transaction(TransactionResult),
+    /// This number of settings was changed.
+    SettingsChanged(usize),
+    /// Users, roles or tokens were changed.
+    RulesChanged,
+    /// A quota was set or removed.
+    QuotaChanged,
+    /// A record was added to the audit log.
+    Audited,
+    /// The compaction mark or the alarm has the requested state.
+    Maintained {
+        /// False if it had this state before.
+        has_changed: bool,
+    },
+    /// The step of the import was applied.
+    Imported,
+    /// The earlier values of the key were erased.
+    Forgotten,
+    /// The change of the backups was recorded.
+    BackupsChanged,
+    /// An earlier attempt of the request was applied, and has stored these results.
+    Repeated(Vec<WriteResult>),
+    /// Nothing was written.
+    Declined(Declined),
+}
+
+/// Why an [`Op`] has written nothing.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Declined {
+    /// A condition, or the base of an update, did not hold.
+    Condition {
+        /// Position of the first such condition, from 0.
+        position: usize,
+        /// Revision of the last write to its key, if the key exists.
+        current: Option<Revision>,
+    },
+    /// Another request has used the same idempotency key.
+    KeyReused,
+    /// The selected branch of a transaction has an [`Action::Abort`].
+    Aborted,
+    /// A write is impossible, or the rules of the cluster forbid it.
+    Failed(Failure),
+}
+
+impl Op {
+    /// Writes nothing. Its entry advances the clock of the leases, and shows that the cluster can commit.
+    pub const NOTHING: Self = Self::writes(Vec::new());
+
+    /// Returns writes of keys and leases without conditions.
+    pub const fn writes(writes: Vec<Write>) -> Self {
+        Self::Writes { conditions: Vec::new(), writes }
+    }
+
+    /// Returns the put of one key without a lease.
+    pub fn put(key: Key, value: Value) -> Self {
+        Self::writes(vec![Write::Put { key, value, lease: 0 }])
+    }
+
+    /// Returns everything that the operation touches.
+    #[inline]
+    pub fn footprint(&self) -> Footprint<'_> {
+        match self {
+            Self::Writes { conditions, writes } => {
+                Footprint::of_writes(writes).after(conditions, None)
+            }
+            Self::DeleteStep { step, writes } => {
+                Footprint::of_writes(writes).after(&[], Some(step))
+            }
+            Self::Transaction(transaction) => Footprint::of_transaction(transaction),
+            Self::Update { put: None, .. } => Footprint::default(),
+            Self::Update { put: Some(put), .. } => {
+                Touch::put(&put.key, &put.value, put.lease).into()
+            }
+            Self::Guarded { guard, writes } => Footprint::of_guarded(guard, writes),
+            Self::Settings(changes) => Footprint::of_settings(changes),
+            Self::Auth(change) => Touch::new(Action::ChangeRules(change)).into(),
+            Self::Admin(write) => Touch::new(Action::Admin(write)).into(),
+            Self::Maintenance(_) | Self::Backup(_) => Touch::new(Action::Manage).into(),
+            Self::Import(import) => Touch::new(Action::Import).plus(import.data_bytes()).into(),
+            Self::Forget(key) => Touch::key(Action::Manage, key).into(),
+            Self::Irregular(it) => it.op.footprint().after(&it.conditions, it.step.as_ref()),
+        }
+    }
+
+    /// Returns the first cluster version whose members all know the operation.
+    pub fn since(&self) -> ClusterVersion {
+        match self {
+            Self::Writes { conditions, writes } => {
+                newest(conditions, Condition::since).max(newest(writes, Write::since))
+            }
+            Self::DeleteStep { writes, .. } => newest(writes, Write::since),
+            Self::Transaction(_) | Self::Admin(_) => ClusterVersion::LEASES,
+            Self::Settings(changes) => newest(changes, |it| ClusterVersion(it.setting.since())),
+            Self::Auth(change) => change.cluster_version(),
+            Self::Maintenance(_) | Self::Import(_) => ClusterVersion::MAINTENANCE,
+            Self::Update { .. } | Self::Guarded { .. } | Self::Forget(_) => ClusterVersion::UPDATES,
+            Self::Backup(write) => write.cluster_version(),
+            Self::Irregular(it) => newest(&it.conditions, Condition::since).max(it.op.since()),
+        }
+    }
+
+    /// Checks the operation against the limits of the node that receives it.
+    pub(crate) fn admit(&self, limits: &Limits) -> Result<(), Error> {
+        match self {
+            Self::Writes { conditions, writes } => limits.admit_batch(conditions, writes),
+            Self::DeleteStep { writes, .. } => limits.admit_batch(&[], writes),
+            Self::Transaction(transaction) => limits.admit_transaction(transaction),
+            Self::Update { .. } => limits.admit_footprint(self.footprint(), 1),
+            Self::Guarded { guard, writes } => limits.admit_guarded(guard, writes),
+            Self::Settings(changes) => limits.admit_settings(changes),
+            Self::Import(import) => import.check(limits),
+            Self::Forget(key) => limits.admit_key(key),
+            // A low limit must not block the administration, which has its own limits.
+            Self::Auth(_) | Self::Admin(_) | Self::Maintenance(_) | Self::Backup(_) => Ok(()),
+            Self::Irregular(irregular) => limits.admit_irregular(irregular),
+        }
+    }
+
+    /// Returns the operation without the additions of [`Op::Irregular`].
+    pub fn regular(&self) -> &Self {
+        if let Self::Irregular(irregular) = self { &irregular.op } else { self }
+    }
+
+    /// Returns the writes of [`Op::Writes`] or [`Op::DeleteStep`], and none for other operations.
+    pub fn as_writes(&self) -> &[Write] {
+        if let Self::Writes { writes, .. } | Self::DeleteStep { writes, .. } = self.regular() {
+            writes
+        } else {
+            &[]
+        }
+    }
+
+    /// Returns a transaction without writes, which needs no log entry.
+    pub fn as_read(&self) -> Option<&Transaction> {
+        let Self::Transaction(transaction) = self.regular() else { return None };
+        transaction.is_read_only().then_some(transaction)
+    }
+}
+
+impl Applied {
+    /// Returns whether this attempt of the request was applied.
+    pub fn has_taken_effect(&self) -> bool {
+        !matches!(self, Self::Repeated(_) | Self::Declined(_))
+    }
+}
+
+fn newest<T>(parts: &[T], since: impl Fn(&T) -> ClusterVersion) -> ClusterVersion {
+    parts.iter().map(since).max().unwrap_or_default()
+}

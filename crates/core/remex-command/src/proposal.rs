@@ -1,0 +1,59 @@
+//! [`Proposal`]: one command in the log, and [`Receipt`]: the response to it.
+
+use std::collections::BTreeSet;
+
+use crate::auth::LeaseUse;
+use crate::{Applied, ClusterVersion, Op, Origin, RequestKey, Revision, Touch};
+
+/// One command in the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Proposal {
+    /// The sender. A proposal without an origin is anonymous.
+    pub origin: Option<Box<Origin>>,
+    /// Idempotency key, if the client sent one.
+    pub request_key: Option<RequestKey>,
+    /// What the state is asked to do.
+    pub op: Op,
+}
+
+/// The response to a committed [`Proposal`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Receipt {
+    /// Revision of the store after the proposal. A retry gets the revision of the first attempt.
+    pub revision: Revision,
+    /// What the state has done.
+    pub applied: Applied,
+}
+
+impl Proposal {
+    /// Creates a proposal without an origin.
+    pub fn new(op: Op, request_key: Option<RequestKey>) -> Self {
+        Self { origin: None, request_key, op }
+    }
+
+    /// Returns the cluster version that the proposal needs.
+    pub fn since(&self) -> ClusterVersion {
+        match self.origin.is_some() || self.session().is_some() {
+            true => self.op.since().max(ClusterVersion::LEASES),
+            false => self.op.since(),
+        }
+    }
+
+    /// Returns the existing leases and the session that the proposal names, in all branches.
+    pub fn lease_uses(&self) -> BTreeSet<(u64, LeaseUse)> {
+        let session = self.session().map(|lease| (lease, LeaseUse::Attach));
+        self.op.footprint().filter_map(Touch::lease_use).chain(session).collect()
+    }
+
+    /// Returns the lease of the session to which the request belongs.
+    pub(crate) fn session(&self) -> Option<u64> {
+        let Some(RequestKey::Session(request)) = self.request_key else { return None };
+        Some(request.lease)
+    }
+}
+
+impl From<Op> for Proposal {
+    fn from(op: Op) -> Self {
+        Self::new(op, None)
+    }
+}

@@ -1,0 +1,129 @@
+//! Stamps: the time and the user of each revision. A delete leaves no record that could store them.
+//!
+//! One stamp covers the consecutive revisions of one user in one log entry, so a busy store needs few of them. Releases
+//! that know no stamps must read the same engines and snapshots. So a stamp is a row of `history` for the empty key, which
+//! no client can write. Its record ends with the revision at which it begins, so it is valid at no revision. It expires
+//! with the rest of the history.
+//!
+//! The revisions that such a release has applied have no stamps. Stamps are not part of the state hash.
+
+use std::ops::Bound;
+
+use remex_engine::{Direction, Engine, EngineError, RowSink};
+use remex_model::{Index, Revision, Value};
+
+use super::change_log::ChangeLog;
+use super::meta::Meta;
+use crate::error::Fatal;
+use crate::layers::buffer::{Buffer, ChangeKind, Stamp};
+use crate::layers::record::StoredRecord;
+use crate::layers::{Layers, rows};
+
+#[derive(Debug)]
+pub(crate) struct Stamps {
+    pub(crate) last: Option<Stamp>,
+    /// The last entry that has created a revision since the state was opened, or 0.
+    entry: Index,
+}
+
+impl Stamps {
+    /// Reads the newest stamp when the store is opened.
+    pub(crate) fn read(engine: &impl Engine) -> Result<Self, Fatal> {
+        Ok(Self { last: read(engine, Revision(0), Direction::Backward)?, entry: Index(0) })
+    }
+
+    /// Stores the time and the user of the revision that was just created.
+    pub(crate) fn add(&mut self, buffer: &mut Buffer, meta: &Meta, user_id: u64) {
+        let (revision, time_ms) = (meta.revision, meta.time_ms);
+        let entry = meta.applied.next();
+        if self.entry == entry
+            && let Some(open) = buffer.stamps.last_mut()
+            && (open.user_id, open.last.next()) == (user_id, revision)
+        {
+            open.last = revision;
+            self.last = Some(*open);
+            return;
+        }
+        // After a restart, an expired stamp may be missing.
+        let rises_since = match self.last.filter(|it| it.last >= meta.history.oldest()) {
+            Some(previous) if previous.time_ms <= time_ms => previous.rises_since,
+            Some(_) => revision,
+            None => Revision(0),
+        };
+        let stamp = Stamp { first: revision, last: revision, time_ms, user_id, rises_since };
+        buffer.stamps.push(stamp);
+        buffer.bytes += size_of::<Stamp>();
+        (self.last, self.entry) = (Some(stamp), entry);
+    }
+}
+
+/// Returns the stamp of a revision.
+pub(crate) fn stamp_of(
+    layers: &Layers<impl Engine>,
+    revision: Revision,
+) -> Result<Option<Stamp>, Fatal> {
+    let mut stamps = layers.buffers().map(|buffer| &buffer.stamps);
+    let found = match stamps.find(|it| it.first().is_some_and(|it| it.first <= revision)) {
+        Some(stamps) => stamps.get(stamps.partition_point(|it| it.last < revision)).copied(),
+        None => read(layers.engine(), revision, Direction::Forward)?,
+    };
+    Ok(found.filter(|stamp| stamp.first <= revision))
+}
+
+/// Returns the time of a revision. Without a stamp, only the record of a put has it.
+pub(crate) fn time_of(
+    layers: &Layers<impl Engine>,
+    revision: Revision,
+) -> Result<Option<u64>, Fatal> {
+    if let Some(stamp) = stamp_of(layers, revision)? {
+        return Ok(Some(stamp.time_ms));
+    }
+    let keys = ChangeLog(layers).stored_keys(revision)?;
+    let Some((key, _)) = keys.iter().find(|(_, kind)| *kind == ChangeKind::Put) else {
+        return Ok(None);
+    };
+    let record = layers.record_at(key, Some(revision))?;
+    Ok(record.filter(|it| it.mod_revision == revision).map(|it| it.time_ms))
+}
+
+/// Reads the first or the last of the stamps that end with `from` or later.
+fn read(
+    engine: &impl Engine,
+    from: Revision,
+    direction: Direction,
+) -> Result<Option<Stamp>, Fatal> {
+    let (start, end) = (row_key(from), row_key(Revision(u64::MAX)));
+    let mut rows = engine.scan(Bound::Included(&start), Bound::Included(&end), direction);
+    let Some(row) = rows.next() else { return Ok(None) };
+    let record = StoredRecord::decode("history", row?.1)?;
+    Ok(Some(Stamp {
+        first: record.create_revision,
+        last: record.mod_revision,
+        time_ms: record.time_ms,
+        user_id: record.owner,
+        rises_since: Revision(record.version),
+    }))
+}
+
+/// Writes the row of a stamp. `row` is memory for its value.
+pub(super) fn fill(
+    stamp: &Stamp,
+    row: &mut Vec<u8>,
+    sink: &mut dyn RowSink,
+) -> Result<(), EngineError> {
+    let record = StoredRecord {
+        create_revision: stamp.first,
+        mod_revision: stamp.last,
+        version: stamp.rises_since.get(),
+        lease: 0,
+        owner: stamp.user_id,
+        time_ms: stamp.time_ms,
+        value: Value::default(),
+    };
+    record.encode(row);
+    sink.put(&row_key(stamp.last), row)
+}
+
+fn row_key(last: Revision) -> Vec<u8> {
+    [&rows::STAMPS[..], &last.get().to_be_bytes()].concat()
+}

@@ -4,6 +4,7 @@
 use std::fmt;
 use std::ops::AddAssign;
 
+use crate::client::OpKind;
 use crate::settings::Fault;
 
 macro_rules! coverage {
@@ -14,6 +15,8 @@ macro_rules! coverage {
             $($(#[$doc])* pub $name: u64,)*
             /// Random faults of each kind.
             pub(crate) faults: [u64; Fault::ALL.len()],
+            /// Operations of each kind that took effect.
+            pub(crate) ops: [u64; OpKind::ALL.len()],
         }
 
         impl Coverage {
@@ -21,7 +24,9 @@ macro_rules! coverage {
             pub fn counts(&self) -> Vec<(String, u64)> {
                 let faults = Fault::ALL.iter().zip(self.faults);
                 let faults = faults.map(|(fault, count)| (format!("{fault:?}"), count));
-                faults.chain([$((stringify!($name).to_owned(), self.$name),)*]).collect()
+                let ops = OpKind::ALL.iter().zip(self.ops);
+                let ops = ops.map(|(kind, count)| (format!("Op::{kind:?}"), count));
+                faults.chain(ops).chain([$((stringify!($name).to_owned(), self.$name),)*]).collect()
             }
         }
 
@@ -29,6 +34,7 @@ macro_rules! coverage {
             fn add_assign(&mut self, other: Self) {
                 $(self.$name += other.$name;)*
                 self.faults.iter_mut().zip(other.faults).for_each(|(count, more)| *count += more);
+                self.ops.iter_mut().zip(other.ops).for_each(|(count, more)| *count += more);
             }
         }
     };
@@ -183,16 +189,28 @@ coverage! {
     transactions_succeeded,
     /// Transactions with a false comparison.
     transactions_failed,
-    /// Log entries that changed the settings of the cluster.
-    settings_changed,
-    /// Compactions that raised the mark.
-    compactions,
     /// Compactions whose revision was not after the mark, or did not exist.
     compactions_refused,
-    /// Updates that were applied.
-    updates,
-    /// Guarded commands that were applied.
-    guarded_writes,
+    /// Writes that were allowed when they arrived at a node, and denied when they were applied.
+    revoked_in_flight,
+    /// Writes that a quota rejected.
+    quotas_exceeded,
+    /// Steps of an import that were part of a copy.
+    imported_copies,
+    /// Imported revisions that the store had already used.
+    imports_overtaken,
+    /// Backups that their leader ended.
+    backups_ended,
+    /// Results of backups that arrived after a later leader had started the job.
+    backups_of_former_leaders,
+    /// Earlier values that `forget` erased.
+    values_erased,
+    /// Steps of a range delete that continued an earlier attempt.
+    deletes_resumed,
+    /// Steps that arrived after the last step of their range delete.
+    delete_steps_after_end,
+    /// Keys that a range delete kept, because they were written after its start.
+    keys_newer_than_delete,
     /// Updates and guarded commands that were refused.
     outdated_writes,
     /// Requests that were refused because their session had ended.
@@ -213,6 +231,10 @@ coverage! {
     watches_across_snapshots,
     /// Watches that ended because their next changes were no longer stored.
     watches_compacted,
+    /// Watches that ended because they needed an erased value.
+    watches_of_erased_values,
+    /// Watches that started at a revision that an import had skipped.
+    watches_in_gaps,
     /// Client requests that succeeded.
     completed,
     /// Writes whose condition was not met.

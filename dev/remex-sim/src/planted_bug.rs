@@ -1,6 +1,6 @@
 //! Known bugs that the simulator can add to a run, to test its own checks.
 //!
-//! All planted bugs have occurred in real systems. Some are built into the replica ([`Bug`]), the
+//! Some planted bugs are built into the replica ([`Bug`]), the
 //! others into the simulated host and storage. A test checks that the simulator finds each bug.
 
 use std::fmt::{self, Write as _};
@@ -101,6 +101,18 @@ planted_bugs! {
     OutdatedUpdateAccepted,
     /// Planted bug: a leader believes an acknowledgement for entries that do not exist.
     FalseAckBelieved,
+    /// Planted bug: the permission for a delete is checked when it arrives, but not when it is applied.
+    AuthorizedOnArrival,
+    /// Planted bug: a snapshot contains no quotas and no counters of their usage.
+    QuotasLeftOut,
+    /// Planted bug: all imported changes get the revision of their step.
+    ImportRenumbered,
+    /// Planted bug: a former leader ends a backup that a later leader has started again.
+    FormerLeaderEndsBackup,
+    /// Planted bug: a node that restarts no longer knows which values are erased.
+    ErasuresLost,
+    /// Planted bug: a range delete also removes the keys that were written after its start.
+    DeleteTakesNewKeys,
 }
 
 impl PlantedBug {

@@ -11,6 +11,7 @@ use remex_model::NodeId;
 use remex_replica::watch;
 use remex_state::Retention;
 
+use crate::client::OpKind;
 use crate::rng::{PerMyriad, Rng};
 
 /// Defines a struct, and a function that chooses its fields at random. A field can depend on the
@@ -63,6 +64,11 @@ settings! {
         compacts: bool = leases && seed % 4 == 1,
         /// Whether clients send some conditional writes as updates or with a guard, like patches and reverts.
         updates: bool = compacts && !sessions,
+        /// Whether two more clients send all kinds of operations as users. This choice takes no random number either.
+        users: bool = leases && seed % 3 == 1,
+        /// The kinds that these clients send in addition to writes and changes of the rules.
+        user_ops: Vec<OpKind> = OpKind::ALL.iter().copied()
+            .filter(|kind| users && (*kind == OpKind::Writes || rng.chance(5_000))).collect(),
         watchers: usize = rng.pick(&[0, 1, 2, 4]),
         watch: watch::Options = watch::Options {
             queue_bytes_max: rng.pick(&[1_000, 16 << 20]),

@@ -133,7 +133,9 @@ impl Watcher {
     /// Resumes the watch on a random node, or starts another watch in the past or in the future.
     fn connect(&mut self, nodes: &[Node], env: &mut Environment) {
         let (rng, newest) = (&mut self.rng, env.checks.replay.revision().get());
-        if self.expected.ranges.is_empty() || rng.chance(1_000) {
+        // A watch that starts in the past can meet erased values and skipped revisions.
+        let starts_anew = if env.settings.users { 5_000 } else { 1_000 };
+        if self.expected.ranges.is_empty() || rng.chance(starts_anew) {
             self.expected.ranges = (0..rng.between(1, 2)).map(|_| random_range(rng)).collect();
             self.received = Revision(rng.between(newest.saturating_sub(50).max(1), newest + 5));
         } else if rng.chance(5_000) {
@@ -194,12 +196,15 @@ impl Watcher {
         let Some(running) = nodes[*node].running() else { return Ok(Some(RETRY_US)) };
         match cursor.read(&running.state()) {
             Ok(read) => *page = Some(read),
-            Err(ReadError::Compacted { oldest, .. }) => {
-                env.coverage.watches_compacted += 1;
-                self.expected.check_compacted(oldest, &env.checks)?;
-                (self.received, self.expected.through, self.connection) = (oldest, oldest, None);
+            Err(error) => {
+                let next = self.expected.check_error(&error, &env.checks)?;
+                match error {
+                    ReadError::Forgotten { .. } => env.coverage.watches_of_erased_values += 1,
+                    ReadError::RolledBack { .. } => env.coverage.watches_in_gaps += 1,
+                    _ => env.coverage.watches_compacted += 1,
+                }
+                (self.received, self.expected.through, self.connection) = (next, next, None);
             }
-            Err(error) => return Err(("watches", format!("n{node}: {error}"))),
         }
         Ok(Some(self.pause_us))
     }

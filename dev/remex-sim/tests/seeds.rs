@@ -12,6 +12,9 @@ const THREADS: usize = 2;
 /// Number of seeds in which the simulator must find a known bug.
 const SEEDS_MAX: u64 = 1_000;
 
+/// A crash damages a partly received snapshot in about one of 300 seeds, and this is one of them.
+const DAMAGED_SNAPSHOT_SEED: u64 = 568;
+
 /// Seeds that reveal the bugs whose search is slow. They only shorten the search: if a change of the simulator outdates
 /// one, `cargo sim --plant NAME --seeds 1000` prints another.
 const REVEALING_SEEDS: &[(&str, u64)] = &[
@@ -19,7 +22,7 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
     ("requests-left-out", 19),
     ("old-disk-admitted", 57),
     ("repaired-keeps-id", 42),
-    ("rejoined-too-early", 79),
+    ("rejoined-too-early", 31),
     ("sessions-left-out", 21),
     ("settings-left-out", 22),
     ("hung-leader-stays", 19),
@@ -31,6 +34,26 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
     ("flush-not-repeated", 24),
     ("full-leader-stays", 44),
     ("leases-use-wall-clock", 20),
+    ("lagging-forgotten", 373),
+    ("read-without-quorum", 15),
+    ("false-mark-believed", 17),
+    ("outdated-update-accepted", 25),
+    ("authorized-on-arrival", 106),
+    ("quotas-left-out", 106),
+    ("import-renumbered", 58),
+    ("former-leader-ends-backup", 25),
+    ("erasures-lost", 31),
+    ("delete-takes-new-keys", 13),
+];
+
+/// Bugs that prove one invariant, which must therefore be the one that fails.
+const PROVEN_INVARIANTS: &[(PlantedBug, &str)] = &[
+    (PlantedBug::AuthorizedOnArrival, "authorization"),
+    (PlantedBug::QuotasLeftOut, "quotas"),
+    (PlantedBug::ImportRenumbered, "imports"),
+    (PlantedBug::FormerLeaderEndsBackup, "backups"),
+    (PlantedBug::ErasuresLost, "forget"),
+    (PlantedBug::DeleteTakesNewKeys, "delete_steps"),
 ];
 
 fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
@@ -38,13 +61,17 @@ fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
         .run(|_, _| {})
 }
 
+/// The counters include one for each kind of fault, and one for each variant of `Op`.
 #[test]
 fn seeds_have_all_faults_and_no_violation() {
-    let summary = run_seeds(0, 300, None);
+    let mut summary = run_seeds(0, 300, None);
     if let Some(report) = &summary.failed {
         let violation = report.violation.as_ref().unwrap();
         panic!("seed {}: {violation}\nreplay: cargo xtask sim {0} --trace", report.seed);
     }
+    let rare = run(DAMAGED_SNAPSHOT_SEED, None, None);
+    assert_eq!(rare.violation, None);
+    summary.coverage += rare.coverage;
     for (name, count) in summary.coverage.counts() {
         assert!(count > 0, "event `{name}` never occurred; all counts:\n{}", summary.coverage);
     }
@@ -84,7 +111,14 @@ fn every_planted_bug_is_found() {
     let is_missed = |bug: &PlantedBug| {
         let known = REVEALING_SEEDS.iter().filter(|(name, _)| *name == bug.to_string());
         let mut searches = known.map(|&(_, seed)| (seed, 1)).chain([(0, SEEDS_MAX)]);
-        searches.all(|(first, seeds)| run_seeds(first, seeds, Some(*bug)).failed.is_none())
+        let found = searches
+            .find_map(|(first, seeds)| run_seeds(first, seeds, Some(*bug)).failed?.violation);
+        if let Some(violation) = &found
+            && let Some((_, invariant)) = PROVEN_INVARIANTS.iter().find(|(proof, _)| proof == bug)
+        {
+            assert_eq!(violation.invariant, *invariant, "{bug}: {violation}");
+        }
+        found.is_none()
     };
     let missed: Vec<_> = PlantedBug::all().filter(is_missed).collect();
     assert_eq!(missed, [], "these bugs were not found in {SEEDS_MAX} seeds");

@@ -1,15 +1,15 @@
-//! Check: the response to a write matches the outcome of the write in the replicated state.
+//! Check: the response to a write matches the receipt of the write in the replicated state.
 
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use remex_model::{Batch, Index, NodeId, Outcome, ProposalId, Revision};
+use remex_command::{Applied, Batch, Index, NodeId, ProposalId, Receipt, Revision};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::violation::CheckResult;
 
-/// Maps the hash of each command to its outcomes on the first node that applied it. A command that
-/// was proposed several times has several outcomes.
+/// Maps the hash of each command to its receipts on the first node that applied it. A command that
+/// was proposed several times has several receipts.
 #[derive(Debug, Default)]
 pub(crate) struct AcknowledgedWrites(BTreeMap<u64, Vec<(Index, bool, Revision)>>);
 
@@ -18,10 +18,10 @@ impl AcknowledgedWrites {
         &mut self,
         index: Index,
         batch: &Batch,
-        outcomes: &[(ProposalId, Outcome)],
+        receipts: &[(ProposalId, Receipt)],
     ) {
-        for (proposed, (_, outcome)) in batch.commands.iter().zip(outcomes) {
-            let (written, revision) = summary(outcome);
+        for (proposed, (_, receipt)) in batch.commands.iter().zip(receipts) {
+            let (written, revision) = summary(receipt);
             let known = self.0.entry(xxh3_64(&proposed.command)).or_default();
             known.push((index, written, revision));
         }
@@ -33,10 +33,10 @@ impl AcknowledgedWrites {
         &self,
         node: NodeId,
         command: &Bytes,
-        outcome: &Outcome,
+        receipt: &Receipt,
         applied: Index,
     ) -> CheckResult {
-        let (written, revision) = summary(outcome);
+        let (written, revision) = summary(receipt);
         let known = self.0.get(&xxh3_64(command)).map_or(&[][..], Vec::as_slice);
         let is_known = known.iter().any(|&(index, its_written, its_revision)| {
             index <= applied && (its_written, its_revision) == (written, revision)
@@ -44,16 +44,12 @@ impl AcknowledgedWrites {
         ensure!(
             is_known,
             "acknowledged_writes",
-            "node {node} at entry {applied} responds with {outcome:?}; the command had the outcomes {known:?}"
+            "node {node} at entry {applied} responds with {receipt:?}; the command had the receipts {known:?}"
         );
         Ok(())
     }
 }
 
-fn summary(outcome: &Outcome) -> (bool, Revision) {
-    match outcome {
-        Outcome::Written(written) => (true, written.revision),
-        Outcome::Refused(refusal) => (false, refusal.revision),
-        Outcome::KeyReused { revision } | Outcome::Failed { revision, .. } => (false, *revision),
-    }
+fn summary(receipt: &Receipt) -> (bool, Revision) {
+    (!matches!(receipt.applied, Applied::Declined(_)), receipt.revision)
 }

@@ -1,5 +1,5 @@
 //! Check: every node has the settings that the log contains. History stays readable within the limits
-//! of these settings, whatever the clocks of the leaders show. Only a node with a full disk may remove
+//! of these settings, whatever the clocks of the leaders show. Only an import or a full disk may remove
 //! history earlier.
 //!
 //! The check does not compute sizes. So any history may be removed while its size is limited.
@@ -7,11 +7,12 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use remex_command::{Index, KeyRange, NodeId, Revision, SettingChange, SettingId};
 use remex_consensus::Entry;
 use remex_engine::Engine;
-use remex_model::{Index, KeyRange, NodeId, Revision, Setting, Settings, Write};
 use remex_state::{Retention, State};
 
+use super::timeline::Timeline;
 use crate::violation::CheckResult;
 
 const NAME: &str = "history_retention";
@@ -24,13 +25,10 @@ const AGE_PART: u64 = 4;
 pub(crate) struct HistoryRetention {
     /// The limits that apply without a setting.
     options: Retention,
-    /// The settings after each entry that has changed them.
-    settings: Vec<(Index, Settings)>,
+    settings: Timeline<BTreeMap<(Bytes, SettingId), u64>>,
     /// Revisions in ascending order. Each has the time in microseconds at which its entry was
     /// proposed, or an earlier time.
     reached: Vec<(Revision, u64)>,
-    /// The last entry with commands that any node has applied.
-    applied: Index,
     /// The time in microseconds at which the first node appended an entry with each index.
     appended: Vec<u64>,
     /// For each prefix that has ever had a limit, the revision before which history may be removed.
@@ -41,8 +39,7 @@ pub(crate) struct HistoryRetention {
 
 impl HistoryRetention {
     pub(crate) fn new(options: Retention) -> Self {
-        let settings = vec![(Index(0), Settings::default())];
-        Self { options, settings, removable_in_store: Revision(1), ..Self::default() }
+        Self { options, removable_in_store: Revision(1), ..Self::default() }
     }
 
     /// Records that a node appends entries to its log.
@@ -51,32 +48,29 @@ impl HistoryRetention {
         self.appended.resize(length.max(self.appended.len()), now_us);
     }
 
-    /// Records that a node with a full disk has removed its history. Other nodes may receive this
+    /// Records that an import or a full disk has removed the history. Other nodes may receive this
     /// state as a snapshot.
     pub(crate) fn dropped(&mut self, revision: Revision) {
         self.allow(&Bytes::new(), revision);
     }
 
-    /// Records the writes of an entry when the first node has applied the entry.
-    pub(super) fn applied<'a>(
+    /// Records the changed settings of an entry when the first node has applied the entry.
+    pub(super) fn applied(
         &mut self,
         index: Index,
         revision: Revision,
-        writes: impl Iterator<Item = &'a Write>,
+        changes: &[SettingChange],
         now_us: u64,
     ) {
-        self.applied = index;
         self.reached.push((revision, self.appended[position(index)]));
-        for write in writes {
-            let Write::Set { setting, prefix, value } = write else { continue };
+        for SettingChange { setting, prefix, value, .. } in changes {
             let age_ms = self.limits(prefix).history_age_ms;
             self.allow(prefix, self.inherited(prefix));
-            let mut settings = self.settings_at(index).clone();
+            let settings = self.settings.change(index);
             match value {
-                Some(value) => settings.values.insert((prefix.clone(), *setting), *value),
-                None => settings.values.remove(&(prefix.clone(), *setting)),
+                Some(value) => settings.insert((prefix.clone(), *setting), *value),
+                None => settings.remove(&(prefix.clone(), *setting)),
             };
-            self.settings.push((index, settings));
             // Under the higher limit, a clock jump may have added more than the new limit to all ages.
             if self.limits(prefix).history_age_ms < age_ms {
                 self.allow(prefix, revision);
@@ -99,8 +93,7 @@ impl HistoryRetention {
 
     /// Returns the removable history of the next shorter prefix, unless this prefix has its own limits.
     fn inherited(&self, prefix: &Bytes) -> Revision {
-        let has_limits =
-            self.settings_at(self.applied).values.keys().any(|(other, _)| other == prefix);
+        let has_limits = self.settings.latest().keys().any(|(other, _)| other == prefix);
         match prefix.split_last() {
             Some((_, shorter)) if !has_limits => self.removable_of(shorter),
             _ => Revision(0),
@@ -119,19 +112,14 @@ impl HistoryRetention {
         inner.map(|(_, revision)| *revision).fold(self.removable_of(&range.start), Revision::max)
     }
 
-    fn settings_at(&self, index: Index) -> &Settings {
-        let found = self.settings.iter().rfind(|(since, _)| *since <= index);
-        &found.expect("the first settings have index 0").1
-    }
-
     fn limits(&self, prefix: &Bytes) -> Retention {
         let unset = if prefix.is_empty() { self.options } else { Retention::UNLIMITED };
-        let values = &self.settings_at(self.applied).values;
+        let values = self.settings.latest();
         let get = |setting, unset| *values.get(&(prefix.clone(), setting)).unwrap_or(&unset);
         Retention {
-            history_bytes_max: get(Setting::HistoryBytes, unset.history_bytes_max),
-            history_age_ms: get(Setting::HistoryAge, unset.history_age_ms),
-            revisions_max: get(Setting::HistoryRevisions, unset.revisions_max),
+            history_bytes_max: get(SettingId::HISTORY_BYTES, unset.history_bytes_max),
+            history_age_ms: get(SettingId::HISTORY_AGE, unset.history_age_ms),
+            revisions_max: get(SettingId::HISTORY_REVISIONS, unset.revisions_max),
         }
     }
 
@@ -148,8 +136,12 @@ impl HistoryRetention {
 
     /// Checks the settings of a node, and the oldest revision that the node can read.
     pub(crate) fn check<E: Engine>(&self, node: NodeId, state: &State<E>) -> CheckResult {
-        let (settings, expected) = (&***state.settings(), self.settings_at(state.applied()));
-        ensure!(settings == expected, NAME, "node {node} has {settings:?} instead of {expected:?}");
+        let (settings, expected) = (state.settings(), self.settings.at(state.applied()));
+        let is_equal = settings.all().count() == expected.len()
+            && expected
+                .iter()
+                .all(|((prefix, it), value)| settings.stored(*it, prefix) == Some(*value));
+        ensure!(is_equal, NAME, "node {node} has {settings:?} instead of {expected:?}");
         let (oldest, limit) = (state.oldest_revision(), self.removable_in_store);
         ensure!(
             oldest <= limit,

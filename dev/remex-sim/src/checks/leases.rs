@@ -3,9 +3,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use remex_model::{Failure, Key, Outcome, WriteResult};
-use remex_state::Applied;
+use remex_command::{Applied, Failure, Key, WriteResult};
+use remex_state::AppliedEntry;
 
+use super::command::failure;
 use crate::violation::CheckResult;
 
 const NAME: &str = "leases";
@@ -70,7 +71,7 @@ impl Leases {
     }
 
     /// Records the effects of a log entry when the first node has applied it.
-    pub(crate) fn applied(&mut self, applied: &Applied, now_us: u64) -> CheckResult {
+    pub(crate) fn applied(&mut self, applied: &AppliedEntry, now_us: u64) -> CheckResult {
         let mut ended = BTreeSet::new();
         for change in &applied.changes {
             if let Some(lease) = self.by_key.remove(&change.key) {
@@ -90,17 +91,15 @@ impl Leases {
         for id in ended {
             self.end(id, now_us)?;
         }
-        for (_, outcome) in &applied.outcomes {
+        for (_, receipt) in &applied.receipts {
             // A session has no keys, so only a refused request shows that the session has ended.
-            if let Outcome::Failed { failure: Failure::SessionEnded(id), .. } = *outcome {
+            if let Some(&Failure::SessionEnded(id)) = failure(receipt) {
                 let session = self.leases.entry(id).or_default();
                 session.ended_us.get_or_insert(now_us);
                 session.check_early(id)?;
             }
-            let Outcome::Written(written) = outcome else { continue };
-            if let Some(&WriteResult::Lease { lease, ttl_ms }) = written.results.first()
-                && !written.repeated
-            {
+            let Applied::Written(results) = &receipt.applied else { continue };
+            if let Some(&WriteResult::Lease { lease, ttl_ms }) = results.first() {
                 let lease = self.leases.entry(lease).or_default();
                 (lease.ttl_us, lease.renewed_us) = (ttl_ms * 1_000, now_us);
             }

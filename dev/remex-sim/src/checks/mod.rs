@@ -6,14 +6,21 @@
 
 mod acknowledged_writes;
 mod applied_is_synced;
+mod authorization;
+mod backups;
 mod batches;
+mod command;
 mod committed_log;
 mod compaction_mark;
+mod delete_steps;
 mod election_safety;
 mod equal_records;
 mod exactly_once;
 mod expected_log;
+mod expected_rules;
+mod forget;
 mod history_retention;
+mod imports;
 mod leader_completeness;
 mod leases;
 mod log_matching;
@@ -22,35 +29,49 @@ mod memberships;
 mod monotonic_progress;
 mod promises_are_synced;
 mod quorum_durability;
+mod quotas;
 mod replay;
 mod state_machine_safety;
 mod synced_survives;
+mod timeline;
 mod watches;
 
+use std::collections::BTreeMap;
+
+use remex_command::{Batch, Index, Membership, NodeId, Op, Proposal, Revision, Term};
 use remex_consensus::{Entry, EntryKind, HardState, Leadership, Message, Role};
-use remex_model::{Batch, Index, Membership, NodeId, Revision, Term};
-use remex_state::{Applied, Retention};
+use remex_engine::Engine;
+use remex_state::{AppliedEntry, Change, Retention, State};
 
 pub(crate) use self::acknowledged_writes::AcknowledgedWrites;
+pub(crate) use self::backups::ExpectedJob;
 pub(crate) use self::batches::check as check_batch;
+pub(crate) use self::command::{failure, is_outdated, rejection, results};
 pub(crate) use self::committed_log::CommittedLog;
-pub(crate) use self::compaction_mark::compaction;
-pub(crate) use self::exactly_once::is_outdated;
 pub(crate) use self::expected_log::{EntryDigest, ExpectedLog};
+pub(crate) use self::expected_rules::ExpectedRules;
 pub(crate) use self::lost_disks::LostDisks;
 pub(crate) use self::memberships::Memberships;
 pub(crate) use self::watches::ExpectedWatch;
 
+use self::authorization::Authorization;
+use self::backups::Backups;
+use self::command::LoggedCommand;
 use self::compaction_mark::CompactionMarks;
+use self::delete_steps::DeleteSteps;
 use self::election_safety::ElectionSafety;
 use self::equal_records::EqualRecords;
 use self::exactly_once::ExactlyOnce;
+use self::forget::Erasures;
 use self::history_retention::HistoryRetention;
+use self::imports::Imports;
 use self::leases::Leases;
 use self::log_matching::LogMatching;
 use self::monotonic_progress::MonotonicProgress;
+use self::quotas::Quotas;
 use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
+use crate::client::OpKind;
 use crate::coverage::Coverage;
 use crate::node_ids::ByNode;
 use crate::violation::{BrokenInvariant, CheckResult};
@@ -66,16 +87,26 @@ pub(crate) struct Checks {
     state_machine: StateMachineSafety,
     exactly_once: ExactlyOnce,
     progress: MonotonicProgress,
-    pub(crate) records: EqualRecords,
+    records: EqualRecords,
     pub(crate) acknowledged: AcknowledgedWrites,
     /// The last entry in any log that changes the membership.
     last_change: Index,
     /// The node whose stored state was changed by a simulated fault.
     pub(crate) wrong_state: Option<NodeId>,
     pub(crate) history: HistoryRetention,
-    pub(crate) compaction_marks: CompactionMarks,
+    compaction_marks: CompactionMarks,
     pub(crate) leases: Leases,
     pub(crate) replay: Replay,
+    pub(crate) authorization: Authorization,
+    pub(crate) backups: Backups,
+    quotas: Quotas,
+    imports: Imports,
+    erasures: Erasures,
+    delete_steps: DeleteSteps,
+    /// The applied and the flushed entry of each node when its tables were last checked.
+    checked_tables: BTreeMap<NodeId, (Index, Index)>,
+    /// The proposals that a planted bug has altered, by the request id of the altered copy.
+    originals: BTreeMap<String, Proposal>,
 }
 
 impl Checks {
@@ -157,6 +188,7 @@ impl Checks {
     pub(crate) fn started(&mut self, node: NodeId, applied: Index) {
         self.progress.restarted(node, applied);
         self.records.restarted(node);
+        self.checked_tables.remove(&node);
         if self.is_alone(node) {
             self.matching.forget_after(self.logs[node].synced_last());
         }
@@ -258,23 +290,102 @@ impl Checks {
     pub(crate) fn commands_applied(
         &mut self,
         entry: &Entry,
-        applied: &Applied,
+        applied: &AppliedEntry,
         now_us: u64,
         coverage: &mut Coverage,
     ) -> CheckResult {
-        let (index, outcomes) = (entry.index, &applied.outcomes);
-        let mut executed = Vec::new();
+        let (index, AppliedEntry { receipts, changes, .. }) = (entry.index, applied);
+        let mut settings = Vec::new();
+        self.replay.start_entry(changes);
         if !entry.data.is_empty() {
-            let batch = Batch::decode(entry.data.clone())
-                .map_err(|error| ("codec", format!("entry {index}: {error}")))?;
-            self.acknowledged.applied(index, &batch, outcomes);
-            self.compaction_marks.applied(index, &batch, outcomes, coverage)?;
-            executed = self.exactly_once.check(index, batch, outcomes, coverage)?;
+            let undecodable = |error| ("codec", format!("entry {index}: {error}"));
+            let batch = Batch::decode(entry.data.clone()).map_err(undecodable)?;
+            let is_complete =
+                batch.commands.iter().map(|it| it.id).eq(receipts.iter().map(|it| it.0));
+            ensure!(is_complete, "exactly_once", "{batch:?} has the receipts {receipts:?}");
+            self.acknowledged.applied(index, &batch, receipts);
+            for (encoded, (id, receipt)) in batch.commands.into_iter().zip(receipts) {
+                self.exactly_once.check_id(*id, index)?;
+                let proposal =
+                    self.original(Proposal::decode(encoded.command).map_err(undecodable)?);
+                let rules = self.authorization.rules();
+                let user_id = rules.sender(&proposal).map_or(0, |user| rules.id(user));
+                let command = LoggedCommand { index, proposal, receipt, user_id };
+                self.command_applied(&command, changes, coverage)?;
+                if let Some(Op::Settings(changed)) = command.executed() {
+                    settings.extend_from_slice(changed);
+                }
+            }
         }
-        self.replay.check(&executed, &applied.changes)?;
-        let writes = executed.iter().flat_map(|(writes, _)| writes);
-        self.history.applied(index, applied.revision, writes, now_us);
+        self.replay.end_entry(changes)?;
+        self.quotas.end_entry(index, &self.replay, self.authorization.rules());
+        self.history.dropped(self.imports.overwritten(index).1);
+        self.history.applied(index, applied.revision, &settings, now_us);
         self.leases.applied(applied, now_us)
+    }
+
+    /// Checks and replays one command. `changes` are those of its whole entry.
+    fn command_applied(
+        &mut self,
+        command: &LoggedCommand<'_>,
+        changes: &[Change],
+        coverage: &mut Coverage,
+    ) -> CheckResult {
+        if !self.authorization.applied(command, coverage)? {
+            return Ok(());
+        }
+        let (op, replay) = (&command.proposal.op, &mut self.replay);
+        coverage.ops[OpKind::of(op) as usize] += u64::from(command.executed().is_some());
+        if let Op::DeleteStep { step, writes } = op {
+            return self.delete_steps.applied(command, step, writes, replay, coverage);
+        }
+        self.exactly_once.check(command, coverage)?;
+        self.compaction_marks.applied(command, coverage)?;
+        self.backups.applied(command, coverage)?;
+        self.quotas.applied(command, replay, self.authorization.rules(), coverage)?;
+        match command.executed() {
+            None => Ok(()),
+            Some(Op::Import(import)) => {
+                self.imports.applied(command, import, changes, replay, coverage)
+            }
+            Some(Op::Forget(key)) => {
+                self.erasures.applied(command.index, key, replay, coverage);
+                replay.apply(command)
+            }
+            Some(_) => replay.apply(command),
+        }
+    }
+
+    /// Keeps a proposal that a planted bug alters. Returns the request id for the altered copy.
+    pub(crate) fn keep_original(&mut self, proposal: Proposal) -> String {
+        let request_id = self.originals.len().to_string();
+        self.originals.insert(request_id.clone(), proposal);
+        request_id
+    }
+
+    fn original(&self, logged: Proposal) -> Proposal {
+        let original = logged.origin.as_ref().and_then(|it| self.originals.get(&it.request_id));
+        original.cloned().unwrap_or(logged)
+    }
+
+    /// Checks the keys and the other tables of a node, after its start and after each turn.
+    pub(crate) fn check_state<E: Engine>(&mut self, node: NodeId, state: &State<E>) -> CheckResult {
+        self.records.check(node, state, self.imports.overwritten(state.applied()).0)?;
+        // The checks do not record the entries that a node with a wrong state applies first.
+        if self.wrong_state == Some(node) {
+            return Ok(());
+        }
+        self.compaction_marks.check(node, state)?;
+        self.history.check(node, state)?;
+        let position = (state.applied(), state.durable());
+        if self.checked_tables.insert(node, position) == Some(position) {
+            return Ok(());
+        }
+        self.authorization.check(node, state)?;
+        self.quotas.check(node, state)?;
+        self.imports.check(node, state)?;
+        self.backups.check(node, state)?;
+        self.erasures.check(node, state)
     }
 
     /// Checks the committed entries of a node, and that its progress never goes back.

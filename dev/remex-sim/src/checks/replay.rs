@@ -3,12 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use remex_model::{
-    Change, Comparison, Field, Key, KeyRange, Operation, OperationResult, Record, Relation,
-    Revision, RevisionChanges, Transaction, Write, WriteResult,
+use remex_command::{
+    Base, Comparison, Field, Key, KeyRange, Op, Operation, OperationResult, Predicate, Record,
+    Relation, Revision, Transaction, Value, Write, WriteResult,
 };
+use remex_model::{Change, RevisionChanges};
 
-use super::exactly_once::Executed;
+use super::command::{LoggedCommand, conditions, results, writes};
 use crate::violation::CheckResult;
 
 const NAME: &str = "replay";
@@ -16,18 +17,24 @@ const NAME: &str = "replay";
 #[derive(Debug, Default)]
 pub(crate) struct Replay {
     records: BTreeMap<Key, Record>,
-    /// The changes of all revisions, starting with revision 2.
+    /// The changes of all revisions in order. An import can skip revisions, and leave one without changes.
     revisions: Vec<RevisionChanges>,
     /// The changes of the current command.
     changes: Vec<Change>,
     /// The time in the records of the current entry.
     time_ms: u64,
+    /// The position in `revisions` at which the current entry starts.
+    entry_start: usize,
 }
 
 impl Replay {
     /// Returns the newest revision that any node has reached.
     pub(crate) fn revision(&self) -> Revision {
-        Revision(self.revisions.len() as u64 + 1)
+        self.revisions.last().map_or(Revision(1), |last| last.revision)
+    }
+
+    pub(crate) fn records(&self) -> &BTreeMap<Key, Record> {
+        &self.records
     }
 
     /// Returns the changes of all revisions after this one.
@@ -43,14 +50,9 @@ impl Replay {
         changes.find(|change| change.key == *key)?.record.as_ref()
     }
 
-    /// Replays an entry, and compares the result with the changes that a node reports. The replay has
-    /// no clock, so it takes the time and the expired keys from the node.
-    pub(super) fn check(
-        &mut self,
-        executed: &[Executed<'_>],
-        reported: &[remex_state::Change],
-    ) -> CheckResult {
-        let before = self.revision();
+    /// Starts an entry. The replay has no clock, so it takes the time and the expired keys from the node.
+    pub(super) fn start_entry(&mut self, reported: &[remex_state::Change]) {
+        self.entry_start = self.revisions.len();
         self.time_ms = reported.iter().find_map(|it| it.record.as_ref()).map_or(0, |it| it.time_ms);
         for changes in reported.chunk_by(|a, b| a.revision == b.revision) {
             for expired in changes.iter().filter(|change| change.is_expired) {
@@ -59,28 +61,77 @@ impl Replay {
             self.changes.iter_mut().for_each(|change| change.is_expired = true);
             self.end_revision();
         }
-        for (writes, written) in executed {
-            for (write, result) in writes.iter().zip(&written.results) {
-                self.check_branches(write, result)?;
-            }
-            for (write, result) in writes.iter().zip(&written.results) {
-                self.write(write, result)?;
-            }
-            self.end_revision();
-            let revision = self.revision();
-            ensure!(
-                written.revision == revision,
-                NAME,
-                "{written:?} must have revision {revision}"
-            );
+    }
+
+    /// Replays a command that took effect.
+    pub(super) fn apply(&mut self, command: &LoggedCommand<'_>) -> CheckResult {
+        let op = &command.proposal.op;
+        ensure!(self.is_current(op), NAME, "{command:?} was applied to {:?}", self.records);
+        let (writes, results) = (writes(op).unwrap_or_default(), results(command.receipt));
+        ensure!(writes.len() == results.len(), NAME, "{command:?} needs one result for each write");
+        for (write, result) in writes.iter().zip(results.iter()) {
+            self.check_branches(write, result)?;
         }
-        let expected = self.after(before);
+        for (write, result) in writes.iter().zip(results.iter()) {
+            self.write(write, result, command.user_id)?;
+        }
+        self.end_revision();
+        let revision = self.revision();
+        ensure!(
+            command.receipt.revision == revision,
+            NAME,
+            "{command:?} must have revision {revision}"
+        );
+        Ok(())
+    }
+
+    /// Compares the replayed entry with the changes that a node reports.
+    pub(super) fn end_entry(&self, reported: &[remex_state::Change]) -> CheckResult {
+        let expected = &self.revisions[self.entry_start..];
         let is_equal = expected
             .iter()
             .flat_map(|at| at.changes.iter().map(|it| (at.revision, &it.key, &it.record)))
             .eq(reported.iter().map(|it| (it.revision, &it.key, &it.record)));
         ensure!(is_equal, NAME, "a node reports {reported:?} instead of {expected:?}");
         Ok(())
+    }
+
+    /// Returns whether the conditions, the guard or the base of an operation hold.
+    fn is_current(&self, op: &Op) -> bool {
+        let written = |key| self.records.get(key).map(|record| record.mod_revision);
+        match op {
+            Op::Update { put: Some(put), .. } => {
+                put.base == written(&put.key).map_or(Base::Absent, Base::Revision)
+            }
+            Op::Guarded { guard, .. } => {
+                self.within(&guard.range).count() as u64 == guard.keys
+                    && self.within(&guard.range).all(|(_, it)| it.mod_revision <= guard.revision)
+            }
+            _ => conditions(op).iter().all(|it| match it.test {
+                Predicate::Revision(revision) => written(&it.key) == Some(revision),
+                Predicate::Exists => written(&it.key).is_some(),
+                Predicate::Absent => written(&it.key).is_none(),
+                Predicate::Value(_) => unreachable!("simulated conditions compare no values"),
+            }),
+        }
+    }
+
+    /// Returns the writes in order, and replaces each transaction by the branch that it would take now.
+    pub(super) fn select<'a>(&self, writes: &'a [Write]) -> Vec<&'a Write> {
+        let (mut pending, mut selected) = (Vec::from_iter(writes.iter().rev()), Vec::new());
+        while let Some(write) = pending.pop() {
+            let Write::Transaction(transaction) = write else {
+                selected.push(write);
+                continue;
+            };
+            let holds = transaction.comparisons.iter().all(|comparison| self.holds(comparison));
+            let branch = if holds { &transaction.then } else { &transaction.otherwise };
+            pending.extend(branch.iter().rev().filter_map(|operation| match operation {
+                Operation::Write(write) => Some(write),
+                Operation::Read(_) => None,
+            }));
+        }
+        selected
     }
 
     /// Checks the comparisons of a transaction and of its inner transactions, before any write.
@@ -121,31 +172,18 @@ impl Replay {
         holds(records.next()) && records.map(Some).all(holds)
     }
 
-    fn within(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &Record)> {
+    pub(crate) fn within(&self, range: &KeyRange) -> impl Iterator<Item = (&Key, &Record)> {
         self.records.iter().filter(|(key, _)| range.contains(key.as_bytes()))
     }
 
-    fn write(&mut self, write: &Write, result: &WriteResult) -> CheckResult {
+    fn write(&mut self, write: &Write, result: &WriteResult, owner: u64) -> CheckResult {
         match write {
-            Write::Put { key, value, lease } => {
-                let (mod_revision, old) = (self.revision().next(), self.records.get(key));
-                let record = Record {
-                    create_revision: old.map_or(mod_revision, |old| old.create_revision),
-                    mod_revision,
-                    version: old.map_or(1, |old| old.version + 1),
-                    lease: *lease,
-                    owner: 0,
-                    time_ms: self.time_ms,
-                    value: value.clone(),
-                };
-                self.records.insert(key.clone(), record.clone());
-                self.add_change(key.clone(), Some(record));
-            }
-            Write::Delete { key } => self.delete(|other, _| other == key),
+            Write::Put { key, value, lease } => self.put(key, value, *lease, owner),
+            Write::Delete { key } => self.set(key, None),
             Write::DeleteRange { range } => self.delete(|key, _| range.contains(key.as_bytes())),
             Write::RevokeLease { lease } => self.delete(|_, record| record.lease == *lease),
             Write::Transaction(transaction) => {
-                operations(transaction, result).try_for_each(|it| self.execute(it))?;
+                operations(transaction, result).try_for_each(|it| self.execute(it, owner))?;
             }
             Write::GrantLease { .. }
             | Write::RenewLease { .. }
@@ -158,10 +196,10 @@ impl Replay {
         Ok(())
     }
 
-    fn execute(&mut self, operation: (&Operation, &OperationResult)) -> CheckResult {
+    fn execute(&mut self, operation: (&Operation, &OperationResult), owner: u64) -> CheckResult {
         let is_right = match operation {
             (Operation::Write(write), OperationResult::Write(result)) => {
-                return self.write(write, result);
+                return self.write(write, result, owner);
             }
             // Only the node that has proposed a transaction executes its reads.
             (Operation::Read(list), OperationResult::Read(found)) => found.iter().all(|found| {
@@ -172,6 +210,27 @@ impl Replay {
         };
         ensure!(is_right, NAME, "an operation has the wrong result: {operation:?}");
         Ok(())
+    }
+
+    pub(super) fn put(&mut self, key: &Key, value: &Value, lease: u64, owner: u64) {
+        let mod_revision = self.revision().next();
+        let (create_revision, version) = self
+            .records
+            .get(key)
+            .map_or((mod_revision, 1), |old| (old.create_revision, old.version + 1));
+        let (time_ms, value) = (self.time_ms, value.clone());
+        self.set(
+            key,
+            Some(Record { create_revision, mod_revision, version, lease, owner, time_ms, value }),
+        );
+    }
+
+    /// Stores a record with the time of the entry, or deletes the key.
+    pub(super) fn set(&mut self, key: &Key, record: Option<Record>) {
+        let Some(mut record) = record else { return self.delete(|other, _| other == key) };
+        record.time_ms = self.time_ms;
+        self.records.insert(key.clone(), record.clone());
+        self.add_change(key.clone(), Some(record));
     }
 
     fn delete(&mut self, is_deleted: impl Fn(&Key, &Record) -> bool) {
@@ -188,11 +247,16 @@ impl Replay {
         }
     }
 
-    fn end_revision(&mut self) {
-        let (revision, changes) = (self.revision().next(), std::mem::take(&mut self.changes));
-        if !changes.is_empty() {
-            self.revisions.push(RevisionChanges { revision, changes });
+    pub(super) fn end_revision(&mut self) {
+        if !self.changes.is_empty() {
+            self.end_at(self.revision().next());
         }
+    }
+
+    /// Ends the current changes, if there are any, and gives the store this revision.
+    pub(super) fn end_at(&mut self, revision: Revision) {
+        self.revisions
+            .push(RevisionChanges { revision, changes: std::mem::take(&mut self.changes) });
     }
 }
 

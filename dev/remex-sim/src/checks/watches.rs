@@ -3,9 +3,10 @@
 //! up to its revision, precedes all later ones, and is not delayed.
 
 use remex_model::{Change, ExtendedChanges, KeyRange, Revision, RevisionChanges};
+use remex_state::ReadError;
 
 use super::Checks;
-use crate::violation::CheckResult;
+use crate::violation::{BrokenInvariant, CheckResult};
 
 const NAME: &str = "watches";
 
@@ -81,11 +82,32 @@ impl ExpectedWatch {
         Ok(())
     }
 
-    /// Checks the error `compacted`: the watch must need history that a node was allowed to remove.
-    pub(crate) fn check_compacted(&self, oldest: Revision, checks: &Checks) -> CheckResult {
-        let is_removable = |range| oldest <= checks.history.removable_in(range);
-        let is_justified = self.through < oldest && self.ranges.iter().any(is_removable);
-        ensure!(is_justified, NAME, "{self:?} is compacted up to {oldest} without a reason");
-        Ok(())
+    /// Checks the error that ends a watch: it must need history that was removable, erased or skipped. Returns the
+    /// revision after which the client can continue.
+    pub(crate) fn check_error(
+        &self,
+        error: &ReadError,
+        checks: &Checks,
+    ) -> Result<Revision, BrokenInvariant> {
+        let mut ranges = self.ranges.iter();
+        let (next, is_justified) = match *error {
+            ReadError::Compacted { oldest, .. } => {
+                (oldest, ranges.any(|range| oldest <= checks.history.removable_in(range)))
+            }
+            ReadError::Forgotten { ref key, oldest } => {
+                let is_watched = ranges.any(|range| range.contains(key.as_bytes()));
+                (oldest, is_watched && oldest <= checks.erasures.until(key))
+            }
+            ReadError::RolledBack { next, .. } => {
+                (next, checks.imports.end_of_gap(self.through) == Some(next))
+            }
+            _ => (self.through, false),
+        };
+        ensure!(
+            is_justified && self.through < next,
+            NAME,
+            "{self:?} ends without a reason: {error:?}"
+        );
+        Ok(next)
     }
 }

@@ -1,8 +1,9 @@
 //! A client that holds a lease with some keys, renews it for a while, and then lets it end.
 
-use remex_model::{Command, Failure, Key, Outcome, Value, Write, WriteResult};
+use remex_command::{Applied, Declined, Failure, Key, Op, Receipt, Value, Write, WriteResult};
 
 use super::{Client, ClientKind, Operation};
+use crate::checks::results;
 use crate::environment::Environment;
 use crate::settings::Fault;
 use crate::violation::CheckResult;
@@ -41,13 +42,13 @@ impl Client {
         };
         lease.starts = !matches!(writes[..], [Write::Put { .. }]);
         self.kind = ClientKind::LeaseHolder(Some(lease));
-        self.write(Vec::new(), Command { writes, ..Command::default() }, env)
+        self.write(Vec::new(), Op::writes(writes), env)
     }
 
     fn lease(&self) -> Option<HeldLease> {
         match self.kind {
             ClientKind::LeaseHolder(lease) => lease,
-            ClientKind::Load | ClientKind::Probe { .. } => None,
+            ClientKind::Load | ClientKind::User | ClientKind::Probe { .. } => None,
         }
     }
 
@@ -60,23 +61,23 @@ impl Client {
     /// Handles the response to a write of a lease or of its key.
     pub(super) fn complete_lease_write(
         &mut self,
-        outcome: &Outcome,
+        receipt: &Receipt,
         env: &mut Environment,
     ) -> CheckResult {
         let operation = self.current.take().expect("the client has an operation");
         let lease = self.lease().expect("the client has sent a request for its lease");
-        match outcome {
-            Outcome::Written(it) if matches!(it.results[..], [WriteResult::Deleted { .. }]) => {
+        match &receipt.applied {
+            _ if matches!(results(receipt)[..], [WriteResult::Deleted { .. }]) => {
                 env.coverage.leases_revoked += 1;
                 self.kind = ClientKind::LeaseHolder(None);
             }
-            Outcome::Written(_) => {
+            Applied::Written(_) | Applied::Repeated(_) => {
                 env.coverage.leases_renewed += u64::from(lease.starts);
                 if lease.starts {
                     confirm(lease.id, &operation, env)?;
                 }
             }
-            Outcome::Failed { failure: Failure::LeaseNotFound(_), .. } => {
+            Applied::Declined(Declined::Failed(Failure::LeaseNotFound(_))) => {
                 let has_ended = env.checks.leases.has_ended(lease.id);
                 ensure!(has_ended, "leases", "the lease {lease:?} is missing");
                 self.kind = ClientKind::LeaseHolder(None);

@@ -6,20 +6,28 @@
 //! request key or in a session. Every write has a unique value, so that the history check can tell
 //! writes apart.
 
+mod administration;
+mod deletion;
 mod generate;
 mod lease;
+mod op_kind;
 mod request;
 mod response;
 mod session;
 mod transaction;
+mod users;
 
+pub(crate) use self::op_kind::OpKind;
 pub(crate) use self::request::{ClientRequest, ClientResponse, RequestId};
+pub(crate) use self::users::origin;
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
-use remex_model::{Revision, SessionRequest};
-use remex_testkit::linearizability::{Event, Op, Outcome};
+use remex_command::{Proposal, Revision, SessionRequest};
+use remex_testkit::linearizability::{Event, Op as KeyOp, Outcome};
 
+use self::deletion::Deletion;
 use self::lease::HeldLease;
 use crate::environment::{Environment, SimEvent};
 use crate::rng::Rng;
@@ -34,6 +42,8 @@ const ATTEMPTS_MAX: u32 = 6;
 enum ClientKind {
     /// Writes and reads random keys while the faults last.
     Load,
+    /// Sends all kinds of operations with the credentials of users while the faults last.
+    User,
     /// Holds a lease while the faults last.
     LeaseHolder(Option<HeldLease>),
     /// Writes through one node and then reads every key, to check that the node serves requests.
@@ -44,11 +54,19 @@ enum ClientKind {
 struct Operation {
     call_at: u64,
     /// Keys and the operation for each key. A batch has several.
-    ops: Vec<(String, Op)>,
+    ops: Vec<(String, KeyOp)>,
     request: ClientRequest,
     attempts: u32,
     may_be_applied: bool,
     has_request_key: bool,
+}
+
+impl Operation {
+    fn write(ops: Vec<(String, KeyOp)>, proposal: Proposal, env: &Environment) -> Self {
+        let has_request_key = proposal.request_key.is_some();
+        let (call_at, request) = (env.now_us, ClientRequest::Write(Arc::new(proposal)));
+        Self { call_at, ops, request, attempts: 0, may_be_applied: false, has_request_key }
+    }
 }
 
 /// The value and revision of a key that a client last saw.
@@ -65,6 +83,7 @@ pub(crate) struct Client {
     values: u64,
     /// The last request in the session of the client.
     session: Option<SessionRequest>,
+    deletion: Deletion,
     /// Time limit for one operation. A slower response violates an invariant.
     limit_us: u64,
     history: Vec<Event>,
@@ -81,6 +100,7 @@ impl Client {
             known_values: BTreeMap::new(),
             values: 0,
             session: None,
+            deletion: Deletion::default(),
             limit_us: u64::MAX,
             history: Vec::new(),
         }
@@ -88,6 +108,10 @@ impl Client {
 
     pub(crate) fn lease_holder(number: usize, rng: Rng) -> Self {
         Self { kind: ClientKind::LeaseHolder(None), ..Self::load(number, rng) }
+    }
+
+    pub(crate) fn user(number: usize, rng: Rng) -> Self {
+        Self { kind: ClientKind::User, ..Self::load(number, rng) }
     }
 
     pub(crate) fn probe(
@@ -104,7 +128,7 @@ impl Client {
     /// Returns the node that this client tests. `None` if the client only sends random requests.
     pub(crate) fn probed_node(&self) -> Option<usize> {
         match self.kind {
-            ClientKind::Load | ClientKind::LeaseHolder(_) => None,
+            ClientKind::Load | ClientKind::User | ClientKind::LeaseHolder(_) => None,
             ClientKind::Probe { node, .. } => Some(node),
         }
     }
@@ -113,7 +137,9 @@ impl Client {
     /// that it tests.
     pub(crate) fn is_waiting(&self) -> bool {
         match self.kind {
-            ClientKind::Load | ClientKind::LeaseHolder(_) => self.current.is_some(),
+            ClientKind::Load | ClientKind::User | ClientKind::LeaseHolder(_) => {
+                self.current.is_some()
+            }
             ClientKind::Probe { writes_left, keys_left, .. } => writes_left + keys_left > 0,
         }
     }
@@ -139,7 +165,7 @@ impl Client {
 
     fn send(&mut self, env: &mut Environment) {
         let node = match self.kind {
-            ClientKind::Load | ClientKind::LeaseHolder(_) => {
+            ClientKind::Load | ClientKind::User | ClientKind::LeaseHolder(_) => {
                 let machines = env.node_ids.occupied();
                 machines[self.rng.below(machines.len())]
             }
@@ -170,9 +196,11 @@ impl Client {
         }
         self.check_time(env.now_us)?;
         match response {
-            Some(ClientResponse::Written(outcome)) => match self.kind {
-                ClientKind::LeaseHolder(_) => self.complete_lease_write(&outcome, env),
-                ClientKind::Load | ClientKind::Probe { .. } => self.complete_write(&outcome, env),
+            Some(ClientResponse::Written(receipt)) => match self.kind {
+                ClientKind::LeaseHolder(_) => self.complete_lease_write(&receipt, env),
+                ClientKind::Load | ClientKind::User | ClientKind::Probe { .. } => {
+                    self.complete_write(&receipt, env)
+                }
             },
             Some(ClientResponse::Read(found)) => self.complete_read(found, env),
             Some(ClientResponse::NotApplied) => {

@@ -1,7 +1,8 @@
 //! Requests of simulated clients and the responses of nodes.
 
-use bytes::Bytes;
-use remex_model::{GetResponse, Key, Outcome};
+use std::sync::Arc;
+
+use remex_command::{GetResponse, Key, Proposal, Receipt};
 
 /// Identifies one attempt of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,14 +13,13 @@ pub(crate) struct RequestId {
 
 #[derive(Clone, Debug)]
 pub(crate) enum ClientRequest {
-    /// Apply this encoded command.
-    Write(Bytes),
+    Write(Arc<Proposal>),
     Read(Key),
 }
 
 #[derive(Clone, Debug)]
 pub(crate) enum ClientResponse {
-    Written(Outcome),
+    Written(Receipt),
     Read(GetResponse),
     /// The request certainly had no effect.
     NotApplied,

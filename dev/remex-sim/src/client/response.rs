@@ -1,12 +1,12 @@
 //! Checks the responses that a client receives, and records them.
 
-use remex_model::{
-    Failure, GetResponse, OperationResult, Outcome as Applied, WriteResult, Written,
+use remex_command::{
+    Applied, ErrorCode, Failure, GetResponse, Op, OperationResult, Receipt, WriteResult,
 };
-use remex_testkit::linearizability::{Op, Outcome};
+use remex_testkit::linearizability::{Op as KeyOp, Outcome};
 
 use super::{Client, ClientKind, ClientRequest, Operation};
-use crate::checks::{compaction, is_outdated};
+use crate::checks::{failure, is_outdated, rejection, results};
 use crate::environment::Environment;
 use crate::violation::CheckResult;
 
@@ -16,38 +16,32 @@ impl Client {
     /// Handles the response to a write.
     pub(super) fn complete_write(
         &mut self,
-        response: &Applied,
+        receipt: &Receipt,
         env: &mut Environment,
     ) -> CheckResult {
-        if let Applied::Failed { failure: Failure::SessionEnded(_), .. } = response {
+        if let Some(Failure::SessionEnded(_)) = failure(receipt) {
             self.session = None;
             self.give_up(env);
             return Ok(());
         }
         let operation = self.current.take().expect("the client has an operation");
-        // The check of the compaction mark decides whether a compaction may fail.
-        if matches!(&operation.request, ClientRequest::Write(command) if compaction(command).is_some())
-        {
+        if is_checked_in_log(&operation, receipt) {
             self.schedule_next(env);
             return Ok(());
         }
-        self.update_session(&operation, response, env)?;
-        let written = match response {
-            Applied::Written(written) => flatten(written, env),
-            Applied::Refused(_) => None,
-            _ if is_outdated(response) => None,
-            Applied::KeyReused { .. } | Applied::Failed { .. } => {
-                return Err((
-                    NAME,
-                    format!("a possible write failed ({response:?}): {operation:?}"),
-                ));
-            }
-        };
+        self.update_session(&operation, receipt, env)?;
+        let is_declined = matches!(receipt.applied, Applied::Declined(_));
+        ensure!(
+            !is_declined || is_outdated(receipt),
+            NAME,
+            "a possible write failed ({receipt:?}): {operation:?}"
+        );
+        let written = if is_declined { None } else { flatten(receipt, env) };
         match (written, &operation.ops[..]) {
             // The replay of the log checks the writes that are not part of the history.
             (_, []) => {}
-            (Some(written), _) => self.record_written(operation, &written, env)?,
-            (None, [(key, Op::CompareAndSet { .. })]) => {
+            (Some(written), _) => self.record_written(operation, receipt, &written, env)?,
+            (None, [(key, KeyOp::CompareAndSet { .. })]) => {
                 env.coverage.refused += 1;
                 self.known_values.remove(key);
                 self.record(operation, Some(env.now_us), |_| Outcome::Refused);
@@ -64,22 +58,24 @@ impl Client {
     fn record_written(
         &mut self,
         operation: Operation,
-        written: &Written,
+        receipt: &Receipt,
+        results: &[WriteResult],
         env: &mut Environment,
     ) -> CheckResult {
         env.coverage.completed += 1;
-        env.coverage.responses_deduplicated += u64::from(written.repeated);
-        let misfit = || (NAME, format!("the response {written:?} does not fit {operation:?}"));
-        if written.results.len() != operation.ops.len() {
+        env.coverage.responses_deduplicated +=
+            u64::from(matches!(receipt.applied, Applied::Repeated(_)));
+        let misfit = || (NAME, format!("the response {receipt:?} does not fit {operation:?}"));
+        if results.len() != operation.ops.len() {
             return Err(misfit());
         }
-        let revision = written.revision;
+        let revision = receipt.revision;
         let mut existed = Vec::new();
-        for ((key, op), result) in operation.ops.iter().zip(&written.results) {
+        for ((key, op), result) in operation.ops.iter().zip(results) {
             let value = match op {
-                Op::Put { value } => Some(value),
-                Op::CompareAndSet { value, .. } => value.as_ref(),
-                Op::Get | Op::Delete => None,
+                KeyOp::Put { value } => Some(value),
+                KeyOp::CompareAndSet { value, .. } => value.as_ref(),
+                KeyOp::Get | KeyOp::Delete => None,
             };
             existed.push(match (value, result) {
                 (Some(_), WriteResult::Put { version, .. }) => Some(*version > 1),
@@ -127,11 +123,26 @@ impl Client {
     }
 }
 
+/// Returns whether only the log shows if a response is right. Such a response does not renew a session.
+fn is_checked_in_log(operation: &Operation, receipt: &Receipt) -> bool {
+    let ClientRequest::Write(proposal) = &operation.request else { return false };
+    match (&proposal.op, rejection(receipt)) {
+        (Op::Maintenance(_) | Op::Backup(_), _) => true,
+        // Another client has changed the same name first.
+        (Op::Auth(_) | Op::Admin(_), Some(ErrorCode::Conflict | ErrorCode::NotFound)) => true,
+        (_, Some(ErrorCode::Denied | ErrorCode::Unauthenticated | ErrorCode::QuotaExceeded)) => {
+            operation.ops.is_empty()
+        }
+        _ => false,
+    }
+}
+
 /// Replaces the result of a transaction by the results of its writes. Returns `None` if a comparison
 /// was false.
-fn flatten(written: &Written, env: &mut Environment) -> Option<Written> {
-    let [WriteResult::Transaction(transaction)] = &written.results[..] else {
-        return Some(written.clone());
+fn flatten(receipt: &Receipt, env: &mut Environment) -> Option<Vec<WriteResult>> {
+    let results = results(receipt);
+    let [WriteResult::Transaction(transaction)] = &results[..] else {
+        return Some(results.into_owned());
     };
     env.coverage.transactions_succeeded += u64::from(transaction.succeeded);
     env.coverage.transactions_failed += u64::from(!transaction.succeeded);
@@ -139,5 +150,5 @@ fn flatten(written: &Written, env: &mut Environment) -> Option<Written> {
         OperationResult::Write(result) => Some(result.clone()),
         OperationResult::Read(_) => None,
     });
-    transaction.succeeded.then(|| Written { results: results.collect(), ..*written })
+    transaction.succeeded.then(|| results.collect())
 }

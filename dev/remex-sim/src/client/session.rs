@@ -1,10 +1,11 @@
 //! Sessions and request keys, with which a client can retry a write safely.
 
 use bytes::Bytes;
-use remex_model::{Command, Outcome, RequestKey, SessionRequest, Write, WriteResult};
+use remex_command::{Op, Receipt, RequestKey, SessionRequest, Write, WriteResult};
 
 use super::lease::confirm;
 use super::{Client, Operation, RequestId};
+use crate::checks::results;
 use crate::environment::{Environment, SimEvent};
 use crate::violation::CheckResult;
 
@@ -17,7 +18,7 @@ impl Client {
         self.values += 1;
         let lease = (self.number as u64 + 1) << 32 | self.values;
         let writes = vec![Write::GrantLease { lease, ttl_ms: self.rng.between(300, 4_000) }];
-        self.write(Vec::new(), Command { writes, ..Command::default() }, env)
+        self.write(Vec::new(), Op::writes(writes), env)
     }
 
     pub(super) fn next_request_key(&mut self, env: &Environment) -> Option<RequestKey> {
@@ -58,12 +59,10 @@ impl Client {
     pub(super) fn update_session(
         &mut self,
         operation: &Operation,
-        outcome: &Outcome,
+        receipt: &Receipt,
         env: &mut Environment,
     ) -> CheckResult {
-        if let Outcome::Written(written) = outcome
-            && let [WriteResult::Lease { lease, .. }] = written.results[..]
-        {
+        if let [WriteResult::Lease { lease, .. }] = results(receipt)[..] {
             self.session = Some(SessionRequest { lease, number: 0, first_open: 0 });
         }
         self.session.map_or(Ok(()), |session| confirm(session.lease, operation, env))

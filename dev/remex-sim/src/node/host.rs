@@ -3,15 +3,14 @@
 
 use std::sync::{Arc, PoisonError};
 
-use bytes::Bytes;
+use remex_command::{Applied, Index, Key, NodeId, Proposal, Receipt};
 use remex_consensus::{ChangeRefusal, Core, Entry, HardState, Marks, Message, RaftMessage, Role};
 use remex_engine::MemoryEngine;
-use remex_model::{Index, Key, NodeId, Outcome};
 use remex_replica::{
     AppliedEntry, Bug, Difference, EntryEffect, Host, Job, LogRequest, LogWrite, NeededLog,
     Response, SharedState, Space, StorageJob,
 };
-use remex_state::{Applied, AppliedMembership};
+use remex_state::AppliedMembership;
 
 use super::process::{PendingRequest, Process, Requester, RetriedMessage, reply};
 use super::storage::duration;
@@ -72,11 +71,16 @@ impl SimulatedHost<'_> {
         self.check(appended);
     }
 
-    fn written(&mut self, request_id: RequestId, command: &Bytes, outcome: Outcome) {
+    fn written(&mut self, request_id: RequestId, proposal: &Proposal, receipt: Receipt) {
+        // The checks read the log with the decoder of the product, so it must return what the client has sent.
+        let command = proposal.to_bytes();
+        if !Proposal::decode(command.clone()).is_ok_and(|decoded| decoded == *proposal) {
+            self.check(Err(("codec", format!("{proposal:?} is decoded as another proposal"))));
+        }
         let applied = self.state.read().unwrap_or_else(PoisonError::into_inner).applied();
         let (acknowledged, id) = (&self.env.checks.acknowledged, self.process.id);
-        let checked = acknowledged.check(id, command, &outcome, applied);
-        reply(request_id, ClientResponse::Written(outcome), self.env);
+        let checked = acknowledged.check(id, &command, &receipt, applied);
+        reply(request_id, ClientResponse::Written(receipt), self.env);
         self.check(checked);
     }
 
@@ -116,6 +120,19 @@ impl SimulatedHost<'_> {
         let after_us = duration(&job, env);
         process.schedule(after_us, NodeEvent::Storage(Box::new(job)), env);
         self.check(checked);
+    }
+
+    fn publish_changes(&mut self, applied: &remex_state::AppliedEntry) {
+        let before = std::mem::replace(&mut self.process.revision, applied.revision);
+        self.hub.publish(&applied.changes);
+        // An import has skipped revisions.
+        if applied.changes.last().map_or(before, |it| it.revision) < applied.revision {
+            self.hub.restart(applied.revision);
+        }
+        // A change that may withdraw access or erases values is flushed early.
+        self.process.flushes.is_wanted |= applied.receipts.iter().any(|(_, receipt)| {
+            matches!(receipt.applied, Applied::RulesChanged | Applied::Forgotten)
+        });
     }
 
     fn changed_members(&mut self, index: Index, applied: &AppliedMembership) {
@@ -216,7 +233,7 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
         self.check(checked.map(drop));
         match effect {
             EntryEffect::Commands(applied) => {
-                self.hub.publish(&applied.changes);
+                self.publish_changes(applied);
                 if first {
                     let checked = check_commands(entry, applied, self.env);
                     self.check(checked);
@@ -245,8 +262,8 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
             return self.check(Err(("one_response", detail)));
         };
         match (&pending.request, response) {
-            (ClientRequest::Write(command), Response::Written(outcome)) => {
-                self.written(pending.request_id, command, outcome);
+            (ClientRequest::Write(proposal), Response::Written(receipt)) => {
+                self.written(pending.request_id, proposal, receipt);
             }
             (ClientRequest::Read(key), Response::Readable) => {
                 self.readable(pending.request_id, key);
@@ -305,16 +322,19 @@ impl Host<SimulatedStorage, Requester> for SimulatedHost<'_> {
 }
 
 /// Checks the effects of an entry that no other node has applied before.
-fn check_commands(entry: &Entry, applied: &Applied, env: &mut Environment) -> CheckResult {
+fn check_commands(
+    entry: &Entry,
+    applied: &remex_state::AppliedEntry,
+    env: &mut Environment,
+) -> CheckResult {
     let Environment { checks, coverage, now_us, .. } = env;
     coverage.leased_keys_ended +=
         applied.changes.iter().filter(|change| change.is_expired).count() as u64;
-    coverage.settings_changed += u64::from(applied.settings.is_some());
     if env.bug == Some(PlantedBug::ChangesLeftOut) {
         let changes = applied.changes.iter().take(1).cloned().collect();
-        let applied = Applied {
+        let applied = remex_state::AppliedEntry {
             changes,
-            outcomes: applied.outcomes.clone(),
+            receipts: applied.receipts.clone(),
             settings: None,
             rules: None,
             updates: Vec::new(),

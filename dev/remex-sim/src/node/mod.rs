@@ -4,6 +4,7 @@
 //! installed in the same durable steps as in the product, and a crash can happen between any two
 //! steps.
 
+mod altered_proposals;
 mod clock;
 mod disk_faults;
 mod exit;
@@ -29,6 +30,7 @@ use self::disk_faults::Backup;
 pub(crate) use self::exit::ExitReason;
 pub(crate) use self::hub::{Flag, Hub};
 pub(crate) use self::running::{Running, TICK_US};
+pub(crate) use self::start::CLUSTER;
 pub(crate) use self::storage::SimulatedStorage;
 
 use crate::codec;

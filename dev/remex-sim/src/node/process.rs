@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use remex_consensus::{Entry, EntryKind, HardState, Leadership, Role};
 use remex_log::memory_disk::MemoryDisk;
-use remex_model::{Index, Membership, NodeId};
+use remex_model::{Index, Membership, NodeId, Revision};
 use remex_replica::{Input, LogHolds, LogRequest, Space, Vitals};
 
 use super::running::TICK;
@@ -55,7 +55,8 @@ pub(crate) struct Flushes {
     pub(crate) is_running: bool,
     /// Start time of the last flush.
     pub(crate) begun_at: Option<Duration>,
-    is_wanted: bool,
+    /// Whether the next flush may start at once.
+    pub(crate) is_wanted: bool,
     /// Whether the last flush failed because the disk was full.
     pub(crate) is_refused: bool,
 }
@@ -67,6 +68,8 @@ pub(crate) struct Process {
     pub(crate) run: u64,
     /// The last entry that was applied before the restart.
     pub(crate) applied_before: Index,
+    /// The revision after the last applied entry.
+    pub(crate) revision: Revision,
     /// Inputs for the next call of `Replica::turn`.
     pub(crate) inputs: Vec<NodeInput>,
     /// Inputs that the replica accepts even while its write buffer is full.
@@ -226,9 +229,11 @@ impl Process {
         self.last_request += 1;
         let number = self.last_request;
         let input = match &request {
-            ClientRequest::Write(command) => {
-                Input::Write { command: command.clone(), timeout, reply: Requester::Client(number) }
-            }
+            ClientRequest::Write(proposal) => Input::Write {
+                command: proposal.to_bytes(),
+                timeout,
+                reply: Requester::Client(number),
+            },
             ClientRequest::Read(_) => Input::Read { timeout, reply: Requester::Client(number) },
         };
         self.pending.insert(number, PendingRequest { request_id, request, timeout, until: None });

@@ -3,18 +3,18 @@
 use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
+use remex_command::{Index, MemberChange, NodeId, Touch};
 use remex_consensus::Core;
 use remex_engine::MemoryEngine;
 use remex_log::Disk as _;
 use remex_log::memory_disk::MemoryDisk;
-use remex_model::{Command, ExtendedCommand, Index, MemberChange, NodeId, Write};
 use remex_replica::{Damaged, Ending, Input, LogRequest, LogWriter, Now, Replica, SharedState};
 use remex_state::State;
 
 use super::clock::Clock;
 use super::host::SimulatedHost;
 use super::process::{PendingRequest, Process, Requester, reply};
-use super::{ExitReason, Hub, NodeEvent, NodeInput, SimulatedStorage};
+use super::{ExitReason, Hub, NodeEvent, NodeInput, SimulatedStorage, altered_proposals};
 use crate::checks::NodeProgress;
 use crate::client::{ClientRequest, ClientResponse, RequestId};
 use crate::environment::Environment;
@@ -93,12 +93,14 @@ impl Running {
         {
             return reply(request_id, ClientResponse::Read(found), env);
         }
-        if self.replica.refuses_puts() && has_put(&request) {
-            env.coverage.puts_refused += 1;
-            return reply(request_id, ClientResponse::NotApplied, env);
-        }
-        if env.bug == Some(PlantedBug::ComparisonsLeftOut) {
-            remove_comparisons(&mut request);
+        if let ClientRequest::Write(proposal) = &mut request {
+            if self.replica.refuses_puts() && proposal.op.footprint().any(Touch::needs_disk_space) {
+                env.coverage.puts_refused += 1;
+                return reply(request_id, ClientResponse::NotApplied, env);
+            }
+            // A real node denies most forbidden writes here. This one proposes them, so that the state decides.
+            env.checks.authorization.arrived(proposal);
+            altered_proposals::alter(proposal, env);
         }
         self.process.request(request_id, request, env);
     }
@@ -286,13 +288,7 @@ impl Running {
         env.trace.record([progress.commit.get(), progress.applied.get()]);
         env.print(|| format!("n{machine}    {core:?}"));
         env.checks.turn_ended(id, progress, self.process.leads())?;
-        env.checks.records.check(id, &state)?;
-        // The checks do not record the entries that a node with a wrong state applies first.
-        if env.checks.wrong_state == Some(id) {
-            return Ok(());
-        }
-        env.checks.compaction_marks.check(id, &state)?;
-        env.checks.history.check(id, &state)
+        env.checks.check_state(id, &state)
     }
 
     /// Checks that the only voter of a cluster is the leader, because no other node can become one.
@@ -344,22 +340,6 @@ impl Running {
             false => NodeError::BrokenInvariant(("ending", format!("node {machine}: {ending:?}"))),
         }
     }
-}
-
-/// Whether a request writes a value. Deletes are accepted even if the disk is full.
-fn has_put(request: &ClientRequest) -> bool {
-    let ClientRequest::Write(command) = request else { return false };
-    let command = ExtendedCommand::decode(command).expect("the client has encoded the command");
-    command.command().writes.iter().any(Write::needs_disk_space)
-}
-
-fn remove_comparisons(request: &mut ClientRequest) {
-    let ClientRequest::Write(bytes) = request else { return };
-    let Ok(mut command) = Command::decode(bytes.clone()) else { return };
-    if let [Write::Transaction(transaction)] = &mut command.writes[..] {
-        transaction.comparisons.clear();
-    }
-    *bytes = command.to_bytes();
 }
 
 impl Process {

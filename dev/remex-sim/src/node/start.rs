@@ -22,7 +22,7 @@ use crate::environment::Environment;
 use crate::planted_bug::PlantedBug;
 use crate::violation::NodeError;
 
-pub(super) const CLUSTER: ClusterId = ClusterId(1);
+pub(crate) const CLUSTER: ClusterId = ClusterId(1);
 
 /// A power failure interrupts a recovery before this many changes to the disk.
 const CHANGES_MAX: u64 = 12;
@@ -50,6 +50,7 @@ impl Node {
         self.has_log = true;
         let machine = self.machine;
         env.checks.started(id, core.applied());
+        env.checks.check_state(id, &recovery.state)?;
         env.print(|| format!("n{machine} STARTS as {id}: {core:?}"));
         self.run_process(id, session, core, recovery, env);
         Ok(())
@@ -167,7 +168,8 @@ impl Node {
             vitals.marks.keep_members(core.membership());
         }
         let hub = Arc::clone(self.hub.get_or_insert_with(|| hub::create(env)));
-        hub.restart(state.revision());
+        let revision = state.revision();
+        hub.restart(revision);
         hub::schedule(&hub, self.machine, env);
         let state = Arc::new(RwLock::new(state));
         let process = Process {
@@ -179,6 +181,7 @@ impl Node {
             log_extent: (Index(log.first_index()), log.disk_bytes()),
             applied_before: self.applied_before,
             disk_full: self.storage.files().is_full,
+            revision,
             vitals,
             ..Process::default()
         };

@@ -29,10 +29,12 @@ const STATE_HASH: usize = 33;
 const FIRST_REQUEST: std::ops::Range<usize> = 41..49;
 const NEXT_REQUEST: std::ops::Range<usize> = 49..57;
 
-/// First byte of the rows with the sessions and with the settings.
-const SESSIONS_TABLE: u8 = 7;
-const SETTINGS_TABLE: u8 = 8;
-const MAINTENANCE_TABLE: u8 = 13;
+/// The first bytes of the rows that planted bugs remove.
+const FORGOTTEN_TABLE: &[u8] = &[0, 0];
+const SESSIONS_TABLE: &[u8] = &[7];
+const SETTINGS_TABLE: &[u8] = &[8];
+const QUOTAS_TABLE: &[u8] = &[11];
+const MAINTENANCE_TABLE: &[u8] = &[13];
 
 /// Size of a block that is written to the wrong position.
 const BLOCK_BYTES: usize = 4096;
@@ -226,6 +228,9 @@ impl Storage for SimulatedStorage {
             return Err(EngineError::Corrupt("a bit has flipped".to_owned()));
         }
         files.engine = Arc::new(files.engine.image());
+        if files.bug == Some(PlantedBug::ErasuresLost) {
+            remove_table(&files.engine, FORGOTTEN_TABLE)?;
+        }
         files.engine.set_full(files.is_full);
         Ok(Arc::clone(&files.engine))
     }
@@ -273,6 +278,12 @@ impl Storage for SimulatedStorage {
             Some(PlantedBug::SessionsLeftOut) => remove_table(&engine, SESSIONS_TABLE)?,
             Some(PlantedBug::CompactionMarkLeftOut) => remove_table(&engine, MAINTENANCE_TABLE)?,
             Some(PlantedBug::SettingsLeftOut) => remove_table(&engine, SETTINGS_TABLE)?,
+            // The number of quotas follows the version of the row. Without a quota, no read shows the counters.
+            Some(PlantedBug::QuotasLeftOut)
+                if engine.get(QUOTAS_TABLE)?.is_some_and(|row| row[1] > 0) =>
+            {
+                remove_table(&engine, QUOTAS_TABLE)?
+            }
             Some(_) | None => {}
         }
         files.engine = Arc::new(engine);
@@ -300,10 +311,10 @@ fn change_first_row(
     Ok(true)
 }
 
-fn remove_table(engine: &MemoryEngine, table: u8) -> Result<(), EngineError> {
+fn remove_table(engine: &MemoryEngine, table: &[u8]) -> Result<(), EngineError> {
     let mut rows: Vec<_> =
         engine.scan(Unbounded, Unbounded, Direction::Forward).collect::<Result<_, _>>()?;
-    rows.retain(|(key, _)| key[0] == table);
+    rows.retain(|(key, _)| key.starts_with(table));
     engine.ingest(&mut |sink| rows.iter().try_for_each(|(key, _)| sink.delete(key)))
 }
 

@@ -17,7 +17,7 @@ mod watches;
 use std::cell::Cell;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use remex_model::ClusterVersion;
+use remex_model::{ClusterVersion, SupportedVersions};
 use remex_replica::Step;
 use remex_testkit::linearizability;
 
@@ -125,10 +125,17 @@ impl Simulation {
         if settings.updates {
             initial_membership.raise_version(ClusterVersion::UPDATES);
         }
+        if settings.users {
+            initial_membership.raise_version(SupportedVersions::OWN.newest);
+        }
         let mut clients: Vec<Client> =
             (0..settings.clients).map(|client| Client::load(client, rng.fork())).collect();
         if settings.leases {
             clients.push(Client::lease_holder(settings.clients, rng.fork()));
+        }
+        if settings.users {
+            clients
+                .extend((clients.len()..).take(2).map(|client| Client::user(client, rng.fork())));
         }
         let watchers =
             (0..settings.watchers).map(|watcher| Watcher::new(watcher, rng.fork())).collect();

@@ -78,10 +78,11 @@ fn seeds_have_all_faults_and_no_violation() {
     assert!(summary.operations > 50_000, "only {} operations were checked", summary.operations);
 }
 
-/// The first seed restarts a node many times. In the others, a scenario ends with uncommitted entries.
+/// The first seed restarts a node many times. In the next two, a scenario ends with uncommitted entries. In the last one, a
+/// restarted leader offers an earlier snapshot than the one that a follower has requested.
 #[test]
 fn seeds_that_once_failed_have_no_violation() {
-    for seed in [62_895, 77_282, 81_675] {
+    for seed in [62_895, 77_282, 81_675, 4_477] {
         assert!(run(seed, None, None).violation.is_none(), "seed {seed}");
     }
 }

@@ -435,9 +435,11 @@ impl<S: Storage, R> Replica<S, R> {
             }
             // The leader repeats its snapshot offer with a later index each time. The first
             // requested snapshot is good enough, and only its transfer can continue after an
-            // interruption.
+            // interruption. But a leader that has restarted can offer an earlier index, and may
+            // need this node to commit the requested one again.
             Effect::NeedSnapshot { index, from, .. } => {
-                if self.fetches.is_none_or(|(fetches_from, _)| fetches_from != from) {
+                if self.fetches.is_none_or(|(source, at_least)| source != from || index < at_least)
+                {
                     self.fetches = Some((from, index));
                     host.start(Job::FetchSnapshot { from, at_least: index });
                 }

@@ -1,4 +1,4 @@
-//! A command of the log as the checks see it. They do not use `Op::footprint`, because it is tested code.
+//! A command of the log as the checks see it. They do not use `Op::footprint`, because it is part of the code under test.
 
 use std::borrow::Cow;
 

@@ -51,7 +51,7 @@ impl Erasures {
         }
     }
 
-    /// Returns the revision from which on a key has no erased value.
+    /// Returns the first revision after the erased values of a key.
     pub(super) fn until(&self, key: &Key) -> Revision {
         self.0.latest().get(key).map_or(Revision(0), |erasure| erasure.until)
     }

@@ -1,4 +1,4 @@
-//! Planted bugs with which the cluster applies another command than the client has sent.
+//! Planted bugs that make the cluster apply a different command from the one that the client sent.
 
 use std::sync::Arc;
 

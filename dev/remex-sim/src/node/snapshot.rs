@@ -45,7 +45,7 @@ impl Process {
             let (node, run) = (self.machine, self.run);
             env.after(env.settings.network.latency_us, SimEvent::FetchSnapshot { node, run });
         }
-        let is_new = before.is_none_or(|(before, _)| before != from);
+        let is_new = before.is_none_or(|(source, at_least)| source != from || index < at_least);
         ensure!(is_new, "snapshot", "n{} fetches a snapshot twice from {from}", self.machine);
         Ok(())
     }

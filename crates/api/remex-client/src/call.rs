@@ -76,6 +76,12 @@ impl Call {
         self
     }
 
+    /// Asks the node only to check the request. A path or a release without dry runs refuses the call with the code
+    /// `unknown_parameter`, so it never changes anything.
+    pub fn dry_run(self) -> Self {
+        self.query("dry_run", "true").without_effect()
+    }
+
     /// Returns whether the client must add an idempotency key before it can retry the call.
     pub(crate) fn needs_key(&self) -> bool {
         self.kind == Kind::DataWrite

@@ -12,7 +12,7 @@ use remex_server::{Connection, Reservation, Stream};
 use crate::api::{Api, catch_up};
 use crate::frame::Encoding;
 use crate::proto::ResponseHeader;
-use crate::services::maintenance::space;
+use crate::space;
 use crate::status::Status;
 
 /// The size of the largest request that etcd accepts by default.

@@ -1,4 +1,4 @@
-//! etcd's API on the client port of Remex: gRPC, and the JSON gateway under `/v3`.
+//! Internal to Remex: etcd's API on the client port, with gRPC and the JSON gateway under `/v3`.
 //!
 //! ```text
 //! remex-server → transport: find the RPC, read and decode the request → services: one function for each RPC → remex-ops
@@ -14,8 +14,6 @@
 //! - This crate stores nothing. Keys, leases, users and members are those of the native API.
 //! - Clients recognize errors by their text, so [`Status`] has etcd's texts byte for byte. The choice of a text never depends
 //!   on the message of another error.
-//!
-//! The crate belongs to the program `remex`, and is not an interface for other programs.
 
 mod api;
 pub mod client;
@@ -25,6 +23,7 @@ mod frame;
 pub mod import;
 pub mod proto;
 mod services;
+mod space;
 mod status;
 mod stream;
 mod transport;

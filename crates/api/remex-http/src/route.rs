@@ -38,13 +38,6 @@ pub enum Route {
     Other,
 }
 
-/// Returns whether operators need a request to see that a node has no free connections or memory. HTTP/2 is left out,
-/// because the heads of its health checks need no reserved memory.
-fn is_monitoring(head: &Parts) -> bool {
-    matches!(head.uri.path(), "/metrics" | "/v1/node" | "/v1/cluster" | "/v1/doctor")
-        && head.version != http::Version::HTTP_2
-}
-
 impl Route {
     /// All routes, in the order of the metrics.
     pub(crate) const ALL: [Self; 11] = [
@@ -82,8 +75,8 @@ impl Route {
     pub(crate) fn class(self, head: &Parts, limits: &Limits) -> Class {
         let mut class = Class::new(self.label(), limits);
         class.memory = self.memory(head, limits);
-        class.is_health_check = self == Self::Health || is_monitoring(head);
-        class.skips_small_reservation = self == Self::Key || is_monitoring(head);
+        class.is_health_check = self == Self::Health;
+        class.skips_small_reservation = self == Self::Key;
         class.uses_queue = matches!(self, Self::Key | Self::Batch | Self::Transaction);
         // Snapshots and range deletes can take minutes.
         class.stops_with_client =

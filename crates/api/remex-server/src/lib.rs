@@ -1,4 +1,5 @@
-//! The HTTP server of Remex: connections, TLS, admission, memory, limits, the caller and the deadline of a request.
+//! Internal to Remex: the HTTP server, with connections, TLS, admission, memory, limits, and the caller and the deadline
+//! of a request.
 //!
 //! The server knows no API. A [`Protocol`] tells it the [`Class`] of a request, and its [`Conventions`] say where the
 //! credentials and the timeout are, and how a refusal looks. The handlers of a protocol get a

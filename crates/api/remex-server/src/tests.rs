@@ -8,14 +8,10 @@ use axum::routing::get;
 use axum::{Extension, Router};
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
-use remex_model::auth::{Identity, Name, Need, PasswordHash, Rules, Secret, TokenHash, Users};
-use remex_model::{
-    Admin, Caller, ClusterView, Command, Context, Error, ErrorCode, Get, GetResponse, HealthCheck,
-    Incarnation, LeasePage, Limits, List, ListResponse, MemberRequest, MemberView, Metric, NodeId,
-    NodeInfo, NodeStatus, Outcome, ReadLeases, ResultFuture, Service, Settings, SnapshotSource,
-    Term, Watch, Watcher,
-};
+use remex_model::auth::TokenHash;
+use remex_model::{Caller, Error, ErrorCode, Limits, Metric};
 use remex_ops::Call;
+use remex_testkit::fake::Fake;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -84,7 +80,7 @@ fn ada() -> Caller {
 /// Serves [`Toy`] with a request timeout of ten minutes, and sends one GET request. Returns the status and the body,
 /// and the metrics afterwards.
 async fn send(path: &str, headers: &str) -> (String, Vec<Metric>) {
-    let mut config = Config::new(Arc::new(Node), Arc::new(Node));
+    let mut config = config();
     config.options.request_timeout_ms = 600_000;
     let server = Server::new(config);
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
@@ -106,7 +102,7 @@ async fn send(path: &str, headers: &str) -> (String, Vec<Metric>) {
 async fn listening_socket_has_no_keepalive() {
     let socket = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let copy = std::os::fd::AsFd::as_fd(&socket).try_clone_to_owned().unwrap();
-    let server = Server::new(Config::new(Arc::new(Node), Arc::new(Node)));
+    let server = Server::new(config());
     serve(server, [Listener::new(socket, Protocols::new(Arc::new(Toy)))], async {}).await;
     assert!(!rustix::net::sockopt::socket_keepalive(copy).unwrap());
 }
@@ -139,90 +135,11 @@ async fn protocol_chooses_label_in_metrics() {
     }
 }
 
-/// A node with enabled users, which knows only the token of [`ada`].
-#[derive(Debug)]
-struct Node;
-
-/// Implements the methods that the server must not call.
-macro_rules! never_called {
-    ($(fn $name:ident $(<$a:lifetime>)? ($($argument:ty),*) -> $result:ty;)*) => {$(
-        fn $name $(<$a>)? (& $($a)? self, $(_: $argument),*) -> $result {
-            unreachable!(stringify!($name))
-        }
-    )*};
-}
-
-impl Service for Node {
-    fn limits(&self) -> Arc<Limits> {
-        Arc::default()
-    }
-
-    never_called! {
-        fn get<'a>(&'a Context<'a>, Get) -> ResultFuture<'a, GetResponse>;
-        fn list<'a>(&'a Context<'a>, List) -> ResultFuture<'a, ListResponse>;
-        fn wait_for_capacity<'a>(&'a Context<'a>) -> ResultFuture<'a, ()>;
-        fn leases<'a>(&'a Context<'a>, ReadLeases) -> ResultFuture<'a, LeasePage>;
-        fn write<'a>(&'a Context<'a>, Command) -> ResultFuture<'a, Outcome>;
-        fn watch<'a>(&'a Context<'a>, Watch) -> ResultFuture<'a, Box<dyn Watcher>>;
-        fn settings<'a>(&'a Context<'a>) -> ResultFuture<'a, Arc<Settings>>;
-    }
-}
-
-impl Admin for Node {
-    fn node(&self) -> NodeInfo {
-        NodeInfo {
-            id: NodeId(1),
-            name: "n1".to_owned(),
-            incarnation: Incarnation(1),
-            cluster_id: None,
-            client_url: String::new(),
-            peer_address: String::new(),
-            version: "",
-            host_name: String::new(),
-        }
-    }
-
-    fn leader(&self) -> Option<NodeId> {
-        None
-    }
-
-    fn users(&self) -> Option<&dyn Users> {
-        Some(self)
-    }
-
-    never_called! {
-        fn status() -> NodeStatus;
-        fn cluster() -> ClusterView;
-        fn readiness() -> Vec<HealthCheck>;
-        fn liveness() -> Vec<HealthCheck>;
-        fn metrics() -> Vec<Metric>;
-        fn change_members<'a>(&'a Context<'a>, MemberRequest) -> ResultFuture<'a, MemberView>;
-        fn transfer_leadership<'a>(&'a Context<'a>, Option<String>) -> ResultFuture<'a, (NodeId, Term)>;
-        fn snapshot<'a>(&'a Context<'a>) -> ResultFuture<'a, SnapshotSource>;
-    }
-}
-
-impl Users for Node {
-    fn is_enabled(&self) -> bool {
-        true
-    }
-
-    fn authorize<'a>(
-        &'a self,
-        context: &'a Context<'a>,
-        _: Need<'a>,
-    ) -> ResultFuture<'a, Identity> {
-        let identity = Identity { user: None, user_id: 1, is_unrestricted: false };
-        let identity = (context.caller == ada()).then_some(identity);
-        Box::pin(async move { identity.ok_or_else(|| context.caller.unauthenticated()) })
-    }
-
-    never_called! {
-        fn rules() -> Arc<Rules>;
-        fn authorize_current<'a>(&'a Context<'a>, Need<'a>) -> ResultFuture<'a, Identity>;
-        fn hash_password<'a>(&'a Context<'a>, Secret) -> ResultFuture<'a, PasswordHash>;
-        fn check_password<'a>(&'a Context<'a>, Name, Secret) -> ResultFuture<'a, Caller>;
-        fn check_recovery<'a>(&'a Context<'a>) -> ResultFuture<'a, Caller>;
-        fn new_token() -> Result<Secret, Error>;
-    }
+/// Returns the configuration for a node that knows no leader and only the token of [`ada`], and that the server must not call.
+fn config() -> Config {
+    let fake = Arc::new(Fake::default());
+    fake.state().only_caller = Some(ada());
+    fake.state().cluster.leader = None;
+    fake.state().forbids_calls = true;
+    Config::new(fake.clone(), fake)
 }

@@ -1,4 +1,4 @@
-//! The load generator of `remex bench`.
+//! Internal to Remex: the load generator of `remex bench`.
 //!
 //! The load generator runs on the same CPU cores as the tested servers, so it must use little CPU. It has one thread,
 //! writes requests into one buffer, and parses only the necessary part of each response.

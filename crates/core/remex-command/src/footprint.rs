@@ -1,7 +1,7 @@
 //! [`Footprint`]: what an operation touches, as a flat sequence.
 //!
-//! Permissions, quotas, limits, the audit log and the bounds on work read the footprint, so none of them knows the variants of
-//! [`Op`](crate::Op) or how transactions nest.
+//! Permissions, quotas, limits, the audit log and the bounds on work read the footprint, so they need no list of their own of
+//! the keys and leases in each [`Op`](crate::Op).
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -21,9 +21,9 @@ const ITEM_BYTES: usize = 32;
 /// One thing that an operation touches.
 #[derive(Clone, Copy, Debug)]
 pub struct Touch<'a> {
-    /// What is done.
+    /// The kind of access.
     pub action: Action<'a>,
-    /// To which keys it is done.
+    /// The keys that the action reads or changes.
     pub keys: Keys<'a>,
     /// The lease that a key gets, or that is granted, renewed or revoked. Otherwise 0.
     pub lease: u64,
@@ -59,7 +59,7 @@ pub enum Action<'a> {
     DeleteInSteps,
     /// Creates a lease.
     Grant,
-    /// Starts the time to live of a lease again.
+    /// Restarts the time to live of a lease.
     Renew,
     /// Ends a lease, and deletes its keys.
     Revoke,
@@ -73,7 +73,7 @@ pub enum Action<'a> {
     Admin(&'a AdminWrite),
     /// Writes any keys and leases, without regard to quotas.
     Import,
-    /// Any other administration. It needs the admin of its keys, or root if it has no keys.
+    /// Any other administration. It needs the permission `admin` for its keys, or the role root if it has no keys.
     Manage,
 }
 
@@ -84,7 +84,7 @@ pub enum Keys<'a> {
     None,
     /// One key.
     One(&'a Key),
-    /// A range, which may also be that of one key.
+    /// A range, which may cover only one key.
     Range(&'a KeyRange),
 }
 

@@ -12,13 +12,13 @@
 //! | The proposal is encoded. | the receiving node | [`Proposal::to_bytes`] |
 //! | Encoded proposals become one log entry. | the leader | [`BatchBuilder`] |
 //! | The proposal is decoded, authorized again, and applied by `remex-state`. | every node | [`Proposal::decode`] |
-//! | What was [`Applied`] becomes a released [`Outcome`]. | the receiving node | [`Receipt::into_outcome`] |
+//! | The result, an [`Applied`], becomes a released [`Outcome`]. | the receiving node | [`Receipt::into_outcome`] |
 //!
 //! Begin reading with [`Op`] and its [`Footprint`]. CONTRIBUTING.md shows how to add a command.
 //!
 //! # Invariants
 //!
-//! - Bytes that a release has written keep their meaning, and an operation keeps its bytes.
+//! - Bytes that a release has written keep their meaning, and the encoding of an operation never changes.
 //! - Decoding never panics, and copies no key or value.
 //! - Code that asks what a command touches reads [`Op::footprint`].
 //! - Authorization depends only on its arguments, so all nodes agree.
@@ -89,4 +89,4 @@ pub use settings::limits::Limits;
 pub use settings::stored::ClusterSettings;
 pub use settings::unit::Unit;
 pub use settings::{quota, units};
-pub use walk::{Visit, Walk};
+pub(crate) use walk::{Visit, Walk};

@@ -1,4 +1,4 @@
-//! [`Op`]: everything that the log can ask of the state, and [`Applied`]: what the state has done.
+//! [`Op`]: the operations in the log, and [`Applied`]: their results.
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
@@ -17,7 +17,7 @@ pub enum Op {
     Writes {
         /// Nothing is written unless all of them hold.
         conditions: Vec<Condition>,
-        /// They are applied in order. The log format allows any mix, so apply must handle every kind.
+        /// The writes are applied in order. The log format allows any mix, so apply must handle every kind.
         writes: Vec<Write>,
     },
     /// Deletes some keys of a large range.
@@ -67,9 +67,9 @@ pub enum Op {
 pub struct Irregular {
     /// The sender needs the permissions for them, although [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore them.
     pub conditions: Vec<Condition>,
-    /// The same operations ignore it.
+    /// [`Op::Auth`], [`Op::Update`] and [`Op::Import`] ignore the step too.
     pub step: Option<DeleteStep>,
-    /// It has no conditions and no step of its own.
+    /// The operation itself, without conditions or a step of its own.
     pub op: Op,
 }
 
@@ -78,11 +78,11 @@ pub struct Irregular {
 pub enum Applied {
     /// Keys or leases were written, with one result for each write.
     Written(Vec<WriteResult>),
-    /// All steps of a range delete or of a revoke have deleted this number of keys so far.
+    /// The number of keys that the steps of a range delete or of a revoke have deleted so far.
     Deleted(u64),
     /// A branch of the transaction was applied.
     Transaction(TransactionResult),
-    /// This number of settings was changed.
+    /// The number of settings that were changed.
     SettingsChanged(usize),
     /// Users, roles or tokens were changed.
     RulesChanged,

@@ -1,4 +1,4 @@
-//! [`Walk`]: the one traversal of nested transactions.
+//! [`Walk`]: visits nested transactions without recursion.
 
 use std::slice::Iter;
 
@@ -8,7 +8,7 @@ use crate::{List, Operation, Transaction, Write};
 ///
 /// Use a [`Footprint`](crate::Footprint) unless the nesting itself matters.
 #[derive(Clone, Debug, Default)]
-pub struct Walk<'a> {
+pub(crate) struct Walk<'a> {
     /// The outermost transaction, until it begins.
     root: Option<&'a Transaction>,
     current: Option<Level<'a>>,
@@ -17,7 +17,7 @@ pub struct Walk<'a> {
 
 /// One step of a [`Walk`].
 #[derive(Clone, Copy, Debug)]
-pub enum Visit<'a> {
+pub(crate) enum Visit<'a> {
     /// A transaction begins, and its first branch follows.
     Begin(&'a Transaction),
     /// The second branch of this transaction follows. A transaction with a selected branch has no such step.
@@ -43,12 +43,12 @@ struct Level<'a> {
 
 impl<'a> Walk<'a> {
     /// Starts before the [`Visit::Begin`] of a transaction.
-    pub fn new(transaction: &'a Transaction) -> Self {
+    pub(crate) fn new(transaction: &'a Transaction) -> Self {
         Self { root: Some(transaction), ..Self::default() }
     }
 
     /// Visits only one branch of the transaction that has just begun.
-    pub fn select(&mut self, succeeded: bool) {
+    pub(crate) fn select(&mut self, succeeded: bool) {
         if let Some(Level { transaction, operations, is_last_branch }) = &mut self.current {
             *operations = if succeeded { &transaction.then } else { &transaction.otherwise }.iter();
             *is_last_branch = true;

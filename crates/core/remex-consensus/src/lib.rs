@@ -1,4 +1,4 @@
-//! Raft consensus without I/O: the core receives events and returns effects.
+//! Internal to Remex: Raft consensus without I/O. The core receives events and returns effects.
 //!
 //! [`Core`] contains the Raft library and all decisions around it: elections, replication,
 //! forwarded proposals, linearizable reads and membership changes. It uses no clock, disk, socket,

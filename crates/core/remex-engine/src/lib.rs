@@ -1,4 +1,4 @@
-//! Ordered key/value store for the state machine.
+//! Internal to Remex: the ordered key/value store for the state machine.
 //!
 //! All changes are written as *sorted runs*, which are atomic and durable ([`Engine::ingest`]). The
 //! engine needs no journal, because the replicated log has the same role. Compaction removes rows

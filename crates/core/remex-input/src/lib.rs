@@ -1,5 +1,5 @@
-//! Reads input as people save and type it. Every other crate uses these functions, so that a file or a value has
-//! the same meaning everywhere.
+//! Internal to Remex: reads input as people save and type it. Every other crate uses these functions, so that a file
+//! or a value has the same meaning everywhere.
 //!
 //! Invariants:
 //! - Input with two possible meanings is an error, and every error names the cause and the fix.

@@ -1,4 +1,4 @@
-//! The log of a node on disk: Raft entries and the hard state.
+//! Internal to Remex: the log of a node on disk, with the Raft entries and the hard state.
 //!
 //! # Design
 //!

@@ -21,12 +21,14 @@ mod reason;
 pub use deprecated::{BoxFuture, Check, MemberStep, Part, Proposed, Response, Test};
 pub use ports::admin::{
     Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
-    MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus, SnapshotSource,
+    MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus,
 };
+pub use ports::forecast::Forecast;
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::problem::ClusterProblem;
 pub use ports::refusal::RefusalCause;
 pub use ports::service::{ResultFuture, Service};
+pub use ports::snapshot::SnapshotSource;
 pub use ports::{monitor, padding};
 pub use reads::history::{HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory};
 pub use reads::scan::{Scan, ScanPage, Scanner};

@@ -1,4 +1,4 @@
-//! One replica of the store, without I/O.
+//! Internal to Remex: one replica of the store, without I/O.
 //!
 //! A [`Replica`] contains the consensus core, the state machine, and the requests without a
 //! response. It uses no clock, thread, socket or file. A program, the [`Host`], passes all events

@@ -1,4 +1,4 @@
-//! The replicated state machine: a key/value store with history.
+//! Internal to Remex: the replicated state machine, a key/value store with history.
 //!
 //! All nodes apply the same committed entries in the same order ([`State::apply`]), and get the
 //! same state. So this crate must not use clocks, random numbers, threads, files or sockets

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use remex_model::auth::Verb;
 use remex_model::{
-    Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand, Get,
-    GetResponse, KeyRange, LeasePage, List, ListResponse, MaintenanceWrite, Outcome, ReadLeases,
-    Revision, SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Transaction, Watch, Watcher, Write,
-    Written,
+    Caller, ClusterSettings, Command, Consistency, Context, Error, ErrorCode, ExtendedCommand,
+    Forecast, Get, GetResponse, KeyRange, LeasePage, List, ListResponse, MaintenanceWrite, Outcome,
+    ReadLeases, Revision, SESSION_ID_MIN, Scan, ScanPage, Scanner, Service, Transaction, Watch,
+    Watcher, Write, Written,
 };
 
 use crate::deadline::{Deadline, now, within};
@@ -302,6 +302,21 @@ impl Call {
         within(context.deadline, write, || self.late_write()).await
     }
 
+    /// Checks a command without executing it.
+    ///
+    /// # Errors
+    /// See [`Service::check_write`] and [`Call::check_writable`].
+    pub async fn check_write(
+        &self,
+        command: ExtendedCommand,
+        wants_previous: bool,
+    ) -> Result<Forecast, Error> {
+        self.check_writable()?;
+        let context = Context { wants_previous, ..self.context() };
+        let check = self.service.check_write(&context, command);
+        within(context.deadline, check, || self.late_read()).await
+    }
+
     /// Executes writes without conditions.
     ///
     /// # Errors
@@ -343,7 +358,7 @@ impl Call {
 
     pub(crate) fn late_write(&self) -> Error {
         self.late().effect_unknown().hint(
-            "the write may still be applied: read the key, or retry with the same Idempotency-Key",
+            "the write may still be applied: read the key, or retry with the same idempotency key",
         )
     }
 }
@@ -353,7 +368,7 @@ fn late_range_delete(limit: Duration) -> Error {
     let detail = format!("the delete did not end within {ms} ms; some keys may remain");
     Error::new(ErrorCode::Timeout, detail)
         .effect_unknown()
-        .hint("repeat the delete with the same Idempotency-Key to delete the other keys")
+        .hint("repeat the delete with the same idempotency key to delete the other keys")
 }
 
 #[cfg(test)]
@@ -363,13 +378,13 @@ mod tests {
     use remex_model::{Effect, KeyRange, Retry};
 
     use super::*;
-    use crate::fake::{Fake, Fault};
+    use crate::fake::{Fault, fake_call};
 
     const SECOND: Duration = Duration::from_secs(1);
 
     #[tokio::test(start_paused = true)]
     async fn steps_share_the_deadline_of_their_request_until_it_is_restarted() {
-        let (arrival, (_, call)) = (now(), Fake::new());
+        let (arrival, (_, call)) = (now(), fake_call());
         let patient = call.clone().with_arrival(arrival, None);
         let hurried = call.with_arrival(arrival, Some(arrival + 2 * SECOND));
         tokio::time::advance(SECOND).await;
@@ -382,7 +397,7 @@ mod tests {
     #[test]
     fn restarted_call_keeps_its_client() {
         let (address, caller) = (Some(([10, 0, 0, 1], 9).into()), Caller::Password(3));
-        let call = Fake::new().1.with_caller(caller).with_client(address, "r-1".into());
+        let call = fake_call().1.with_caller(caller).with_client(address, "r-1".into());
         let call = call.with_follow_up(true).restarted();
         let context = call.context();
         assert_eq!((context.caller, context.address, context.request_id), (caller, address, "r-1"));
@@ -391,7 +406,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn late_read_can_be_repeated_and_late_write_has_an_unknown_effect() {
-        let (fake, call) = Fake::new();
+        let (fake, call) = fake_call();
+        fake.hold(true);
         let read = call.settings().await.unwrap_err();
         assert_eq!(read.detail, "the node did not complete the request within 5000 ms");
         assert_eq!((read.effect, read.retry), (Effect::None, Retry::After { pause_ms: 1_000 }));
@@ -413,12 +429,12 @@ mod tests {
 
     #[tokio::test]
     async fn refusal_that_begins_during_a_call_stops_its_writes() {
-        let ((fake, call), refusal) = (Fake::new(), Arc::new(OnceLock::new()));
+        let ((fake, call), refusal) = (fake_call(), Arc::new(OnceLock::new()));
         let call = call.with_write_check(refusal.clone()).restarted();
         assert_eq!(call.check_writable(), Ok(()));
         let refusal = refusal.get_or_init(|| Error::new(ErrorCode::Denied, "read only"));
         let put = Write::Put { key: "a".into(), value: "1".into(), lease: 0 };
         assert_eq!(call.write_all(vec![put]).await, Err(refusal.clone()));
-        assert!(fake.state().keys.is_empty());
+        assert!(fake.state().store.keys.is_empty());
     }
 }

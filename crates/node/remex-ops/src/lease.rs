@@ -79,12 +79,12 @@ mod tests {
     use tokio::time::timeout;
 
     use super::*;
-    use crate::fake::{Fake, Fault};
+    use crate::fake::{Fake, Fault, fake_call};
 
     const TTL: Duration = Duration::from_secs(9);
 
     async fn granted() -> (Arc<Fake>, Renewal) {
-        let (fake, call) = Fake::new();
+        let (fake, call) = fake_call();
         call.write_all(vec![Write::grant_lease(7, TTL).unwrap()]).await.unwrap();
         (fake, Renewal::new(&call, 7, TTL, now()))
     }
@@ -93,7 +93,7 @@ mod tests {
     async fn lease_is_renewed_after_each_third_of_its_time() {
         let (fake, renewal) = granted().await;
         assert!(timeout(Duration::from_secs(13), renewal.until_lost()).await.is_err());
-        assert_eq!(fake.renewal_seconds(), [3, 6, 9, 12]);
+        assert_eq!(fake.state().store.renewal_seconds, [3, 6, 9, 12]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -101,7 +101,7 @@ mod tests {
         let (fake, renewal) = granted().await;
         fake.fail_writes([Fault::Error(ErrorCode::NoLeader); 3]);
         assert!(timeout(Duration::from_secs(10), renewal.until_ended()).await.is_err());
-        assert_eq!(fake.renewal_seconds(), [6, 9]);
+        assert_eq!(fake.state().store.renewal_seconds, [6, 9]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -109,7 +109,7 @@ mod tests {
         let (fake, renewal) = granted().await;
         fake.fail_writes([Fault::NoResponse]);
         assert!(timeout(TTL, renewal.until_ended()).await.is_err());
-        assert_eq!(fake.renewal_seconds(), [7]);
+        assert_eq!(fake.state().store.renewal_seconds, [7]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -129,7 +129,7 @@ mod tests {
         let (fake, renewal) = granted().await;
         sleep(TTL * 2).await;
         renewal.until_lost().await;
-        assert!(fake.renewal_seconds().is_empty());
+        assert!(fake.state().store.renewal_seconds.is_empty());
     }
 
     #[tokio::test(start_paused = true)]

@@ -1,5 +1,5 @@
-//! Operations that are composed of calls of [`Service`](remex_model::Service). All APIs share them, so an API only
-//! translates between its protocol and these operations.
+//! Internal to Remex: operations that are composed of calls of [`Service`](remex_model::Service). All APIs share them,
+//! so an API only translates between its protocol and these operations.
 //!
 //! Every operation takes a [`Call`], which names the service, the caller and the deadline.
 //!
@@ -19,6 +19,7 @@
 //!
 //! Invariants:
 //! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
+//! - A hint names no method, path or header. It may name a command of `remex`, which the users of every API have.
 //! - Only the service knows whether a failed write was applied. If it does not respond, the effect is unknown.
 
 pub mod auth;

@@ -119,6 +119,7 @@ mod config;
 mod disk;
 mod error;
 mod membership;
+mod monitor;
 mod node;
 pub mod offline;
 mod peers;

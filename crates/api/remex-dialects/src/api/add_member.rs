@@ -3,9 +3,6 @@
 use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
-/// The leader must have heard from a new member within this many milliseconds.
-const SILENCE_MS_MAX: u64 = 2_000;
-
 /// Adds the node at a peer address as a voter. A node with a `name` can be added before it runs.
 ///
 /// Waits until a running node votes, but not after the deadline of the request: users of the imitated
@@ -36,7 +33,7 @@ pub(crate) async fn add_member(
 fn check_contact(server: &ServerState, member: &MemberView) -> Result<(), Error> {
     let members = server.admin.cluster().members;
     let Some(member) = members.iter().find(|other| other.id == member.id) else { return Ok(()) };
-    if member.pending || member.last_contact_ms.is_some_and(|ms| ms < SILENCE_MS_MAX) {
+    if member.pending || server.admin.has_contact(member.id) {
         return Ok(());
     }
     let MemberView { name, peer_address, .. } = member;

@@ -11,9 +11,6 @@ use remex_model::{Error, ErrorCode, MemberAction, MemberRole, MemberView};
 use super::convert::JoiningNode;
 use crate::api;
 
-/// A member runs if the leader has heard from it within this many milliseconds.
-const RUNNING_MS: u64 = 3_000;
-
 /// Makes a node a member. Waits until the node votes, but not after the deadline of the request.
 pub(crate) async fn join(
     server: &ServerState,
@@ -47,8 +44,7 @@ pub(crate) async fn join(
     }
     let me = server.admin.node().id;
     let is_running = |member: &&MemberView| {
-        let silence_ms = member.last_contact_ms.unwrap_or(u64::MAX);
-        has_only_name(member) && member.id != me && silence_ms < RUNNING_MS
+        has_only_name(member) && member.id != me && server.admin.has_contact(member.id)
     };
     if let Some(MemberView { peer_address, .. }) = old.iter().find(is_running)
         && !answers(server, call, node).await

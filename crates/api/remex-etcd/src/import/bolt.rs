@@ -43,6 +43,11 @@ pub(super) fn damaged(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }
 
+/// Decodes the value of an entry, which etcd stores as protobuf.
+pub(super) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> io::Result<M> {
+    M::decode(bytes).map_err(|error| damaged(format!("an entry is invalid: {error}")))
+}
+
 fn field<const N: usize>(bytes: &[u8], at: usize) -> io::Result<[u8; N]> {
     let found = bytes.get(at..).and_then(<[u8]>::first_chunk);
     found.copied().ok_or_else(|| damaged("a field is outside of its page"))

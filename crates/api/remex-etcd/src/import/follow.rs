@@ -10,9 +10,9 @@ use bytes::Bytes;
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use tokio::time::{Instant, sleep, sleep_until};
 
+use super::accounts::Accounts;
 use super::link::{Link, RETRY_PAUSE, RETRY_TIME, in_time};
 use super::target::Target;
-use super::users::Accounts;
 use super::{Error, Progress, download};
 use crate::client::Receiver;
 use crate::proto::method::{LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, WATCH};

@@ -3,11 +3,12 @@
 //! Every import begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
 //! one revision. The import from a running etcd then follows its changes.
 //!
-//! - `bolt`, `snapshot`, `users`: read a file of etcd.
-//! - `link`: the connections. `target`: the writes to Remex. `follow`: the changes after the snapshot.
+//! - `bolt`, `snapshot`, `accounts`: read a file of etcd.
+//! - `link`: the connections. `target`, `users`: the writes to Remex. `follow`: the changes after the snapshot.
 //!
 //! Missing: the history before the snapshot.
 
+mod accounts;
 mod bolt;
 mod follow;
 mod link;
@@ -17,12 +18,12 @@ mod users;
 
 use std::io::{self, Write};
 
+use self::accounts::Accounts;
 use self::follow::Follower;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
 pub use self::snapshot::EtcdSnapshot;
 use self::target::Target;
-use self::users::Accounts;
 pub use self::users::ImportedAccounts;
 use crate::proto::Empty;
 use crate::proto::method::{AUTH_ENABLE, SNAPSHOT};
@@ -160,7 +161,7 @@ impl Importer {
     pub async fn finish(self) -> Result<Summary, Error> {
         let Self { mut target, mut summary, accounts, replace } = self;
         target.skip_to(summary.etcd_revision + REVISION_MARGIN, summary.etcd_revision).await?;
-        summary.accounts = Box::pin(accounts.import(&mut target, replace)).await?;
+        summary.accounts = Box::pin(users::import(&accounts, &mut target, replace)).await?;
         target.release_leases().await?;
         if accounts.is_enabled {
             summary.authentication = Some(target.link.call(AUTH_ENABLE, &Empty {}).await.map(drop));

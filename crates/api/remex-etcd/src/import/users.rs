@@ -1,15 +1,11 @@
-//! Reads the users and roles of etcd, and creates them in Remex.
-
-use std::io;
+//! Creates the users and roles of etcd in Remex.
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use prost::Message;
 
 use super::Error;
-use super::bolt::Database;
+use super::accounts::{Accounts, Role, User};
 use super::link::Link;
-use super::snapshot::decode;
 use super::target::Target;
 use crate::proto::method::{
     AUTH_STATUS, ROLE_ADD, ROLE_DELETE, ROLE_GET, ROLE_GRANT_PERMISSION, ROLE_LIST,
@@ -25,36 +21,6 @@ use crate::status::{Code, Status};
 
 /// The role that allows everything. It is built into Remex.
 const ROOT: &str = "root";
-
-#[derive(Clone, Message)]
-struct User {
-    #[prost(string, tag = 1)]
-    name: String,
-    /// A hash of bcrypt. Empty for a user without a password.
-    #[prost(bytes = "vec", tag = 2)]
-    password: Vec<u8>,
-    #[prost(string, repeated, tag = 3)]
-    roles: Vec<String>,
-    #[prost(message, optional, tag = 4)]
-    options: Option<UserAddOptions>,
-}
-
-#[derive(Clone, Message)]
-struct Role {
-    #[prost(string, tag = 1)]
-    name: String,
-    #[prost(message, repeated, tag = 2)]
-    permissions: Vec<Permission>,
-}
-
-#[derive(Debug, Default)]
-pub(super) struct Accounts {
-    pub(super) is_enabled: bool,
-    /// etcd increases it with each change of a user or a role.
-    revision: Option<u64>,
-    users: Vec<User>,
-    roles: Vec<Role>,
-}
 
 /// What has happened to the users and roles of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -89,77 +55,44 @@ impl ImportedAccounts {
     }
 }
 
-impl Accounts {
-    pub(super) fn read(database: &Database<'_>) -> io::Result<Self> {
-        let mut accounts = Self::default();
-        database.visit("auth", &mut |entry| {
-            accounts.is_enabled |= entry.key == b"authEnabled" && entry.value != [0];
-            if entry.key == b"authRevision" {
-                accounts.revision = entry.value.try_into().ok().map(u64::from_be_bytes);
-            }
-            Ok(())
-        })?;
-        database
-            .visit("authUsers", &mut |it| decode(it.value).map(|it| accounts.users.push(it)))?;
-        database
-            .visit("authRoles", &mut |it| decode(it.value).map(|it| accounts.roles.push(it)))?;
-        Ok(accounts)
+/// Adds the roles and the users. With `replace`, the target then has only those of etcd. Otherwise its own are extended.
+pub(super) async fn import(
+    accounts: &Accounts,
+    target: &mut Target,
+    replace: bool,
+) -> Result<ImportedAccounts, Error> {
+    let mut result = ImportedAccounts::default();
+    let mut users = target.link.call(USER_LIST, &Empty {}).await.map_err(Error::Target)?.users;
+    let mut roles = target.link.call(ROLE_LIST, &Empty {}).await.map_err(Error::Target)?.roles;
+    users.retain(|name| accounts.users.iter().all(|user| user.name != *name));
+    roles.retain(|name| name != ROOT && accounts.roles.iter().all(|role| role.name != *name));
+    let stays = |subject| format!("{subject} stays, although etcd does not have it");
+    for name in users {
+        let (subject, request) = (format!("the user `{name}`"), NameRequest { name });
+        let link = &mut target.link;
+        let roles = link.call(USER_GET, &request).await.map_err(Error::Target)?.roles;
+        let may_delete = replace && !may_run_import(link, &roles).await?;
+        if !may_delete || !is_deleted(link.call(USER_DELETE, &request).await)? {
+            result.extras.push(stays(subject));
+        }
+        target.extend_leases().await?;
     }
-
-    /// Returns whether it is certain that etcd still has these accounts.
-    pub(super) async fn is_current(&self, source: &mut Link) -> Result<bool, Status> {
-        match source.call_once(AUTH_STATUS, &Empty {}).await {
-            Ok(now) => {
-                Ok(now.enabled == self.is_enabled && Some(now.auth_revision) == self.revision)
-            }
-            // etcd 3.4 does not report the revision.
-            Err(status) if status.code() == Code::Unimplemented => Ok(self.users.is_empty()
-                && self.roles.is_empty()
-                && source.call_once(USER_LIST, &Empty {}).await?.users.is_empty()
-                && source.call_once(ROLE_LIST, &Empty {}).await?.roles.is_empty()),
-            Err(status) => Err(status),
+    for role in roles {
+        let (subject, request) = (format!("the role `{role}`"), RoleRequest { role });
+        if !replace || !is_deleted(target.link.call(ROLE_DELETE, &request).await)? {
+            result.extras.push(stays(subject));
         }
+        target.extend_leases().await?;
     }
-
-    /// Adds the roles and the users. With `replace`, the target then has only those of etcd. Otherwise its own are extended.
-    pub(super) async fn import(
-        &self,
-        target: &mut Target,
-        replace: bool,
-    ) -> Result<ImportedAccounts, Error> {
-        let mut result = ImportedAccounts::default();
-        let mut users = target.link.call(USER_LIST, &Empty {}).await.map_err(Error::Target)?.users;
-        let mut roles = target.link.call(ROLE_LIST, &Empty {}).await.map_err(Error::Target)?.roles;
-        users.retain(|name| self.users.iter().all(|user| user.name != *name));
-        roles.retain(|name| name != ROOT && self.roles.iter().all(|role| role.name != *name));
-        let stays = |subject| format!("{subject} stays, although etcd does not have it");
-        for name in users {
-            let (subject, request) = (format!("the user `{name}`"), NameRequest { name });
-            let link = &mut target.link;
-            let roles = link.call(USER_GET, &request).await.map_err(Error::Target)?.roles;
-            let may_delete = replace && !may_run_import(link, &roles).await?;
-            if !may_delete || !is_deleted(link.call(USER_DELETE, &request).await)? {
-                result.extras.push(stays(subject));
-            }
-            target.extend_leases().await?;
-        }
-        for role in roles {
-            let (subject, request) = (format!("the role `{role}`"), RoleRequest { role });
-            if !replace || !is_deleted(target.link.call(ROLE_DELETE, &request).await)? {
-                result.extras.push(stays(subject));
-            }
-            target.extend_leases().await?;
-        }
-        for role in &self.roles {
-            role.import(&mut target.link, replace, &mut result).await?;
-            target.extend_leases().await?;
-        }
-        for user in &self.users {
-            user.import(&mut target.link, replace, &mut result).await?;
-            target.extend_leases().await?;
-        }
-        Ok(result)
+    for role in &accounts.roles {
+        import_role(role, &mut target.link, replace, &mut result).await?;
+        target.extend_leases().await?;
     }
+    for user in &accounts.users {
+        import_user(user, &mut target.link, replace, &mut result).await?;
+        target.extend_leases().await?;
+    }
+    Ok(result)
 }
 
 /// Returns whether a user of Remex with these roles may be running this import, and so must not lose its access.
@@ -182,91 +115,87 @@ fn is_fatal(status: &Status) -> bool {
     matches!(status.code(), Code::Unavailable | Code::Unauthenticated | Code::PermissionDenied)
 }
 
-impl Role {
-    async fn import(
-        &self,
-        target: &mut Link,
-        replace: bool,
-        result: &mut ImportedAccounts,
-    ) -> Result<(), Error> {
-        let (name, subject) = (&self.name, format!("the role `{}`", self.name));
-        let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
-        if !result.check(&subject, added)? {
-            return Ok(());
-        }
-        result.roles += 1;
-        if name == ROOT {
-            return Ok(());
-        }
-        let stored = target.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
-        for Permission { key, range_end, .. } in stored.map_err(Error::Target)?.perm {
-            if self.permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
-                continue;
-            }
-            if replace {
-                let request = RoleRevokePermissionRequest { role: name.clone(), key, range_end };
-                result.check(&subject, target.call(ROLE_REVOKE_PERMISSION, &request).await)?;
-            } else {
-                let key = key.escape_ascii();
-                result.extras.push(format!("{subject} keeps its permission for `{key}`"));
-            }
-        }
-        for permission in &self.permissions {
-            let key = permission.key.escape_ascii();
-            let subject = format!("the permission of {subject} for `{key}`");
-            let request =
-                RoleGrantPermissionRequest { name: name.clone(), perm: Some(permission.clone()) };
-            result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
-        }
-        Ok(())
+async fn import_role(
+    role: &Role,
+    target: &mut Link,
+    replace: bool,
+    result: &mut ImportedAccounts,
+) -> Result<(), Error> {
+    let (name, subject) = (&role.name, format!("the role `{}`", role.name));
+    let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
+    if !result.check(&subject, added)? {
+        return Ok(());
     }
+    result.roles += 1;
+    if name == ROOT {
+        return Ok(());
+    }
+    let stored = target.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
+    for Permission { key, range_end, .. } in stored.map_err(Error::Target)?.perm {
+        if role.permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
+            continue;
+        }
+        if replace {
+            let request = RoleRevokePermissionRequest { role: name.clone(), key, range_end };
+            result.check(&subject, target.call(ROLE_REVOKE_PERMISSION, &request).await)?;
+        } else {
+            let key = key.escape_ascii();
+            result.extras.push(format!("{subject} keeps its permission for `{key}`"));
+        }
+    }
+    for permission in &role.permissions {
+        let key = permission.key.escape_ascii();
+        let subject = format!("the permission of {subject} for `{key}`");
+        let request =
+            RoleGrantPermissionRequest { name: name.clone(), perm: Some(permission.clone()) };
+        result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
+    }
+    Ok(())
 }
 
-impl User {
-    async fn import(
-        &self,
-        target: &mut Link,
-        replace: bool,
-        result: &mut ImportedAccounts,
-    ) -> Result<(), Error> {
-        let (name, subject) = (&self.name, format!("the user `{}`", self.name));
-        let no_password =
-            self.password.is_empty() || self.options.as_ref().is_some_and(|it| it.no_password);
-        let request = UserAddRequest {
-            name: name.clone(),
-            password: String::new(),
-            options: Some(UserAddOptions { no_password }),
-            hashed_password: STANDARD.encode(if no_password { &[] } else { &self.password[..] }),
-        };
-        let (mut added, mut stored) = (target.call(USER_ADD, &request).await, Vec::new());
-        if added == Err(Status::USER_EXISTS) {
-            let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
-            stored = found.map_err(Error::Target)?.roles;
-        }
-        let replace = replace && !may_run_import(target, &stored).await?;
-        if replace && added == Err(Status::USER_EXISTS) {
-            let UserAddRequest { name, password, hashed_password, .. } = request;
-            let request = UserChangePasswordRequest { name, password, hashed_password };
-            added = target.call(USER_CHANGE_PASSWORD, &request).await;
-        }
-        result.users += u64::from(added.is_ok());
-        if !result.check(&subject, added)? {
-            return Ok(());
-        }
-        stored.retain(|role| !self.roles.contains(role));
-        for role in stored {
-            if replace {
-                let request = UserRevokeRoleRequest { name: name.clone(), role };
-                result.check(&subject, target.call(USER_REVOKE_ROLE, &request).await)?;
-            } else {
-                result.extras.push(format!("{subject} keeps its role `{role}`"));
-            }
-        }
-        for role in &self.roles {
-            let request = UserGrantRoleRequest { user: name.clone(), role: role.clone() };
-            let subject = format!("the role `{role}` of {subject}");
-            result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
-        }
-        Ok(())
+async fn import_user(
+    user: &User,
+    target: &mut Link,
+    replace: bool,
+    result: &mut ImportedAccounts,
+) -> Result<(), Error> {
+    let (name, subject) = (&user.name, format!("the user `{}`", user.name));
+    let no_password =
+        user.password.is_empty() || user.options.as_ref().is_some_and(|it| it.no_password);
+    let request = UserAddRequest {
+        name: name.clone(),
+        password: String::new(),
+        options: Some(UserAddOptions { no_password }),
+        hashed_password: STANDARD.encode(if no_password { &[] } else { &user.password[..] }),
+    };
+    let (mut added, mut stored) = (target.call(USER_ADD, &request).await, Vec::new());
+    if added == Err(Status::USER_EXISTS) {
+        let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
+        stored = found.map_err(Error::Target)?.roles;
     }
+    let replace = replace && !may_run_import(target, &stored).await?;
+    if replace && added == Err(Status::USER_EXISTS) {
+        let UserAddRequest { name, password, hashed_password, .. } = request;
+        let request = UserChangePasswordRequest { name, password, hashed_password };
+        added = target.call(USER_CHANGE_PASSWORD, &request).await;
+    }
+    result.users += u64::from(added.is_ok());
+    if !result.check(&subject, added)? {
+        return Ok(());
+    }
+    stored.retain(|role| !user.roles.contains(role));
+    for role in stored {
+        if replace {
+            let request = UserRevokeRoleRequest { name: name.clone(), role };
+            result.check(&subject, target.call(USER_REVOKE_ROLE, &request).await)?;
+        } else {
+            result.extras.push(format!("{subject} keeps its role `{role}`"));
+        }
+    }
+    for role in &user.roles {
+        let request = UserGrantRoleRequest { user: name.clone(), role: role.clone() };
+        let subject = format!("the role `{role}` of {subject}");
+        result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
+    }
+    Ok(())
 }

@@ -3,6 +3,8 @@
 //! Remex adds every member as a learner, and promotes it once it has caught up. So a member that was added as a voter is
 //! reported as one, but cannot endanger the quorum while its node does not run.
 
+use std::time::{Duration, Instant};
+
 use remex_input::address::{Address, Scheme};
 use remex_model::auth::Need;
 use remex_model::{
@@ -16,8 +18,9 @@ use crate::proto::{
 };
 use crate::status::Status;
 
-/// A member that was silent for longer counts as unreachable. Members send each other a status every second.
-const SILENCE_MAX_MS: u64 = 3_000;
+/// How long a change waits for a node that has just started and takes no entries yet.
+const START_WAIT: Duration = Duration::from_secs(2);
+const PAUSE: Duration = Duration::from_millis(20);
 
 /// While users are enabled, a caller without credentials sees only this node, as in `/v1/node`. Patroni up to 4.1.0 lists the
 /// members before it logs in.
@@ -51,7 +54,7 @@ pub(crate) async fn add(
         return Err(Status::PEER_URLS_EXIST);
     }
     if options.checks_new_members {
-        check_voters(&members, request.is_learner)?;
+        check_voters(context, &members, request.is_learner).await?;
     }
     let learners = members.iter().filter(|member| is_learner(member)).count();
     if request.is_learner && learners >= options.learners_max {
@@ -77,7 +80,7 @@ pub(crate) async fn remove(
         Ok(_) => Ok(response(context, members)),
         Err(status)
             if status.cause() == Some(ErrorCode::WouldLoseQuorum)
-                && members.iter().any(is_lost_voter) =>
+                && has_lost_voter(context, &members) =>
         {
             Err(Status::UNHEALTHY)
         }
@@ -108,7 +111,8 @@ pub(crate) async fn promote(
     }
     // Only the leader knows the lag. Through another node, the promotion waits until the learner has caught up.
     let lags = learner.lag.zip(learner.match_index).is_some_and(|(lag, has)| lag > has.get() / 9);
-    if !is_reachable(&learner) || lags {
+    let takes_entries = || context.admin().takes_entries(learner.id);
+    if learner.pending || lags || !holds_soon(context, takes_entries).await {
         return Err(Status::LEARNER_NOT_READY);
     }
     members.push(change(context, MemberAction::Promote(learner.id.to_string())).await?);
@@ -147,27 +151,42 @@ fn parse_urls(urls: &[String]) -> Result<(&'static str, String), Status> {
     parsed.and_then(|urls| urls.into_iter().next()).ok_or(Status::MEMBER_URLS_INVALID)
 }
 
-/// Refuses a new member as etcd does: if the voters that have started would be no majority, or if one of them is unreachable.
-fn check_voters(members: &[MemberView], adds_learner: bool) -> Result<(), Status> {
+/// Refuses a new member as etcd does: if the voters that have started would have no quorum, or if one of them takes no entries.
+async fn check_voters(
+    context: &Context,
+    members: &[MemberView],
+    adds_learner: bool,
+) -> Result<(), Status> {
     let voters = || members.iter().filter(|member| !is_learner(member));
     let (count, started) = (voters().count(), voters().filter(|member| !member.pending).count());
     // A cluster of one member could never grow otherwise.
     if !adds_learner && count > 1 && started < majority(count + 1) {
         return Err(Status::NOT_ENOUGH_STARTED);
     }
-    if members.iter().any(is_lost_voter) { Err(Status::UNHEALTHY) } else { Ok(()) }
+    let is_healthy = holds_soon(context, || !has_lost_voter(context, members)).await;
+    if is_healthy { Ok(()) } else { Err(Status::UNHEALTHY) }
 }
 
 fn is_learner(member: &MemberView) -> bool {
     member.role == MemberRole::Learner && !member.auto_promote
 }
 
-fn is_reachable(member: &MemberView) -> bool {
-    !member.pending && member.last_contact_ms.is_some_and(|ms| ms <= SILENCE_MAX_MS)
+fn has_lost_voter(context: &Context, members: &[MemberView]) -> bool {
+    let mut voters = members.iter().filter(|it| it.role == MemberRole::Voter && !it.pending);
+    voters.any(|voter| !context.admin().takes_entries(voter.id))
 }
 
-fn is_lost_voter(member: &MemberView) -> bool {
-    member.role == MemberRole::Voter && !member.pending && !is_reachable(member)
+/// Waits for a condition for at most [`START_WAIT`], and leaves half of the request's time for the response.
+async fn holds_soon(context: &Context, holds: impl Fn() -> bool) -> bool {
+    let start = Instant::now();
+    let limit = START_WAIT.min(context.call.deadline().saturating_duration_since(start) / 2);
+    while !holds() {
+        if start.elapsed() >= limit {
+            return false;
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+    true
 }
 
 fn response(context: &Context, mut members: Vec<MemberView>) -> MembersResponse {

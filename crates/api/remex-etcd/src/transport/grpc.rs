@@ -1,25 +1,20 @@
-//! gRPC over HTTP/2: the headers of a request, and the status after a response.
+//! gRPC over HTTP/2: finds the RPC, the credentials and the timeout of a request.
 
 use std::collections::HashMap;
 use std::future::ready;
-use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{self, Poll};
 use std::time::Duration;
 
 use axum::Router;
-use axum::body::Body;
 use axum::response::Response;
-use bytes::Bytes;
 use http::header::{AUTHORIZATION, CONTENT_TYPE};
 use http::request::Parts;
 use http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, Version};
-use http_body::Frame;
-use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use remex_model::{Error, ErrorCode, Limits};
 use remex_ops::Call;
 use remex_server::{Class, Conventions, Handler, Protocol, RequestBody, bearer_token};
 
+use super::grpc_response::{failure, response, trailers};
 use super::streaming::{self, Running};
 use super::table::{Function, RPCS, Rpc};
 use super::{class, unary};
@@ -28,17 +23,9 @@ use crate::context::Context;
 use crate::frame::Encoding;
 use crate::status::{Code, Status};
 
-const GRPC_STATUS: HeaderName = HeaderName::from_static("grpc-status");
-const GRPC_MESSAGE: HeaderName = HeaderName::from_static("grpc-message");
 const GRPC_TIMEOUT: HeaderName = HeaderName::from_static("grpc-timeout");
 const TOKEN: HeaderName = HeaderName::from_static("token");
 const HAS_LEADER: HeaderName = HeaderName::from_static("hasleader");
-
-/// The ASCII characters that `grpc-message` escapes.
-const ESCAPED: &AsciiSet = &CONTROLS.add(b'%');
-
-/// Maximum length of the text of an error before it is escaped. Some clients refuse more than 8 KiB of headers.
-const MESSAGE_BYTES_MAX: usize = 2_000;
 
 /// The protocol of all requests with the media type of gRPC.
 #[derive(Debug)]
@@ -160,68 +147,6 @@ fn parse_timeout(text: &[u8]) -> Option<Duration> {
     })
 }
 
-fn response(body: Body) -> Response {
-    let mut response = Response::new(body);
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
-    response
-}
-
-/// Returns a response without messages. Its headers have the status.
-fn failure(status: &Status) -> Response {
-    let mut response = response(Body::empty());
-    add_status(response.headers_mut(), Some(status));
-    response.extensions_mut().insert(status.code());
-    response
-}
-
-pub(super) fn trailers(error: Option<&Status>) -> Frame<Bytes> {
-    let mut headers = HeaderMap::with_capacity(2);
-    add_status(&mut headers, error);
-    Frame::trailers(headers)
-}
-
-fn add_status(headers: &mut HeaderMap, error: Option<&Status>) {
-    let Some(error) = error else {
-        headers.insert(GRPC_STATUS, HeaderValue::from_static("0"));
-        return;
-    };
-    headers.insert(GRPC_STATUS, HeaderValue::from(error.code() as u16));
-    let message = &error.message()[..error.message().floor_char_boundary(MESSAGE_BYTES_MAX)];
-    let escaped = utf8_percent_encode(message.trim(), ESCAPED).to_string();
-    headers
-        .insert(GRPC_MESSAGE, HeaderValue::try_from(escaped).expect("the text is printable ASCII"));
-}
-
-/// Returns the body of a successful response with one message.
-pub(super) fn single(message: Bytes) -> Body {
-    Body::new(Single { message: Some(message), has_ended: false })
-}
-
-#[derive(Debug)]
-struct Single {
-    message: Option<Bytes>,
-    has_ended: bool,
-}
-
-impl http_body::Body for Single {
-    type Data = Bytes;
-    type Error = axum::Error;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        _context: &mut task::Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        Poll::Ready(match self.message.take() {
-            Some(message) => Some(Ok(Frame::data(message))),
-            None if self.has_ended => None,
-            None => {
-                self.has_ended = true;
-                Some(Ok(trailers(None)))
-            }
-        })
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -241,17 +166,5 @@ mod tests {
         for text in ["", "S", "5", "-1S", "1.5S", "5s", "99999999999H"] {
             assert_eq!(parse_timeout(text.as_bytes()), None, "{text}");
         }
-    }
-
-    #[test]
-    fn add_status_escapes_and_shortens_the_text() {
-        let mut headers = HeaderMap::new();
-        add_status(&mut headers, Some(&Status::new(Code::NotFound, "50%\r\nü\u{7f}")));
-        assert_eq!(
-            (&headers[GRPC_STATUS], &headers[GRPC_MESSAGE]),
-            (&5.into(), &"50%25%0D%0A%C3%BC%7F".parse().unwrap())
-        );
-        add_status(&mut headers, Some(&Status::new(Code::NotFound, "€".repeat(5_000))));
-        assert!(headers[GRPC_MESSAGE].len() <= 3 * MESSAGE_BYTES_MAX);
     }
 }

@@ -1,6 +1,7 @@
 //! gRPC and the JSON gateway as protocols of the server.
 //!
 //! - `grpc`, `gateway`: find the RPC and the credentials of a request, and write responses and errors.
+//! - `grpc_response`: the head and the status of a gRPC response.
 //! - `in_process`: calls without a connection.
 //! - `table`: the function and the properties of each RPC.
 //! - `unary`, `streaming`: run a function with bounded memory.
@@ -11,6 +12,7 @@
 
 mod gateway;
 mod grpc;
+mod grpc_response;
 mod in_process;
 mod parts;
 mod streaming;
@@ -27,7 +29,7 @@ pub(crate) use self::in_process::InProcess;
 use self::table::Rpc;
 use crate::api::{Api, Options};
 use crate::context::Context;
-use crate::services::maintenance::space;
+use crate::space;
 use crate::status::Status;
 
 /// Returns the protocols that serve etcd's API on a listener of `server`.

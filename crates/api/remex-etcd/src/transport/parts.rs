@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use http_body::Frame;
 
-use super::grpc::trailers;
+use super::grpc_response::trailers;
 use crate::frame::Encoding;
 use crate::status::Status;
 

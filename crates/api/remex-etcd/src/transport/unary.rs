@@ -9,7 +9,7 @@ use tokio::time::timeout_at;
 
 use super::parts::PartsBody;
 use super::table::{Rpc, Unary};
-use super::{admit, grpc};
+use super::{admit, grpc_response};
 use crate::context::Context;
 use crate::frame::{self, Encoded, Encoding, PREFIX_BYTES, Reply};
 use crate::status::{Code, Status};
@@ -86,7 +86,7 @@ pub(super) async fn run(
         None => message,
     };
     Ok(match encoding {
-        Encoding::Protobuf => grpc::single(message),
+        Encoding::Protobuf => grpc_response::single(message),
         Encoding::Json => Body::from(message),
     })
 }

@@ -125,7 +125,7 @@ export function forThisNode(command) {
 
 /** @returns {boolean} false only if the quorum is known to be lost */
 export function hasQuorum() {
-  return !live.cluster || live.cluster.quorum.reachable >= live.cluster.quorum.needed;
+  return !live.cluster || live.cluster.quorum.margin !== null;
 }
 
 /**

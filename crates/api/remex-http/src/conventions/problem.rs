@@ -23,7 +23,7 @@ struct Parts {
     status: StatusCode,
     error: Error,
     reason: Option<Reason>,
-    allow: Option<&'static str>,
+    allow: Option<HeaderValue>,
     store_revision: Option<Revision>,
     checks: Vec<HealthCheck>,
 }
@@ -63,7 +63,7 @@ impl Problem {
     }
 
     /// Sets the header `Allow`, the methods that the path supports.
-    pub(crate) fn allow(mut self, methods: &'static str) -> Self {
+    pub(crate) fn allow(mut self, methods: HeaderValue) -> Self {
         self.0.allow = Some(methods);
         self
     }
@@ -130,8 +130,8 @@ impl IntoResponse for Problem {
         let mut response = Response::new(Body::empty());
         *response.status_mut() = parts.status;
         let headers = response.headers_mut();
-        if let Some(methods) = parts.allow {
-            headers.insert(ALLOW, HeaderValue::from_static(methods));
+        if let Some(methods) = &parts.allow {
+            headers.insert(ALLOW, methods.clone());
         }
         if let Some(revision) = parts.store_revision {
             headers.insert(REMEX_REVISION, HeaderValue::from(revision.get()));

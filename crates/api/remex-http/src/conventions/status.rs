@@ -30,7 +30,9 @@ fn status(code: ErrorCode) -> StatusCode {
 }
 
 impl From<Error> for Problem {
-    fn from(error: Error) -> Self {
+    fn from(mut error: Error) -> Self {
+        // The operations below the API do not know the name of the header.
+        error.hint = error.hint.map(|hint| hint.replace("idempotency key", "Idempotency-Key"));
         Problem::new(status(error.code), error)
     }
 }

@@ -7,9 +7,6 @@ use remex_model::{Error, ErrorCode, RequestKey, Write, new_lease_id, units};
 use super::idempotency;
 use super::query::Query;
 
-/// Path prefix of a single lease.
-const LEASE_PATH: &str = "/v1/leases/";
-
 /// Returns the id of a lease as text: 16 hexadecimal digits, as in etcd.
 pub(crate) fn text(lease: u64) -> String {
     format!("{lease:016x}")
@@ -26,12 +23,6 @@ pub(crate) fn parse(text: &str) -> Result<u64, Error> {
             None => "an id has up to 16 hexadecimal digits; for all ids, send GET /v1/leases",
         })
     })
-}
-
-/// Returns the lease in a path. The path may continue after it.
-pub(crate) fn in_path(path: &str) -> Result<u64, Error> {
-    let rest = path.strip_prefix(LEASE_PATH).unwrap_or_default();
-    parse(rest.split('/').next().unwrap_or_default())
 }
 
 /// Returns the write that grants a lease. `id` is the id that the client has chosen.
@@ -92,6 +83,5 @@ mod tests {
         for text in ["", "+1", "0x1", "8000000000000000", "11112222333344445", "n1"] {
             assert_eq!(parse(text).unwrap_err().code, ErrorCode::BadRequest, "{text}");
         }
-        assert_eq!(in_path("/v1/leases/2a/keepalive"), Ok(42));
     }
 }

@@ -6,16 +6,12 @@ use remex_model::{ClusterView, Error, ErrorCode, MemberAction, MemberRole, Membe
 use super::wire::AddMemberBody;
 use crate::parse::{PlusSign, decode, peer_address};
 
-/// Path prefix of a single member.
-const MEMBER_PATH: &str = "/v1/cluster/members/";
-
 pub(crate) const ADD_HINT: &str =
     r#"the body is {"peer_url":"10.0.0.4:7481"}; "name" and "role":"learner" are optional"#;
 
-/// Returns the name or id of the member in a path. The path may continue after it.
-pub(crate) fn named(path: &str) -> Result<String, Error> {
-    let rest = path.strip_prefix(MEMBER_PATH).unwrap_or_default();
-    let name = decode(rest.split('/').next().unwrap_or_default(), PlusSign::Literal)?;
+/// Returns the name or id of the member in a segment of a path.
+pub(crate) fn named(segment: &str) -> Result<String, Error> {
+    let name = decode(segment, PlusSign::Literal)?;
     match std::str::from_utf8(&name) {
         Ok(name) if !name.is_empty() => Ok(name.to_owned()),
         _ => Err(Error::new(ErrorCode::BadRequest, "the path does not name a member")
@@ -67,9 +63,9 @@ mod tests {
 
     #[test]
     fn named_returns_decoded_path_segment() {
-        assert_eq!(named("/v1/cluster/members/n2").unwrap(), "n2");
-        assert_eq!(named("/v1/cluster/members/a%2Fb/promote").unwrap(), "a/b");
-        for path in ["/v1/cluster/members/", "/v1/cluster/members/%FF", "/v1/cluster/members/%2"] {
+        assert_eq!(named("n2").unwrap(), "n2");
+        assert_eq!(named("a%2Fb").unwrap(), "a/b");
+        for path in ["", "%FF", "%2"] {
             assert_eq!(named(path).unwrap_err().code, ErrorCode::BadRequest, "{path}");
         }
     }

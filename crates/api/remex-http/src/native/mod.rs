@@ -5,7 +5,7 @@
 //! responses are JSON. `docs/reference/http-api.md` describes the API.
 //!
 //! - `protocol`: what the server must know about a request. `state`: what all requests share.
-//! - `routes`: the paths and their handlers.
+//! - `routes`: the table of all paths, and their handlers.
 //! - `wire`: the types of request and response bodies. Only these types implement `serde` traits.
 //! - `convert`: conversions between wire types and model types.
 //! - `value`: the fields of a value inside of JSON.
@@ -13,12 +13,14 @@
 //! - `lease`: ids and times to live in requests. `lock`: locks and elections.
 //! - `history`: requests and responses about earlier changes.
 //! - `transaction`: request and response of a transaction.
+//! - `dry_run`: describes what a request would do.
 //! - `watch`: streams of events about changed keys.
 //! - `query`, `path`, `precondition`, `idempotency`, `media`, `cursor`: parts of a request.
 //! - `response`: functions that create responses.
 
 mod convert;
 mod cursor;
+mod dry_run;
 mod exposition;
 mod history;
 mod idempotency;

@@ -1,75 +1,67 @@
-//! Paths of the native API.
+//! Reads keys and other names from the path of a request.
 
 use std::borrow::Cow;
 
 use http::Uri;
+use http::request::Parts;
 use remex_model::{Error, ErrorCode, Key};
 
 use super::query::{Query, invalid};
 use crate::parse::{PlusSign, decode, key_text};
-use crate::route::Route;
 
-/// Path prefix of a single key.
-const KEY_PATH: &str = "/v1/kv/";
+/// The pattern of a single key. The fast path has no router, so its handlers find the key by this constant.
+pub(crate) const KEY: &str = "/v1/kv/{*key}";
+const KEY_PATH: &str = KEY.split_at(KEY.len() - "{*key}".len()).0;
+
+/// A path with placeholders: `{name}` stands for one segment, and `{*name}` for the rest of the path.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Pattern(pub(crate) &'static str);
+
+impl Pattern {
+    /// Returns the text before the first placeholder.
+    pub(crate) fn start(self) -> &'static str {
+        self.0.split_once('{').map_or(self.0, |(start, _)| start)
+    }
+
+    pub(crate) fn matches(self, path: &str) -> bool {
+        let mut segments = path.split('/');
+        for own in self.0.split('/') {
+            match segments.next() {
+                Some(_) if own.starts_with("{*") => return true,
+                Some(segment) if own.starts_with('{') || own == segment => {}
+                _ => return false,
+            }
+        }
+        segments.next().is_none()
+    }
+
+    /// Returns whether a path continues this one, which must have no placeholder.
+    pub(crate) fn is_above(self, path: &str) -> bool {
+        path.strip_prefix(self.0).is_some_and(|rest| rest.starts_with('/'))
+    }
+}
+
+/// Returns the values of the placeholders of a routed request. Unlike `axum::extract::Path`, it does not decode them.
+pub(crate) fn placeholders(parts: &Parts) -> impl Iterator<Item = &str> {
+    let pattern = parts.extensions.get::<Pattern>().map_or("", |it| it.0).split('/');
+    let segments = parts.uri.path().splitn(pattern.clone().count(), '/');
+    pattern.zip(segments).filter_map(|(own, segment)| own.starts_with('{').then_some(segment))
+}
+
+/// Returns the first of the [`placeholders`], or an empty text.
+pub(crate) fn placeholder(parts: &Parts) -> &str {
+    placeholders(parts).next().unwrap_or_default()
+}
 
 /// Returns whether the path has a key.
 pub(crate) fn is_key(path: &str) -> bool {
     path.starts_with(KEY_PATH)
 }
 
-/// Returns whether a path belongs to the files of the console.
-pub(crate) fn is_console(path: &str) -> bool {
-    path == "/console" || path.starts_with("/console/")
-}
-
-/// Returns whether a request renews a lease.
-pub(crate) fn is_keepalive(path: &str) -> bool {
-    path.starts_with("/v1/leases/") && path.ends_with("/keepalive")
-}
-
 /// Returns whether a request for a key waits for a change of the key.
 pub(crate) fn is_long_poll(uri: &Uri) -> bool {
     let waits = |query: &str| query.split('&').any(|parameter| parameter.starts_with("wait="));
     is_key(uri.path()) && uri.query().is_some_and(waits)
-}
-
-/// Returns the route of a request with this path. Most requests are for one key, so this check is first.
-pub(crate) fn route_of(path: &str) -> Option<Route> {
-    if is_key(path) {
-        return Some(Route::Key);
-    }
-    let is_below = |root: &str| {
-        path.strip_prefix(root).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-    };
-    Some(match path {
-        "/v1/kv" => Route::Keys,
-        // An import reserves the memory of a listing, which its longest body needs.
-        "/v1/import" => Route::Keys,
-        "/v1/batch" => Route::Batch,
-        "/v1/txn" | "/v1/revert" => Route::Transaction,
-        "/v1/forget" => Route::Keys,
-        "/v1/snapshot" => Route::Snapshot,
-        "/v1/watch" | "/v1/cluster/events" => Route::Watch,
-        "/v1/doctor" => Route::Cluster,
-        "/v1/node" | "/v1/status" | "/v1/log-level" | "/metrics" | "/version" => Route::Node,
-        _ if path == "/v1/diff" || is_below("/v1/history") => Route::Keys,
-        _ if path.starts_with("/v1/locks/") => Route::Lock,
-        _ if is_below("/v1/cluster") || is_below("/v1/settings") => Route::Cluster,
-        _ if is_below("/v1/audit") || is_below("/v1/quotas") || is_below("/v1/backups") => {
-            Route::Cluster
-        }
-        _ if is_below("/livez") || is_below("/readyz") => Route::Health,
-        _ => return None,
-    })
-}
-
-/// Returns whether a path works without credentials. A node that joins by URL reads the peer address from `/v1/node`.
-pub(crate) fn is_public(path: &str) -> bool {
-    matches!(path, "/v1/auth/login" | "/v1/auth/recover" | "/v1/node" | "/version" | "/docs/errors")
-        || path == "/openapi.json"
-        || path.starts_with("/docs/errors/")
-        || is_console(path)
-        || route_of(path) == Some(Route::Health)
 }
 
 /// Returns the name of a key or a lock, given the end of its path. Proxies normalize paths but not queries, so the path can end
@@ -138,19 +130,15 @@ mod tests {
     }
 
     #[test]
-    fn route_of_returns_subject_of_path() {
-        for (path, route) in [
-            ("/v1/kv/", Route::Key),
-            ("/v1/kv", Route::Keys),
-            ("/v1/kvs", Route::Other),
-            ("/v1/cluster", Route::Cluster),
-            ("/v1/cluster/members/n1/promote", Route::Cluster),
-            ("/v1/clusters", Route::Other),
-            ("/readyz/leader", Route::Health),
-            ("/metrics", Route::Node),
-            ("/", Route::Other),
+    fn placeholders_keep_their_encoding() {
+        for (pattern, path, expected) in [
+            ("/a", "/a", &[][..]),
+            ("/a/{b}/c", "/a/x%2Fy/c", &["x%2Fy"]),
+            ("/a/{b}/c/{d}", "/a/x/c/", &["x", ""]),
+            ("/a/{*b}", "/a//x/../y/", &["/x/../y/"]),
         ] {
-            assert_eq!(route_of(path).unwrap_or(Route::Other), route, "{path}");
+            let request = http::Request::get(path).extension(Pattern(pattern)).body(()).unwrap();
+            assert_eq!(placeholders(&request.into_parts().0).collect::<Vec<_>>(), expected);
         }
     }
 

@@ -49,23 +49,14 @@ impl Protocol for Native {
             let is_long_poll = path::is_long_poll(&head.uri);
             let route = if is_long_poll { self.long_poll } else { Route::Key };
             let mut class = route.class(head, limits);
-            class.has_fast_path = !is_long_poll;
+            class.has_fast_path = !is_long_poll && routes::KEY.operation(&head.method).is_some();
             class.waits_for_capacity = true;
             class.memory = class.memory.filter(|_| !reserves_late(head));
             return Some(class);
         }
-        let (is_public, is_keepalive) = (path::is_public(path), path::is_keepalive(path));
-        let route = path::route_of(path).or((is_public || is_keepalive).then_some(Route::Other))?;
-        let mut class = route.class(head, limits);
-        class.is_public = is_public;
-        class.is_static = path::is_console(path);
-        class.is_login = path == "/v1/auth/login";
-        class.waits_for_capacity = class.uses_queue;
-        class.computes = matches!(path, "/v1/diff" | "/v1/revert")
-            || (route == Route::Keys && may_have(head, &["diff", "values"]));
-        // A keepalive must not wait for the memory of other clients, or its lease could expire.
-        class.skips_small_reservation = is_keepalive;
-        Some(class)
+        let class = routes::find(path)?.class(head, limits);
+        // The server uses this class by default. Returning `None` lets gRPC claim the request, such as a probe of `/`.
+        (class != Class::new(Class::OTHER, limits)).then_some(class)
     }
 
     fn conventions(&self) -> &dyn Conventions {
@@ -76,11 +67,15 @@ impl Protocol for Native {
         if head.headers.contains_key(NO_CHALLENGE) {
             return Some(Box::new(NoChallenge));
         }
+        let path = head.uri.path();
+        if path::is_key(path) || !routes::find(path)?.has_events() {
+            return None;
+        }
         Some(Box::new(Reconnect::of(head)?))
     }
 
     fn routes(&self) -> Router {
-        routes::routes().with_state(Arc::clone(&self.state))
+        routes::router().with_state(Arc::clone(&self.state))
     }
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
@@ -112,6 +107,15 @@ mod tests {
     use remex_server::Memory;
 
     use super::*;
+
+    #[test]
+    fn monitoring_does_not_wait_for_the_memory_of_other_clients() {
+        let skips = ["/metrics", "/v1/doctor", "/v1/cluster", "/v1/settings"].map(|path| {
+            let head = http::Request::get(path).body(()).unwrap().into_parts().0;
+            routes::find(path).unwrap().class(&head, &Limits::default()).skips_small_reservation
+        });
+        assert_eq!(skips, [true, true, true, false]);
+    }
 
     #[test]
     fn short_request_that_keeps_a_stored_value_reserves_its_memory() {

@@ -27,11 +27,6 @@ const REPLAYED: HeaderName = HeaderName::from_static("idempotency-replayed");
 /// Usual number of headers in a response, including those that the server adds.
 const HEADERS_USUAL: usize = 12;
 
-/// The methods of a path that only reads, for the header `Allow`.
-pub(crate) const READ: &str = "GET, HEAD, OPTIONS";
-/// The methods of a path that only accepts POST.
-pub(crate) const POST: &str = "POST, OPTIONS";
-
 /// The result of a handler.
 pub(crate) type HandlerResult = Result<Response, Problem>;
 
@@ -155,16 +150,17 @@ pub(crate) fn written<T: Serialize>(
 }
 
 /// Returns the response to a method that the path does not support. OPTIONS gets the supported methods.
-pub(crate) fn other_method(method: &Method, allow: &'static str) -> HandlerResult {
+pub(crate) fn other_method(method: &Method, allow: &str) -> HandlerResult {
+    let header = HeaderValue::from_str(allow).expect("the names of methods are visible ASCII");
     if method == Method::OPTIONS {
         let mut response = empty(StatusCode::NO_CONTENT);
-        response.headers_mut().insert(ALLOW, HeaderValue::from_static(allow));
+        response.headers_mut().insert(ALLOW, header);
         return Ok(response);
     }
     let detail = format!("this path does not support {method}");
     let error = Error::new(ErrorCode::MethodNotAllowed, detail)
         .hint(format!("this path supports only the methods {allow}"));
-    Err(Problem::from(error).allow(allow))
+    Err(Problem::from(error).allow(header))
 }
 
 /// Returns the response to a path that does not exist.
@@ -173,6 +169,10 @@ pub(crate) fn unknown_path(method: &Method, uri: &Uri) -> HandlerResult {
     if method == Method::OPTIONS && path == "*" {
         return other_method(method, "GET, HEAD, PUT, POST, DELETE, OPTIONS");
     }
+    Err(no_such_path(path))
+}
+
+pub(crate) fn no_such_path(path: &str) -> Problem {
     let error = Error::new(ErrorCode::NotFound, format!("the path {path} does not exist"));
-    Err(error.hint("for a list of all paths, send GET /").into())
+    error.hint("for a list of all paths, send GET /").into()
 }

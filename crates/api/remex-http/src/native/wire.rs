@@ -331,6 +331,40 @@ body! {
     }
 }
 
+/// Response to a request with `dry_run`.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct DryRunBody {
+    /// Always true.
+    pub(crate) dry_run: bool,
+    /// What the request would do, for people. Each item continues the word "would".
+    pub(crate) would: Vec<String>,
+    /// The revision of the store at the time of the check.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) revision: Option<u64>,
+    /// The number of keys that a delete or a revoke would delete, if the caller may read them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) deleted: Option<u64>,
+    /// Whether the conditions of a transaction hold.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) succeeded: Option<bool>,
+    /// The quorum after the change of a member.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) quorum: Option<QuorumBody>,
+}
+
+impl From<Vec<String>> for DryRunBody {
+    fn from(would: Vec<String>) -> Self {
+        Self { dry_run: true, would, revision: None, deleted: None, succeeded: None, quorum: None }
+    }
+}
+
+impl From<String> for DryRunBody {
+    fn from(action: String) -> Self {
+        vec![action].into()
+    }
+}
+
 impl ClusterBody {
     pub(crate) fn new(view: ClusterView, problems: Vec<ClusterProblem>, admin: &dyn Admin) -> Self {
         Self { problems: problems.into_iter().map(Into::into).collect(), ..(view, admin).into() }

@@ -5,12 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use remex_bench::{Failed, Operation, Plan, Protocol};
-use remex_client::{Call, Consistency};
-use remex_model::KeyRange;
-use remex_model::auth::{Need, Verb};
+use remex_client::{Call, Consistency, Method};
+use serde_json::{Value, json};
 
 use super::cluster::status::{self, Cause};
-use crate::commands::dry_run::rules::Access;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
@@ -123,12 +121,22 @@ fn debug_warning(is_debug_build: bool, has_debug_node: bool) -> Option<String> {
 
 async fn preview(session: &Session<'_>, plan: &Plan) -> Result<(), Failure> {
     let (verb, word) = match plan.operation {
-        Operation::Get | Operation::List if !plan.fill => (Verb::Read, "read"),
-        _ => (Verb::Write, "create or replace"),
+        Operation::Get | Operation::List if !plan.fill => ("read", "read"),
+        _ => ("write", "create or replace"),
     };
-    Access::read(session)
-        .await?
-        .check(Need::Range(verb, &KeyRange::prefix(plan.prefix.clone())))?;
+    let ask = async |call| session.send(&call).await?.json::<Value>();
+    if ask(Call::read("/v1/auth/status")).await?["enabled"] == true {
+        let caller = ask(Call::read("/v1/auth/whoami")).await?;
+        let access = json!({ "user": caller["user"], "verb": verb, "prefix": plan.prefix });
+        let decision =
+            ask(Call::write(Method::POST, "/v1/auth/check").body(access.to_string())).await?;
+        if decision["allowed"] != true {
+            return Err(Failure::new(
+                Exit::Denied,
+                decision["reason"].as_str().unwrap_or_default(),
+            ));
+        }
+    }
     let keys = counted(plan.keys, "key");
     dry_run::print(session.globals, &[format!("{word} up to {keys} under '{}'", plan.prefix)])
 }
@@ -166,8 +174,7 @@ async fn no_result(globals: &Globals, last_error: Option<&str>) -> Failure {
         Ok(session) => session.client.send_within(&Call::read("/v1/cluster"), STATE_TIMEOUT).await,
         Err(failure) => return failure,
     };
-    let cluster = cluster.and_then(|response| response.json());
-    match cluster.map(|cluster| status::check(&cluster, &Cause::default(), globals)) {
+    match cluster.and_then(|it| Ok(status::check(&it.json()?, &Cause::read(&it), globals))) {
         Ok(Ok(())) => no_success(last_error, &hint),
         Ok(Err(state)) => Failure { hint: state.hint, ..no_success(Some(&state.message), &hint) },
         Err(error) => no_success(Some(&error.problem.detail), &hint),

@@ -126,7 +126,7 @@ fn count_branch(operations: &[Operation]) -> usize {
     operations.len() - operations.windows(2).filter(is_pair).count()
 }
 
-/// Counts the comparisons or the operations of a branch, whichever are most.
+/// Returns the number of comparisons, or of operations in the longer branch, whichever is larger.
 fn count_level(Transaction { comparisons, then, otherwise }: &Transaction) -> usize {
     comparisons.len().max(count_branch(then)).max(count_branch(otherwise))
 }
@@ -144,7 +144,7 @@ struct Branch<'a> {
 }
 
 impl<'a> Branch<'a> {
-    /// Begins with the own deletes of the branch. As in etcd, inner transactions come next, and own puts last.
+    /// Begins with the branch's own deletes. As in etcd, its inner transactions come next, and its own puts last.
     fn open(operations: &'a [Operation]) -> Self {
         let deletes = own_writes(operations).filter(|it| matches!(it.action, Action::Delete));
         Self { operations, puts: BTreeSet::new(), deletes: deletes.map(|it| it.keys).collect() }

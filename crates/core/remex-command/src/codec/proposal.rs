@@ -1,6 +1,6 @@
 //! The encoding of a [`Proposal`]. After the optional [`Origin`] comes one of two frames.
 //!
-//! The **long frame** was designed for a list of writes. Other operations take the place of the only write, with a kind of
+//! The **long frame** holds a list of writes. Other operations take the place of the only write, with a tag of
 //! their own. Changes of settings are one write each.
 //!
 //! ```text

@@ -1,4 +1,4 @@
-//! The parts of which an [`Op`](crate::Op) and its result consist, each with its encoding.
+//! The parts of an [`Op`](crate::Op) and of its result, each with its encoding.
 //!
 //! Most of them are also released types of `remex-model`, so a put reaches the log without a copy.
 

@@ -1,7 +1,8 @@
 //! The trait [`Admin`]: status, metrics and administration of a node and its cluster.
 
-use std::{fmt, io};
+use std::fmt;
 
+use super::service::no_dry_runs;
 use crate::audit::AuditPage;
 use crate::auth::Users;
 use crate::backup::BackupAdmin;
@@ -9,7 +10,7 @@ use crate::monitor::{Diagnosis, Finding, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
     ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Maintenance, Metric,
-    NodeId, QuorumView, ResultFuture, Revision, Term,
+    NodeId, QuorumView, ResultFuture, Revision, SnapshotSource, Term,
 };
 
 /// Status and administration of a node and its cluster. Methods that return no future read from
@@ -79,6 +80,14 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// Returns why members cannot take log entries, and what restores a lost quorum. By default, the list is empty.
     fn problems(&self) -> Vec<ClusterProblem> {
         Vec::new()
+    }
+    /// Returns whether a member takes log entries. A member with a full disk does so while its reserve lasts.
+    fn takes_entries(&self, member: NodeId) -> bool {
+        self.problems().iter().all(|problem| problem.member != Some(member))
+    }
+    /// Returns whether the process of a member has just sent a message to this node, even if it takes no entries.
+    fn has_contact(&self, member: NodeId) -> bool {
+        self.takes_entries(member)
     }
     /// Returns why this node refuses clients, apart from [`Admin::problems`]. Every user may see the result.
     fn refusals(&self) -> Vec<Finding> {
@@ -150,6 +159,36 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
         context: &'a Context<'a>,
         to: Option<String>,
     ) -> ResultFuture<'a, (NodeId, Term)>;
+    /// Makes only the checks of [`Admin::change_members`], for an existing member. Returns this member as it is now, and the
+    /// quorum after the change.
+    ///
+    /// # Errors
+    /// The error that the change would have. The default refuses every request.
+    fn check_member_change<'a>(
+        &'a self,
+        _: &'a Context<'a>,
+        _: MemberRequest,
+    ) -> ResultFuture<'a, (MemberView, QuorumView)> {
+        no_dry_runs()
+    }
+    /// Makes only the checks of [`Admin::transfer_leadership`]. Returns the voters that could become the leader.
+    ///
+    /// # Errors
+    /// The error that the transfer would have. The default refuses every request.
+    fn check_transfer<'a>(
+        &'a self,
+        _: &'a Context<'a>,
+        _to: Option<String>,
+    ) -> ResultFuture<'a, Vec<NodeId>> {
+        no_dry_runs()
+    }
+    /// Checks only that the caller could get an [`Admin::snapshot`].
+    ///
+    /// # Errors
+    /// Every error of a read. The default refuses every request.
+    fn check_snapshot<'a>(&'a self, _: &'a Context<'a>) -> ResultFuture<'a, ()> {
+        no_dry_runs()
+    }
     /// Creates a token with which new nodes get their certificates. Returns the secret token, and its expiry in
     /// seconds since 1970.
     ///
@@ -198,28 +237,6 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// # Errors
     /// Every error of a linearizable read, and [`crate::ErrorCode::NoSpace`].
     fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource>;
-}
-
-/// A snapshot that can be read.
-pub struct SnapshotSource {
-    /// The cluster whose state the snapshot contains.
-    pub cluster_id: ClusterId,
-    /// The last log entry whose effect the snapshot contains.
-    pub index: Index,
-    /// The store's revision in the snapshot.
-    pub revision: Revision,
-    /// Length of the snapshot in bytes.
-    pub bytes: u64,
-    /// SHA-256 of the whole snapshot.
-    pub sha256: [u8; 32],
-    /// Reader of the snapshot. Reading blocks the thread.
-    pub read: Box<dyn io::Read + Send>,
-}
-
-impl fmt::Debug for SnapshotSource {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.debug_struct("SnapshotSource").field("index", &self.index).finish_non_exhaustive()
-    }
 }
 
 /// A request to change the membership.

@@ -1,9 +1,11 @@
 //! The traits through which every API reaches a node.
 
 pub(crate) mod admin;
+pub(crate) mod forecast;
 pub(crate) mod metric;
 pub mod monitor;
 pub mod padding;
 pub(crate) mod problem;
 pub(crate) mod refusal;
 pub(crate) mod service;
+pub(crate) mod snapshot;

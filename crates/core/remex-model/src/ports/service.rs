@@ -6,6 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
+use super::forecast::Forecast;
 use crate::auth::Verb;
 use crate::{
     ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
@@ -128,6 +129,19 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         self.write(context, command)
     }
 
+    /// Makes the checks of [`Service::write_extended`] on the current state, except those of the disk space and the cluster
+    /// version. It changes nothing, and ignores the idempotency key.
+    ///
+    /// # Errors
+    /// The error that the write would have, and every error of a read. The default refuses every command.
+    fn check_write<'a>(
+        &'a self,
+        _: &'a Context<'a>,
+        _: ExtendedCommand,
+    ) -> ResultFuture<'a, Forecast> {
+        no_dry_runs()
+    }
+
     /// Opens a watch. The deadline applies only until the watch is open.
     ///
     /// # Errors
@@ -172,6 +186,10 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         let now = UNIX_EPOCH.elapsed().unwrap_or_default();
         LogTime::from_stored_ms(u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
     }
+}
+
+pub(super) fn no_dry_runs<'a, T>() -> ResultFuture<'a, T> {
+    Box::pin(async { Err(Error::new(ErrorCode::BadRequest, "this store has no dry runs")) })
 }
 
 fn no_history() -> Error {

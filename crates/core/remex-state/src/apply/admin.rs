@@ -34,7 +34,7 @@ pub(super) fn change_rules(
 }
 
 pub(super) fn write(tables: &mut Tables, write: &AdminWrite) -> Result<Applied, Stop> {
-    // An audit record is a part of the footprint, from which it reaches the audit log.
+    // An audit record needs no work here, because the audit log takes it from the footprint.
     let Some(quotas) = quotas_after(tables, write)? else { return Ok(Applied::Audited) };
     tables.set_quotas(quotas);
     Ok(Applied::QuotaChanged)

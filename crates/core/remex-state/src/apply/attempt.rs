@@ -1,4 +1,4 @@
-//! [`Attempt`]: the steps around the writes of a proposal, which decide whether they happen.
+//! [`Attempt`]: decides whether the writes of a proposal happen, and stores and audits the result.
 
 use bytes::Bytes;
 use remex_command::{Applied, Declined, Op, Proposal, Receipt, Replacement};

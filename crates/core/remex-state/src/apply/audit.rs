@@ -12,7 +12,7 @@ use crate::tables::Tables;
 use crate::tables::audit::Class;
 use crate::tables::meta::Meta;
 
-/// Who has sent a proposal. The default stands for the cluster itself.
+/// The sender of a proposal. The default stands for the cluster itself.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Sender<'a> {
     pub(super) origin: Option<&'a Origin>,
@@ -26,7 +26,7 @@ impl Sender<'_> {
         AuditRecord { time_ms, revision, ..AuditRecord::of(self.origin, self.user) }
     }
 
-    /// Returns the records for the administration in an operation that is not applied yet.
+    /// Returns the records for the administrative changes of an operation that is not applied yet.
     pub(super) fn describe(self, op: &Op, tables: &Tables) -> Vec<(Class, AuditRecord)> {
         let Some(origin) = self.origin else { return Vec::new() };
         let rules = &tables.rules.current;

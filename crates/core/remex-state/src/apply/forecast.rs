@@ -2,7 +2,7 @@
 
 use remex_command::{Op, Proposal};
 use remex_engine::Engine;
-use remex_model::Write;
+use remex_model::{Error, ErrorCode, Write};
 
 use super::plan::Planner;
 use super::stop::Stop;
@@ -24,9 +24,10 @@ pub(super) fn decide(state: &State<impl Engine>, proposal: &Proposal) -> Result<
         Op::Transaction(transaction) => &[Write::Transaction(transaction.clone())],
         Op::Auth(change) => state.rules().with_change(change, state.time_ms()).map(|_| &[])?,
         Op::Admin(write) => admin::quotas_after(tables, write).map(|_| &[])?,
-        _ => &[],
+        Op::Settings(_) => &[],
+        _ => return Err(Error::new(ErrorCode::BadRequest, "this command has no dry run").into()),
     };
-    // A node raises the cluster version before it proposes a command with so many keys.
+    // The higher limit applies, because a node raises the cluster version before it proposes a command that needs it.
     let branches = Planner::new(state, fetched, Write::LARGE_RANGE_KEYS_MAX).plan_writes(writes)?;
     quota::check(tables, layers, writes, &branches, &identity, fetched)?;
     Ok(branches)

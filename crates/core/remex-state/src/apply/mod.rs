@@ -193,8 +193,7 @@ impl<E: Engine> State<E> {
     }
 
     /// Returns the branches that a proposal would select as the next one in the log, or why it would be declined. It ignores
-    /// the idempotency key. For operations other than writes, transactions and changes of rules or quotas, it checks only
-    /// the permissions.
+    /// the idempotency key. It declines all operations except writes, transactions, and changes of settings, rules or quotas.
     ///
     /// # Errors
     /// Returns an error if the engine fails.

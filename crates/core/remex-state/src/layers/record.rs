@@ -1,7 +1,7 @@
 //! [`StoredRecord`]: what the state keeps about one version of a key.
 //!
 //! Callers get a [`Record`], which is released and cannot change. The stored record can get a field: it needs a flag in
-//! the row, a place in the record cache, and a cluster version from which on `apply` sets it.
+//! the row, a place in the record cache, and a cluster version that allows `apply` to set it.
 
 use bytes::Bytes;
 use remex_model::{DecodeError, Record, Revision, Value};

@@ -46,7 +46,7 @@ impl<E: Engine> State<E> {
         Ok(GetResponse { revision, record: self.layers.get(key.bytes(), at)?.map(Into::into) })
     }
 
-    /// Lists a page of a range at one revision. See [`list`].
+    /// Lists a page of a range at one revision. See [`list()`].
     ///
     /// # Errors
     /// Returns an error if the revision is no longer available or does not exist yet, or if the

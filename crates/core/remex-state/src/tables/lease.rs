@@ -1,6 +1,6 @@
 //! The rows of the table `leases`: one lease, and the lease clock.
 //!
-//! The row keys are in `rows`. Values, after the version byte:
+//! The row keys are in `layers::rows`. Values, after the version byte:
 //!
 //! ```text
 //! clock   u64 lease clock in ms, u64 term of the last batch, u64 monotonic clock in this batch

@@ -2,7 +2,7 @@ use remex_model::{Command, Value};
 
 use super::walk::VISITS_MAX;
 use super::*;
-use crate::fake::{Fake, record};
+use crate::fake::{fake_call, record};
 
 /// Returns the names on each page, with `+` before those of folders.
 async fn pages(call: &Call, prefix: &[u8], browse: &Browse, limit: usize) -> Vec<String> {
@@ -21,7 +21,7 @@ async fn pages(call: &Call, prefix: &[u8], browse: &Browse, limit: usize) -> Vec
 
 #[tokio::test(start_paused = true)]
 async fn each_folder_appears_once_and_counts_for_the_limit() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     for key in
         [&b"a"[..], b"a/", b"a/b/c", b"a/b/d", b"a/e", b"a0", b"b::c", b"\xff\xff", b"\xff/x"]
     {
@@ -37,14 +37,14 @@ async fn each_folder_appears_once_and_counts_for_the_limit() {
 
 #[tokio::test(start_paused = true)]
 async fn large_folder_is_skipped_and_search_reads_it_in_bounded_pages() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     let keys = (0..VISITS_MAX + 2000).map(|number| Key::from(format!("big/{number}")));
-    fake.state().keys.extend(keys.map(|key| (key, record(Revision(1), Value::raw("1"), 0))));
+    fake.state().store.keys.extend(keys.map(|key| (key, record(Revision(1), Value::raw("1"), 0))));
     fake.apply(Command::put("last".into(), Value::raw("Needle")));
     assert_eq!(pages(&call, b"", &Browse::folders("/"), 100).await, ["last +big/"]);
     let lists = std::mem::take(&mut fake.state().lists);
     assert_eq!(lists.iter().map(|list| list.limit).collect::<Vec<_>>(), [16, 16]);
-    assert_eq!(lists[1].options.at, Some(Revision(1)));
+    assert_eq!(lists[1].options.at, Some(Revision(2)));
     assert_eq!(pages(&call, b"", &Browse::search("needle").with_values(), 100).await, ["", "last"]);
     assert_eq!(pages(&call, b"l", &Browse::search("needle"), 100).await, [""]);
 }

@@ -129,12 +129,12 @@ mod tests {
     use remex_model::Value;
 
     use super::*;
-    use crate::fake::Fake;
+    use crate::fake::fake_call;
 
     #[tokio::test]
     async fn put_right_before_the_revoke_is_kept_or_reported() {
         for (key, lease, keys, leases) in [("a", 7, 1, 1), ("a", 0, 1, 0), ("other", 7, 0, 0)] {
-            let (fake, call) = Fake::new();
+            let (fake, call) = fake_call();
             let needed = NeededLease { ttl: Duration::from_secs(9), keys: vec!["a".into()] };
             let mut grants = Grants::new([(7, needed)].into());
             grants.grant_missing(&call).await.unwrap();
@@ -143,7 +143,11 @@ mod tests {
             let effect = grants.revoke_unused(&call).await;
             assert_eq!(effect.map(|it| it.contains("has deleted")), (keys == 0).then_some(true));
             let state = fake.state();
-            assert_eq!((state.keys.len(), state.leases.len()), (keys, leases), "{key} {lease}");
+            assert_eq!(
+                (state.store.keys.len(), state.store.leases.len()),
+                (keys, leases),
+                "{key} {lease}"
+            );
         }
     }
 }

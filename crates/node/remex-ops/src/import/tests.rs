@@ -10,7 +10,7 @@ use remex_model::{Consistency, Error, ErrorCode, Key, KeyRange, ReadOptions, Val
 use super::*;
 use crate::Call;
 use crate::export::{DirectoryExport, Export, FileChange};
-use crate::fake::{Fake, Fault};
+use crate::fake::{Fake, Fault, fake_call};
 
 const CONSUL: &str = r#"[
 	{
@@ -78,7 +78,12 @@ async fn put(call: &Call, key: impl AsRef<[u8]>, value: Value) {
 }
 
 fn contents(fake: &Fake) -> Vec<(Key, Value)> {
-    fake.state().keys.iter().map(|(key, record)| (key.clone(), record.value.clone())).collect()
+    fake.state()
+        .store
+        .keys
+        .iter()
+        .map(|(key, record)| (key.clone(), record.value.clone()))
+        .collect()
 }
 
 fn keys(fake: &Fake) -> Vec<String> {
@@ -87,7 +92,7 @@ fn keys(fake: &Fake) -> Vec<String> {
 
 #[tokio::test]
 async fn export_and_import_keep_every_key_and_value() {
-    let ((from, source), (to, target)) = (Fake::new(), Fake::new());
+    let ((from, source), (to, target)) = (fake_call(), fake_call());
     let json = [
         "null",
         r#""blue""#,
@@ -119,7 +124,7 @@ async fn export_and_import_keep_every_key_and_value() {
 
 #[tokio::test]
 async fn export_that_is_cut_anywhere_does_not_prune() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     for key in ["a", "b", "c"] {
         put(&call, key, Value::json("1")).await;
     }
@@ -155,7 +160,7 @@ async fn each_format_is_detected_in_each_encoding() {
         (&list, true, 0),
     ] {
         for form in text::saved_forms(input.as_bytes()) {
-            let (fake, call) = Fake::new();
+            let (fake, call) = fake_call();
             let summary = import(&call, form, &ImportOptions::default()).await.unwrap();
             let [first, second] = &contents(&fake)[..] else { panic!("{input}") };
             assert_eq!(*first, ("app/a".into(), Value { bytes: "1".into(), json: is_json }));
@@ -166,7 +171,7 @@ async fn each_format_is_detected_in_each_encoding() {
 
 #[tokio::test]
 async fn invalid_input_is_named_and_writes_nothing() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     let line = |text: &str| format!("{LINES}\n{text}\n");
     for (input, detail) in [
         (line(r#"{"key":"z",}"#), "in, line 4: invalid JSON in column 12"),
@@ -203,7 +208,7 @@ async fn invalid_input_is_named_and_writes_nothing() {
 
 #[tokio::test]
 async fn prefix_is_added_only_to_keys_that_all_lack_it() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     import(&call, LINES, &pruning("app/")).await.unwrap();
     import(&call, LINES, &pruning("copy/")).await.unwrap();
     assert!(import(&call, export(&call).await, &pruning("app/")).await.is_err());
@@ -213,7 +218,7 @@ async fn prefix_is_added_only_to_keys_that_all_lack_it() {
 
 #[tokio::test]
 async fn forgotten_slash_does_not_prune_the_neighbors() {
-    let (fake, call) = Fake::new();
+    let (fake, call) = fake_call();
     import(&call, LINES, &pruning("app")).await.unwrap();
     put(&call, "app-prod/a", Value::default()).await;
     let error = import(&call, LINES, &pruning("app")).await.unwrap_err();
@@ -240,7 +245,7 @@ fn usual_mistakes_are_explained() {
 
 #[tokio::test]
 async fn export_over_an_earlier_export_is_exact() {
-    let ((_fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let ((_fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
     for value in ["\u{feff}secret\r\n", "secret\r\n", "secret\n", "secret"] {
         put(&call, "app/a", Value::raw(value)).await;
         export_directory(&call, folder.path(), false).await.unwrap();
@@ -250,7 +255,7 @@ async fn export_over_an_earlier_export_is_exact() {
 
 #[tokio::test]
 async fn repeated_import_writes_the_rest_and_few_changes_are_one_revision() {
-    let ((fake, call), options) = (Fake::new(), pruning("k/"));
+    let ((fake, call), options) = (fake_call(), pruning("k/"));
     let line = |number: u32| format!("{{\"key\":\"k/{number:04}\",\"value\":{number}}}\n");
     let lines: String = (0..2500).rev().map(line).collect();
     fake.fail_writes([Fault::Error(ErrorCode::RequestTooLarge), Fault::Error(ErrorCode::NoLeader)]);
@@ -264,7 +269,7 @@ async fn repeated_import_writes_the_rest_and_few_changes_are_one_revision() {
 
 #[tokio::test]
 async fn directory_keeps_values_and_ignores_what_editors_add() {
-    let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let ((fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
     let root = folder.path();
     put(&call, "app/a.json", Value::raw("{\"a\":\n1}")).await;
     put(&call, "app/b/broken.json", Value::raw("{")).await;
@@ -294,7 +299,7 @@ async fn key_that_cannot_be_a_file_stops_the_export_before_it_writes() {
     let names =
         ["", "/etc", "../x", "b/../../x", ".git/hooks/x", "b//c", "b/", "a/b", "b\0", &long, &deep];
     for name in names.map(str::as_bytes).into_iter().chain([&b"\xff"[..]]) {
-        let ((_, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+        let ((_, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
         for name in [b"a", b"a-".as_slice(), name] {
             put(&call, [b"app/", name].concat(), Value::default()).await;
         }
@@ -307,7 +312,7 @@ async fn key_that_cannot_be_a_file_stops_the_export_before_it_writes() {
 #[tokio::test]
 async fn links_lead_neither_export_nor_import_out_of_the_directory() {
     for target in ["../outside", "../outside/b", ".git/config", "missing"] {
-        let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+        let ((fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
         let (root, outside) = (folder.path().join("conf"), folder.path().join("outside/b"));
         for file in [&root.join(".git/config"), &outside] {
             fs::create_dir_all(file.parent().unwrap()).unwrap();
@@ -316,7 +321,7 @@ async fn links_lead_neither_export_nor_import_out_of_the_directory() {
         symlink(target, root.join("a")).unwrap();
         assert!(import_directory(&call, &root).await.unwrap_err().detail.contains("symbolic link"));
         for key in ["app/a", "app/a/b"] {
-            fake.state().keys.clear();
+            fake.state().store.keys.clear();
             put(&call, key, Value::raw("new")).await;
             assert!(
                 export_directory(&call, &root, true)
@@ -332,14 +337,14 @@ async fn links_lead_neither_export_nor_import_out_of_the_directory() {
 
 #[tokio::test]
 async fn second_export_deletes_files_only_if_it_prunes() {
-    let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let ((fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
     let root = folder.path();
     fs::write(root.join(".gitignore"), "").unwrap();
     for key in ["app/a", "app/b/c", "app/d/e"] {
         put(&call, key, Value::default()).await;
     }
     export_directory(&call, root, false).await.unwrap();
-    fake.state().keys.clear();
+    fake.state().store.keys.clear();
     assert!(export_directory(&call, root, true).await.is_err());
     assert_eq!(export_directory(&call, root, false).await.unwrap(), 3);
     for key in ["app/a/x", "app/b"] {
@@ -355,7 +360,7 @@ async fn second_export_deletes_files_only_if_it_prunes() {
 
 #[tokio::test]
 async fn indented_export_keeps_its_values_and_does_not_prune_if_it_is_cut() {
-    let (_fake, call) = Fake::new();
+    let (_fake, call) = fake_call();
     put(&call, "a", Value::json(r#"{"a b":[1,{"flags":"}"}]}"#)).await;
     put(&call, "b", Value::json("[ 1 ]\n")).await;
     let lines = String::from_utf8(export(&call).await).unwrap();
@@ -388,7 +393,7 @@ async fn edited_file_keeps_the_form_and_kind_of_its_value_or_warns() {
         (None, b"db2\n", raw("db2\n"), Some("keeps the final line break")),
         (None, b"a\nb\n", raw("a\nb\n"), None),
     ] {
-        let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+        let ((fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
         if let Some(stored) = stored {
             put(&call, "app/a", stored).await;
         }
@@ -405,7 +410,7 @@ async fn edited_file_keeps_the_form_and_kind_of_its_value_or_warns() {
 
 #[tokio::test]
 async fn links_are_followed_on_request_but_not_in_a_cycle() {
-    let ((fake, call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let ((fake, call), folder) = (fake_call(), tempfile::tempdir().unwrap());
     let [root, shared] = ["conf", "shared"].map(|name| folder.path().join(name));
     [&root, &shared].into_iter().try_for_each(fs::create_dir).unwrap();
     fs::write(shared.join("host"), "db1").unwrap();
@@ -427,7 +432,7 @@ async fn links_are_followed_on_request_but_not_in_a_cycle() {
 
 #[tokio::test]
 async fn failure_after_the_first_batch_does_not_claim_that_nothing_was_written() {
-    let ((fake, mut call), folder) = (Fake::new(), tempfile::tempdir().unwrap());
+    let ((fake, mut call), folder) = (fake_call(), tempfile::tempdir().unwrap());
     fs::write(folder.path().join("a"), "1").unwrap();
     fs::write(folder.path().join("b"), "{\"broken").unwrap();
     let source = Source::directory(folder.path(), &pruning("app/"), |_| ()).unwrap();

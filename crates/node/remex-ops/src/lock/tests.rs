@@ -8,11 +8,14 @@ use tokio::time::sleep;
 
 use super::*;
 use crate::Call;
-use crate::fake::{Fake, Fault};
+use crate::fake::{Fake, Fault, fake_call};
 
 const WAIT: Duration = Duration::from_secs(100);
 
 const NEW_LEASE: Lease = Lease::New(Duration::from_secs(9));
+
+/// The leases from 1 to this id exist from the start.
+const LEASES: u64 = 1_500;
 
 type Waiter = JoinHandle<Result<Acquisition, Error>>;
 
@@ -26,7 +29,8 @@ struct Jobs {
 
 impl Jobs {
     fn held() -> Self {
-        let (fake, call) = Fake::new();
+        let (fake, call) = fake_call();
+        fake.state().store.leases.extend((1..=LEASES).map(|lease| (lease, 9_000)));
         let jobs = Self { fake, call, reader: QueueReader::default(), name: LockName::new("jobs") };
         jobs.put(1, 1);
         jobs
@@ -53,9 +57,10 @@ impl Jobs {
         waiter
     }
 
+    /// Counts the keys and the new leases.
     fn keys_and_leases(&self) -> (usize, usize) {
         let state = self.fake.state();
-        (state.keys.len(), state.leases.len())
+        (state.store.keys.len(), state.store.leases.range(LEASES + 1..).count())
     }
 }
 
@@ -86,10 +91,10 @@ async fn clients_get_the_lock_in_their_order_and_only_the_next_one_wakes_up() {
     jobs.fake.state().lists.clear();
     jobs.delete(1).await;
     let second = granted(second).await;
-    assert_eq!((second.lease, second.revision), (9, Revision(2)));
+    assert_eq!((second.lease, second.revision), (9, Revision(3)));
     assert_eq!(jobs.fake.state().lists.len(), 1);
     release(&jobs.call, &jobs.name, Release::Key(second.key)).await.unwrap();
-    assert_eq!(granted(third).await.revision, Revision(3));
+    assert_eq!(granted(third).await.revision, Revision(4));
 }
 
 #[tokio::test(start_paused = true)]
@@ -144,7 +149,7 @@ async fn dropped_request_keeps_the_key_of_a_later_request_with_its_lease() {
     first.abort();
     settle().await;
     jobs.delete(1).await;
-    assert_eq!(granted(retry).await.revision, Revision(2));
+    assert_eq!(granted(retry).await.revision, Revision(3));
 }
 
 #[tokio::test(start_paused = true)]
@@ -163,7 +168,7 @@ async fn new_lease_is_renewed_during_the_wait_and_when_the_lock_is_granted() {
     sleep(Duration::from_secs(7)).await;
     jobs.delete(1).await;
     granted(waiter).await;
-    assert_eq!(jobs.fake.renewal_seconds(), [3, 6, 7]);
+    assert_eq!(jobs.fake.state().store.renewal_seconds, [3, 6, 7]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -199,12 +204,12 @@ async fn shutdown_ends_the_wait_and_the_permit_lasts_until_the_key_is_removed() 
 #[tokio::test(start_paused = true)]
 async fn long_queue_is_read_in_pages_without_values() {
     let jobs = Jobs::held();
-    (2..=1_500).rev().for_each(|lease| jobs.put(lease, lease));
+    (2..=LEASES).rev().for_each(|lease| jobs.put(lease, lease));
     let Jobs { call, reader, name, .. } = &jobs;
     let observed = wait_for_holder(call, reader, name, Revision(0), WAIT, pending());
     let (queue, value) = observed.await.unwrap();
     assert_eq!(value, Some("1".into()));
-    assert!(queue.waiters().map(|key| key.lease).eq((1_402..=1_500).rev()));
+    assert!(queue.waiters().map(|key| key.lease).eq((1_402..=LEASES).rev()));
     let lists = &jobs.fake.state().lists;
     assert!(lists.iter().all(|list| list.keys_only));
     assert_eq!(lists.last().unwrap().options.at, Some(queue.revision()));
@@ -254,5 +259,5 @@ async fn release_removes_only_keys_of_the_lock() {
         assert_eq!(error.code, ErrorCode::KeyNotFound);
     }
     release(&jobs.call, &jobs.name, Release::Lease(1)).await.unwrap();
-    assert!(jobs.fake.state().keys.keys().eq([&jobs.name.key(2)]));
+    assert!(jobs.fake.state().store.keys.keys().eq([&jobs.name.key(2)]));
 }

@@ -37,6 +37,15 @@ struct Shared {
     capacity: Capacity,
 }
 
+/// Keeps callers without a permission out of the queue, and returns the call for the further steps.
+async fn admit(call: &Call, key: &Key) -> Result<Call, Error> {
+    call.check_writable()?;
+    // This read makes the local reads of the rounds linearizable.
+    call.get(get(key, None), Consistency::Linearizable).await?;
+    call.permitted(Verb::Write, KeyRange::single(key), Consistency::Stale).await?;
+    Ok(call.clone().with_follow_up(true))
+}
+
 impl PatchQueues {
     /// Patches a key. The caller needs the permissions to read and to write it.
     ///
@@ -50,12 +59,8 @@ impl PatchQueues {
         call: &Call,
         request: PatchRequest,
     ) -> Result<PatchOutcome, ExtendedError> {
-        call.check_writable()?;
         let (deadline, key) = (call.deadline(), request.key.clone());
-        // These checks keep callers without a permission out of the queue. The read makes the local reads of the rounds linearizable.
-        call.get(get(&key, None), Consistency::Linearizable).await?;
-        call.permitted(Verb::Write, KeyRange::single(&key), Consistency::Stale).await?;
-        let (call, request) = (call.clone().with_follow_up(true), Arc::new(request));
+        let (call, request) = (admit(call, &key).await?, Arc::new(request));
         let (reply, replied) = oneshot::channel();
         self.enqueue(Waiter {
             call: call.clone(),
@@ -73,6 +78,20 @@ impl PatchQueues {
             patched.number = Some(read_number(&call, &key, path, *revision).await?);
         }
         Ok(patched)
+    }
+
+    /// Makes only the checks of [`PatchQueues::patch`].
+    ///
+    /// # Errors
+    /// The error that the patch would have.
+    pub async fn check(
+        &self,
+        call: &Call,
+        request: PatchRequest,
+    ) -> Result<Outcome, ExtendedError> {
+        let call = admit(call, &request.key).await?;
+        let check = async { Ok(round::check(&call, request, &self.0.capacity).await) };
+        within(call.deadline(), check, || call.late_read()).await?
     }
 
     fn queues(&self) -> MutexGuard<'_, HashMap<Key, mpsc::Sender<Waiter>>> {

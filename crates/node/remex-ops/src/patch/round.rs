@@ -8,14 +8,15 @@ use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
 use remex_model::{
-    Base, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, Get, GetResponse,
-    Key, Outcome, ReadOptions, Reason, Refusal, Revision, Value, Written,
+    Base, Command, Consistency, Error, ErrorCode, ExtendedCommand, ExtendedError, Failure, Get,
+    GetResponse, Key, Outcome, ReadOptions, Reason, Refusal, Revision, Value, Write, Written,
 };
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
 
 use super::turns::Turns;
 use super::{PatchOutcome, PatchRequest};
 use crate::Call;
+use crate::compute::compute;
 use crate::deadline::now;
 use crate::json::NewValue;
 
@@ -109,6 +110,28 @@ pub(super) async fn run(
         tokio::time::sleep(pause).await;
     }
     remaining
+}
+
+/// Plans a round with one request, and checks its put without proposing it.
+pub(super) async fn check(
+    call: &Call,
+    request: PatchRequest,
+    capacity: &Capacity,
+) -> Result<Outcome, ExtendedError> {
+    let (computing, key) = (capacity.computing.acquire().await, request.key.clone());
+    let found = call.get(get(&key, None), Consistency::Stale).await?;
+    let bytes_max = call.service().limits().value_bytes_max;
+    let mut plan = compute(move || plan(&found, &[Arc::new(request)], bytes_max)).await?;
+    let _memory = capacity.reserve(&plan).await;
+    drop(computing);
+    match plan.pop().flatten().expect("a round plans its first request").1 {
+        Step::Fail(failure) => failure,
+        Step::Put(_, new) => {
+            let writes = vec![Write::Put { key, value: Value::json(new.bytes), lease: 0 }];
+            let command = Command { writes, ..Command::default() };
+            Ok(call.check_write(command.into(), false).await?.outcome)
+        }
+    }
 }
 
 pub(super) fn get(key: &Key, at: Option<Revision>) -> Get {

@@ -199,7 +199,7 @@ async fn write(
         Outcome::KeyReused { .. } => {
             let detail = "the idempotency key was already used for another request";
             Err(Error::new(ErrorCode::Conflict, detail)
-                .hint("use a new Idempotency-Key for each write, and the same one for its retries"))
+                .hint("use a new idempotency key for each write, and the same one for its retries"))
         }
         outcome => Call::written(outcome),
     }
@@ -261,6 +261,5 @@ pub async fn earlier_value(call: &Call, key: &Key, revision: Revision) -> Result
         let key = String::from_utf8_lossy(key.as_bytes());
         let detail = format!("the key `{key}` did not exist at revision {revision}");
         Error::new(ErrorCode::KeyNotFound, detail)
-            .hint("to delete the key, send DELETE; GET /v1/history/{key} lists its revisions")
     })
 }

@@ -1,4 +1,4 @@
-//! The files of backups: their names, the [`Storage`] that has them, and their retention.
+//! Backups: the jobs that create them, the names of their files, the [`Storage`] that has them, and their retention.
 //!
 //! A backup is a snapshot. `offline` verifies and restores it, and the leader creates it when a job is due.
 //!
@@ -8,8 +8,11 @@
 //!
 //! This crate has only directories. A program adds S3 with [`Node::set_object_storage`](crate::Node::set_object_storage).
 
+pub(crate) mod access;
 mod directory;
 pub(crate) mod names;
+pub(crate) mod runner;
+pub(crate) mod service;
 pub(crate) mod upload;
 
 use std::io::{self, Read};

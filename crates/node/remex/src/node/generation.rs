@@ -23,7 +23,8 @@ use crate::disk::applied_file::AppliedFile;
 use crate::disk::peer_marks::{PeerMarks, PeerMarksFile};
 use crate::disk::random;
 use crate::disk::replica_storage::NodeStorage;
-use crate::membership::service::{JoinedCluster, RunningReplica};
+use crate::membership::identity::JoinedCluster;
+use crate::membership::local::RunningReplica;
 use crate::peers::cluster::Cluster;
 use crate::peers::connections;
 use crate::replica::background::BackgroundThreads;
@@ -73,17 +74,16 @@ impl Generation {
         joined_cluster: &JoinedCluster,
     ) -> Result<(Self, Ended), RecoveryFailure> {
         let session = random::id()?;
-        let NodeContext { config, directory, membership_service, status, measurements, .. } =
-            &**node_context;
-        let local = membership_service.local_member();
+        let NodeContext { config, directory, local, status, measurements, .. } = &**node_context;
+        let member = local.member();
         let parameters = RecoveryParameters {
             config,
             space: node_context.space_options,
             directory,
             cluster: joined_cluster.cluster,
-            node: local.id,
+            node: member.id,
             initial_members: &joined_cluster.members,
-            has_log: membership_service.has_log(),
+            has_log: local.identity.has_log(),
             session,
         };
         if !parameters.has_log {
@@ -91,7 +91,7 @@ impl Generation {
             PeerMarks::forget(directory).map_err(|source| OpenError::DataDir { path, source })?;
         }
         let parts = recovery::open(&parameters, &node_context.snapshot_dir)?;
-        membership_service.record_log()?;
+        local.identity.record_log()?;
         if parts.installed {
             measurements.snapshots_installed.add();
         }
@@ -103,7 +103,7 @@ impl Generation {
         });
         let cluster = Cluster::new(
             joined_cluster.cluster,
-            local,
+            member,
             session,
             Arc::clone(status),
             marks,
@@ -124,7 +124,7 @@ impl Generation {
         parts: RecoveredReplica,
         cluster: Arc<Cluster>,
     ) -> Result<(Self, Ended), OpenError> {
-        let NodeContext { config, membership_service, requests, status, hub, measurements, .. } =
+        let NodeContext { config, local, requests, status, hub, measurements, .. } =
             &**node_context;
         let inbox = Arc::new(DriverInbox::default());
         let snapshot_server = Arc::new(SnapshotServer::new(
@@ -164,7 +164,7 @@ impl Generation {
         let is_replayed = driver.replay().map_err(|ending| inbox.end(ending)).is_ok();
         requests.adopt_state(&read(&parts.state));
         let (driver, runtime, ended) = spawn_driver(driver).map_err(thread_error)?;
-        membership_service.set_running(RunningReplica {
+        local.set_running(RunningReplica {
             cluster: Arc::clone(&cluster),
             inbox: Arc::clone(&inbox),
             runtime,
@@ -217,9 +217,9 @@ impl Generation {
 
     /// Stops the driver thread. Before that, writes the state to the storage engine, unless `at_once` is set.
     fn stop_driver(&mut self, at_once: bool) -> Step {
-        let NodeContext { membership_service, requests, status, .. } = &*self.node_context;
+        let NodeContext { local, requests, status, .. } = &*self.node_context;
         requests.stop();
-        membership_service.clear_running();
+        local.clear_running();
         match at_once {
             true => self.inbox.end(Step::Stop),
             false => self.inbox.push_urgent(Input::Stop),
@@ -282,7 +282,7 @@ fn tasks(
     fetcher: Arc<SnapshotFetcher>,
 ) -> JoinSet<()> {
     let mut tasks = JoinSet::new();
-    let timeouts = node_context.membership_service.timeouts;
+    let timeouts = node_context.local.timeouts;
     let join = Arc::clone(&node_context.search_list);
     tasks.spawn(connections::run(Arc::clone(cluster), Arc::clone(inbox), timeouts, join));
     let snapshot_dir = node_context.snapshot_dir.clone();

@@ -11,6 +11,7 @@ use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
 use crate::backup::OpenObjectStorage;
+use crate::backup::service::BackupService;
 use crate::config::security::{SecurityOptions, watch_certificates};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::holds_anything;
@@ -18,8 +19,11 @@ use crate::disk::identity::{Identity, Phase};
 use crate::disk::placement;
 use crate::disk::protections::Protections;
 use crate::disk::replica_storage::SnapshotDir;
+use crate::membership::changes::maintenance;
 use crate::membership::listener;
-use crate::membership::service::MembershipService;
+use crate::membership::local::LocalNode;
+use crate::membership::parts::MembershipParts;
+use crate::node::admin::NodeAdmin;
 use crate::node::generation::Generation;
 use crate::node::start_checks::{
     check_before_opening, check_ca_has_no_cluster, check_certificate, check_identity,
@@ -32,12 +36,11 @@ use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::requests::lease_cleanup::clean_up_leases;
-use crate::requests::{backups, monitor};
 use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
 use crate::unpoisoned::lock;
-use crate::{Config, Fatal, OpenError, SpaceOptions};
+use crate::{Config, Fatal, OpenError, SpaceOptions, backup, monitor};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::node";
@@ -59,6 +62,7 @@ const GENERATION_CHANGE_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Debug)]
 pub struct Node {
     pub(crate) node_context: Arc<NodeContext>,
+    admin: Arc<NodeAdmin>,
     slot: Arc<GenerationSlot>,
     peer_port: PeerPort,
     peer_address: SocketAddr,
@@ -126,61 +130,33 @@ impl Node {
         protections.map_or(Ok(()), |changed| changed.store(&directory))?;
         let is_single = identity.phase == Phase::Fresh && config.join.is_empty() && !config.wait;
         let advertised = config.peer_advertise.clone().unwrap_or_else(|| peer_address.to_string());
-        let ours = Arc::clone(&directory);
-        let service = MembershipService::new(ours, identity, advertised, &config);
-        let membership_service = Arc::new(service.with_option_names(options.option_names));
-        let measurements = Arc::clone(&membership_service.measurements);
-        let requests = RequestHandler::new(
-            &config,
-            Arc::clone(&membership_service),
-            Arc::clone(&measurements),
-        );
-        let node_context = Arc::new(NodeContext {
-            snapshot_dir: SnapshotDir::open(directory.snapshots())?,
-            directory,
-            requests: Arc::new(requests),
-            membership_service,
-            status: Arc::new(PublishedStatus::default()),
-            hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::disk::random::id()?))),
-            measurements,
-            search_list: Arc::new(config.join.clone().into()),
-            started: Instant::now(),
-            security_options: options.clone(),
-            space_options: space,
-            observations: Default::default(),
-            disk_probe: Default::default(),
-            backup_access: Default::default(),
-            short_histories: Default::default(),
-            reached_limits: Default::default(),
-            config,
-        });
+        let local = LocalNode::new(Arc::clone(&directory), identity, advertised, &config);
+        let node_context = Arc::new(new_context(config, options, space, directory, local)?);
         let slot = Arc::new(GenerationSlot::default());
         if is_single {
             check_ca_has_no_cluster(&node_context.config)?;
-            let created = node_context.membership_service.create_single_node_cluster()?;
+            let created = node_context.membership.joiner.creator.create_single_node_cluster()?;
             tracing::info!(
                 target: LOG_TARGET,
                 cluster = %created.cluster, "created a cluster of one node"
             );
         }
-        let started = match node_context.membership_service.joined_cluster() {
+        let started = match node_context.local.identity.joined_cluster() {
             Some(joined) => supervisor::open_first(&node_context, &slot, &joined)?,
             None => Err(Step::Join),
         };
         let mut tasks = JoinSet::new();
         tasks.spawn(supervisor::run(Arc::clone(&node_context), Arc::clone(&slot), started));
-        spawn_services(&node_context, &mut tasks);
+        let admin = Arc::new(NodeAdmin::new(Arc::clone(&node_context)));
+        spawn_services(&admin, &mut tasks);
         let (peer_port, transferred) = PeerPort::new();
-        tasks.spawn(listener::run(
-            socket,
-            transferred,
-            Arc::clone(&node_context.membership_service),
-        ));
-        tasks.spawn(Arc::clone(&node_context.membership_service).watch_conflicts());
-        let node = Self { node_context, slot, peer_port, peer_address, tasks, closed: false };
+        tasks.spawn(listener::run(socket, transferred, Arc::clone(&node_context.membership)));
+        tasks.spawn(Arc::clone(&node_context.membership.conflicts).watch());
+        let node =
+            Self { node_context, admin, slot, peer_port, peer_address, tasks, closed: false };
         // The node searches for another cluster with the same `--join` list before it serves the first
         // request. So two such clusters never serve clients at the same time.
-        match node.node_context.membership_service.find_conflict().await {
+        match node.node_context.membership.conflicts.find().await {
             Some(conflict) => Err(OpenError::Conflict(conflict)),
             None => Ok(node),
         }
@@ -202,7 +178,7 @@ impl Node {
 
     /// Returns the interface for the status and the administration of the node and its cluster.
     pub fn admin(&self) -> Arc<dyn Admin> {
-        Arc::clone(&self.node_context) as Arc<dyn Admin>
+        Arc::clone(&self.admin) as Arc<dyn Admin>
     }
 
     /// Returns the port that accepts peer connections from another listener. With `Config::single_port`, all
@@ -232,7 +208,7 @@ impl Node {
 
     /// Lets the node store backups in S3. Without this call, it can use only directories. Only the first call has an effect.
     pub fn set_object_storage(&self, open: OpenObjectStorage) {
-        self.node_context.backup_access.open_objects.get_or_init(|| open);
+        self.admin.backups.access.open_objects.get_or_init(|| open);
     }
 
     /// Waits until the node fails, and returns the reason. Reasons are a failing disk, damaged data that no
@@ -317,18 +293,53 @@ impl Drop for Node {
     }
 }
 
+/// Builds the parts that exist as long as the node.
+fn new_context(
+    config: Config,
+    options: &SecurityOptions,
+    space: SpaceOptions,
+    directory: Arc<Directory>,
+    local: LocalNode,
+) -> Result<NodeContext, OpenError> {
+    let (local, rules, measurements) = (Arc::new(local), Arc::default(), Arc::default());
+    let membership = Arc::new(MembershipParts::new(
+        Arc::clone(&local),
+        &config,
+        options.option_names,
+        Arc::clone(&rules),
+        Arc::clone(&measurements),
+    ));
+    let requests =
+        RequestHandler::new(&config, Arc::clone(&membership), rules, Arc::clone(&measurements));
+    Ok(NodeContext {
+        snapshot_dir: SnapshotDir::open(directory.snapshots())?,
+        directory,
+        requests: Arc::new(requests),
+        local,
+        membership,
+        status: Arc::new(PublishedStatus::default()),
+        hub: Arc::new(Hub::new(remex_replica::watch::Options::new(crate::disk::random::id()?))),
+        measurements,
+        search_list: Arc::new(config.join.clone().into()),
+        started: Instant::now(),
+        security_options: options.clone(),
+        space_options: space,
+        config,
+    })
+}
+
 /// Starts the tasks that work with every generation of the replica.
-fn spawn_services(node_context: &Arc<NodeContext>, tasks: &mut JoinSet<()>) {
-    let NodeContext { membership_service, config, security_options, hub, .. } = &**node_context;
-    tasks.spawn(Arc::clone(membership_service).maintain());
-    tasks.spawn(send_own_requests(Arc::clone(node_context)));
+fn spawn_services(admin: &NodeAdmin, tasks: &mut JoinSet<()>) {
+    let NodeContext { membership, config, security_options, hub, .. } = &*admin.node;
+    tasks.spawn(maintenance::run(Arc::clone(&membership.local)));
+    tasks.spawn(send_own_requests(Arc::clone(&admin.node), Arc::clone(&admin.backups)));
     tasks.spawn(run_hub(Arc::clone(hub)));
     for tls in config.security.tls.iter().chain(security_options.client_port.tls()) {
         tasks.spawn(watch_certificates(Arc::clone(tls)));
     }
-    let report_source = Arc::downgrade(node_context);
-    membership_service.report_source.get_or_init(|| report_source);
-    tasks.spawn(monitor::collector::run(Arc::clone(node_context)));
+    let report_source = Arc::downgrade(&admin.monitor);
+    membership.report_source.get_or_init(|| report_source);
+    tasks.spawn(monitor::collector::run(Arc::clone(&admin.monitor)));
 }
 
 /// Maximum number of connections on the peer port that the node has not accepted yet. The default is only 128.
@@ -361,15 +372,15 @@ fn unlock(node_context: &NodeContext, stopped: bool) {
 }
 
 /// Sends the requests that have no client, until the node begins to stop.
-async fn send_own_requests(node_context: Arc<NodeContext>) {
+async fn send_own_requests(node_context: Arc<NodeContext>, backups: Arc<BackupService>) {
     let settings = store_first_values(Arc::clone(&node_context));
     let audit = record_in_background(Arc::clone(&node_context));
     let leases = clean_up_leases(&node_context);
     let users = monitor::security::warn_without_users(Arc::clone(&node_context));
     tokio::select! {
         ((), (), (), ()) = async { tokio::join!(settings, audit, leases, users) } => {}
-        () = backups::runner::run(&node_context) => {}
-        () = backups::access::test_regularly(&node_context) => {}
+        () = backup::runner::run(&backups) => {}
+        () = backups.access.test_regularly(&*backups) => {}
         () = node_context.requests.drained() => {}
     }
 }

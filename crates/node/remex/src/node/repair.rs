@@ -22,7 +22,8 @@ use crate::disk::random;
 use crate::disk::replica_storage::NodeStorage;
 use crate::peers::protocol::client::send_request_to_leader;
 use crate::peers::protocol::handshake::{Handshake, Purpose, Refusal, RefusalCode};
-use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::peers::protocol::request::PeerRequest;
+use crate::peers::protocol::response::PeerResponse;
 use crate::replica::recovery::{self, StorageSizes, log_options};
 use crate::replica::snapshots;
 use crate::requests::context::NodeContext;
@@ -51,8 +52,8 @@ pub(crate) async fn run(node_context: &NodeContext, step: &Step) -> Result<Step,
 
 /// Returns the peer addresses of all other members, and the addresses in the settings.
 pub(crate) fn addresses(node_context: &NodeContext) -> Vec<String> {
-    let mut addresses = PeerMarks::read(&node_context.directory)
-        .addresses(node_context.membership_service.local_member().id);
+    let mut addresses =
+        PeerMarks::read(&node_context.directory).addresses(node_context.local.member().id);
     for address in &node_context.config.join {
         if !addresses.contains(address) {
             addresses.push(address.clone());
@@ -62,8 +63,8 @@ pub(crate) fn addresses(node_context: &NodeContext) -> Vec<String> {
 }
 
 fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, OpenError> {
-    let NodeContext { config, directory, snapshot_dir, membership_service, .. } = node_context;
-    let Some(cluster) = membership_service.cluster() else {
+    let NodeContext { config, directory, snapshot_dir, local, .. } = node_context;
+    let Some(cluster) = local.identity.cluster() else {
         return Err(OpenError::Recovery(damage.to_string()));
     };
     if addresses(node_context).is_empty() {
@@ -76,8 +77,7 @@ fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, Op
     }
     node_context.measurements.report_repair(damage);
     let StorageSizes { segment_bytes, .. } = StorageSizes::of(config, directory)?;
-    let options =
-        log_options(cluster, membership_service.local_member().id, segment_bytes, random::id()?);
+    let options = log_options(cluster, local.member().id, segment_bytes, random::id()?);
     let storage = NodeStorage {
         directory: Arc::clone(directory),
         snapshots: snapshot_dir.clone(),
@@ -104,15 +104,15 @@ async fn fetch_engine(
     at_least: Index,
     position: Mark,
 ) -> Result<Step, OpenError> {
-    let NodeContext { membership_service, directory, snapshot_dir, .. } = node_context;
+    let NodeContext { local, directory, snapshot_dir, .. } = node_context;
     let (purpose, session) = (Purpose::Fetch, random::id()?);
-    let handshake = Handshake { purpose, session, position, ..membership_service.handshake() };
+    let handshake = Handshake { purpose, session, position, ..local.handshake() };
     let addresses = addresses(node_context);
     let mut logged = String::new();
     loop {
         for address in &addresses {
             let target = (directory, snapshot_dir);
-            let security = &membership_service.security;
+            let security = &local.security;
             let error =
                 match snapshots::fetch(security, address, None, &handshake, at_least, target).await
                 {
@@ -146,9 +146,9 @@ async fn fetch_engine(
 
 /// Gives the node a new node id, once the leader confirms that the other members have a quorum without it.
 async fn rejoin(node_context: &NodeContext, step: &Step) -> Result<Step, OpenError> {
-    let NodeContext { membership_service, .. } = node_context;
-    let Some(cluster) = membership_service.cluster() else { return Ok(Step::Join) };
-    let (handshake, limit) = (membership_service.handshake(), membership_service.timeouts.request);
+    let NodeContext { local, .. } = node_context;
+    let Some(cluster) = local.identity.cluster() else { return Ok(Step::Join) };
+    let (handshake, limit) = (local.handshake(), local.timeouts.request);
     let addresses = addresses(node_context);
     let mut logged = String::new();
     loop {
@@ -168,7 +168,7 @@ async fn rejoin(node_context: &NodeContext, step: &Step) -> Result<Step, OpenErr
             {
                 Ok(PeerResponse::Accepted) => {
                     let phase = Phase::Rejoining { cluster, addresses };
-                    return membership_service.reset_identity(phase).map(|()| step.next());
+                    return local.identity.reset(phase).map(|()| step.next());
                 }
                 Ok(PeerResponse::Error(error)) if error.code == ErrorCode::MemberNotFound => {
                     return Ok(Step::Leave(error.detail));

@@ -6,7 +6,7 @@ use crate::config::security::SecurityOptions;
 use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
-use crate::membership::service::REJOIN;
+use crate::membership::errors::REJOIN;
 use crate::{Config, OpenError};
 
 /// Runs the checks of a start that need no lock, so the node may be running.

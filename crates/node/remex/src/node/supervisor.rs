@@ -8,7 +8,7 @@ use remex_replica::Step;
 use tokio::sync::OwnedMutexGuard;
 
 use crate::disk::identity::Phase;
-use crate::membership::service::JoinedCluster;
+use crate::membership::identity::JoinedCluster;
 use crate::node::generation::{Ended, Generation, driver_panicked};
 use crate::node::repair;
 use crate::replica::recovery::{self, RecoveryFailure};
@@ -146,11 +146,11 @@ async fn stop_generation(slot: &GenerationSlot) {
 /// Stores that the node was removed from its cluster. If the settings allow it, the node gets a new identity,
 /// and waits until a member adds it.
 fn leave(node_context: &NodeContext, reason: &str) -> Result<Step, Fatal> {
-    let removed = node_context.membership_service.removed(reason);
+    let removed = node_context.local.identity.record_removal(reason);
     if !node_context.config.wait_after_removal || !matches!(removed, Fatal::Removed(_)) {
         return Err(removed);
     }
-    let reset = node_context.membership_service.reset_identity(Phase::Fresh);
+    let reset = node_context.local.identity.reset(Phase::Fresh);
     reset.map_err(|error| Fatal::Failed(error.to_string()))?;
     node_context.status.set_stage(Stage::Waiting);
     tracing::info!(
@@ -167,11 +167,11 @@ async fn open(
 ) -> Result<Started, Fatal> {
     let NodeContext { config, status, .. } = &**node_context;
     let failed = |error: OpenError| Fatal::Failed(error.to_string());
-    if node_context.membership_service.phase() == Phase::Fresh {
+    if node_context.local.identity.phase() == Phase::Fresh {
         status.set_stage(Stage::Waiting);
     }
     let entering =
-        node_context.membership_service.enter_cluster(&config.join, config.expected(), config.wait);
+        node_context.membership.joiner.enter_cluster(&config.join, config.expected(), config.wait);
     let joined_cluster = entering.await.map_err(failed)?;
     let mut is_logged = false;
     loop {

@@ -81,9 +81,7 @@ pub(crate) async fn record_in_background(node: Arc<NodeContext>) {
         if tokio::time::timeout(RETRY_PAUSE, memberships.changed()).await.is_ok() {
             let before =
                 std::mem::replace(&mut members, describe_members(&memberships.borrow_and_update()));
-            if before != members
-                && node.status.leader() == Some(node.membership_service.local_member().id)
-            {
+            if before != members && node.status.leader() == Some(node.local.member().id) {
                 let context = Context::of_node(Instant::now() + 2 * TIMEOUT);
                 node.audit(&context, "cluster.members", &format!("the members are {members}"))
                     .await;

@@ -114,7 +114,7 @@ impl RequestHandler {
         if work.range_keys > Write::DELETE_RANGE_KEYS_MAX {
             let version = ClusterVersion::LARGE_LEASES;
             // Without this version, applying the transaction refuses it if its selected branch has too many keys.
-            self.membership_service.require_version(version, context).await.ok();
+            self.membership.leader.require_version(version, context).await.ok();
         }
         let bytes = Shape::of(op, &self.limits.large_values).paced(work.bytes);
         self.pace(context, bytes + JSON_FACTOR * work.json_bytes).await

@@ -20,14 +20,14 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(2);
 
 impl NodeContext {
     /// See [`remex_model::Admin::defragment`].
-    pub(super) async fn defragment_engine(&self, context: &Context<'_>) -> Result<(), Error> {
+    pub(crate) async fn defragment_engine(&self, context: &Context<'_>) -> Result<(), Error> {
         let requests = &self.requests;
         requests.check_open()?;
         requests.authorize(context, Need::Root).await?;
         self.audit(
             context,
             "data.defragment",
-            &format!("defragment the member {}", self.membership_service.local_member().name),
+            &format!("defragment the member {}", self.local.member().name),
         )
         .await;
         // Another member may have received the compaction just now. Without a quorum, the mark of this node must do.

@@ -17,7 +17,7 @@ use tokio::sync::{Notify, Semaphore, oneshot, watch};
 
 use crate::Config;
 use crate::disk::identity::Phase;
-use crate::membership::service::MembershipService;
+use crate::membership::parts::MembershipParts;
 use crate::replica::handle::{ReplicaHandle, RequestFailure, remaining_time, stopped};
 use crate::requests::pacer::Pacer;
 use crate::requests::passwords::Passwords;
@@ -64,7 +64,7 @@ pub(crate) struct RequestHandler {
     draining: watch::Sender<bool>,
     replica: ArcSwapOption<ReplicaHandle>,
     started: Notify,
-    pub(crate) membership_service: Arc<MembershipService>,
+    pub(crate) membership: Arc<MembershipParts>,
     waits: bool,
     measurements: Arc<Measurements>,
     pub(crate) large_deletes: Semaphore,
@@ -87,7 +87,8 @@ pub(crate) struct RequestHandler {
 impl RequestHandler {
     pub(crate) fn new(
         config: &Config,
-        membership_service: Arc<MembershipService>,
+        membership: Arc<MembershipParts>,
+        rules: Arc<NodeRules>,
         measurements: Arc<Measurements>,
     ) -> Self {
         Self {
@@ -96,8 +97,8 @@ impl RequestHandler {
             draining: watch::Sender::new(false),
             replica: ArcSwapOption::empty(),
             started: Notify::new(),
-            rules: Arc::clone(&membership_service.rules),
-            membership_service,
+            rules,
+            membership,
             clock: Arc::default(),
             waits: config.wait,
             measurements,
@@ -183,8 +184,8 @@ impl RequestHandler {
         if let Some(replica) = self.ready_replica() {
             return Ok(replica);
         }
-        if self.waits && self.membership_service.phase() == Phase::Fresh {
-            let address = self.membership_service.local_member().peer_address;
+        if self.waits && self.membership.local.identity.phase() == Phase::Fresh {
+            let address = self.membership.local.member().peer_address;
             let detail = "this node is not part of a cluster; it waits until a member adds it";
             return Err(Error::new(ErrorCode::NotReady, detail)
                 .hint(format!(
@@ -333,7 +334,7 @@ impl RequestHandler {
         let _active = self.enter_queue(context, write.command.len()).await?;
         loop {
             let replica = self.wait_for_replica(context).await?;
-            if self.membership_service.is_newly_restored() {
+            if self.membership.restored.is_waiting() {
                 Box::pin(self.wait_for_voters(context, &replica)).await?;
             }
             if write.version > ClusterVersion::FIRST {
@@ -397,7 +398,7 @@ impl RequestHandler {
         let mut memberships = replica.cluster.status.watch_membership();
         loop {
             let membership = Arc::clone(&memberships.borrow_and_update());
-            let Err(error) = self.membership_service.check_restored(&membership) else {
+            let Err(error) = self.membership.restored.check(&membership) else {
                 return Ok(());
             };
             self.wait(context, memberships.changed(), || error).await?.ok();

@@ -112,7 +112,7 @@ impl RequestHandler {
     /// keys are deleted at once, as older versions of Remex do.
     pub(crate) async fn enable_lease_steps(&self, context: &Context<'_>) {
         let version = ClusterVersion::LARGE_LEASES;
-        if let Err(error) = self.membership_service.require_version(version, context).await {
+        if let Err(error) = self.membership.leader.require_version(version, context).await {
             tracing::warn!(
                 reason = error.detail,
                 "cannot delete the keys of large leases in steps; other requests wait when they end"

@@ -18,7 +18,7 @@ impl RequestHandler {
         context: &Context<'_>,
         version: ClusterVersion,
     ) -> Result<(), Error> {
-        self.membership_service.require_version(version, context).await.inspect_err(|error| {
+        self.membership.leader.require_version(version, context).await.inspect_err(|error| {
             if error.code == ErrorCode::NotReady && !context.caller.is_node() {
                 self.limits.refusals.record(RefusalCause::ClusterVersion, &error.detail);
             }

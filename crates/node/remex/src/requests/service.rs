@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use futures_util::TryFutureExt;
-use remex_command::{Proposal, Receipt};
+use remex_command::{Applied, Proposal, Receipt};
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Get, GetResponse,
-    HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime, Outcome,
-    ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, Scan, Scanner, Service,
+    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Forecast, Get,
+    GetResponse, HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime,
+    Outcome, ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, Scan, Scanner, Service,
     Settings, Watch, Watcher as WatcherPort,
 };
 
@@ -163,6 +163,20 @@ impl Service for NodeContext {
         command: ExtendedCommand,
     ) -> ResultFuture<'a, Outcome> {
         self.write_released(context, Proposal::from_extended(command))
+    }
+
+    fn check_write<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        command: ExtendedCommand,
+    ) -> ResultFuture<'a, Forecast> {
+        let checked = self.requests.check_write(context, Proposal::from_extended(command));
+        Box::pin(checked.map_ok(|(revision, branches)| match branches {
+            Ok(branches) => Forecast::accepted(revision, branches),
+            Err(declined) => {
+                Receipt { revision, applied: Applied::Declined(declined) }.into_outcome().into()
+            }
+        }))
     }
 
     fn watch<'a>(

@@ -53,7 +53,7 @@ const HISTORIES: Table = Table {
 };
 
 /// Returns whether the table of erased keys refuses root, or all other users.
-pub(super) fn is_forget_table_full(state: &State<LsmEngine>) -> bool {
+pub(crate) fn is_forget_table_full(state: &State<LsmEngine>) -> bool {
     let used: usize = state.erased_keys().map(|(_, bytes)| bytes).sum();
     match state.rules().is_enabled {
         true => Pool::new(ERASED_KEYS.shared, used).is_full_for_users(),

@@ -8,6 +8,7 @@ use remex_model::{
     Caller, Command, Context, ErrorCode, KeyRange, List, NodeId, SESSION_ID_MIN, Value, Write,
     lock_key,
 };
+use remex_testkit::wait;
 
 use crate::peers::no_leader::unconfirmed;
 use crate::unpoisoned::read;
@@ -97,11 +98,9 @@ async fn removed_user_loses_sessions_and_long_locks_but_no_data() {
     let user = Name::new("ada").unwrap();
     change(&node, RuleChange::RemoveUser(user)).await;
     change(&node, RuleChange::AddUser { user, password: None, roles: [].into() }).await;
-    let (replica, begin) = (node.node_context.requests.replica().unwrap(), Instant::now());
-    while read(&replica.state).session_count() > 1 {
-        assert!(begin.elapsed() < TIMEOUT, "the sessions of the removed user remain");
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
+    let replica = node.node_context.requests.replica().unwrap();
+    let have_ended = async || read(&replica.state).session_count() <= 1;
+    wait::until_async("the end of the user's sessions", have_ended).await;
     {
         let state = read(&replica.state);
         assert_eq!(state.leases().map(|it| it.lease).collect::<Vec<_>>(), [1, 4, 5]);

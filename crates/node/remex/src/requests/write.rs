@@ -1,11 +1,11 @@
-//! The path of every write of a client: its admission, and the choice between one proposal, several and none.
+//! The path of every write of a client: after its admission, it becomes one proposal, several steps, or a read.
 
 use bytes::Bytes;
-use remex_command::{Action, Op, Proposal, Receipt, Touch};
+use remex_command::{Action, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
-    Context, Error, ErrorCode, Key, Limits, SESSION_ID_MIN, SettingChange, SettingId, Transaction,
-    Write,
+    Context, Error, ErrorCode, Failure, Key, Limits, Origin, Revision, SESSION_ID_MIN,
+    SettingChange, SettingId, Transaction, Write,
 };
 
 use crate::requests::bulk::may_be_bulk;
@@ -15,7 +15,7 @@ use crate::requests::tables::Addition;
 use crate::unpoisoned::read;
 
 impl RequestHandler {
-    /// Checks a proposal and carries it out. The boxes keep the future of a put small, which is copied several times.
+    /// Checks a proposal and carries it out. The future of a put is copied several times, so the boxes keep it small.
     pub(super) async fn write(
         &self,
         context: &Context<'_>,
@@ -47,8 +47,32 @@ impl RequestHandler {
         }
     }
 
-    /// Checks permissions, rates and limits. Keep the addition until the write has a result.
-    pub(super) async fn admit_write(
+    /// Makes the checks of [`Self::write`] and of the state for a dry run, and proposes nothing. Returns the current revision
+    /// and the result of [`remex_state::State::forecast`].
+    pub(super) async fn check_write(
+        &self,
+        context: &Context<'_>,
+        Proposal { op, .. }: Proposal,
+    ) -> Result<(Revision, Result<Vec<bool>, Declined>), Error> {
+        let proposal =
+            Proposal { origin: Some(Box::new(Origin::of(context))), request_key: None, op };
+        let (identity, _addition) = self.admit_write(context, &proposal).await?;
+        let replica = self.wait_readable(context, None).await?;
+        if may_be_bulk(&proposal.op, &self.limits.get(), &self.limits.large_values) {
+            self.check_work(context, &identity, &proposal).await?;
+        }
+        let forecast = replica.read_in_thread(move |replica| {
+            let state = read(&replica.state);
+            Ok((state.revision(), state.forecast(&proposal)?))
+        });
+        match forecast.await? {
+            (_, Err(Declined::Failed(Failure::Rejected(error)))) => Err(*error),
+            forecast => Ok(forecast),
+        }
+    }
+
+    /// Checks permissions, rates and limits. The caller must keep the [`Addition`] until the write has a result.
+    async fn admit_write(
         &self,
         context: &Context<'_>,
         proposal: &Proposal,

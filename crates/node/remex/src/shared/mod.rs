@@ -10,7 +10,6 @@ pub(crate) mod driver_inbox;
 pub(crate) mod large_values;
 pub(crate) mod limits;
 pub(crate) mod measurements;
-pub(crate) mod observation;
 pub(crate) mod prefixes;
 pub(crate) mod quotas;
 pub(crate) mod refusals;

@@ -71,7 +71,7 @@ impl NodeQuotas {
         self.0.load().get(scope).map_or(0, |(_, meter)| lock(meter).watches)
     }
 
-    /// Counts an authorized request that is no [`Op`].
+    /// Counts an authorized request that is not an [`Op`].
     pub(crate) fn admit(
         &self,
         context: &Context<'_>,

@@ -50,6 +50,7 @@ pub struct Store {
 /// The running node, which all clones of a [`Store`] share. The last clone drops the node.
 pub(super) struct Shared {
     pub(super) node_context: Arc<NodeContext>,
+    pub(super) admin: Arc<dyn Admin>,
     pub(super) lock_queues: QueueReader,
     pub(super) patches: PatchQueues,
     peer_address: SocketAddr,
@@ -107,12 +108,13 @@ impl Store {
 
     /// Returns the interface for the status and the administration of the node and its cluster.
     pub fn admin(&self) -> Arc<dyn Admin> {
-        Arc::clone(&self.shared.node_context) as Arc<dyn Admin>
+        Arc::clone(&self.shared.admin)
     }
 
     pub(super) fn new(node: Node, deadlines: Deadlines) -> Self {
         let shared = Shared {
             node_context: Arc::clone(&node.node_context),
+            admin: node.admin(),
             lock_queues: QueueReader::default(),
             patches: PatchQueues::default(),
             peer_address: node.peer_address(),
@@ -149,14 +151,14 @@ impl Store {
 
     /// Returns the status of the node and of its cluster. Contacts no other node.
     pub fn status(&self) -> Status {
-        let admin = &self.shared.node_context;
+        let admin = &self.shared.admin;
         Status { node: admin.node(), state: admin.status(), cluster: admin.cluster() }
     }
 
     /// Returns the metrics of the node. `docs/reference/metrics.md` lists them. The meaning of a name never
     /// changes.
     pub fn metrics(&self) -> Vec<Metric> {
-        self.shared.node_context.metrics()
+        self.shared.admin.metrics()
     }
 
     /// Waits until the node belongs to a cluster with a leader and has applied all writes that were

@@ -1,8 +1,6 @@
 //! Changes of the cluster's membership.
 
-use remex_model::{
-    Admin, Context, Error, ErrorCode, MemberAction, MemberRequest, MemberRole, MemberView,
-};
+use remex_model::{Context, Error, ErrorCode, MemberAction, MemberRequest, MemberRole, MemberView};
 
 use super::Store;
 use crate::Fatal;
@@ -37,7 +35,7 @@ impl Store {
     /// # Errors
     /// [`ErrorCode::Draining`] if the store is closed.
     pub async fn doctor(&self) -> Result<remex_model::monitor::Diagnosis, Error> {
-        self.shared.node_context.diagnose(&self.members_context()).await
+        self.shared.admin.diagnose(&self.members_context()).await
     }
 
     /// Removes this node permanently from its cluster and closes the store, for all clones of the handle. A
@@ -50,7 +48,7 @@ impl Store {
     /// - [`ErrorCode::Timeout`] if the cluster did not confirm the removal in time.
     pub async fn leave(&self) -> Result<(), Error> {
         let context = self.members_context();
-        let local = self.shared.node_context.node().id.to_string();
+        let local = self.shared.admin.node().id.to_string();
         let removed = async {
             match self.failed().await {
                 Fatal::Removed(_) => Ok(()),
@@ -103,9 +101,6 @@ impl Store {
         context: &Context<'_>,
         action: MemberAction,
     ) -> Result<MemberView, Error> {
-        self.shared
-            .node_context
-            .change_members(context, MemberRequest { action, force: false })
-            .await
+        self.shared.admin.change_members(context, MemberRequest { action, force: false }).await
     }
 }

@@ -18,8 +18,8 @@ use prost::Message;
 use remex_model::{Import, Key};
 use sha2::{Digest, Sha256};
 
-use super::bolt::{self, Database, Entry, damaged};
-use super::users::Accounts;
+use super::accounts::Accounts;
+use super::bolt::{self, Database, Entry, damaged, decode};
 use crate::proto::{KeyValue, PrepareImportRequest};
 
 /// A snapshot is a database followed by its SHA-256. The size of a database is a multiple of this number.
@@ -153,10 +153,6 @@ fn note_change(
     let (offset, bytes, value_bytes) = (entry.offset, entry.value.len(), kv.value.len());
     places.insert(kv.key[..].into(), Place { offset, bytes, value_bytes });
     Ok(())
-}
-
-pub(super) fn decode<M: Message + Default>(bytes: &[u8]) -> io::Result<M> {
-    M::decode(bytes).map_err(|error| damaged(format!("an entry is invalid: {error}")))
 }
 
 fn revision_of(bytes: &[u8]) -> io::Result<i64> {

@@ -1,6 +1,7 @@
 //! The service `KV`: reads, writes, transactions and compaction.
 
 mod compact;
+mod execute;
 mod range;
 mod range_response;
 mod txn;

@@ -1,8 +1,9 @@
 //! The RPC `Txn`.
 
 use remex_model::{Comparison, Consistency, Field, Relation, Revision};
-use remex_ops::transaction::{self, Request, Step, StepResult};
+use remex_ops::transaction::{Request, Step, StepResult};
 
+use super::execute::execute;
 use super::{range, write};
 use crate::context::Context;
 use crate::convert;
@@ -10,7 +11,7 @@ use crate::proto::{
     Compare, DeleteRangeResponse, PutResponse, RangeResponse, RequestOp, ResponseHeader,
     ResponseOp, TxnRequest, TxnResponse, compare_result, compare_target,
 };
-use crate::status::{Code, Status};
+use crate::status::Status;
 
 pub(crate) async fn txn(context: &Context, request: TxnRequest) -> Result<TxnResponse, Status> {
     let operations_max = context.call.service().limits().transaction_operations_max;
@@ -23,39 +24,6 @@ pub(crate) async fn txn(context: &Context, request: TxnRequest) -> Result<TxnRes
     let succeeded = results.next().is_some_and(|result| result.succeeded);
     let responses = responses(&request, succeeded, &mut results);
     Ok(TxnResponse { header: context.header(revision), succeeded, responses })
-}
-
-/// Returns the revision after a transaction, and its [results](transaction::Executed::into_results).
-pub(super) async fn execute(
-    context: &Context,
-    request: Request,
-    consistency: Consistency,
-) -> Result<(Revision, Vec<StepResult>), Status> {
-    if let Some(bytes) = request.put_bytes() {
-        context.check_space(bytes, || request.put_keys()).await?;
-    }
-    let (call, claim) = (&context.call, |bytes| range::claim(context, bytes));
-    let oldest = || context.compaction_mark().max(Revision(1));
-    let executed = transaction::execute(call, request, consistency, oldest, claim).await?;
-    let (revision, mut large_ranges) = (executed.revision(), Vec::new());
-    if executed.has_large_ranges() {
-        // The transport would wait for memory too, but then execute the transaction again.
-        let read = || executed.read_large_ranges(call, claim);
-        let result = Box::pin(context.repeat(&call.restarted(), read)).await;
-        large_ranges = result.map_err(|status| match executed.has_changes() {
-            true => applied_without_response(revision, &status),
-            false => status,
-        })?;
-    }
-    Ok((revision, executed.into_results(large_ranges)))
-}
-
-fn applied_without_response(revision: Revision, cause: &Status) -> Status {
-    let message = format!(
-        "the request was applied at revision {revision}, but the keys of its response cannot be read: {}",
-        cause.message()
-    );
-    Status::new(Code::Unknown, message)
 }
 
 /// A transaction needs no leader if it has only serializable reads.

@@ -7,7 +7,8 @@ use remex_model::{
 use remex_ops::range::Selection;
 use remex_ops::transaction::{self, Request, Step};
 
-use super::{range, txn};
+use super::execute::execute;
+use super::range;
 use crate::context::Context;
 use crate::convert;
 use crate::proto::{DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse};
@@ -128,6 +129,6 @@ async fn write_key(
 /// Executes a write as a transaction.
 async fn single_step(context: &Context, step: Step) -> Result<(Revision, Selection), Status> {
     let request = Request::new(Vec::new(), vec![step], Vec::new());
-    let (revision, mut results) = txn::execute(context, request, Consistency::Linearizable).await?;
+    let (revision, mut results) = execute(context, request, Consistency::Linearizable).await?;
     Ok((revision, results.pop().unwrap_or_default().selection))
 }

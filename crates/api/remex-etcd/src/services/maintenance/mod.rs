@@ -2,7 +2,8 @@
 
 pub(crate) mod alarm;
 mod hash;
-pub(crate) mod space;
+
+use std::time::Duration;
 
 use remex_model::auth::Need;
 use remex_model::{MemberRole, MemberView, NodeId, NodeRole};
@@ -18,6 +19,9 @@ use crate::status::Status;
 
 pub(crate) use alarm::alarm;
 pub(crate) use hash::{hash, hash_kv};
+
+/// A defragmentation copies all data of the node.
+const DEFRAGMENT_MAX: Duration = Duration::from_secs(3600);
 
 pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusResponse, Status> {
     let node = context.admin().status();
@@ -49,7 +53,8 @@ pub(crate) async fn defragment(
     _request: Empty,
 ) -> Result<HeaderResponse, Status> {
     context.call.check_writable()?;
-    space::defragment(context.admin(), &context.call).await?;
+    let deadline = context.call.deadline_in(DEFRAGMENT_MAX);
+    context.admin().defragment(&context.call.context_until(deadline)).await?;
     // etcd sends no header, and the tests of its client libraries check that.
     Ok(HeaderResponse { header: None })
 }

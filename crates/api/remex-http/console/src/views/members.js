@@ -7,7 +7,7 @@ import { count, quote, time } from '../format.js';
 import { ask, field, form, input } from '../forms.js';
 import { link } from '../route.js';
 import { isRoot, may } from '../session.js';
-import { badge, button, card, command, heading, notice, sentence, table, toast } from '../ui.js';
+import { badge, button, card, command, heading, loading, notice, sentence, table, toast } from '../ui.js';
 import { STATE_TONES } from './picture.js';
 
 /** @import {Child} from '../dom.js' */
@@ -51,10 +51,10 @@ function actions(member) {
     state === 'follower' && may('admin', { prefix: '' }) && action('Make leader', `Make ${name} the leader?`,
       () => [h('p', {}, 'Writes wait for a moment while the leadership moves. No data changes.')],
       () => call('POST', '/v1/cluster/leader/transfer', { json: { to: id } }), `${name} is the leader.`),
-    role === 'learner' && isRoot() && action('Promote', `Make ${name} a voter?`, () => [consequence(member, 1)],
+    role === 'learner' && isRoot() && action('Promote', `Make ${name} a voter?`, () => [consequence('POST', `${path}/promote`)],
       () => call('POST', `${path}/promote`), `${name} is a voter.`),
     isRoot() && action('Remove', `Remove ${name} from the cluster?`, () => [
-      consequence(member, role === 'voter' ? -1 : 0),
+      role === 'voter' ? consequence('DELETE', path) : notice('info', `${name} has no vote, so the quorum does not change.`),
       h('p', {}, state === 'leader' && 'It is the leader, and hands the leadership over first. ',
         `Its process exits, and its clients must use another member. To maintain the machine, stop ${name} instead.`),
       name === live.cluster?.node && h('p', {}, 'This console runs on it, so continue on another member afterwards.'),
@@ -63,22 +63,20 @@ function actions(member) {
 }
 
 /**
- * States how many failures the cluster tolerates once a member has gained or lost its vote.
- * @param {Member} member
- * @param {number} votes 1, -1, or 0 for a member without a vote
+ * Asks the node whether it would make a change, and how many failures the cluster would then tolerate.
+ * @param {string} method
+ * @param {string} path
  * @returns {HTMLElement}
  */
-function consequence(member, votes) {
-  if (votes === 0 || !live.cluster) return notice('info', `${member.name} has no vote, so the quorum does not change.`);
-  const { quorum, problems = [] } = live.cluster;
-  const isWorking = member.state !== 'down' && !problems.some((it) => it.member === member.id);
-  const [voters, working] = [quorum.voters + votes, quorum.reachable + (isWorking ? votes : 0)];
-  if (voters === 0) return notice('bad', 'This is the only voter. The cluster will refuse to remove it.');
-  const margin = working - (Math.floor(voters / 2) + 1);
-  const facts = `Afterwards the cluster has ${count(voters, 'voter')}, and ${working} of them ${working === 1 ? 'works' : 'work'}. `;
-  if (margin < 0) return notice('bad', facts, h('strong', {}, 'That is no quorum, so the cluster will refuse the change.'));
-  if (margin === 0) return notice('warn', facts, h('strong', {}, 'If one more fails, the cluster stops.'));
-  return notice('good', facts, h('strong', {}, `It can lose ${margin} more.`));
+function consequence(method, path) {
+  return loading(async () => {
+    /** @type {Pick<Cluster, 'quorum'>} */
+    const { quorum: { voters, reachable, margin } } = await call(method, path, { query: { dry_run: true } });
+    const facts = `Afterwards the cluster has ${count(voters, 'voter')}, and ${reachable} of them ${reachable === 1 ? 'works' : 'work'}. `;
+    if (margin === null) return notice('bad', facts, h('strong', {}, 'That is no quorum, so the change waits until the member works.'));
+    if (margin === 0) return notice('warn', facts, h('strong', {}, 'If one more fails, the cluster stops.'));
+    return notice('good', facts, h('strong', {}, `It can lose ${margin} more.`));
+  });
 }
 
 /**

@@ -11,15 +11,12 @@ use super::query::Query;
 use super::{lease, path};
 use crate::parse::key_text;
 
-/// Path prefix of a lock.
-const LOCK_PATH: &str = "/v1/locks/";
-
 /// Maximum number of characters of the holder's value in an error message.
 const VALUE_CHARS_MAX: usize = 100;
 
-/// Returns the name of the lock of a request.
-pub(crate) fn name(path: &str, query: &Query<'_>) -> Result<LockName, Error> {
-    let name = path::name(path.strip_prefix(LOCK_PATH).unwrap_or_default(), query)?;
+/// Returns the name of the lock of a request, given the end of its path.
+pub(crate) fn name(encoded: &str, query: &Query<'_>) -> Result<LockName, Error> {
+    let name = path::name(encoded, query)?;
     if name.is_empty() {
         return Err(Error::new(ErrorCode::InvalidKey, "the name of the lock is empty")
             .hint("add a name, as in /v1/locks/jobs"));
@@ -57,12 +54,12 @@ mod tests {
 
     #[test]
     fn name_in_path_is_decoded() {
-        assert_eq!(in_path("/v1/locks/app%2Fjobs"), Ok(LockName::new("app/jobs")));
+        assert_eq!(in_path("app%2Fjobs"), Ok(LockName::new("app/jobs")));
     }
 
     #[test]
     fn empty_and_unprintable_names_are_rejected() {
-        for path in ["/v1/locks/", "/v1/locks/a%00", "/v1/locks/%FF"] {
+        for path in ["", "a%00", "%FF"] {
             assert_eq!(in_path(path).unwrap_err().code, ErrorCode::InvalidKey, "{path}");
         }
     }

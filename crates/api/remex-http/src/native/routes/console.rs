@@ -9,6 +9,7 @@ use http::header::{
 use http::request::Parts;
 use http::{HeaderName, HeaderValue, StatusCode};
 
+use crate::native::path;
 use crate::native::response::{self, HandlerResult};
 
 /// Returns pairs of name and content.
@@ -42,11 +43,7 @@ const PROTECTIONS: [(HeaderName, &str); 5] = [
 ];
 
 pub(crate) async fn file(parts: Parts) -> HandlerResult {
-    let name = match parts.uri.path().strip_prefix("/console/") {
-        None => return Ok(redirect()),
-        Some("") => "index.html",
-        Some(name) => name,
-    };
+    let name = path::placeholders(&parts).next().unwrap_or("index.html");
     let Some((_, content)) = FILES.iter().find(|(known, _)| *known == name) else {
         return response::unknown_path(&parts.method, &parts.uri);
     };
@@ -62,7 +59,7 @@ pub(crate) async fn file(parts: Parts) -> HandlerResult {
 }
 
 /// Adds the final slash, which the relative URLs of the console need.
-fn redirect() -> Response {
+pub(crate) async fn redirect() -> Response {
     let mut response = response::empty(StatusCode::PERMANENT_REDIRECT);
     response.headers_mut().insert(LOCATION, HeaderValue::from_static("console/"));
     response

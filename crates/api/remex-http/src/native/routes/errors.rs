@@ -1,9 +1,11 @@
 //! `/docs/errors/{code}`: a page for each error code. The field `type` of an error response links to it.
 
+use http::HeaderValue;
 use http::header::{CACHE_CONTROL, X_CONTENT_TYPE_OPTIONS};
-use http::{HeaderValue, Uri};
+use http::request::Parts;
 use remex_model::{Error, ErrorCode};
 
+use crate::native::path;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 
@@ -26,15 +28,14 @@ const PAGES: &[(&str, &str)] = pages![
     unauthenticated unsupported_media_type value_too_large would_lose_quorum
 ];
 
-const ROOT: &str = "/docs/errors";
-
 /// Returns the page of an error code, or a list of all codes. The pages are plain text, so that a browser runs no code in
 /// them.
-pub(crate) async fn page(uri: Uri) -> HandlerResult {
-    Query::parse(uri.query(), &[])?;
-    let named = uri.path().strip_prefix(ROOT).unwrap_or_default().trim_start_matches('/');
+pub(crate) async fn page(parts: Parts) -> HandlerResult {
+    Query::parse(parts.uri.query(), &[])?;
+    let named = path::placeholder(&parts);
     let text = if named.is_empty() {
-        PAGES.iter().map(|(code, _)| format!("{ROOT}/{code}\n")).collect()
+        let root = parts.uri.path().trim_end_matches('/');
+        PAGES.iter().map(|(code, _)| format!("{root}/{code}\n")).collect()
     } else {
         let page = PAGES.iter().find(|(code, _)| *code == named).ok_or_else(|| {
             Error::new(ErrorCode::NotFound, format!("the error code `{named}` does not exist"))

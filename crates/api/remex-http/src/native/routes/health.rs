@@ -2,16 +2,17 @@
 //! leader too.
 
 use axum::extract::State;
+use http::request::Parts;
 use http::{StatusCode, Uri};
 use remex_model::{Error, ErrorCode, HealthCheck, NodeRole};
 
 use crate::conventions::Problem;
+use crate::native::path;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::{NativeState, Shared};
 use crate::native::wire::HealthBody;
 
-const READY_PATH: &str = "/readyz/";
 /// Names of the readiness checks that the HTTP server makes. The node makes the others.
 const DRAINING: &str = "draining";
 const MEMBER: &str = "member";
@@ -24,8 +25,8 @@ pub(crate) async fn ready(State(shared): Shared, uri: Uri) -> HandlerResult {
     respond(&uri, readiness(&shared))
 }
 
-pub(crate) async fn ready_check(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let name = uri.path().strip_prefix(READY_PATH).unwrap_or_default();
+pub(crate) async fn ready_check(State(shared): Shared, parts: Parts) -> HandlerResult {
+    let name = path::placeholder(&parts);
     let mut checks = readiness(&shared);
     let names: Vec<&str> = checks.iter().map(|check| check.name).collect();
     if !names.contains(&name) {
@@ -34,7 +35,7 @@ pub(crate) async fn ready_check(State(shared): Shared, uri: Uri) -> HandlerResul
         return Err(error.hint(format!("the health checks are {}", names.join(", "))).into());
     }
     checks.retain(|check| check.name == name);
-    respond(&uri, checks)
+    respond(&parts.uri, checks)
 }
 
 fn readiness(shared: &NativeState) -> Vec<HealthCheck> {

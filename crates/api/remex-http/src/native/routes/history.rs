@@ -19,7 +19,7 @@ use crate::native::history::wire::{
 use crate::native::history::{position, request};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, value};
+use crate::native::{convert, path, value};
 
 const HISTORY_PARAMETERS: [&str; 10] =
     ["key", "prefix", "from", "to", "limit", "cursor", "keys", "diff", "consistency", "pretty"];
@@ -41,7 +41,7 @@ impl<'a> Paged<'a> {
     fn parse(call: &Call, parts: &'a Parts, known: &[&'static str]) -> Result<Self, Error> {
         let query = Query::parse_binary(parts.uri.query(), known, &["key", "prefix"])?;
         Ok(Self {
-            range: request::range(&query, parts.uri.path().strip_prefix("/v1/history/"))?,
+            range: request::range(&query, path::placeholders(parts).next())?,
             moments: (request::moment(&query, "from")?, request::moment(&query, "to")?),
             limit: convert::page_limit(&query, &call.service().limits())?,
             consistency: convert::consistency(&query)?,
@@ -120,7 +120,7 @@ pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) 
     let items = page.items.iter().map(DifferenceBody::from).collect();
     let body = DiffBody { from, to, items, next: next.as_deref(), end };
     let mut response = response::json(StatusCode::OK, &body, paged.is_pretty);
-    paged.link(&mut response, "/v1/diff", next.as_deref());
+    paged.link(&mut response, parts.uri.path(), next.as_deref());
     Ok(response)
 }
 

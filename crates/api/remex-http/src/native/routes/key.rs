@@ -6,6 +6,8 @@ use std::fmt::Display;
 use std::future::ready;
 use std::sync::Arc;
 
+use axum::Extension;
+use axum::extract::State;
 use axum::response::IntoResponse;
 use bytes::Bytes;
 use futures_util::FutureExt;
@@ -25,14 +27,15 @@ use super::{long_poll, patch, revert};
 use crate::conventions::{Problem, entity_tag};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::state::NativeState;
+use crate::native::state::{NativeState, Shared};
 use crate::native::wire::{DeleteBody, KeyBody, PutBody, RecordBody};
-use crate::native::{convert, idempotency, lease, media, path, precondition};
+use crate::native::{convert, dry_run, idempotency, lease, media, path, precondition};
 
 const GET_PARAMETERS: [&str; 10] =
     ["rev", "at", "consistency", "min_revision", "meta", "pretty", "wait", "after", "path", "name"];
-const PUT_PARAMETERS: [&str; 6] = ["prev", "ttl", "lease", "pretty", "from_rev", "name"];
-const PATCH_PARAMETERS: [&str; 7] = ["prev", "ttl", "lease", "pretty", "incr", "path", "name"];
+const PUT_PARAMETERS: [&str; 7] = ["prev", "ttl", "lease", "pretty", "from_rev", "name", "dry_run"];
+const PATCH_PARAMETERS: [&str; 8] =
+    ["prev", "ttl", "lease", "pretty", "incr", "path", "name", "dry_run"];
 
 /// Returns the handler of a request for one key. With a `connection`, a read reserves the memory of its response.
 pub(crate) fn handle(
@@ -43,23 +46,27 @@ pub(crate) fn handle(
     connection: Option<Connection>,
 ) -> Handler {
     let handler = match parts.method {
-        Method::GET | Method::HEAD => get(shared, call, parts, connection),
         Method::PUT => put(call, &parts, body),
         Method::PATCH => return boxed(change(Arc::clone(shared), call, parts, body)),
-        _ => return boxed(other_method(call, parts)),
+        Method::DELETE => return boxed(async move { delete(&call, &parts).await }),
+        // The only other methods in the table are GET and HEAD.
+        _ => get(shared, call, parts, connection),
     };
     handler.unwrap_or_else(|error| boxed(ready(Err(error.into()))))
 }
 
-fn boxed(handler: impl Future<Output = HandlerResult> + Send + 'static) -> Handler {
-    Box::pin(handler.map(IntoResponse::into_response))
+/// Handles a request that has not taken the fast path.
+pub(super) fn routed(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
+    body: axum::body::Body,
+) -> Handler {
+    handle(&shared, call, parts, body, None)
 }
 
-async fn other_method(call: Call, parts: Parts) -> HandlerResult {
-    match parts.method {
-        Method::DELETE => delete(&call, &parts).await,
-        _ => response::other_method(&parts.method, "GET, HEAD, PUT, PATCH, DELETE, OPTIONS"),
-    }
+fn boxed(handler: impl Future<Output = HandlerResult> + Send + 'static) -> Handler {
+    Box::pin(handler.map(IntoResponse::into_response))
 }
 
 fn get(
@@ -110,6 +117,9 @@ fn put(
         };
         let lease = request.lease.unwrap_or_default();
         request.writes.push(Write::Put { key: request.key.clone(), value, lease });
+        if request.is_dry_run {
+            return Box::pin(request.check(&call)).await;
+        }
         let written = request.execute(&call).await?;
         request.put_response(&written)
     }))
@@ -143,14 +153,20 @@ async fn set_lease(call: &Call, parts: &Parts, query: &Query<'_>) -> HandlerResu
             .hint("add ?ttl=30s, ?lease=ID, or ?lease=0 to detach the key from its lease")
     })?;
     request.writes.push(Write::SetLease { key: request.key.clone(), lease });
+    if request.is_dry_run {
+        return Box::pin(request.check(call)).await;
+    }
     let written = request.execute(call).await?;
     request.put_response(&written)
 }
 
 async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
-    let query = Query::parse(parts.uri.query(), &["prev", "pretty", "name"])?;
+    let query = Query::parse(parts.uri.query(), &["prev", "pretty", "name", "dry_run"])?;
     let mut request = KeyWrite::parse(parts, &query, path::key(parts.uri.path(), &query)?)?;
     request.writes.push(Write::Delete { key: request.key.clone() });
+    if request.is_dry_run {
+        return Box::pin(request.check(call)).await;
+    }
     let written = request.execute(call).await?;
     let [WriteResult::Deleted { count, previous }] = &written.results[..] else {
         return Err(convert::wrong_results(&written));
@@ -173,6 +189,7 @@ struct KeyWrite {
     conditions: Vec<Condition>,
     request_key: Option<RequestKey>,
     wants_prev: bool,
+    is_dry_run: bool,
     is_pretty: bool,
 }
 
@@ -183,6 +200,7 @@ impl KeyWrite {
             lease: lease.as_ref().map(|lease| lease.id),
             writes: lease.and_then(|lease| lease.grant).into_iter().collect(),
             wants_prev: query.flag("prev")?,
+            is_dry_run: query.flag("dry_run")?,
             is_pretty: query.flag("pretty")?,
             conditions: precondition::of_write(&parts.headers, &key)?,
             request_key: idempotency::request_key(&parts.headers)?,
@@ -190,13 +208,21 @@ impl KeyWrite {
         })
     }
 
-    async fn execute(&mut self, call: &Call) -> Result<Written, Problem> {
-        let command = Command {
+    fn take_command(&mut self) -> Command {
+        Command {
             request_key: self.request_key.take(),
             conditions: self.conditions.clone(),
             writes: std::mem::take(&mut self.writes),
             ..Command::default()
-        };
+        }
+    }
+
+    async fn check(&mut self, call: &Call) -> HandlerResult {
+        dry_run::write(call, self.take_command().into(), self.wants_prev, self.is_pretty).await
+    }
+
+    async fn execute(&mut self, call: &Call) -> Result<Written, Problem> {
+        let command = self.take_command();
         convert::written(call.write_with(command, self.wants_prev).await?, &self.conditions)
     }
 

@@ -18,7 +18,7 @@ use crate::conventions::Problem;
 use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
 use crate::native::wire::{DeleteBody, GrantBody, KeyBody, LeaseBody, LeaseKeysBody, LeasesBody};
-use crate::native::{convert, idempotency, lease, precondition};
+use crate::native::{convert, dry_run, idempotency, lease, path, precondition};
 
 const GRANT_HINT: &str = r#"the body is {"ttl":"30s"}; "id" is optional"#;
 
@@ -44,7 +44,7 @@ pub(crate) async fn get(Extension(call): Extension<Call>, parts: Parts) -> Handl
     let (is_pretty, consistency) = (query.flag("pretty")?, convert::consistency(&query)?);
     let limit = convert::page_limit(&query, &call.service().limits())?;
     let after = query.text("cursor").map(key_after).transpose()?;
-    let id = lease::in_path(parts.uri.path())?;
+    let id = lease::parse(path::placeholder(&parts))?;
     let page = call.leases(ReadLeases::One { lease: id, after, limit }, consistency).await?;
     let Some(lease) = page.leases.first() else {
         let missing = Problem::from(Error::from(Failure::LeaseNotFound(id)));
@@ -92,14 +92,20 @@ pub(crate) async fn grant(Extension(call): Extension<Call>, request: Request) ->
 /// not contain the time of the renewal.
 pub(crate) async fn keep_alive(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let is_pretty = is_pretty(&parts)?;
-    let renew = Write::RenewLease { lease: lease::in_path(parts.uri.path())? };
+    let renew = Write::RenewLease { lease: lease::parse(path::placeholder(&parts))? };
     started(&write(&call, None, renew).await?, StatusCode::OK, is_pretty)
 }
 
 pub(crate) async fn revoke(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
-    let is_pretty = is_pretty(&parts)?;
-    let revoke = Write::RevokeLease { lease: lease::in_path(parts.uri.path())? };
-    let written = write(&call, idempotency::request_key(&parts.headers)?, revoke).await?;
+    precondition::none(&parts.headers)?;
+    let (is_dry_run, is_pretty) = dry_run::switches(parts.uri.query())?;
+    let revoke = Write::RevokeLease { lease: lease::parse(path::placeholder(&parts))? };
+    let request_key = idempotency::request_key(&parts.headers)?;
+    let command = Command { request_key, writes: vec![revoke], ..Command::default() };
+    if is_dry_run {
+        return dry_run::write(&call, command.into(), false, is_pretty).await;
+    }
+    let written = convert::written(call.write(command).await?, &[])?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };

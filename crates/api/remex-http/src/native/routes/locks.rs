@@ -18,7 +18,7 @@ use crate::native::query::{Query, invalid};
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::{NativeState, Shared};
 use crate::native::wire::DeleteBody;
-use crate::native::{convert, lease, precondition};
+use crate::native::{convert, lease, path, precondition};
 
 pub(crate) async fn acquire(
     State(shared): Shared,
@@ -29,7 +29,7 @@ pub(crate) async fn acquire(
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = lock::name(parts.uri.path(), &query)?;
+    let name = lock::name(path::placeholder(&parts), &query)?;
     let body = body::json::<RequestBody>(&call, &parts, body, lock::HINT).await?;
     let request = body.unwrap_or_default().into_request(name.clone())?;
     // A client that cannot see the holder must not enter the queue.
@@ -52,7 +52,7 @@ pub(crate) async fn get(
 ) -> HandlerResult {
     let query = Query::parse(parts.uri.query(), &["after", "wait", "pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = lock::name(parts.uri.path(), &query)?;
+    let name = lock::name(path::placeholder(&parts), &query)?;
     let wait = query.duration("wait", (Duration::ZERO, lock::WAIT_MAX))?;
     let after = Revision(query.number("after")?.unwrap_or(0));
     if wait.is_none()
@@ -75,7 +75,7 @@ pub(crate) async fn release(Extension(call): Extension<Call>, parts: Parts) -> H
     precondition::none(&parts.headers)?;
     let query = Query::parse(parts.uri.query(), &["lease", "key", "pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
-    let name = lock::name(parts.uri.path(), &query)?;
+    let name = lock::name(path::placeholder(&parts), &query)?;
     let release = match (query.text("lease"), query.text("key")) {
         (Some(lease), None) => Release::Lease(lease::parse(lease)?),
         (None, Some(key)) => Release::Key(Key::from(key)),

@@ -10,12 +10,11 @@ use remex_ops::Call;
 
 use super::body;
 use crate::admin;
-use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::{NativeState, Shared};
 use crate::native::wire::{AddMemberBody, LeaderBody, MemberBody, MembersBody, TransferBody};
-use crate::native::{membership, precondition};
+use crate::native::{dry_run, membership, path, precondition};
 
 const TRANSFER_HINT: &str = r#"the body is {"to":"n2"}, or empty to let the node choose"#;
 
@@ -25,9 +24,10 @@ pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
     response::info(&uri, &MembersBody { changing: view.changing, members })
 }
 
-pub(crate) async fn get(State(shared): Shared, uri: Uri) -> HandlerResult {
-    let is_pretty = response::is_pretty(&uri)?;
-    let member = membership::find(shared.admin().cluster(), &membership::named(uri.path())?)?;
+pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
+    let is_pretty = response::is_pretty(&parts.uri)?;
+    let member =
+        membership::find(shared.admin().cluster(), &membership::named(path::placeholder(&parts))?)?;
     Ok(response::json(StatusCode::OK, &MemberBody::from((member, shared.admin())), is_pretty))
 }
 
@@ -38,7 +38,8 @@ pub(crate) async fn add(
 ) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
-    let (is_forced, is_pretty) = switches(&parts)?;
+    let query = Query::parse(parts.uri.query(), &["force", "pretty"])?;
+    let (is_forced, is_pretty) = (query.flag("force")?, query.flag("pretty")?);
     let body = body::json::<AddMemberBody>(&call, &parts, body, membership::ADD_HINT).await?;
     let body = body.ok_or_else(|| body::missing(membership::ADD_HINT))?;
     let request = MemberRequest { action: membership::add(body)?, force: is_forced };
@@ -85,9 +86,13 @@ pub(crate) async fn transfer(
 ) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
-    let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
+    let (is_dry_run, is_pretty) = dry_run::switches(parts.uri.query())?;
     let TransferBody { to } =
         body::json(&call, &parts, body, TRANSFER_HINT).await?.unwrap_or_default();
+    if is_dry_run {
+        let would = dry_run::members::transfer(shared.admin(), &call, to).await?;
+        return Ok(dry_run::respond(would, is_pretty));
+    }
     let deadline = call.deadline_in(shared.change_timeout);
     let context = call.context_until(deadline);
     let (id, term) =
@@ -106,9 +111,14 @@ async fn change_one(
     action: fn(String) -> MemberAction,
 ) -> HandlerResult {
     precondition::none(&parts.headers)?;
-    let (is_forced, is_pretty) = switches(parts)?;
-    let action = action(membership::named(parts.uri.path())?);
+    let query = Query::parse(parts.uri.query(), &["force", "dry_run", "pretty"])?;
+    let (is_forced, is_pretty) = (query.flag("force")?, query.flag("pretty")?);
+    let action = action(membership::named(path::placeholder(parts))?);
     let request = MemberRequest { action, force: is_forced };
+    if query.flag("dry_run")? {
+        let body = dry_run::members::change(shared.admin(), call, request).await?;
+        return Ok(dry_run::respond(body, is_pretty));
+    }
     let member = change(shared, call, request).await?;
     Ok(response::json(StatusCode::OK, &MemberBody::from((member, shared.admin())), is_pretty))
 }
@@ -120,10 +130,4 @@ async fn change(
 ) -> Result<MemberView, Error> {
     admin::change_members(shared.admin(), call, request, call.deadline_in(shared.change_timeout))
         .await
-}
-
-/// Returns the query parameters `force` and `pretty`.
-fn switches(parts: &Parts) -> Result<(bool, bool), Problem> {
-    let query = Query::parse(parts.uri.query(), &["force", "pretty"])?;
-    Ok((query.flag("force")?, query.flag("pretty")?))
 }

@@ -2,26 +2,25 @@
 
 use axum::Extension;
 use axum::body::Body;
-use axum::extract::{Request, State};
+use axum::extract::State;
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use http::header::{CONTENT_DISPOSITION, CONTENT_LENGTH, CONTENT_TYPE};
 use http::request::Parts;
-use http::{HeaderName, HeaderValue, Method, StatusCode, Uri};
+use http::{HeaderName, HeaderValue, StatusCode, Uri};
 use remex_model::auth::{Need, Verb};
 use remex_model::{Error, ErrorCode, KeyRange};
 use remex_ops::Call;
 
 use super::body;
 use crate::admin::within;
-use crate::conventions::Problem;
 use crate::log_control::LogControl;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::snapshot::SnapshotBody;
 use crate::native::state::{NativeState, Shared};
 use crate::native::wire::LogLevelBody;
-use crate::native::{convert, exposition, precondition};
+use crate::native::{convert, dry_run, exposition, precondition};
 
 /// Header with the digest of the body (RFC 9530).
 const REPR_DIGEST: HeaderName = HeaderName::from_static("repr-digest");
@@ -34,7 +33,12 @@ pub(crate) async fn snapshot(
     Extension(call): Extension<Call>,
     uri: Uri,
 ) -> HandlerResult {
-    let consistency = convert::consistency(&Query::parse(uri.query(), &["consistency"])?)?;
+    let query = Query::parse(uri.query(), &["consistency", "dry_run", "pretty"])?;
+    let (consistency, is_pretty) = (convert::consistency(&query)?, query.flag("pretty")?);
+    if query.flag("dry_run")? {
+        shared.admin().check_snapshot(&call.context().with(consistency)).await?;
+        return Ok(dry_run::respond("send a snapshot".to_owned(), is_pretty));
+    }
     let (permit, deadline) = shared.server.begin_snapshot(&call)?;
     let context = call.context_until(deadline).with(consistency);
     let source = within(deadline, shared.admin().snapshot(&context)).await?;
@@ -63,37 +67,28 @@ pub(crate) async fn metrics(State(shared): Shared, uri: Uri) -> HandlerResult {
     Ok(response::text(HeaderValue::from_static(exposition::MEDIA_TYPE), text))
 }
 
-pub(crate) async fn log_level(
-    State(shared): Shared,
-    Extension(call): Extension<Call>,
-    request: Request,
-) -> HandlerResult {
-    let Some(logs) = &shared.logs else {
-        let detail = "the log level of this program cannot be changed";
-        return Err(Error::new(ErrorCode::NotFound, detail)
+fn logs(shared: &NativeState) -> Result<&dyn LogControl, Error> {
+    shared.logs.as_deref().ok_or_else(|| {
+        Error::new(ErrorCode::NotFound, "the log level of this program cannot be changed")
             .hint("set the log level when you start the program")
-            .into());
-    };
-    let (parts, body) = request.into_parts();
-    match parts.method {
-        Method::GET | Method::HEAD => {}
-        Method::PUT => set_log_level(&shared, &call, &**logs, &parts, body).await?,
-        _ => return response::other_method(&parts.method, "GET, HEAD, PUT, OPTIONS"),
-    }
-    response::info(&parts.uri, &LogLevelBody { level: logs.filter() })
+    })
 }
 
-async fn set_log_level(
-    shared: &NativeState,
-    call: &Call,
-    logs: &dyn LogControl,
-    parts: &Parts,
+pub(crate) async fn log_level(State(shared): Shared, uri: Uri) -> HandlerResult {
+    response::info(&uri, &LogLevelBody { level: logs(&shared)?.filter() })
+}
+
+pub(crate) async fn set_log_level(
+    State(shared): Shared,
+    Extension(call): Extension<Call>,
+    parts: Parts,
     body: Body,
-) -> Result<(), Problem> {
-    shared.server.authorize(call, Need::Range(Verb::Admin, &KeyRange::all())).await?;
+) -> HandlerResult {
+    let logs = logs(&shared)?;
+    shared.server.authorize(&call, Need::Range(Verb::Admin, &KeyRange::all())).await?;
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let body = body::bytes(call, parts, body).await?;
+    let body = body::bytes(&call, &parts, body).await?;
     let body = body.trim_ascii();
     let level = match body.first() {
         None => return Err(body::missing(LEVEL_HINT)),
@@ -109,5 +104,5 @@ async fn set_log_level(
     tracing::info!(before, now = logs.filter(), "changed the log level");
     let detail = format!("set the log level of {} to {level}", shared.admin().node().name);
     shared.admin().record_action(&call.context(), "log-level.set", &detail).await;
-    Ok(())
+    response::info(&parts.uri, &LogLevelBody { level: logs.filter() })
 }

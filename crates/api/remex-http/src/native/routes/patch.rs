@@ -15,7 +15,7 @@ use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::value::ValueFields;
 use crate::native::wire::{KeyBody, PutBody};
-use crate::native::{convert, idempotency, lease, media, path, precondition};
+use crate::native::{convert, dry_run, idempotency, lease, media, path, precondition};
 use crate::parse::key_text;
 use crate::whole_body::check_whole_body;
 
@@ -89,6 +89,10 @@ pub(super) async fn apply(
     let mut request = PatchRequest::new(key.clone(), patch);
     request.conditions.clone_from(&conditions);
     request.request_key = idempotency::request_key(&parts.headers)?;
+    if query.flag("dry_run")? {
+        convert::written(queues.check(call, request).await?, &conditions)?;
+        return Ok(dry_run::respond(format!("patch {}", dry_run::words::quoted(&key)), is_pretty));
+    }
     let PatchOutcome { outcome, lease, number, .. } = queues.patch(call, request).await?;
     let written = convert::written(outcome, &conditions)?;
     let [WriteResult::Put { create_revision, version, .. }] = written.results[..] else {

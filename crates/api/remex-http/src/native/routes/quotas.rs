@@ -14,10 +14,9 @@ use serde_json::value::RawValue;
 use serde_json::{Map, Value, json};
 
 use super::body;
-use crate::conventions::Problem;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
-use crate::native::{convert, idempotency, precondition};
+use crate::native::{convert, dry_run, idempotency, precondition};
 
 const HINT: &str = r#"send `user` or `prefix`, and any of `bytes`, `keys`, `leases`, `rate` and `watches`: {"prefix":"app/","bytes":"1GiB"}"#;
 
@@ -57,13 +56,17 @@ pub(crate) async fn set(
     parts: Parts,
     body: Body,
 ) -> HandlerResult {
-    let is_pretty = response::is_pretty(&parts.uri)?;
+    let (is_dry_run, is_pretty) = dry_run::switches(parts.uri.query())?;
     let json: Box<RawValue> =
         body::json(&call, &parts, body, HINT).await?.ok_or_else(|| body::missing(HINT))?;
     body::parse::<Plain>(json.get().as_bytes(), HINT)?;
     let fields = body::parse(json.get().as_bytes(), HINT)?;
     let quota = parse(Name::new(&name)?, fields)?;
-    write(&call, &parts, AdminWrite::SetQuota(quota.clone())).await?;
+    let command = command(&parts, AdminWrite::SetQuota(quota.clone()))?;
+    if is_dry_run {
+        return dry_run::write(&call, command.into(), false, is_pretty).await;
+    }
+    convert::written(call.write(command).await?, &[])?;
     Ok(response::json(StatusCode::OK, &quota_json(&quota), is_pretty))
 }
 
@@ -72,17 +75,19 @@ pub(crate) async fn remove(
     Path(name): Path<String>,
     parts: Parts,
 ) -> HandlerResult {
-    response::is_pretty(&parts.uri)?;
-    write(&call, &parts, AdminWrite::RemoveQuota(Name::new(&name)?)).await?;
+    let (is_dry_run, is_pretty) = dry_run::switches(parts.uri.query())?;
+    let command = command(&parts, AdminWrite::RemoveQuota(Name::new(&name)?))?;
+    if is_dry_run {
+        return dry_run::write(&call, command.into(), false, is_pretty).await;
+    }
+    convert::written(call.write(command).await?, &[])?;
     Ok(response::empty(StatusCode::NO_CONTENT))
 }
 
-async fn write(call: &Call, parts: &Parts, write: AdminWrite) -> Result<(), Problem> {
+fn command(parts: &Parts, write: AdminWrite) -> Result<Command, Error> {
     precondition::none(&parts.headers)?;
     let request_key = idempotency::request_key(&parts.headers)?;
-    let command =
-        Command { request_key, writes: vec![Write::Admin(Box::new(write))], ..Command::default() };
-    convert::written(call.write(command).await?, &[]).map(drop)
+    Ok(Command { request_key, writes: vec![Write::Admin(Box::new(write))], ..Command::default() })
 }
 
 fn parse(name: Name, mut fields: Map<String, Value>) -> Result<Quota, Error> {

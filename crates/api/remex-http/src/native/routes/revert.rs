@@ -126,5 +126,10 @@ pub(super) async fn earlier_value(
         )
         .hint("omit the body, because the value comes from the history"));
     }
-    revert::earlier_value(call, key, revision).await
+    revert::earlier_value(call, key, revision).await.map_err(|error| match error.code {
+        ErrorCode::KeyNotFound => {
+            error.hint("to delete the key, send DELETE; GET /v1/history/{key} lists its revisions")
+        }
+        _ => error,
+    })
 }

@@ -12,7 +12,7 @@ use super::body;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::state::Shared;
-use crate::native::{convert, idempotency, lease, precondition};
+use crate::native::{convert, idempotency, lease, path, precondition};
 
 const TTL_DEFAULT: &str = "1m";
 
@@ -79,7 +79,7 @@ async fn check_version(admin: &dyn Admin, call: &Call) -> Result<(), Error> {
 pub(crate) async fn close(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     precondition::none(&parts.headers)?;
     Query::parse(parts.uri.query(), &[])?;
-    let id = parts.uri.path().rsplit('/').next().unwrap_or_default();
+    let id = path::placeholder(&parts);
     let lease = idempotency::session_id(id).ok_or_else(|| {
         Error::new(ErrorCode::BadRequest, format!("`{id}` is not the id of a session"))
             .hint("use the id from the response to POST /v1/sessions")

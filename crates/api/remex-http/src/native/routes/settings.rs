@@ -17,7 +17,7 @@ use super::body;
 use crate::conventions::Problem;
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
-use crate::native::{convert, idempotency};
+use crate::native::{convert, dry_run, idempotency};
 
 const VALUE_HINT: &str = "use a value such as 2h, 16KiB, 1000 or on";
 
@@ -101,27 +101,30 @@ pub(crate) async fn one(
     body: Body,
 ) -> HandlerResult {
     let setting = SettingId::from_name(&name)?;
-    let query = Query::parse(parts.uri.query(), &["prefix", "pretty"])?;
+    let is_read = parts.method.is_safe();
+    let known: &[_] =
+        if is_read { &["prefix", "pretty"] } else { &["prefix", "dry_run", "pretty"] };
+    let query = Query::parse(parts.uri.query(), known)?;
     let (prefix, is_pretty) = (query.text("prefix").unwrap_or_default(), query.flag("pretty")?);
     let prefix = Bytes::copy_from_slice(prefix.as_bytes());
     let value = match parts.method {
-        Method::GET | Method::HEAD => {
-            let settings = call.settings().await?;
-            stored(&settings, setting, &prefix)?
-        }
-        Method::DELETE => {
-            set(&call, &parts, vec![SettingChange::new(setting, prefix, None)]).await?;
-            return Ok(response::empty(StatusCode::NO_CONTENT));
-        }
+        Method::DELETE => None,
         Method::PUT => {
             let text = body::bytes(&call, &parts, body).await?;
             let text = std::str::from_utf8(&text).unwrap_or_default().trim().trim_matches('"');
-            let value = parse_value(setting, text)?;
-            set(&call, &parts, vec![SettingChange::new(setting, prefix, Some(value))]).await?;
-            value
+            Some(parse_value(setting, text)?)
         }
-        _ => return response::other_method(&parts.method, "GET, HEAD, PUT, DELETE, OPTIONS"),
+        _ => Some(stored(&*call.settings().await?, setting, &prefix)?),
     };
+    if !is_read {
+        let changes = vec![SettingChange::new(setting, prefix, value)];
+        if query.flag("dry_run")? {
+            let command = ExtendedCommand::change_settings(changes, None);
+            return dry_run::write(&call, command, false, is_pretty).await;
+        }
+        set(&call, &parts, changes).await?;
+    }
+    let Some(value) = value else { return Ok(response::empty(StatusCode::NO_CONTENT)) };
     let body = BTreeMap::from([("name", name.into()), ("value", value_json(setting, value))]);
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }

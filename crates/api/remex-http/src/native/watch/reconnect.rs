@@ -22,8 +22,7 @@ pub(crate) struct Reconnect {
 
 impl Reconnect {
     pub(crate) fn of(head: &Parts) -> Option<Self> {
-        let is_event_source = matches!(head.uri.path(), "/v1/watch" | "/v1/cluster/events")
-            && head.method == Method::GET
+        let is_event_source = head.method == Method::GET
             && Format::accepted(&head.headers) == Some(Format::ServerSentEvents);
         is_event_source.then(|| Self { position: last_event_id(&head.headers).ok().flatten() })
     }

@@ -1,13 +1,11 @@
 //! `remex settings`: shows and changes the settings of the cluster.
 
 use clap::Args;
-use remex_client::{Call, SettingAction};
-use remex_model::auth::SettingNeed;
-use remex_model::{ExtendedCommand, Limits, SettingChange, SettingId};
+use remex_client::{Call, Error, SettingAction};
+use remex_model::SettingId;
 use serde_json::Value;
 
-use crate::commands::dry_run::rules::Access;
-use crate::commands::dry_run::{self, DryRun, keys, refused};
+use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
@@ -45,26 +43,32 @@ impl Settings {
                 _ => output::write(table(&response.json()?).as_bytes()),
             };
         };
-        if self.dry_run.is_on && (self.value.is_some() || self.unset) {
-            let prefix = self.prefix.unwrap_or_default();
-            return preview(&session, &name, &prefix, self.value.as_deref()).await;
-        }
         let action = match self.value {
             Some(value) => SettingAction::Set(value),
             None if self.unset => SettingAction::Unset,
             None => SettingAction::Show,
         };
         let is_shown = action != SettingAction::Unset;
+        let is_dry_run = self.dry_run.is_on && action != SettingAction::Show;
         let call = Call::setting(&name, self.prefix.as_deref(), action);
-        let response = session.send(&call).await.map_err(|error| {
+        let explain = |error: Error| {
             // The node checks the name, because a newer node can have more settings than this program.
             let is_unknown = error.status == Some(404) && SettingId::from_name(&name).is_err();
             match is_unknown || error.status == Some(400) {
                 true => Failure { exit: Exit::Usage, ..error.into() },
                 false => error.into(),
             }
-        })?;
-        selection::note_wildcard_in_rule(self.prefix.as_deref().filter(|_| is_shown), globals);
+        };
+        let note = || {
+            selection::note_wildcard_in_rule(self.prefix.as_deref().filter(|_| is_shown), globals)
+        };
+        if is_dry_run {
+            let answer = dry_run::ask(&session, call, explain).await?;
+            note();
+            return answer.print(globals, &[]);
+        }
+        let response = session.send(&call).await.map_err(explain)?;
+        note();
         match format {
             _ if !is_shown => Ok(()),
             Format::Json => output::document(&response.body),
@@ -73,46 +77,6 @@ impl Settings {
             }
         }
     }
-}
-
-/// Prints what a new value would change. Without `text`, the stored value is removed.
-async fn preview(
-    session: &Session<'_>,
-    name: &str,
-    prefix: &str,
-    text: Option<&str>,
-) -> Result<(), Failure> {
-    let invalid = |error| Failure { exit: Exit::Usage, ..refused(error) };
-    let setting = SettingId::from_name(name).map_err(invalid)?;
-    let parse = |text: &str| {
-        setting.unit().parse(text.trim().trim_matches('"')).map_err(|reason| {
-            Failure::usage(format!("`{text}` is not a valid value for `{name}`: {reason}"))
-        })
-    };
-    let change =
-        SettingChange::new(setting, prefix.to_owned().into(), text.map(parse).transpose()?);
-    let command = ExtendedCommand::change_settings(vec![change.clone()], None);
-    Limits::default().admit_extended(&command).map_err(invalid)?;
-    Access::read(session).await?.check(SettingNeed::of(setting, &change.prefix).need())?;
-    let stored = keys::settings(session).await?;
-    let (inherited, scope) = match prefix {
-        "" => (setting.default_value(), String::new()),
-        prefix => (stored.value(setting), format!(" for the prefix '{prefix}'")),
-    };
-    let old = stored.stored(setting, &change.prefix).unwrap_or(inherited);
-    let new = change.value.unwrap_or(inherited);
-    let [from, to] = [old, new].map(|value| match value {
-        u64::MAX => "unlimited".to_owned(),
-        value => setting.unit().format(value),
-    });
-    let mut actions = vec![format!("change {name}{scope} from {from} to {to}")];
-    if new < old && setting.is_history() {
-        actions.push(format!("delete the history{scope} beyond {to} permanently"));
-    } else if new < old && [SettingId::AUDIT_AGE, SettingId::AUDIT_BYTES].contains(&setting) {
-        actions.push(format!("delete the audit records beyond {to} permanently"));
-    }
-    selection::note_wildcard_in_rule(text.map(|_| prefix), session.globals);
-    dry_run::print(session.globals, &actions)
 }
 
 fn help() -> String {

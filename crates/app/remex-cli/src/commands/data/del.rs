@@ -4,10 +4,8 @@ use std::time::Duration;
 
 use clap::Args;
 use remex_client::{Call, Delete, DeletePrefix, Deleted, Response};
-use remex_model::Write;
 use serde_json::json;
 
-use crate::commands::dry_run::keys::{self, Expected, Found};
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection::{self, Selection};
 use crate::commands::transfer::counted;
@@ -59,15 +57,13 @@ impl Del {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let selection = Selection::new(self.key, self.prefix)?;
         let session = Session::open(globals)?;
+        let delete = Delete { if_revision: self.if_rev, idempotency_key: None };
         if self.dry_run.is_on {
-            return preview(&session, &selection, self.if_rev).await;
+            return preview(&session, &selection, delete).await;
         }
         let response = match &selection {
             Selection::Prefix(prefix) => delete_prefix(&session, prefix).await?,
-            Selection::Key(key) => {
-                let delete = Delete { if_revision: self.if_rev, idempotency_key: None };
-                session.send(&delete.call(key)?).await?
-            }
+            Selection::Key(key) => session.send(&delete.call(key)?).await?,
         };
         let Deleted { deleted, .. } = response.json()?;
         match format {
@@ -84,30 +80,22 @@ impl Del {
 async fn preview(
     session: &Session<'_>,
     selection: &Selection,
-    revision: Option<u64>,
+    delete: Delete,
 ) -> Result<(), Failure> {
-    let (deleted, action) = match selection {
+    match selection {
         Selection::Prefix(prefix) => {
             let deleted = count(session, prefix).await?;
-            (Some(deleted), format!("delete {}", describe(deleted, prefix)))
+            let action = format!("delete {}", describe(deleted, prefix));
+            dry_run::print_with(session.globals, &[action], json!({ "deleted": deleted }))
         }
         Selection::Key(key) => {
-            let expected = Expected { revision, is_absent: false };
-            match keys::check_key(session, key, Write::Delete { key: key.into() }, expected).await?
-            {
-                Found::Absent => {
-                    note_no_keys(selection, session.globals);
-                    (Some(0), format!("delete 0 keys, because '{key}' does not exist"))
-                }
-                Found::Present { revision, bytes } => {
-                    let size = output::size(bytes);
-                    (Some(1), format!("delete 1 key: '{key}' ({size} of revision {revision})"))
-                }
-                Found::Hidden => (None, format!("delete '{key}' if it exists")),
+            let answer = dry_run::ask(session, delete.call(key)?, Failure::from).await?;
+            if answer.fields["deleted"] == 0 {
+                note_no_keys(selection, session.globals);
             }
+            answer.print(session.globals, &["deleted"])
         }
-    };
-    dry_run::print_with(session.globals, &[action], json!({ "deleted": deleted }))
+    }
 }
 
 /// Prints a note if the user has probably meant other keys.

@@ -4,13 +4,9 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use remex_client::{Call, Deleted, GrantLease, Lease as LeaseObject, LeasePage, Response};
-use remex_model::auth::{Need, Verb};
 use remex_model::units;
-use serde_json::json;
 
-use crate::commands::dry_run::rules::Access;
 use crate::commands::dry_run::{self, DryRun};
-use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -125,7 +121,10 @@ impl Lease {
                 globals.note(&format!("lease {} ends in {}", lease.id, seconds(lease.ttl_ms)));
                 Ok(())
             }
-            Command::Revoke { id, dry_run } if dry_run.is_on => preview_revoke(&id, globals).await,
+            Command::Revoke { id, dry_run } if dry_run.is_on => {
+                let (session, call) = (Session::open(globals)?, LeaseObject::revoke_call(&id));
+                dry_run::ask(&session, call, Failure::from).await?.print(globals, &["deleted"])
+            }
             Command::Revoke { id, dry_run: _ } => {
                 let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
                 let call = LeaseObject::revoke_call(&id);
@@ -136,27 +135,6 @@ impl Lease {
                 output::line(&format!("deleted {}", response.json::<Deleted>()?.deleted))
             }
             Command::Ls(ls) => ls.run(globals).await,
-        }
-    }
-}
-
-async fn preview_revoke(id: &str, globals: &Globals) -> Result<(), Failure> {
-    let session = Session::open(globals)?;
-    let access = Access::read(&session).await?;
-    let (mut deleted, mut cursor) = (0, None);
-    loop {
-        let call = LeaseObject::read_call(id, cursor.as_deref());
-        let page: LeaseObject = session.send(&call).await?.json()?;
-        for key in &page.keys {
-            if let remex_client::Key::Text(key) = key {
-                access.check(Need::Key(Verb::Write, key.as_bytes()))?;
-            }
-        }
-        (deleted, cursor) = (deleted + page.keys.len() as u64, page.next);
-        if cursor.is_none() {
-            let action =
-                format!("end the lease {}, and delete {}", page.id, counted(deleted, "key"));
-            return dry_run::print_with(globals, &[action], json!({ "deleted": deleted }));
         }
     }
 }

@@ -3,14 +3,13 @@
 use std::path::Path;
 
 use clap::Args;
-use remex_client::{Get, Patch as PatchOptions, PatchResult};
+use remex_client::{Error, Get, Patch as PatchOptions, PatchResult};
 use remex_input::path::expand_home;
 use remex_input::text;
-use remex_model::{Limits, Reason, Value, Write};
+use remex_model::{Limits, Value};
 use remex_ops::{diff, json};
 use serde::de::IgnoredAny;
 
-use crate::commands::dry_run::keys::{self, Expected};
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::Session;
@@ -61,11 +60,13 @@ impl Patch {
                 "an object is a merge patch, so this one sets the fields `op` and `path`; for a JSON patch, put it in [ ]",
             );
         }
-        if self.dry_run.is_on {
-            return self.preview(text, format, globals).await;
-        }
         if let Some(revision) = self.if_rev {
             patch = patch.if_revision(revision);
+        }
+        if self.dry_run.is_on {
+            let (session, key) = (Session::open(globals)?, &self.key);
+            dry_run::ask(&session, patch.call(key)?, |error| explain(error, key, globals)).await?;
+            return self.show_difference(text, format, &session).await;
         }
         let result = send(&self.key, &patch, format, globals).await?;
         if format == Format::Value {
@@ -74,28 +75,25 @@ impl Patch {
         Ok(())
     }
 
-    async fn preview(
+    /// Prints the effect of a patch that the node would accept.
+    async fn show_difference(
         &self,
         text: String,
         format: Format,
-        globals: &Globals,
+        session: &Session<'_>,
     ) -> Result<(), Failure> {
-        let (session, key) = (Session::open(globals)?, &self.key);
+        let (globals, key) = (session.globals, &self.key);
         let old = session.send(&Get::default().call(key)?).await?.body;
         let patch = match text.trim_start().starts_with('[') {
             true => json::Patch::Operations(text.into()),
             false => json::Patch::Merge(text.into()),
         };
-        let new = patch.preview(&old, Limits::VALUE_BYTES_CEILING).map_err(|it| {
-            let is_unfit = it.reason == Some(Reason::PatchFailed);
-            let exit = if is_unfit { Exit::ConditionFailed } else { Exit::Failure };
-            Failure { exit, ..dry_run::refused(it.error) }
-        })?;
+        // This fails only if another client has changed the value since the check.
+        let new = patch
+            .preview(&old, Limits::VALUE_BYTES_CEILING)
+            .map_err(|it| Failure::new(Exit::ConditionFailed, it.error.detail))?;
         let (old, new) = (Value::json(old), Value::json(new));
         let difference = diff::between(Some(&old), Some(&new));
-        let write = Write::Put { key: key.into(), value: new, lease: 0 };
-        let expected = Expected { revision: self.if_rev, is_absent: false };
-        keys::check_key(&session, key, write, expected).await?;
         if format == Format::Value {
             Printer::new(globals.color).print_local(key, &difference)?;
         }
@@ -117,21 +115,23 @@ pub(super) async fn send(
     globals: &Globals,
 ) -> Result<PatchResult, Failure> {
     let sent = Session::open(globals)?.send(&patch.call(key)?).await;
-    let response = sent.map_err(|error| {
-        let key = shell::quoted(key);
-        let hint = match error.code.as_str() {
-            "patch_failed" => format!("see the value: {}", globals.suggest(&format!("get {key}"))),
-            "key_not_found" => {
-                format!("create the key first: {}", globals.suggest(&format!("put {key} '{{}}'")))
-            }
-            _ => return error.into(),
-        };
-        Failure::from(error).hint(hint)
-    })?;
+    let response = sent.map_err(|error| explain(error, key, globals))?;
     if format == Format::Json {
         output::document(&response.body)?;
     }
     Ok(PatchResult::from_response(&response)?)
+}
+
+fn explain(error: Error, key: &str, globals: &Globals) -> Failure {
+    let key = shell::quoted(key);
+    let hint = match error.code.as_str() {
+        "patch_failed" => format!("see the value: {}", globals.suggest(&format!("get {key}"))),
+        "key_not_found" => {
+            format!("create the key first: {}", globals.suggest(&format!("put {key} '{{}}'")))
+        }
+        _ => return error.into(),
+    };
+    Failure::from(error).hint(hint)
 }
 
 /// A separate thread reads standard input, so that Ctrl-C works.

@@ -6,21 +6,18 @@ use std::path::Path;
 use std::time::Duration;
 
 use clap::Args;
-use remex_client::{KeyLease, Put as PutOptions, PutResult};
+use remex_client::{Error, KeyLease, Put as PutOptions, PutResult};
 use remex_input::path::expand_home;
 use remex_input::text::{self, Cause};
-use remex_model::{Limits, Value, Write, units};
+use remex_model::{Limits, units};
 use serde::de::IgnoredAny;
 
-use crate::commands::dry_run::keys::{self, Expected, Found};
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
-
-const JSON_HINT: &str = "correct the value, or add --raw to store it as text";
 
 /// Write a key
 #[derive(Debug, Args)]
@@ -87,15 +84,11 @@ impl Put {
         let value = read_value(&self.value, self.allow_empty).await?;
         let note = encoding_note(&value, &self.key, &self.value, globals).filter(|_| !self.raw);
         let session = Session::open(globals)?;
+        let call = put.call(&self.key, value)?;
         if self.dry_run.is_on {
-            return self.preview(&session, value).await;
+            return dry_run::ask(&session, call, explain).await?.print(globals, &[]);
         }
-        let sent = session.send(&put.call(&self.key, value)?).await;
-        let response = sent.map_err(|error| match error.code == "invalid_json" {
-            // The hint in the server's response mentions an HTTP header, so a command line option replaces it.
-            true => Failure::from(error).hint(JSON_HINT),
-            false => error.into(),
-        })?;
+        let response = session.send(&call).await.map_err(explain)?;
         if let Some(note) = note {
             globals.note(&note);
         }
@@ -106,33 +99,13 @@ impl Put {
         globals.note(&format!("revision {}", result.revision));
         Ok(())
     }
+}
 
-    async fn preview(&self, session: &Session<'_>, value: Vec<u8>) -> Result<(), Failure> {
-        let mut documents = serde_json::Deserializer::from_slice(&value).into_iter::<IgnoredAny>();
-        if !self.raw
-            && Value::begins_like_json(&value)
-            && let Some(error) = documents.find_map(Result::err)
-        {
-            let message = format!("the value begins like JSON, but is not JSON: {error}");
-            return Err(Failure::new(Exit::Failure, message).hint(JSON_HINT));
-        }
-        let (key, size) = (&self.key, output::size(value.len() as u64));
-        let write = Write::Put { key: key.into(), value: Value::raw(value), lease: 0 };
-        let expected = Expected { revision: self.if_rev, is_absent: self.if_absent };
-        let action = match keys::check_key(session, key, write, expected).await? {
-            Found::Absent => format!("create '{key}' with {size}"),
-            Found::Present { revision, bytes } => {
-                format!(
-                    "replace '{key}' ({} of revision {revision}) with {size}",
-                    output::size(bytes)
-                )
-            }
-            Found::Hidden => format!("create or replace '{key}' with {size}"),
-        };
-        if let Some(id) = &self.lease {
-            keys::check_lease(session, id).await?;
-        }
-        dry_run::print(session.globals, &[action])
+fn explain(error: Error) -> Failure {
+    match error.code == "invalid_json" {
+        // The hint in the server's response mentions an HTTP header, so a command line option replaces it.
+        true => Failure::from(error).hint("correct the value, or add --raw to store it as text"),
+        false => error.into(),
     }
 }
 

@@ -4,13 +4,12 @@ use std::time::Duration;
 
 use clap::Args;
 use remex_client::{KeyLease, PutResult};
-use remex_model::{Write, units};
+use remex_model::units;
 
-use crate::commands::dry_run::keys::{self, Expected, Found};
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 /// Set the time after which a key is deleted
@@ -41,29 +40,17 @@ pub(crate) struct Touch {
 impl Touch {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let session = Session::open(globals)?;
+        let call = self.ttl.map_or(KeyLease::None, KeyLease::Ttl).call(&self.key)?;
         if self.dry_run.is_on {
-            return self.preview(&Session::open(globals)?).await;
+            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
         }
-        let lease = self.ttl.map_or(KeyLease::None, KeyLease::Ttl);
-        let response = Session::open(globals)?.send(&lease.call(&self.key)?).await?;
+        let response = session.send(&call).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }
         let result: PutResult = response.json()?;
         globals.note(&format!("revision {}", result.revision));
         Ok(())
-    }
-
-    async fn preview(&self, session: &Session<'_>) -> Result<(), Failure> {
-        let key = &self.key;
-        let write = Write::SetLease { key: key.into(), lease: 0 };
-        if keys::check_key(session, key, write, Expected::default()).await? == Found::Absent {
-            return Err(Failure::new(Exit::NotFound, format!("the key '{key}' does not exist")));
-        }
-        let action = match self.ttl {
-            Some(ttl) => format!("delete '{key}' after {ttl:?}"),
-            None => format!("keep '{key}' without a time limit"),
-        };
-        dry_run::print(session.globals, &[action])
     }
 }

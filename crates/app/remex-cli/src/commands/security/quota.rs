@@ -2,17 +2,17 @@
 
 use clap::{ArgGroup, Args, Subcommand};
 use remex_client::Call;
-use remex_model::auth::Name;
 use remex_model::quota::Resource;
 use remex_model::units;
 use serde::Serialize;
 use serde_json::{Value, json};
 
-use crate::commands::dry_run::{self, DryRun, items, refused};
+use super::auth::explain;
+use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection;
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 /// Limit what a user or a prefix may use
@@ -93,23 +93,18 @@ struct Set {
 impl Quota {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
-        let call = match &self.action {
-            Action::Set(set) if set.dry_run.is_on => {
-                return preview(&set.name, Some(json!(set)), globals).await;
+        let (call, is_dry_run) = match &self.action {
+            Action::Set(set) => {
+                (Call::set_quota(&set.name, json!(set).to_string()), set.dry_run.is_on)
             }
-            Action::Remove { name, dry_run } if dry_run.is_on => {
-                return preview(name, None, globals).await;
-            }
-            Action::Set(set) => Call::set_quota(&set.name, json!(set).to_string()),
-            Action::Ls => Call::read("/v1/quotas"),
-            Action::Remove { name, dry_run: _ } => Call::remove_quota(name),
+            Action::Ls => (Call::read("/v1/quotas"), false),
+            Action::Remove { name, dry_run } => (Call::remove_quota(name), dry_run.is_on),
         };
-        let response =
-            Session::open(globals)?.send(&call).await.map_err(|error| match error.status {
-                Some(400) => Failure { exit: Exit::Usage, ..error.into() },
-                Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
-                _ => error.into(),
-            })?;
+        let session = Session::open(globals)?;
+        if is_dry_run {
+            return dry_run::ask(&session, call, explain).await?.print(globals, &[]);
+        }
+        let response = session.send(&call).await.map_err(explain)?;
         if let Action::Set(set) = &self.action {
             selection::note_wildcard_in_rule(set.prefix.as_deref(), globals);
         }
@@ -129,46 +124,6 @@ impl Quota {
             }
         }
     }
-}
-
-/// Prints what would happen to a quota. Without `new`, it would be removed.
-async fn preview(name: &str, new: Option<Value>, globals: &Globals) -> Result<(), Failure> {
-    Name::new(name).map_err(refused)?;
-    // This read needs the same role as a change.
-    let all = dry_run::read(&Session::open(globals)?, "/v1/quotas").await?;
-    let (all, list) =
-        (items(&all["quotas"]), format!("list the quotas: {}", globals.suggest("quota ls")));
-    let has_scope =
-        |it: &Value, new: &Value| it["user"] == new["user"] && it["prefix"] == new["prefix"];
-    let rival =
-        all.iter().find(|it| it["name"] != name && new.iter().any(|new| has_scope(it, new)));
-    if let Some(rival) = rival {
-        let message = format!("{} already has the quota {}", scope(rival), rival["name"]);
-        return Err(Failure::new(Exit::Failure, message).hint(list));
-    }
-    let action = match (
-        all.iter().find(|it| it["name"] == name).map(describe),
-        new.as_ref().map(describe),
-    ) {
-        (Some(old), Some(new)) => format!("replace the quota {name} for {old} with one for {new}"),
-        (Some(old), None) => format!("remove the quota {name} for {old}"),
-        (None, Some(new)) => format!("create the quota {name} for {new}"),
-        (None, None) => {
-            let message = format!("the quota `{name}` does not exist");
-            return Err(Failure::new(Exit::NotFound, message).hint(list));
-        }
-    };
-    dry_run::print(globals, &[action])
-}
-
-/// Returns the scope and the limits of a quota.
-fn describe(quota: &Value) -> String {
-    let limit = |it: &Resource| {
-        Some(format!("{} {}", it.name(), it.unit().format(quota[it.name()].as_u64()?)))
-    };
-    let limits: Vec<String> = Resource::ALL.iter().filter_map(limit).collect();
-    let limits = if limits.is_empty() { "no limits".to_owned() } else { limits.join(", ") };
-    format!("{} ({limits})", scope(quota))
 }
 
 fn scope(quota: &Value) -> String {

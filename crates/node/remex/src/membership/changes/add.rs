@@ -10,9 +10,10 @@ use remex_replica::JoinPlan;
 use super::decide::{check_invitable, plan_join};
 use super::pending::{add_pending_member, check_address, is_unreachable};
 use super::propose::{LeaderError, Proposer};
-use super::reservation::is_url_of;
+use super::reservation::{add_as, find_reservation, is_url_of};
 use super::{ChangedMember, PAUSE};
-use crate::membership::service::{MembershipService, NodeDescription};
+use crate::membership::local::{LocalNode, NodeDescription};
+use crate::membership::replacement::announce_replacement;
 use crate::peers::protocol::client::{self, InviteError, RequestError};
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -26,12 +27,21 @@ fn is_final(error: &Error) -> bool {
     matches!(error.code, ErrorCode::Conflict | ErrorCode::OtherCluster)
 }
 
-impl MembershipService {
+/// Adds one node on the leader.
+pub(super) struct Admission<'a> {
+    local: &'a LocalNode,
+    proposer: Proposer<'a>,
+}
+
+impl<'a> Admission<'a> {
+    pub(super) fn new(local: &'a LocalNode, proposer: Proposer<'a>) -> Self {
+        Self { local, proposer }
+    }
+
     /// Invites the node at an address. If no node responds there, adds a member whose node can start later,
     /// if that is allowed.
     pub(super) async fn add_node_at(
         &self,
-        proposer: &Proposer<'_>,
         address: &str,
         name: Option<&str>,
         role: MemberRole,
@@ -41,13 +51,13 @@ impl MembershipService {
             check_address(address)?;
             // The node starts later, and an address that drops packets must not delay the response.
             if let Some(url) = name.filter(|name| is_url_of(name, address)) {
-                return add_pending_member(proposer, address, url, role).await;
+                return add_pending_member(&self.proposer, address, url, role).await;
             }
         }
-        match (self.describe_node_after_removal(proposer, address).await, name) {
-            (Ok(found), _) => self.invite(proposer, found, name, role).await,
+        match (self.describe_node_after_removal(address).await, name) {
+            (Ok(found), _) => self.invite(found, name, role).await,
             (Err(error), Some(name)) if allow_pending && is_unreachable(&error.source) => {
-                add_pending_member(proposer, address, name, role).await
+                add_pending_member(&self.proposer, address, name, role).await
             }
             (Err(_), None) if allow_pending => {
                 let detail = format!(
@@ -70,13 +80,12 @@ impl MembershipService {
     /// waits until it does. It may then join again.
     async fn describe_node_after_removal(
         &self,
-        proposer: &Proposer<'_>,
         address: &str,
     ) -> Result<NodeDescription, RequestError> {
-        let cluster = &proposer.replica.cluster;
-        let until = proposer.deadline.min(Instant::now() + LEAVE_TIMEOUT);
+        let cluster = &self.proposer.replica.cluster;
+        let until = self.proposer.deadline.min(Instant::now() + LEAVE_TIMEOUT);
         loop {
-            let found = self.describe_node(address).await?;
+            let found = self.local.describe_node(address).await?;
             let leaves = found.phase.cluster() == Some(cluster.id)
                 && cluster.membership().was_removed(found.member.id);
             if !leaves || Instant::now() + PAUSE >= until {
@@ -89,24 +98,24 @@ impl MembershipService {
     /// Invites a node. If the request has a `name`, the node must have that name.
     pub(super) async fn invite(
         &self,
-        proposer: &Proposer<'_>,
         found: NodeDescription,
         name: Option<&str>,
         role: MemberRole,
     ) -> Result<ChangedMember, LeaderError> {
-        let cluster = &proposer.replica.cluster;
+        let cluster = &self.proposer.replica.cluster;
         let membership = cluster.membership();
         let NodeDescription { member: found, phase, pristine, .. } = found;
         check_invitable(&membership, cluster.id, &found, &phase, pristine, name)?;
-        let limit = self.timeouts.invitation;
+        let limit = self.local.timeouts.invitation;
         let replaces = membership.named(&found.name).is_some();
         let member = Member { promote: role == MemberRole::Voter, ..found };
-        let (member, added) = self.add_member(proposer, member).await?;
+        let (member, added) = self.add_member(member).await?;
         if !added {
             let part = membership.get(member.id).map_or(VotingRole::Learner, |(_, part)| part);
             return Ok((member, super::role(part)));
         }
-        match client::invite(&self.security, &cluster.handshake(), cluster.id, &member, limit).await
+        match client::invite(&self.local.security, &cluster.handshake(), cluster.id, &member, limit)
+            .await
         {
             Ok(()) => {}
             // If a new node refuses to join, the leader removes it from the membership again. A node that has
@@ -116,7 +125,7 @@ impl MembershipService {
                     target: LOG_TARGET,
                     member = %member.name, reason = %error, "node refused to join the cluster; removing the node from the membership"
                 );
-                proposer.propose(vec![MemberChange::Remove(member.id)]).await?;
+                self.proposer.propose(vec![MemberChange::Remove(member.id)]).await?;
                 return Err(error.into());
             }
             Err(error) => {
@@ -135,12 +144,12 @@ impl MembershipService {
     /// node runs there.
     async fn pending_voter(&self, membership: &Membership, node: &Member) -> Option<NodeId> {
         let pending = membership.members().filter(|(it, part)| it.is_pending() && part.is_voter());
-        let claims = self.claims();
+        let claims = self.local.identity.claims();
         for (it, _) in pending {
             let is_claimed =
                 claims.iter().any(|claim| claim.id == it.id && claim.name == node.name);
             let is_node = is_claimed
-                || match self.describe_node(&it.peer_address).await {
+                || match self.local.describe_node(&it.peer_address).await {
                     Ok(found) => found.member.id == node.id,
                     Err(_) => it.peer_address == node.peer_address,
                 };
@@ -153,16 +162,12 @@ impl MembershipService {
 
     /// Adds a member. It replaces a stopped member with the same name, or the member that was added before
     /// this node started. Returns the member, and false if it was a member before.
-    pub(super) async fn add_member(
-        &self,
-        proposer: &Proposer<'_>,
-        member: Member,
-    ) -> Result<(Member, bool), LeaderError> {
-        let cluster = &proposer.replica.cluster;
+    pub(super) async fn add_member(&self, member: Member) -> Result<(Member, bool), LeaderError> {
+        let cluster = &self.proposer.replica.cluster;
         let membership = cluster.membership();
         let alive = |id| cluster.may_be_running(id);
         let id = member.id;
-        if let Ok(other) = self.describe_node(&member.peer_address).await
+        if let Ok(other) = self.local.describe_node(&member.peer_address).await
             && other.member.id != id
         {
             let detail = format!(
@@ -172,10 +177,10 @@ impl MembershipService {
             let hint = "give each node its own --peer-advertise";
             return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
         }
-        let reserved = self.find_reservation(&membership, &member).await;
+        let reserved = find_reservation(self.local, &membership, &member).await;
         let member = Member { promote: reserved.map_or(member.promote, |it| it.promote), ..member };
         if let Some(reserved) = reserved
-            && let Some(member) = self.add_as(proposer, reserved.id, &member).await?
+            && let Some(member) = add_as(self.local, &self.proposer, reserved.id, &member).await?
         {
             return Ok((member, true));
         }
@@ -204,11 +209,11 @@ impl MembershipService {
         if let Some((old, _)) = membership.named(&member.name).filter(|_| added)
             && !old.is_pending()
         {
-            self.announce_replacement(cluster.id, old.id, &member).await;
+            announce_replacement(self.local, cluster.id, old.id, &member).await;
         }
         let mut membership = membership;
         for changes in steps {
-            membership = proposer.propose(changes).await?;
+            membership = self.proposer.propose(changes).await?;
         }
         match membership.get(id) {
             Some((member, _)) => Ok((member.clone(), added)),

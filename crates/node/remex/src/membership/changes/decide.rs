@@ -7,7 +7,7 @@ use remex_model::{
 use remex_replica::{JoinPlan, JoinRefusal, RejoinRefusal};
 
 use crate::disk::identity::Phase;
-use crate::membership::service::{other_cluster_error, removed_error};
+use crate::membership::errors::{other_cluster_error, removed_error};
 
 /// Returns the member with this name or id. Returns `None` if several members have the name.
 pub(super) fn resolve<'a>(

@@ -30,18 +30,14 @@ impl Proposer<'_> {
             return Ok(());
         }
         let (cluster, begun) = (&self.replica.cluster, Instant::now());
-        let cause = |id| cluster.obstacle(id).map(|obstacle| obstacle.cause);
         let mut last_before_probe = None;
         loop {
             let values = cluster.status.values();
             if values.leadership.role != Role::Leader {
                 return Err(LeaderError::LeaderChanged { may_be_applied: false });
             }
-            let (error, limit) = match cluster.membership().after(changes) {
+            let (error, limit) = match check_change(cluster, changes) {
                 Ok(after) if !after.is_joint() => return Ok(()),
-                Ok(after) if let Err(quorum) = check_causes(&after, cause) => {
-                    (explain(cluster, &after, quorum), CONNECT_WAIT)
-                }
                 Ok(after) => {
                     let last = *last_before_probe.get_or_insert_with(|| {
                         self.write_empty_entry();
@@ -55,11 +51,7 @@ impl Proposer<'_> {
                     }
                     (explain(cluster, &after, quorum), CHANGE_TIMEOUT)
                 }
-                // A joint membership usually ends within milliseconds.
-                Err(error @ MembershipError::Joint) => {
-                    (refusal_error(&error.into()), IN_PROGRESS_WAIT)
-                }
-                Err(error) => return Err(refusal_error(&error.into()).into()),
+                Err(refusal) => refusal,
             };
             if Instant::now() + PAUSE >= self.deadline.min(begun + limit) {
                 return Err(error.into());
@@ -75,16 +67,45 @@ impl Proposer<'_> {
     }
 }
 
-/// Checks that a joint membership has a quorum of voters without an obstacle. Voters with a full disk count unless
+/// Returns the membership after a change that the known obstacles allow. An error comes with the time for which
+/// the leader retries the change.
+pub(super) fn check_change(
+    cluster: &Cluster,
+    changes: &[MemberChange],
+) -> Result<Membership, (Error, Duration)> {
+    match cluster.membership().after(changes) {
+        Ok(after)
+            if after.is_joint()
+                && let Err(quorum) = check_causes(&after, |id| cluster.cause(id)) =>
+        {
+            Err((explain(cluster, &after, quorum), CONNECT_WAIT))
+        }
+        Ok(after) => Ok(after),
+        // A joint membership usually ends within milliseconds.
+        Err(error @ MembershipError::Joint) => {
+            Err((refusal_error(&error.into()), IN_PROGRESS_WAIT))
+        }
+        Err(error) => Err((refusal_error(&error.into()), Duration::ZERO)),
+    }
+}
+
+/// Returns a test for the voters that count during a change: those without an obstacle. Voters with a full disk count unless
 /// a healthy voter loses its vote, so that the operator can replace them.
+pub(super) fn counting(
+    joint: &Membership,
+    cause: impl Fn(NodeId) -> Option<Cause>,
+) -> impl Fn(NodeId) -> bool {
+    let mut leaving = joint.members().filter(|(_, role)| role.was_voter() && !role.is_voter());
+    let loses_healthy = leaving.any(|(member, _)| cause(member.id).is_none());
+    move |id| cause(id).is_none_or(|it| it == Cause::DiskFull && !loses_healthy)
+}
+
+/// Checks that a joint membership has a quorum of voters that count.
 fn check_causes(
     joint: &Membership,
     cause: impl Fn(NodeId) -> Option<Cause>,
 ) -> Result<(), QuorumView> {
-    let mut leaving = joint.members().filter(|(_, role)| role.was_voter() && !role.is_voter());
-    let loses_healthy = leaving.any(|(member, _)| cause(member.id).is_none());
-    let quorum =
-        joint.quorum(|id| cause(id).is_none_or(|it| it == Cause::DiskFull && !loses_healthy));
+    let quorum = joint.quorum(counting(joint, cause));
     if quorum.is_lost() { Err(quorum) } else { Ok(()) }
 }
 

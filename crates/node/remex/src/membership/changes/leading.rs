@@ -7,15 +7,17 @@ use remex_model::{
     Retry, Term, VotingRole,
 };
 
+use super::add::Admission;
 use super::decide::{member_not_found, resolve};
 use super::pending::check_address;
 use super::propose::{LeaderError, Proposer};
 use super::version::raise_version;
 use super::{ChangedMember, PAUSE, role};
-use crate::membership::service::{MembershipService, RunningReplica};
+use crate::membership::local::{LocalNode, RunningReplica};
 use crate::peers::cluster::{Cluster, Obstacle};
 use crate::peers::no_leader::lost_quorum;
-use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
+use crate::peers::protocol::request::LeaderRequest;
+use crate::peers::protocol::response::PeerResponse;
 use crate::shared::driver_inbox::Input;
 
 /// Log filters of users contain this name, so it does not follow the module.
@@ -24,74 +26,74 @@ const LOG_TARGET: &str = "remex::membership_changes::leading";
 /// Longest time for one attempt to transfer leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl MembershipService {
-    /// Carries out a request on the leader.
-    pub(super) async fn run_as_leader(
-        &self,
-        replica: &RunningReplica,
-        context: &Context<'_>,
-        request: LeaderRequest,
-    ) -> Result<PeerResponse, LeaderError> {
-        let proposer = Proposer::new(replica, context.deadline);
-        match request {
-            LeaderRequest::ChangeMembership { action, force } => {
-                let (caller, request_id) = (&context.caller, context.request_id);
-                tracing::info!(
-                    target: LOG_TARGET,
-                    ?action, force, %caller, request_id, "changing the membership"
-                );
-                let changed = self.change_membership(&Proposer { force, ..proposer }, action).await;
-                let (member, role) = changed.map_err(|error| explain_blocked(replica, error))?;
-                Ok(PeerResponse::MembershipChanged { member, role })
-            }
-            LeaderRequest::Move { id, address } => {
-                let (member, role) = move_member(&proposer, id, address).await?;
-                Ok(PeerResponse::MembershipChanged { member, role })
-            }
-            LeaderRequest::TransferLeadership { to } => {
-                let (leader, term) = transfer_leadership(&proposer, to.as_deref()).await?;
-                Ok(PeerResponse::LeadershipTransferred { leader, term })
-            }
-            LeaderRequest::RaiseVersion(version) => {
-                raise_version(&proposer, version).await?;
-                Ok(PeerResponse::Accepted)
-            }
+/// Carries out a request on the leader.
+pub(super) async fn run_as_leader(
+    local: &LocalNode,
+    replica: &RunningReplica,
+    context: &Context<'_>,
+    request: LeaderRequest,
+) -> Result<PeerResponse, LeaderError> {
+    let proposer = Proposer::new(replica, context.deadline);
+    match request {
+        LeaderRequest::ChangeMembership { action, force } => {
+            let (caller, request_id) = (&context.caller, context.request_id);
+            tracing::info!(
+                target: LOG_TARGET,
+                ?action, force, %caller, request_id, "changing the membership"
+            );
+            let changed = change_membership(local, &Proposer { force, ..proposer }, action).await;
+            let (member, role) = changed.map_err(|error| explain_blocked(replica, error))?;
+            Ok(PeerResponse::MembershipChanged { member, role })
+        }
+        LeaderRequest::Move { id, address } => {
+            let (member, role) = move_member(&proposer, id, address).await?;
+            Ok(PeerResponse::MembershipChanged { member, role })
+        }
+        LeaderRequest::TransferLeadership { to } => {
+            let (leader, term) = transfer_leadership(&proposer, to.as_deref()).await?;
+            Ok(PeerResponse::LeadershipTransferred { leader, term })
+        }
+        LeaderRequest::RaiseVersion(version) => {
+            raise_version(&proposer, version).await?;
+            Ok(PeerResponse::Accepted)
         }
     }
+}
 
-    async fn change_membership(
-        &self,
-        proposer: &Proposer<'_>,
-        action: MemberAction,
-    ) -> Result<ChangedMember, LeaderError> {
-        let replica = proposer.replica;
-        match action {
-            MemberAction::Add { peer_address, name, role, allow_pending } => {
-                let (proposer, name) = (Proposer { force: false, ..*proposer }, name.as_deref());
-                self.add_node_at(&proposer, &peer_address, name, role, allow_pending).await
-            }
-            MemberAction::Remove(name) => {
-                let (member, part) = find(&replica.cluster, &name)?;
-                take_vote(proposer, member.id, MemberChange::Remove(member.id)).await?;
-                proposer.wait_for_membership(|now| now.get(member.id).is_none()).await?;
-                Ok((member, role(part)))
-            }
-            MemberAction::Demote(name) => {
-                let (known, part) = find(&replica.cluster, &name)?;
-                let member = Member { promote: false, ..known.clone() };
-                if part.is_voter() {
-                    take_vote(proposer, member.id, MemberChange::Demote(member.id)).await?;
-                } else if known.promote {
-                    proposer.propose(vec![MemberChange::Update(member.clone())]).await?;
-                }
-                let is_learner = |now: &Membership| {
-                    now.get(member.id).is_none_or(|(_, part)| part == VotingRole::Learner)
-                };
-                proposer.wait_for_membership(is_learner).await?;
-                Ok((member, MemberRole::Learner))
-            }
-            MemberAction::Promote(name) => promote(proposer, &name).await,
+async fn change_membership(
+    local: &LocalNode,
+    proposer: &Proposer<'_>,
+    action: MemberAction,
+) -> Result<ChangedMember, LeaderError> {
+    let replica = proposer.replica;
+    match action {
+        MemberAction::Add { peer_address, name, role, allow_pending } => {
+            let (proposer, name) = (Proposer { force: false, ..*proposer }, name.as_deref());
+            Admission::new(local, proposer)
+                .add_node_at(&peer_address, name, role, allow_pending)
+                .await
         }
+        MemberAction::Remove(name) => {
+            let (member, part) = find(&replica.cluster, &name)?;
+            take_vote(proposer, member.id, MemberChange::Remove(member.id)).await?;
+            proposer.wait_for_membership(|now| now.get(member.id).is_none()).await?;
+            Ok((member, role(part)))
+        }
+        MemberAction::Demote(name) => {
+            let (known, part) = find(&replica.cluster, &name)?;
+            let member = Member { promote: false, ..known.clone() };
+            if part.is_voter() {
+                take_vote(proposer, member.id, MemberChange::Demote(member.id)).await?;
+            } else if known.promote {
+                proposer.propose(vec![MemberChange::Update(member.clone())]).await?;
+            }
+            let is_learner = |now: &Membership| {
+                now.get(member.id).is_none_or(|(_, part)| part == VotingRole::Learner)
+            };
+            proposer.wait_for_membership(is_learner).await?;
+            Ok((member, MemberRole::Learner))
+        }
+        MemberAction::Promote(name) => promote(proposer, &name).await,
     }
 }
 
@@ -141,9 +143,7 @@ async fn move_member(
 async fn promote(proposer: &Proposer<'_>, name: &str) -> Result<ChangedMember, LeaderError> {
     let (member, part) = find(&proposer.replica.cluster, name)?;
     let obstacle = || proposer.replica.cluster.obstacle(member.id).filter(|_| !part.is_voter());
-    if let Some(obstacle) = obstacle().filter(|it| it.cause.concerns_disk() && !proposer.force) {
-        return Err(unfit(&member.name, "a voter", &obstacle).into());
-    }
+    check_promotion(&proposer.replica.cluster, &member, part, proposer.force)?;
     if !part.is_voter() && !member.promote {
         let changes = vec![MemberChange::Update(Member { promote: true, ..member.clone() })];
         proposer.propose(changes).await?;
@@ -202,32 +202,14 @@ async fn transfer_leadership(
 ) -> Result<(NodeId, Term), LeaderError> {
     let Proposer { replica, deadline, .. } = *proposer;
     let local = replica.cluster.local_member.id;
-    let to = match to {
-        None => None,
-        Some(name) => {
-            let (member, part) = find(&replica.cluster, name)?;
-            if !part.is_voter() {
-                let detail =
-                    format!("{} is a learner, so it cannot become the leader", member.name);
-                let hint =
-                    format!("promote this member first: remex cluster promote {}", member.name);
-                return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
-            }
-            Some(member.id)
-        }
-    };
+    let to = find_wanted_leader(&replica.cluster, to)?;
     let leadership = replica.cluster.status.values().leadership;
     if to == Some(local) {
         return Ok((local, leadership.term));
     }
-    if !replica.cluster.membership().voters().any(|voter| voter != local) {
-        let detail = "the cluster has no other voter that could become the leader";
-        let hint = "add or promote another member first";
-        return Err(Error::new(ErrorCode::Conflict, detail).hint(hint).into());
-    }
     // The leader accepts no writes during a transfer. A node that has just started needs a moment to connect.
     let until = deadline.min(Instant::now() + TRANSFER_TIMEOUT);
-    while let Err(error) = check_successor(&replica.cluster, to) {
+    while let Err(error) = find_successors(&replica.cluster, local, to) {
         if Instant::now() + PAUSE >= until {
             return Err(error.into());
         }
@@ -261,16 +243,58 @@ async fn transfer_leadership(
         .into())
 }
 
-/// Checks that the voter `to`, or any other voter, takes entries.
-fn check_successor(cluster: &Cluster, to: Option<NodeId>) -> Result<(), Error> {
-    let membership = cluster.membership();
-    let is_wanted = |id: &NodeId| *id != cluster.local_member.id && to.is_none_or(|to| to == *id);
-    let wanted: Vec<NodeId> = membership.voters().filter(is_wanted).collect();
-    if wanted.iter().any(|id| cluster.takes_entries(*id)) {
-        return Ok(());
+/// Checks that the disk of a learner allows it to vote.
+pub(super) fn check_promotion(
+    cluster: &Cluster,
+    member: &Member,
+    part: VotingRole,
+    force: bool,
+) -> Result<(), Error> {
+    match cluster.obstacle(member.id) {
+        Some(it) if it.cause.concerns_disk() && !part.is_voter() && !force => {
+            Err(unfit(&member.name, "a voter", &it))
+        }
+        _ => Ok(()),
     }
-    let first = wanted.iter().find_map(|id| Some((cluster.name(*id), cluster.obstacle(*id)?)));
-    first.map_or(Ok(()), |(name, obstacle)| Err(unfit(&name, "the leader", &obstacle)))
+}
+
+/// Returns the voter that a transfer names. Without a name, checks that the cluster has a second voter.
+pub(super) fn find_wanted_leader(
+    cluster: &Cluster,
+    name: Option<&str>,
+) -> Result<Option<NodeId>, Error> {
+    match name.map(|name| find(cluster, name)).transpose()? {
+        Some((member, part)) if part.is_voter() => Ok(Some(member.id)),
+        Some((Member { name, .. }, _)) => {
+            let detail = format!("{name} is a learner, so it cannot become the leader");
+            let hint = format!("promote this member first: remex cluster promote {name}");
+            Err(Error::new(ErrorCode::Conflict, detail).hint(hint))
+        }
+        None if cluster.membership().voters().any(|voter| Some(voter) != cluster.leader()) => {
+            Ok(None)
+        }
+        None => {
+            let detail = "the cluster has no other voter that could become the leader";
+            Err(Error::new(ErrorCode::Conflict, detail).hint("add or promote another member first"))
+        }
+    }
+}
+
+/// Returns the voter `to`, or all voters except the leader, but only those that take entries. Fails if none does.
+pub(super) fn find_successors(
+    cluster: &Cluster,
+    leader: NodeId,
+    to: Option<NodeId>,
+) -> Result<Vec<NodeId>, Error> {
+    let membership = cluster.membership();
+    let wanted = membership.voters().filter(|id| *id != leader && to.is_none_or(|to| to == *id));
+    let (fit, others): (Vec<_>, Vec<_>) = wanted.partition(|id| cluster.takes_entries(*id));
+    match others.into_iter().find_map(|id| Some((id, cluster.obstacle(id)?))) {
+        Some((id, obstacle)) if fit.is_empty() => {
+            Err(unfit(&cluster.name(id), "the leader", &obstacle))
+        }
+        _ => Ok(fit),
+    }
 }
 
 /// Returns the error for a member that cannot get a role because it takes no entries.
@@ -279,7 +303,7 @@ fn unfit(name: &str, role: &str, obstacle: &Obstacle) -> Error {
     Error::new(ErrorCode::Conflict, detail).hint(obstacle.cause.hint(name))
 }
 
-fn find(cluster: &Cluster, name: &str) -> Result<(Member, VotingRole), Error> {
+pub(super) fn find(cluster: &Cluster, name: &str) -> Result<(Member, VotingRole), Error> {
     let membership = cluster.membership();
     match resolve(&membership, name).or_else(|| find_started_member(cluster, &membership, name)) {
         Some((member, part)) => Ok((member.clone(), part)),

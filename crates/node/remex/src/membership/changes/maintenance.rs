@@ -6,10 +6,11 @@ use std::time::{Duration, Instant};
 
 use remex_model::{Member, MemberChange, MemberRole, Membership};
 
-use super::pending::LoggedReasons;
+use super::add::Admission;
 use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
+use super::started::StartedNodes;
 use crate::config::timeouts::GONE;
-use crate::membership::service::{MembershipService, RunningReplica};
+use crate::membership::local::{LocalNode, RunningReplica};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::membership_changes::maintenance";
@@ -17,79 +18,77 @@ const LOG_TARGET: &str = "remex::membership_changes::maintenance";
 /// Interval at which the leader checks all members.
 const PAUSE: Duration = Duration::from_secs(1);
 
-impl MembershipService {
-    /// Checks all members once per second while this node is the leader. Never returns.
-    pub(crate) async fn maintain(self: Arc<Self>) {
-        let (mut reason, mut logged_reasons) = (String::new(), LoggedReasons::new());
-        loop {
-            tokio::time::sleep(PAUSE).await;
-            let Some(replica) = self.running_replica() else { continue };
-            let membership = replica.cluster.membership();
-            let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
-            if !leads || membership.is_joint() {
-                continue;
-            }
-            let done = match find_outdated_member(&replica, &membership) {
-                Some(member) => update_member(&replica, member).await,
-                None => self.replace_member_without_disk(&replica, &membership).await,
-            };
-            if let Err(LeaderError::Error(error)) = done {
-                let text = error.to_string();
-                if text != reason {
-                    tracing::warn!(
-                        target: LOG_TARGET,
-                        reason = %text, "cannot update or replace a member, still retrying"
-                    );
-                    reason = text;
-                }
-            }
-            if self.add_started_members(&replica, &mut logged_reasons).await.is_err() {
-                tracing::debug!(
-                    target: LOG_TARGET,
-                    "stopped checking whether added nodes have started, because another node is \
-                     the leader now"
-                );
-            }
+/// Checks all members once per second while this node is the leader. Never returns.
+pub(crate) async fn run(local: Arc<LocalNode>) {
+    let (mut reason, mut started) = (String::new(), StartedNodes::new(Arc::clone(&local)));
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        let Some(replica) = local.running_replica() else { continue };
+        let membership = replica.cluster.membership();
+        let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
+        if !leads || membership.is_joint() {
+            continue;
         }
-    }
-
-    /// Replaces a disconnected member by a new node that has the same name and address. The member has lost
-    /// its disk. If it was started without a `--join` list, it cannot ask for this itself.
-    async fn replace_member_without_disk(
-        &self,
-        replica: &RunningReplica,
-        membership: &Membership,
-    ) -> Result<(), LeaderError> {
-        let cluster = &replica.cluster;
-        let peers = cluster.peers();
-        for (member, part) in membership.members() {
-            let silent = |since: Option<Duration>| since.is_none_or(|since| since > GONE);
-            let gone = peers
-                .get(&member.id)
-                .is_some_and(|peer| !peer.is_connected() && silent(cluster.since_contact(peer)));
-            if !gone || cluster.may_be_running(member.id) {
-                continue;
-            }
-            let address = &member.peer_address;
-            let Ok(found) = self.describe_node(address).await else { continue };
-            let is_it = found.member.name == member.name && found.member.id != member.id;
-            if is_it && found.is_without_data(cluster.id) {
+        let done = match find_outdated_member(&replica, &membership) {
+            Some(member) => update_member(&replica, member).await,
+            None => replace_member_without_disk(&local, &replica, &membership).await,
+        };
+        if let Err(LeaderError::Error(error)) = done {
+            let text = error.to_string();
+            if text != reason {
                 tracing::warn!(
                     target: LOG_TARGET,
-                    member = %member.name, %address,
-                    "member has lost its data; the node rejoins the cluster under a new node id"
+                    reason = %text, "cannot update or replace a member, still retrying"
                 );
-                let role = match part.is_voter() || member.promote {
-                    true => MemberRole::Voter,
-                    false => MemberRole::Learner,
-                };
-                let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
-                self.invite(&proposer, found, Some(&member.name), role).await?;
-                return Ok(());
+                reason = text;
             }
         }
-        Ok(())
+        if started.add_all(&replica).await.is_err() {
+            tracing::debug!(
+                target: LOG_TARGET,
+                "stopped checking whether added nodes have started, because another node is \
+                 the leader now"
+            );
+        }
     }
+}
+
+/// Replaces a disconnected member by a new node that has the same name and address. The member has lost
+/// its disk. If it was started without a `--join` list, it cannot ask for this itself.
+async fn replace_member_without_disk(
+    local: &LocalNode,
+    replica: &RunningReplica,
+    membership: &Membership,
+) -> Result<(), LeaderError> {
+    let cluster = &replica.cluster;
+    let peers = cluster.peers();
+    for (member, part) in membership.members() {
+        let silent = |since: Option<Duration>| since.is_none_or(|since| since > GONE);
+        let gone = peers
+            .get(&member.id)
+            .is_some_and(|peer| !peer.is_connected() && silent(cluster.since_contact(peer)));
+        if !gone || cluster.may_be_running(member.id) {
+            continue;
+        }
+        let address = &member.peer_address;
+        let Ok(found) = local.describe_node(address).await else { continue };
+        let is_it = found.member.name == member.name && found.member.id != member.id;
+        if is_it && found.is_without_data(cluster.id) {
+            tracing::warn!(
+                target: LOG_TARGET,
+                member = %member.name, %address,
+                "member has lost its data; the node rejoins the cluster under a new node id"
+            );
+            let role = match part.is_voter() || member.promote {
+                true => MemberRole::Voter,
+                false => MemberRole::Learner,
+            };
+            let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
+            Admission::new(local, proposer).invite(found, Some(&member.name), role).await?;
+            return Ok(());
+        }
+    }
+    Ok(())
 }
 
 /// Stores the new name or addresses of a member.

@@ -5,29 +5,36 @@
 //! the leader finds the node at the address of the pending member. The leader checks these addresses once per
 //! second.
 
-use std::collections::BTreeMap;
 use std::io;
-use std::sync::Arc;
-use std::time::Instant;
 
 use remex_model::{
-    Error, ErrorCode, Member, MemberChange, MemberRole, Membership, NodeId, VotingRole,
+    Error, ErrorCode, Incarnation, Member, MemberChange, MemberRole, Membership, NodeId, VotingRole,
 };
-use tokio::task::JoinSet;
 
-use super::propose::{CHANGE_TIMEOUT, LeaderError, Proposer};
-use super::reservation::is_url_of;
+use super::propose::{LeaderError, Proposer};
 use super::{ChangedMember, role};
-use crate::membership::service::{
-    MembershipService, NodeDescription, RunningReplica, internal_error, pending_member,
-};
+use crate::OpenError;
+use crate::disk::random;
+use crate::membership::errors::internal_error;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::membership_changes::pending";
 
-/// For each member that was added before its node started: the last logged reason why the node could not
-/// join. The same reason is logged only once.
-pub(super) type LoggedReasons = BTreeMap<NodeId, String>;
+/// Returns a member whose node has not started yet.
+pub(crate) fn pending_member(
+    name: &str,
+    address: &str,
+    promote: bool,
+) -> Result<Member, OpenError> {
+    Ok(Member {
+        id: NodeId(random::id()?),
+        incarnation: Incarnation(0),
+        name: name.to_owned(),
+        peer_address: address.to_owned(),
+        client_url: String::new(),
+        promote,
+    })
+}
 
 /// Adds a member whose node has not started yet.
 pub(super) async fn add_pending_member(
@@ -99,80 +106,6 @@ pub(super) fn check_address(address: &str) -> Result<(), Error> {
         .hint("use the address of the node for other nodes, in the form HOST:PORT"))
 }
 
-impl MembershipService {
-    /// Contacts the addresses of members that were added before their nodes started. Adds the nodes that run
-    /// now.
-    pub(super) async fn add_started_members(
-        self: &Arc<Self>,
-        replica: &RunningReplica,
-        logged_reasons: &mut LoggedReasons,
-    ) -> Result<(), LeaderError> {
-        let membership = replica.cluster.membership();
-        logged_reasons.retain(|id, _| membership.get(*id).is_some());
-        let mut contacts = JoinSet::new();
-        // The leader does not contact voters whose nodes have never started. Such a node joins under its
-        // reserved id with the consent of other members.
-        let pending =
-            |(member, part): &(&Member, VotingRole)| member.is_pending() && !part.is_voter();
-        for (member, _) in membership.members().filter(pending) {
-            let (membership_service, member) = (Arc::clone(self), member.clone());
-            contacts.spawn(async move {
-                let found = membership_service.describe_node(&member.peer_address).await;
-                (member, found)
-            });
-        }
-        while let Some(contacted) = contacts.join_next().await {
-            // The tasks that contact the nodes fail only while the tokio runtime stops.
-            let Ok((member, found)) = contacted else { continue };
-            let reason = match found {
-                Ok(found) => match self.add_started_member(replica, &member, found).await {
-                    Ok(member) => {
-                        tracing::info!(
-                            target: LOG_TARGET,
-                            member = %member.name, "node of a member that was added earlier has started now"
-                        );
-                        continue;
-                    }
-                    Err(LeaderError::Error(error)) => error.to_string(),
-                    Err(moved @ LeaderError::LeaderChanged { .. }) => return Err(moved),
-                },
-                Err(error) if is_unreachable(&error.source) => continue,
-                Err(error) => error.to_string(),
-            };
-            if logged_reasons.get(&member.id) != Some(&reason) {
-                let (name, address) = (&member.name, &member.peer_address);
-                tracing::warn!(
-                    target: LOG_TARGET,
-                    member = %name, %address, reason = %reason,
-                    "node of a member that was added earlier has started, but cannot join yet; \
-                     still retrying"
-                );
-                logged_reasons.insert(member.id, reason);
-            }
-        }
-        Ok(())
-    }
-
-    /// Adds a node that has started at the address of `pending`, a member that was added before. If this
-    /// member has its address as its name, the node can have any name.
-    async fn add_started_member(
-        &self,
-        replica: &RunningReplica,
-        pending: &Member,
-        found: NodeDescription,
-    ) -> Result<Member, LeaderError> {
-        let role = if pending.promote { MemberRole::Voter } else { MemberRole::Learner };
-        let proposer = Proposer::new(replica, Instant::now() + CHANGE_TIMEOUT);
-        let address = &pending.peer_address;
-        let name = Some(&*pending.name).filter(|name| name != address && !is_url_of(name, address));
-        let (member, _) = self.invite(&proposer, found, name, role).await?;
-        if member.name != pending.name && member.id != pending.id {
-            proposer.propose(vec![MemberChange::Remove(pending.id)]).await?;
-        }
-        Ok(member)
-    }
-}
-
 /// Returns whether no node responded. Other errors mean that something else responded at the address.
 pub(super) fn is_unreachable(error: &io::Error) -> bool {
     !matches!(
@@ -183,8 +116,6 @@ pub(super) fn is_unreachable(error: &io::Error) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use remex_model::Incarnation;
-
     use super::*;
     use crate::shared::samples;
 

@@ -9,7 +9,7 @@ use remex_model::{Error, ErrorCode, MemberChange, Membership};
 use tokio::sync::oneshot;
 
 use super::decide::refusal_error;
-use crate::membership::service::RunningReplica;
+use crate::membership::local::RunningReplica;
 use crate::shared::driver_inbox::{ChangeError, Input, ResponseSender};
 
 /// Longest time for a change that the leader makes without a request.
@@ -23,7 +23,7 @@ const PAUSE: Duration = Duration::from_millis(20);
 
 /// Why the leader did not complete a request.
 #[derive(Debug)]
-pub(super) enum LeaderError {
+pub(crate) enum LeaderError {
     /// The request has failed.
     Error(Error),
     /// Another node became the leader. It may still commit the change if `may_be_applied` is set.

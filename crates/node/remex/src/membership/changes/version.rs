@@ -1,56 +1,12 @@
 //! Raises the cluster version when a client request needs a feature of a newer version.
 
-use remex_model::{
-    ClusterVersion, Context, Error, ErrorCode, MemberChange, Membership, SupportedVersions,
-};
+use remex_model::{ClusterVersion, Error, ErrorCode, MemberChange, Membership};
 
 use super::propose::{LeaderError, Proposer};
-use super::unexpected;
-use crate::membership::service::MembershipService;
 use crate::peers::cluster::Cluster;
-use crate::peers::protocol::request::{LeaderRequest, PeerResponse};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::membership_changes::version";
-
-impl MembershipService {
-    /// Returns whether all members are known to support every cluster version of this node.
-    pub(crate) fn supports_all_versions(&self) -> bool {
-        self.require_replica().is_ok_and(|it| {
-            check_support(&it.cluster, &it.cluster.membership(), SupportedVersions::OWN.newest)
-                .is_ok()
-        })
-    }
-
-    /// Waits until the cluster version is at least `version`.
-    ///
-    /// # Errors
-    /// Returns an error if a member does not support this cluster version, or if the leader did not confirm
-    /// it in time.
-    pub(crate) async fn require_version(
-        &self,
-        version: ClusterVersion,
-        context: &Context<'_>,
-    ) -> Result<(), Error> {
-        let replica = self.require_replica()?;
-        let membership = replica.cluster.membership();
-        if membership.version() >= version {
-            return Ok(());
-        }
-        // A leader with an old version of Remex would not understand the request. So this node first checks
-        // that all members, including the leader, support the cluster version.
-        check_support(&replica.cluster, &membership, version)?;
-        let request = LeaderRequest::RaiseVersion(version);
-        match self.request_leader(context, request, &mut false).await? {
-            PeerResponse::Accepted if context.caller.is_node() => Ok(()),
-            PeerResponse::Accepted => {
-                replica.cluster.status.set_raised_version(version);
-                Ok(())
-            }
-            other => Err(unexpected(&other)),
-        }
-    }
-}
 
 pub(super) async fn raise_version(
     proposer: &Proposer<'_>,
@@ -71,7 +27,7 @@ pub(super) async fn raise_version(
 
 /// Checks that all members support a version. Members whose nodes have not started yet are checked when they
 /// connect.
-fn check_support(
+pub(super) fn check_support(
     cluster: &Cluster,
     membership: &Membership,
     version: ClusterVersion,

@@ -1,6 +1,7 @@
 //! Accepts the connections of other nodes. Passes the Raft messages of peers to the driver thread, responds
 //! to requests, and sends snapshots.
 
+pub(super) mod dispatch;
 mod receive;
 mod strangers;
 
@@ -21,13 +22,15 @@ use tokio::task::{AbortHandle, JoinSet};
 use self::receive::receive_on_driver_thread;
 use self::strangers::Opened;
 use crate::config::timeouts::START_MAX;
-use crate::membership::service::{MembershipService, RunningReplica};
+use crate::membership::local::RunningReplica;
+use crate::membership::parts::MembershipParts;
 use crate::peers::cluster::{Cluster, Direction, Peer};
 use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::{
     Format, Handshake, HandshakeReply, Purpose, Refusal, RefusalCode,
 };
-use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::peers::protocol::request::PeerRequest;
+use crate::peers::protocol::response::PeerResponse;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::DriverInbox;
 use crate::unpoisoned::lock;
@@ -54,7 +57,7 @@ const ENROLLMENTS_MAX: usize = 4;
 /// The state that all incoming connections share.
 #[derive(Debug)]
 struct ListenerContext {
-    membership_service: Arc<MembershipService>,
+    membership: Arc<MembershipParts>,
     request_slots: Semaphore,
     enrollment_slots: Semaphore,
     /// Recent reasons for refused connections, each with the time of the first refusal and whether a warning
@@ -78,7 +81,7 @@ impl ListenerContext {
                     %address, %reason, "refused a connection from another node, which keeps retrying"
                 );
             }
-            None if !is_full && self.membership_service.running_replica().is_some() => {
+            None if !is_full && self.membership.local.running_replica().is_some() => {
                 tracing::info!(
                     target: LOG_TARGET,
                     %address, %reason, "refused a connection from another node"
@@ -100,11 +103,11 @@ impl ListenerContext {
 pub(crate) async fn run(
     listener: Option<TcpListener>,
     mut passed_connections: mpsc::Receiver<TcpStream>,
-    membership_service: Arc<MembershipService>,
+    membership: Arc<MembershipParts>,
 ) {
     let (request_slots, logged_refusals) = (Semaphore::new(REQUESTS_MAX), Mutex::default());
     let context = Arc::new(ListenerContext {
-        membership_service,
+        membership,
         request_slots,
         enrollment_slots: Semaphore::new(ENROLLMENTS_MAX),
         logged_refusals,
@@ -202,7 +205,7 @@ async fn handle_connection(
         io::Result::Ok(Some((accepted, certificate)))
     };
     let accepted =
-        tokio::time::timeout(context.membership_service.timeouts.handshake, accepting).await;
+        tokio::time::timeout(context.membership.local.timeouts.handshake, accepting).await;
     drop(handshaking);
     match accepted {
         Ok(Ok(Some((accepted, certificate)))) => tokio::select! {
@@ -234,7 +237,7 @@ async fn serve(accepted: Accepted, address: SocketAddr, context: &ListenerContex
     match accepted {
         Accepted::Peer { stream, connection } => {
             let peer = connection.cluster.name(connection.peer.id);
-            let silence_max = context.membership_service.timeouts.silence;
+            let silence_max = context.membership.local.timeouts.silence;
             let ended = receive_on_driver_thread(stream, connection, silence_max).await;
             tracing::debug!(
                 target: LOG_TARGET,
@@ -284,7 +287,7 @@ async fn accept_handshake(
     context: &ListenerContext,
 ) -> io::Result<Accepted> {
     let Opened { mut stream, mut buffer, payload } = opened;
-    let membership_service = &context.membership_service;
+    let membership = &context.membership;
     let (remote, format) = match Handshake::decode(payload) {
         Ok(decoded) => decoded,
         Err(error) => {
@@ -293,14 +296,13 @@ async fn accept_handshake(
             return refuse(&mut stream, Format::Fixed, refusal).await;
         }
     };
-    let checked = strangers::check_identity(membership_service, &remote, certificate);
-    if let Err(refusal) =
-        checked.and_then(|()| membership_service.handshake().check_version(&remote))
+    let checked = strangers::check_identity(&membership.local, &remote, certificate);
+    if let Err(refusal) = checked.and_then(|()| membership.local.handshake().check_version(&remote))
     {
         return refuse(&mut stream, format, refusal).await;
     }
     if remote.purpose == Purpose::Ask {
-        let handshake = membership_service.handshake();
+        let handshake = membership.local.handshake();
         frame::write(&mut stream, |out| HandshakeReply::Accepted(handshake).encode(format, out))
             .await?;
         let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await?;
@@ -308,7 +310,7 @@ async fn accept_handshake(
         strangers::check_request(&request, &remote, certificate)?;
         return Ok(Accepted::Request { stream, from: Box::new(remote), request });
     }
-    let (replica, peer) = match admit(membership_service, &remote).await {
+    let (replica, peer) = match admit(membership, &remote).await {
         Ok(admitted) => admitted,
         Err(refusal) => return refuse(&mut stream, format, refusal).await,
     };
@@ -329,11 +331,11 @@ async fn accept_handshake(
 
 /// Checks whether the other node may send Raft messages to this node or fetch snapshots from it.
 async fn admit(
-    membership_service: &MembershipService,
+    membership: &MembershipParts,
     remote: &Handshake,
 ) -> Result<(Arc<RunningReplica>, Arc<Peer>), Refusal> {
-    let Some(replica) = membership_service.running_replica() else {
-        let local = membership_service.handshake();
+    let Some(replica) = membership.local.running_replica() else {
+        let local = membership.local.handshake();
         return Err(match local.cluster {
             Some(_) => Refusal::new(
                 RefusalCode::Other,
@@ -342,7 +344,7 @@ async fn admit(
             None => Refusal::new(RefusalCode::Waiting, format!("{local} is not part of a cluster")),
         });
     };
-    let noted = membership_service.record_claim_of_peer(&replica, remote).await;
+    let noted = membership.claims.record_claim_of_peer(&replica, remote).await;
     noted.map_err(|error| Refusal::new(RefusalCode::Other, error.detail))?;
     let peer = replica.cluster.admit(remote)?;
     if remote.purpose == Purpose::Fetch && peer.is_provisional() {
@@ -384,10 +386,10 @@ async fn send_response(
     from: &Handshake,
     mut request: PeerRequest,
 ) -> io::Result<()> {
-    let (timeouts, mut buffer) = (context.membership_service.timeouts, BytesMut::new());
+    let (timeouts, mut buffer) = (context.membership.local.timeouts, BytesMut::new());
     loop {
         let reply = match context.request_slots.try_acquire() {
-            Ok(_permit) => context.membership_service.handle_request(from, request).await,
+            Ok(_permit) => dispatch::handle_request(&context.membership, from, request).await,
             Err(_) => {
                 let error = Error::new(
                     ErrorCode::NotReady,

@@ -9,12 +9,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
 use super::ListenerContext;
-use crate::membership::service::MembershipService;
+use crate::membership::local::LocalNode;
 use crate::peers::protocol::authenticate::{self, Authenticated, REFUSAL, check_name, is_sender};
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, Refusal};
-use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::peers::protocol::request::PeerRequest;
+use crate::peers::protocol::response::PeerResponse;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::listener::strangers";
@@ -35,7 +36,7 @@ pub(super) async fn open(
     context: &ListenerContext,
 ) -> io::Result<Option<(Opened, Option<Verified>)>> {
     try_open(socket, context).await.map_err(|error| {
-        let security = &context.membership_service.security;
+        let security = &context.membership.local.security;
         if security.accepts_strangers() || error.kind() == io::ErrorKind::UnexpectedEof {
             return error;
         }
@@ -53,17 +54,16 @@ async fn try_open(
     if let Err(error) = remex_tls::set_keepalive(&socket) {
         tracing::debug!(target: LOG_TARGET, reason = %error, "cannot turn on TCP keepalive");
     }
-    let (service, mut buffer) = (&context.membership_service, BytesMut::new());
+    let (local, mut buffer) = (&context.membership.local, BytesMut::new());
     let payload = match frame::read(&mut socket, &mut buffer, HANDSHAKE_BYTES_MAX).await {
         Err(error) if frame::is_http_request(&buffer) => {
-            let url =
-                service.security.accepts_strangers().then(|| service.local_member().client_url);
+            let url = local.security.accepts_strangers().then(|| local.member().client_url);
             refuse_http(&mut socket, url.as_deref().unwrap_or("the port for clients")).await?;
             return Err(error);
         }
         payload => payload?,
     };
-    match authenticate::accept(socket, &payload, &service.security).await? {
+    match authenticate::accept(socket, &payload, &local.security).await? {
         Authenticated::NotRequired(stream) => Ok(Some((Opened { stream, buffer, payload }, None))),
         Authenticated::Node(mut stream, certificate) => {
             // Bytes from before the authentication may come from an attacker.
@@ -82,7 +82,7 @@ async fn enroll(mut stream: Stream, context: &ListenerContext) -> io::Result<()>
         return Err(io::Error::other(REFUSAL));
     };
     let result = match context.enrollment_slots.try_acquire() {
-        Ok(_permit) => context.membership_service.request_ca(request).await,
+        Ok(_permit) => context.membership.certificates.request(request).await,
         Err(_) => Err(Error::new(ErrorCode::NotReady, "too many nodes request certificates")),
     };
     let outcome = if result.is_ok() { Ok(()) } else { Err(io::Error::other(REFUSAL)) };
@@ -92,12 +92,12 @@ async fn enroll(mut stream: Stream, context: &ListenerContext) -> io::Result<()>
 
 /// Checks that a certificate belongs to the node in the handshake, and to the member with the id of that node.
 pub(super) fn check_identity(
-    service: &MembershipService,
+    local: &LocalNode,
     remote: &Handshake,
     certificate: Option<&Verified>,
 ) -> Result<(), Refusal> {
     check_name(certificate, &remote.node.name)?;
-    let Some(replica) = service.running_replica() else { return Ok(()) };
+    let Some(replica) = local.running_replica() else { return Ok(()) };
     let (cluster, id) = (&replica.cluster, remote.node.id);
     match (cluster.membership().get(id), cluster.peers().get(&id)) {
         (Some((member, _)), _) if !member.is_pending() => check_name(certificate, &member.name),

@@ -8,6 +8,7 @@ use remex_model::{
     SupportedVersions, Term,
 };
 use remex_replica::{Damage, Damaged, Step};
+use remex_testkit::wait;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
@@ -15,6 +16,7 @@ use crate::Security;
 use crate::config::timeouts::PeerTimeouts;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
+use crate::membership::tests::new_parts;
 use crate::peers::connections;
 use crate::peers::protocol::client::send_request;
 use crate::peers::protocol::connect::{ConnectError, connect};
@@ -42,7 +44,7 @@ fn timeouts() -> PeerTimeouts {
 
 /// The listener of a node.
 struct Port {
-    membership_service: Arc<MembershipService>,
+    membership: Arc<MembershipParts>,
     inbox: Arc<DriverInbox>,
     cluster: Option<Arc<Cluster>>,
     port: PeerPort,
@@ -67,13 +69,13 @@ impl Port {
         };
         let mut config = crate::Config::new("unused");
         config.peer_timeout_ms = 600_000;
-        let membership_service = MembershipService::new(directory, identity, address, &config);
-        let membership_service = Arc::new(membership_service);
+        let membership = new_parts(directory, identity, address, &config);
+        let membership = Arc::new(membership);
         let mut tasks = JoinSet::new();
         let (port, passed_connections) = PeerPort::new();
-        tasks.spawn(run(Some(socket), passed_connections, Arc::clone(&membership_service)));
+        tasks.spawn(run(Some(socket), passed_connections, Arc::clone(&membership)));
         let inbox = Arc::new(DriverInbox::default());
-        Self { membership_service, inbox, cluster: None, port, _folder: folder, _tasks: tasks }
+        Self { membership, inbox, cluster: None, port, _folder: folder, _tasks: tasks }
     }
 
     async fn member(id: u64) -> Self {
@@ -81,7 +83,7 @@ impl Port {
     }
 
     fn local_member(&self) -> Member {
-        self.membership_service.local_member()
+        self.membership.local.member()
     }
 
     /// Makes the node a running member, and connects it to the other members.
@@ -101,7 +103,7 @@ impl Port {
         );
         cluster.update(&Arc::new(membership.clone()));
         let cluster = Arc::new(cluster);
-        self.membership_service.set_running(RunningReplica {
+        self.membership.local.set_running(RunningReplica {
             cluster: Arc::clone(&cluster),
             inbox: Arc::clone(&self.inbox),
             runtime: tokio::runtime::Handle::current(),
@@ -118,22 +120,7 @@ impl Port {
 
     /// Waits until the replica must stop. Returns what the node does next.
     async fn ending(&self) -> Step {
-        let begin = Instant::now();
-        loop {
-            assert!(begin.elapsed() < TIMEOUT, "the generation did not end");
-            if let Some(ending) = self.inbox.ending() {
-                return ending;
-            }
-            tokio::task::yield_now().await;
-        }
-    }
-}
-
-async fn until(what: &str, so: impl Fn() -> bool) {
-    let begin = Instant::now();
-    while !so() {
-        assert!(begin.elapsed() < TIMEOUT, "never {what}");
-        tokio::task::yield_now().await;
+        wait::until_async("the end of the generation", async || self.inbox.ending()).await
     }
 }
 
@@ -149,22 +136,22 @@ async fn members_connect_and_exchange_vitals() {
     second.serve(&membership, Marks::default());
     let cluster = first.cluster.as_ref().unwrap();
     let peer = cluster.peers()[&NodeId(2)].clone();
-    until("a round trip", || peer.round_trip_us().is_some()).await;
+    wait::until_async("a round trip", async || peer.round_trip_us().is_some()).await;
     assert!(cluster.is_alive(&peer));
     let vitals = peer.vitals().unwrap();
     assert_eq!(vitals.sessions, [(NodeId(1), 71)]);
     assert!(!vitals.leads);
 
     // A member that stops closes its own connection to this node, and the connection that this node opened.
-    second.membership_service.clear_running();
-    until("cut off", || !peer.is_connected()).await;
+    second.membership.local.clear_running();
+    wait::until_async("a disconnect", async || !peer.is_connected()).await;
 }
 
 #[tokio::test]
 async fn member_that_missed_invitation_is_invited_by_peers() {
     let (mut first, second) = (Port::member(1).await, Port::open(2, Phase::Fresh).await);
     first.serve(&founded(&[&first, &second]), Marks::default());
-    let founded = second.membership_service.enter_cluster(&[], None, true).await.unwrap();
+    let founded = second.membership.joiner.enter_cluster(&[], None, true).await.unwrap();
     assert_eq!(founded.cluster, OURS);
 }
 
@@ -176,14 +163,14 @@ async fn other_node_at_address_of_member_is_not_invited() {
     first.serve(&membership, Marks::default());
     let invited = crate::peers::protocol::client::invite(
         &Security::default(),
-        &first.membership_service.handshake(),
+        &first.membership.local.handshake(),
         OURS,
         &other,
         TIMEOUT,
     )
     .await;
     assert!(invited.unwrap_err().to_string().contains("another node"));
-    assert_eq!(second.membership_service.phase(), Phase::Fresh);
+    assert_eq!(second.membership.local.identity.phase(), Phase::Fresh);
 }
 
 #[tokio::test]
@@ -224,7 +211,7 @@ async fn node_with_old_disk_ends_generation_as_damaged() {
     let cluster = second.cluster.clone().unwrap();
     follow(&cluster.status, position);
     let peer = cluster.peers()[&NodeId(1)].clone();
-    until("connected", || peer.is_connected()).await;
+    wait::until_async("a connection", async || peer.is_connected()).await;
 }
 
 #[tokio::test]
@@ -254,7 +241,7 @@ async fn unknown_nodes_and_clients_are_refused() {
     let action = MemberAction::Remove("n1".to_owned());
     let request = LeaderRequest::ChangeMembership { action, force: true };
     let request = PeerRequest::Lead { request, ttl_ms: 1000 };
-    let handshake = stranger.membership_service.handshake();
+    let handshake = stranger.membership.local.handshake();
     let (_, reply) =
         send_request(&Security::default(), &handshake, &address, None, &request, TIMEOUT)
             .await
@@ -276,7 +263,7 @@ async fn handshake_in_old_format_gets_reply_in_old_format() {
     let port = Port::member(1).await;
     let old = Port::open(2, Phase::Fresh).await;
     let mut stream = TcpStream::connect(&port.local_member().peer_address).await.unwrap();
-    let handshake = old.membership_service.handshake();
+    let handshake = old.membership.local.handshake();
     frame::write(&mut stream, |out| handshake.encode(Format::Fixed, out)).await.unwrap();
     let mut buffer = BytesMut::new();
     let payload = frame::read(&mut stream, &mut buffer, frame::HANDSHAKE_BYTES_MAX).await.unwrap();
@@ -290,7 +277,7 @@ async fn connect_falls_back_to_old_format() {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let (new, old) = (Port::member(1).await, Port::member(2).await);
-    let remote = old.membership_service.handshake();
+    let remote = old.membership.local.handshake();
     // The first versions of Remex refuse a handshake in the extensible format. So the node connects again and
     // sends the fixed format.
     let accept = async {
@@ -310,7 +297,7 @@ async fn connect_falls_back_to_old_format() {
             frame::write(&mut stream, |out| answer.encode(Format::Fixed, out)).await.unwrap();
         }
     };
-    let handshake = new.membership_service.handshake();
+    let handshake = new.membership.local.handshake();
     let security = Security::default();
     let (connected, ()) =
         tokio::join!(connect(&security, &address, None, &handshake, TIMEOUT), accept);
@@ -323,7 +310,7 @@ async fn connections_from_shared_port_are_handled() {
     let other = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
     let address = other.local_addr().unwrap().to_string();
     let stranger = Port::open(2, Phase::Fresh).await;
-    let handshake = stranger.membership_service.handshake();
+    let handshake = stranger.membership.local.handshake();
     let security = Security::default();
     let request =
         send_request(&security, &handshake, &address, None, &PeerRequest::Describe, TIMEOUT);
@@ -360,7 +347,7 @@ async fn idle_clients_do_not_keep_other_nodes_out() {
         idle.push(TcpStream::connect(&address).await.unwrap());
     }
     let other = Port::open(2, Phase::Fresh).await;
-    let handshake = other.membership_service.handshake();
+    let handshake = other.membership.local.handshake();
     let response = send_request(
         &Security::default(),
         &handshake,

@@ -1,5 +1,5 @@
-//! Decides whether a member can take log entries. Status, metrics, readiness and the checks of membership changes
-//! all ask [`Cluster::obstacle`].
+//! Decides whether a member can take log entries. Status, metrics, readiness, the APIs, and membership changes with their
+//! dry runs all ask [`Cluster::obstacle`].
 //!
 //! Each node reports the state of its own disk. The leader adds the state of its connections and the
 //! acknowledgements that it receives, and reports the result for all members. So all nodes that have contact to the
@@ -34,9 +34,14 @@ impl Cluster {
         })
     }
 
+    /// Returns the kind of a member's obstacle.
+    pub(crate) fn cause(&self, id: NodeId) -> Option<Cause> {
+        self.obstacle(id).map(|obstacle| obstacle.cause)
+    }
+
     /// Returns whether a member takes entries now, if only into the reserve of a full disk.
     pub(crate) fn takes_entries(&self, id: NodeId) -> bool {
-        self.obstacle(id).is_none_or(|obstacle| obstacle.cause == Cause::DiskFull)
+        self.cause(id).is_none_or(|cause| cause == Cause::DiskFull)
     }
 
     /// Compares the voters that can take entries with the quorum. A voter with a full disk adds nothing to the

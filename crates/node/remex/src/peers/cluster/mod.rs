@@ -306,14 +306,14 @@ impl Cluster {
         self.since_contact(peer).is_some_and(|since| since < ALIVE)
     }
 
-    /// Returns whether the node of a member may run, so that no other node may replace it. A member that this node has known
+    /// Returns whether the node of a member might be running, in which case no other node may replace it. A member that this node has known
     /// for less than [`ALIVE`] may not have connected yet.
     pub(crate) fn may_be_running(&self, id: NodeId) -> bool {
         // `update` publishes the membership before the peers.
         let _lock = lock(&self.claims);
         let may_run =
             |peer: &Arc<Peer>| peer.known_since.elapsed() < ALIVE || self.has_recent_contact(peer);
-        // A voter whose node has never started is no peer.
+        // A voter whose node has never started is not a peer.
         id == self.local_member.id || self.peers().get(&id).is_some_and(may_run)
     }
 

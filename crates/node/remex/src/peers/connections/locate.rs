@@ -11,7 +11,8 @@ use tokio::task::JoinSet;
 
 use crate::peers::cluster::{Cluster, Peer};
 use crate::peers::protocol::client::send_request;
-use crate::peers::protocol::request::{PeerRequest, PeerResponse};
+use crate::peers::protocol::request::PeerRequest;
+use crate::peers::protocol::response::PeerResponse;
 use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.

@@ -10,7 +10,8 @@ use remex_model::{ClusterId, Error, Member};
 use super::connect::{Connection, connect};
 use super::frame;
 use super::handshake::{Handshake, Purpose};
-use super::request::{PeerRequest, PeerResponse};
+use super::request::PeerRequest;
+use super::response::PeerResponse;
 use crate::Security;
 
 /// Maximum number of nodes that can refer a request to another node.

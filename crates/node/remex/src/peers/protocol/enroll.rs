@@ -10,7 +10,8 @@ use remex_tls::{Files, JoinToken, NewKey, Subject};
 use super::authenticate::{self, JOIN_TOKEN};
 use super::ca_request::CaRequest;
 use super::frame;
-use super::request::{PeerRequest, PeerResponse};
+use super::request::PeerRequest;
+use super::response::PeerResponse;
 
 /// Time limit of one attempt.
 const TIMEOUT: Duration = Duration::from_secs(10);

@@ -4,10 +4,10 @@
 //! - Each connection begins with a handshake in both directions ([`handshake`]).
 //! - Members send each other their [`Vitals`](remex_replica::Vitals) once per second: disk usage, state hash,
 //!   and log positions.
-//! - A short connection carries one [`request`] and its response ([`client`]). Nodes use requests to create
-//!   and join clusters ([`crate::membership::service`]), to find members with new addresses, and to forward
+//! - A short connection carries one [`request`] and its [`response`] ([`client`]). Nodes use requests to create
+//!   and join clusters ([`crate::membership`]), to find members with new addresses, and to forward
 //!   changes of the membership to the leader.
-//! - Snapshots use separate connections, and so do the reports for [`crate::requests::monitor`].
+//! - Snapshots use separate connections, and so do the reports for [`crate::monitor`].
 //! - If peers and clients share a port, another listener passes the peer connections to the node ([`port`]).
 //!
 //! Each node opens a connection to every other member and sends its messages there
@@ -27,3 +27,4 @@ pub(crate) mod frame;
 pub(crate) mod handshake;
 pub(crate) mod port;
 pub(crate) mod request;
+pub(crate) mod response;

@@ -1,5 +1,4 @@
-//! The requests that nodes send to each other, and the responses. Encoding after the handshakes, all
-//! numbers little-endian:
+//! The requests that nodes send to each other. Encoding after the handshakes, all numbers little-endian:
 //!
 //! ```text
 //! request   u8 0 describe | 1 promise, u64 cluster, members | 2 release, u64 cluster
@@ -16,26 +15,17 @@
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
 //!           | 1 remove | 2 promote | 3 demote, each: bytes member
-//! response  u8 0 description, member, phase, u8 pristine | 1 accepted | 2 joined, u64 cluster
-//!           | 3 membership changed, member, u8 learner
-//!           | 4 leadership transferred, u64 leader, u64 term
-//!           | 5 address, bytes address
-//!           | 6 error, u8 code, bytes detail, u8 has a hint, bytes hint, u8 unknown effect,
-//!             u8 retry, u64 pause ms
-//!           | 7 report, bytes
-//!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
 use bytes::Bytes;
 use remex_model::{
-    ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Error, Member, MemberAction,
-    MemberRole, NodeId, Term,
+    ClusterId, ClusterVersion, DecodeError, Decoder, Encoder, Member, MemberAction, MemberRole,
+    NodeId,
 };
-use remex_tls::JoinToken;
 
-use super::ca_request::{CaRequest, decode_token};
-use super::error::{decode_error, decode_optional, encode_error, encode_optional};
-use crate::disk::identity::{Phase, decode_all, encode_all};
+use super::ca_request::CaRequest;
+use super::error::{decode_optional, encode_optional};
+use crate::disk::identity::{decode_all, encode_all};
 
 /// A request of one node to another.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -89,37 +79,11 @@ pub(crate) enum LeaderRequest {
     RaiseVersion(ClusterVersion),
 }
 
-/// The response to a [`PeerRequest`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum PeerResponse {
-    /// The identity of the node, and its relation to a cluster. `pristine` is true if the node is the only
-    /// member of a cluster that was never written to.
-    Description { member: Member, phase: Phase, pristine: bool },
-    /// The node agrees.
-    Accepted,
-    /// The sender of the request belongs to this cluster now.
-    Joined { cluster: ClusterId },
-    /// The membership has changed. `member` is the member after the change, or before its removal.
-    MembershipChanged { member: Member, role: MemberRole },
-    /// Leadership was transferred.
-    LeadershipTransferred { leader: NodeId, term: Term },
-    /// The address of the leader, or of the member in [`PeerRequest::Locate`].
-    Address { address: String },
-    /// The encoded report of a member.
-    Report(Bytes),
-    /// A new join token.
-    JoinToken(JoinToken),
-    /// The certificate of a new node, in the format DER.
-    Certificate(Vec<u8>),
-    /// The request failed or was refused.
-    Error(Error),
-}
-
-fn encode_role(role: MemberRole, encoder: &mut Encoder<'_>) {
+pub(super) fn encode_role(role: MemberRole, encoder: &mut Encoder<'_>) {
     encoder.bool(role == MemberRole::Learner);
 }
 
-fn decode_role(decoder: &mut Decoder) -> Result<MemberRole, DecodeError> {
+pub(super) fn decode_role(decoder: &mut Decoder) -> Result<MemberRole, DecodeError> {
     Ok(if decoder.bool("learner")? { MemberRole::Learner } else { MemberRole::Voter })
 }
 
@@ -294,101 +258,10 @@ impl PeerRequest {
     }
 }
 
-impl PeerResponse {
-    pub(crate) fn encode(&self, out: &mut Vec<u8>) {
-        let mut encoder = Encoder::new(out);
-        match self {
-            Self::Description { member, phase, pristine } => {
-                encoder.u8(0);
-                member.encode(&mut encoder);
-                phase.encode(&mut encoder);
-                encoder.bool(*pristine);
-            }
-            Self::Accepted => encoder.u8(1),
-            Self::Joined { cluster } => {
-                encoder.u8(2);
-                encoder.u64(cluster.get());
-            }
-            Self::MembershipChanged { member, role } => {
-                encoder.u8(3);
-                member.encode(&mut encoder);
-                encode_role(*role, &mut encoder);
-            }
-            Self::LeadershipTransferred { leader, term } => {
-                encoder.u8(4);
-                encoder.u64(leader.get());
-                encoder.u64(term.get());
-            }
-            Self::Address { address } => {
-                encoder.u8(5);
-                encoder.bytes(address.as_bytes());
-            }
-            Self::Report(report) => {
-                encoder.u8(7);
-                encoder.bytes(report);
-            }
-            Self::JoinToken(token) => {
-                encoder.u8(20);
-                encoder.bytes(token.reveal().as_bytes());
-            }
-            Self::Certificate(certificate) => {
-                encoder.u8(21);
-                encoder.bytes(certificate);
-            }
-            Self::Error(error) => {
-                encoder.u8(6);
-                encode_error(error, &mut encoder);
-            }
-        }
-    }
-
-    pub(crate) fn decode(payload: Bytes) -> Result<Self, DecodeError> {
-        let mut decoder = Decoder::new(payload);
-        let reply = match decoder.u8("reply")? {
-            0 => Self::Description {
-                member: Member::decode(&mut decoder)?,
-                phase: Phase::decode(&mut decoder)?,
-                pristine: decoder.bool("pristine")?,
-            },
-            1 => Self::Accepted,
-            2 => Self::Joined { cluster: ClusterId(decoder.u64("cluster")?) },
-            3 => Self::MembershipChanged {
-                member: Member::decode(&mut decoder)?,
-                role: decode_role(&mut decoder)?,
-            },
-            4 => {
-                let leader = NodeId(decoder.u64("leader")?);
-                Self::LeadershipTransferred { leader, term: Term(decoder.u64("term")?) }
-            }
-            5 => Self::Address { address: decoder.text("address")? },
-            6 => Self::Error(decode_error(&mut decoder)?),
-            7 => Self::Report(decoder.bytes("report")?),
-            20 => Self::JoinToken(decode_token(&mut decoder)?),
-            21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
-            other => return Err(DecodeError::unknown("reply", other)),
-        };
-        decoder.finish()?;
-        Ok(reply)
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use remex_model::{ErrorCode, Incarnation};
-
-    use super::super::error::CODES;
     use super::*;
-
-    fn member() -> Member {
-        Member {
-            id: NodeId(1),
-            incarnation: Incarnation(2),
-            name: "n1".to_owned(),
-            peer_address: "127.0.0.1:1".to_owned(),
-            client_url: "http://127.0.0.1:2".to_owned(),
-            promote: true,
-        }
-    }
+    use crate::shared::samples::member;
 
     fn steps() -> Vec<MemberAction> {
         let add = |name, role| MemberAction::Add {
@@ -408,14 +281,14 @@ mod tests {
 
     #[test]
     fn requests_round_trip_and_truncated_requests_are_rejected() {
-        let (cluster, members) = (ClusterId(7), vec![member(), member()]);
+        let (cluster, members) = (ClusterId(7), vec![member(1), member(1)]);
         let mut requests = vec![
             PeerRequest::Describe,
             PeerRequest::Promise { cluster, members: members.clone() },
             PeerRequest::Release { cluster },
             PeerRequest::Created { cluster, members },
-            PeerRequest::Join { member: member(), cluster: Some(cluster) },
-            PeerRequest::Join { member: member(), cluster: None },
+            PeerRequest::Join { member: member(1), cluster: Some(cluster) },
+            PeerRequest::Join { member: member(1), cluster: None },
             PeerRequest::Invite { cluster },
             PeerRequest::LeaveForRepair,
             PeerRequest::Report { since: 4 },
@@ -441,64 +314,5 @@ mod tests {
                 assert!(PeerRequest::decode(bytes.slice(..end)).is_err(), "{request:?} at {end}");
             }
         }
-    }
-
-    #[test]
-    fn responses_round_trip_and_truncated_responses_are_rejected() {
-        let mut replies = vec![
-            PeerResponse::Description { member: member(), phase: Phase::Fresh, pristine: true },
-            PeerResponse::Accepted,
-            PeerResponse::Report("report".into()),
-            PeerResponse::Joined { cluster: ClusterId(7) },
-            PeerResponse::MembershipChanged { member: member(), role: MemberRole::Learner },
-            PeerResponse::LeadershipTransferred { leader: NodeId(4), term: Term(5) },
-            PeerResponse::Address { address: "b:2".to_owned() },
-        ];
-        for (code, _) in CODES {
-            replies.push(PeerResponse::Error(Error::new(code, "no")));
-            replies.push(PeerResponse::Error(
-                Error::new(code, "no").hint("do this").effect_unknown().retry_after(100),
-            ));
-        }
-        for reply in replies {
-            let mut out = Vec::new();
-            reply.encode(&mut out);
-            let bytes = Bytes::from(out);
-            assert_eq!(PeerResponse::decode(bytes.clone()).unwrap(), reply);
-            for end in 0..bytes.len() {
-                assert!(
-                    PeerResponse::decode(bytes.slice(..end)).is_err(),
-                    "{reply:?} cut at {end}"
-                );
-            }
-        }
-    }
-
-    fn sent(error: Error, patch: impl FnOnce(&mut Vec<u8>)) -> Error {
-        let mut out = Vec::new();
-        PeerResponse::Error(error).encode(&mut out);
-        patch(&mut out);
-        match PeerResponse::decode(out.into()).unwrap() {
-            PeerResponse::Error(error) => error,
-            other => panic!("not an error: {other:?}"),
-        }
-    }
-
-    #[test]
-    fn unknown_code_of_newer_node_keeps_detail_and_kind() {
-        let newer = |out: &mut Vec<u8>| out[1] = 200;
-        let refused = sent(Error::new(ErrorCode::Conflict, "why").hint("do this"), newer);
-        assert_eq!(refused, Error::new(ErrorCode::Refused, "why").hint("do this"));
-        let later = Error::new(ErrorCode::NoLeader, "why").effect_unknown().retry_after(5);
-        let expected = Error { code: ErrorCode::NotReady, ..later.clone() };
-        assert_eq!(sent(later, newer), expected);
-    }
-
-    #[test]
-    fn code_without_number_is_sent_as_one_of_similar_kind() {
-        let code = |code| sent(Error::new(code, "why"), |_| ()).code;
-        assert_eq!(code(ErrorCode::InvalidKey), ErrorCode::BadRequest);
-        assert_eq!(code(ErrorCode::NoSpace), ErrorCode::NotReady);
-        assert_eq!(code(ErrorCode::Overloaded), ErrorCode::NotReady);
     }
 }

@@ -31,56 +31,50 @@ pub(super) fn describe(api: &mut Api) {
 fn cluster(api: &mut Api) {
     api.group("cluster", "The cluster and its members.");
     api.schemas.of::<ClusterBody>();
-    api.add("GET /v1/cluster", "get_cluster", "Show leader, quorum and members").json::<WithExtras<
-        ClusterBody,
-    >>(
-        200,
-        "The cluster as this node sees it.",
-    );
-    api.add("GET /v1/cluster/members", "list_members", "List the members")
-        .json::<MembersBody>(200, "The members.");
-    api.add("POST /v1/cluster/members", "add_member", "Add a member")
+    api.add("get_cluster", "Show leader, quorum and members")
+        .json::<WithExtras<ClusterBody>>(200, "The cluster as this node sees it.");
+    api.add("list_members", "List the members").json::<MembersBody>(200, "The members.");
+    api.add("add_member", "Add a member")
         .query(&[FORCE])
         .body::<AddMemberBody>()
         .json::<MemberBody>(202, "The new member, which starts as a learner.")
         .response_headers(&[LOCATION])
         .errors(CHANGE_ERRORS)
         .errors(&[MemberExists, OtherCluster]);
-    api.add("GET /v1/cluster/members/{member}", "get_member", "Show a member")
+    api.add("get_member", "Show a member")
         .json::<MemberBody>(200, "The member.")
         .errors(&[MemberNotFound]);
-    for (request, id, summary) in [
-        ("DELETE /v1/cluster/members/{member}", "remove_member", "Remove a member"),
-        ("POST /v1/cluster/members/{member}/promote", "promote_member", "Make a learner a voter"),
-        ("POST /v1/cluster/members/{member}/demote", "demote_member", "Make a voter a learner"),
+    for (id, summary) in [
+        ("remove_member", "Remove a member"),
+        ("promote_member", "Make a learner a voter"),
+        ("demote_member", "Make a voter a learner"),
     ] {
-        api.add(request, id, summary)
+        api.add(id, summary)
             .query(&[FORCE])
             .json::<MemberBody>(200, "The member.")
-            .errors(CHANGE_ERRORS);
+            .errors(CHANGE_ERRORS)
+            .dry_run();
     }
-    api.add(
-        "POST /v1/cluster/leader/transfer",
-        "transfer_leadership",
-        "Make another member the leader",
-    )
-    .body::<TransferBody>()
-    .or_no_body()
-    .json::<LeaderBody>(200, "The new leader.")
-    .errors(&[MemberNotFound, ChangeInProgress]);
-    api.add("POST /v1/cluster/join-tokens", "create_join_token", "Create a token for a new node")
+    api.add("transfer_leadership", "Make another member the leader")
+        .body::<TransferBody>()
+        .or_no_body()
+        .json::<LeaderBody>(200, "The new leader.")
+        .errors(&[MemberNotFound, ChangeInProgress])
+        .dry_run();
+    api.add("create_join_token", "Create a token for a new node")
         .details("The cluster must use TLS.")
         .body::<TokenRequest>()
         .or_no_body()
         .json::<JoinTokenBody>(201, "The token.");
-    api.add("GET /v1/snapshot", "download_snapshot", "Download all data of the store")
+    api.add("download_snapshot", "Download all data of the store")
         .query(&[CONSISTENCY])
         .response(200, "The snapshot file.", &[(BYTES, bytes())])
         .response_headers(&[
             REVISION,
             Parameter("Repr-Digest", Opaque, "The SHA-256 of the file (RFC 9530)."),
         ])
-        .errors(&[NoSpace]);
+        .errors(&[NoSpace])
+        .dry_run();
 }
 
 fn settings(api: &mut Api) {
@@ -117,49 +111,52 @@ fn settings(api: &mut Api) {
     let one = json!({ "type": "object", "required": ["name", "value"], "properties": { "name": text(), "value": value } });
     let (all, one) = (api.schemas.add("Settings", all), api.schemas.add("Setting", one));
     let prefix = Parameter("prefix", Opaque, "Use the settings of the keys with this prefix.");
-    api.add("GET /v1/settings", "list_settings", "List the settings")
+    api.add("list_settings", "List the settings")
         .query(&[Parameter("describe", Switch, "Also return the definitions of all settings.")])
         .response(200, "All settings that have a value.", &[(JSON, all)]);
-    api.add("PUT /v1/settings", "set_settings", "Change several settings atomically")
+    api.add("set_settings", "Change several settings atomically")
         .query(&[prefix])
         .bodies(&[(JSON, values.clone())])
         .idempotent()
         .response(200, "The new values.", &[(JSON, values)]);
-    api.add("GET /v1/settings/{setting}", "get_setting", "Show a setting")
-        .query(&[prefix])
-        .response(200, "The setting.", &[(JSON, one.clone())]);
-    api.add("PUT /v1/settings/{setting}", "set_setting", "Change a setting")
+    api.add("get_setting", "Show a setting").query(&[prefix]).response(
+        200,
+        "The setting.",
+        &[(JSON, one.clone())],
+    );
+    api.add("set_setting", "Change a setting")
         .query(&[prefix])
         .bodies(&[(JSON, value)])
         .idempotent()
-        .response(200, "The setting.", &[(JSON, one)]);
-    api.add("DELETE /v1/settings/{setting}", "reset_setting", "Restore the default of a setting")
+        .response(200, "The setting.", &[(JSON, one)])
+        .dry_run();
+    api.add("reset_setting", "Restore the default of a setting")
         .query(&[prefix, PRETTY])
         .idempotent()
-        .response(204, "The value was removed.", &[]);
+        .response(204, "The value was removed.", &[])
+        .dry_run();
 }
 
 fn node(api: &mut Api) {
     api.group("node", "The node that responds.");
-    api.add("GET /v1/node", "get_node", "Show identity and addresses")
-        .json::<NodeBody>(200, "The node.");
-    api.add("GET /v1/status", "get_status", "Show role, log positions and sizes")
+    api.add("get_node", "Show identity and addresses").json::<NodeBody>(200, "The node.");
+    api.add("get_status", "Show role, log positions and sizes")
         .json::<StatusBody>(200, "The status.");
-    api.add("GET /version", "get_version", "Show the versions of the program and its APIs")
+    api.add("get_version", "Show the versions of the program and its APIs")
         .json::<VersionBody<'_>>(200, "The versions.");
-    api.add("GET /v1/log-level", "get_log_level", "Show the log level")
+    api.add("get_log_level", "Show the log level")
         .json::<LogLevelBody>(200, "The log level.")
         .errors(&[NotFound]);
-    api.add("PUT /v1/log-level", "set_log_level", "Change the log level until the node restarts")
+    api.add("set_log_level", "Change the log level until the node restarts")
         .body::<LogLevelBody>()
         .json::<LogLevelBody>(200, "The new log level.")
         .errors(&[NotFound]);
-    for (request, id, summary) in [
-        ("GET /livez", "check_liveness", "Check whether the process can keep running"),
-        ("GET /readyz", "check_readiness", "Check whether the node can serve clients"),
-        ("GET /readyz/{check}", "run_readiness_check", "Run one check of the readiness"),
+    for (id, summary) in [
+        ("check_liveness", "Check whether the process can keep running"),
+        ("check_readiness", "Check whether the node can serve clients"),
+        ("run_readiness_check", "Run one check of the readiness"),
     ] {
-        api.add(request, id, summary)
+        api.add(id, summary)
             .query(&[
                 Parameter("verbose", Switch, "List all checks."),
                 Parameter("exclude", Texts("draining"), "Skip these checks."),
@@ -167,20 +164,20 @@ fn node(api: &mut Api) {
             .json::<HealthBody<'_>>(200, "The checks pass.")
             .errors(&[NotReady, Draining]);
     }
-    for (request, id, summary) in [
-        ("GET /metrics", "get_metrics", "Return the metrics for Prometheus"),
-        ("GET /", "list_paths", "List the paths of the API"),
-        ("GET /docs/errors", "list_errors", "List the error codes"),
-        ("GET /docs/errors/{code}", "explain_error", "Explain cause and fix of an error"),
+    for (id, summary) in [
+        ("get_metrics", "Return the metrics for Prometheus"),
+        ("list_paths", "List the paths of the API"),
+        ("list_errors", "List the error codes"),
+        ("explain_error", "Explain cause and fix of an error"),
     ] {
-        api.add(request, id, summary).response(200, "Plain text.", &[(TEXT, text())]);
+        api.add(id, summary).response(200, "Plain text.", &[(TEXT, text())]);
     }
-    api.add("GET /console/", "get_console", "Open the web console").response(
+    api.add("get_console", "Open the web console").response(
         200,
         "The page, which loads further files below this path.",
         &[("text/html", text())],
     );
-    api.add("GET /openapi.json", "get_openapi", "Return this document").response(
+    api.add("get_openapi", "Return this document").response(
         200,
         "The document.",
         &[(JSON, json!({ "type": "object" }))],

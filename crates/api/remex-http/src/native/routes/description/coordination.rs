@@ -20,52 +20,45 @@ pub(super) fn describe(api: &mut Api) {
 fn leases(api: &mut Api) {
     api.group("leases", "Time limits for keys.");
     api.schemas.of::<LeaseKeysBody<'_>>();
-    api.add("GET /v1/leases", "list_leases", "List the leases")
+    api.add("list_leases", "List the leases")
         .query(&[LIMIT, CURSOR, CONSISTENCY])
         .json::<LeasesBody<'_>>(200, "A page of leases.")
         .response_headers(&[REVISION]);
-    api.add("POST /v1/leases", "grant_lease", "Create a lease")
+    api.add("grant_lease", "Create a lease")
         .body::<GrantBody>()
         .idempotent()
         .json::<LeaseBody<'_>>(201, "The new lease.")
         .response_headers(&[LOCATION, REVISION, REPLAYED]);
-    api.add("GET /v1/leases/{lease}", "get_lease", "Show a lease and its keys")
+    api.add("get_lease", "Show a lease and its keys")
         .query(&[LIMIT, CURSOR, CONSISTENCY])
         .json::<LeaseBody<'_>>(200, "The lease with a page of its keys.")
         .response_headers(&[REVISION])
         .errors(&[LeaseNotFound]);
-    api.add("DELETE /v1/leases/{lease}", "revoke_lease", "End a lease and delete its keys")
+    api.add("revoke_lease", "End a lease and delete its keys")
         .idempotent()
         .json::<DeleteBody<'_>>(200, "The number of deleted keys.")
         .response_headers(&[REVISION, REPLAYED])
+        .errors(&[LeaseNotFound])
+        .dry_run();
+    api.add("renew_lease", "Start the time to live of a lease again")
+        .json::<LeaseBody<'_>>(200, "The lease.")
+        .response_headers(&[REVISION])
         .errors(&[LeaseNotFound]);
-    api.add(
-        "POST /v1/leases/{lease}/keepalive",
-        "renew_lease",
-        "Start the time to live of a lease again",
-    )
-    .json::<LeaseBody<'_>>(200, "The lease.")
-    .response_headers(&[REVISION])
-    .errors(&[LeaseNotFound]);
 }
 
 fn locks(api: &mut Api) {
     api.group("locks", "Locks and elections.");
-    api.add(
-        "GET /v1/locks/{lock}",
-        "get_lock",
-        "Show the holder of a lock and the waiting clients",
-    )
-    .query(&[
-        Parameter("wait", Opaque, "Wait for a holder for this duration of at most `10m`."),
-        Parameter("after", Number(0), "With `wait`: the holder must have a higher `revision`."),
-        NAME,
-    ])
-    .json::<LockBody<'_>>(200, "The lock.")
-    .response_headers(&[REVISION])
-    .errors(KEY_ERRORS)
-    .errors(REVISION_ERRORS);
-    api.add("POST /v1/locks/{lock}", "acquire_lock", "Take a lock")
+    api.add("get_lock", "Show the holder of a lock and the waiting clients")
+        .query(&[
+            Parameter("wait", Opaque, "Wait for a holder for this duration of at most `10m`."),
+            Parameter("after", Number(0), "With `wait`: the holder must have a higher `revision`."),
+            NAME,
+        ])
+        .json::<LockBody<'_>>(200, "The lock.")
+        .response_headers(&[REVISION])
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS);
+    api.add("acquire_lock", "Take a lock")
         .details("The lock ends with its lease, so renew the lease in time.")
         .query(&[NAME])
         .body::<RequestBody>()
@@ -74,7 +67,7 @@ fn locks(api: &mut Api) {
         .response_headers(&[REVISION])
         .errors(KEY_ERRORS)
         .errors(&[LockHeld, LeaseNotFound, ValueTooLarge]);
-    api.add("DELETE /v1/locks/{lock}", "release_lock", "Release a lock")
+    api.add("release_lock", "Release a lock")
         .details("The request needs either `lease` or `key`.")
         .query(&[
             Parameter("lease", Opaque, "Revoke this lease with all its keys."),
@@ -89,15 +82,11 @@ fn locks(api: &mut Api) {
 
 fn sessions(api: &mut Api) {
     api.group("sessions", "In a session, the cluster applies each numbered write at most once.");
-    api.add("POST /v1/sessions", "open_session", "Open a session")
+    api.add("open_session", "Open a session")
         .query(&[Parameter("keep_version", Switch, "Fail instead of raising the cluster version.")])
         .body::<OpenBody>()
         .or_no_body()
         .json::<SessionBody>(201, "The new session.")
         .response_headers(&[REVISION]);
-    api.add("DELETE /v1/sessions/{session}", "close_session", "Close a session").response(
-        204,
-        "The session has ended.",
-        &[],
-    );
+    api.add("close_session", "Close a session").response(204, "The session has ended.", &[]);
 }

@@ -53,7 +53,7 @@ pub(super) fn text() -> String {
                 *response = json!({ "$ref": reference, "description": list(&codes) });
             }
         }
-        paths[path][method.to_lowercase()] = fields;
+        paths[path.replace('*', "")][method.to_lowercase()] = fields;
     }
     let mut document = json!({
         "openapi": "3.1.0",

@@ -22,11 +22,11 @@ const SELECTION: &[Parameter] = &[
 pub(super) fn describe(api: &mut Api) {
     api.group("history", "Earlier values of keys.");
     api.schemas.of::<DetailBody<'_>>();
-    for (request, id, summary) in [
-        ("GET /v1/history", "list_changes", "List the changes of several keys"),
-        ("GET /v1/history/{key}", "get_history", "List the changes of a key"),
+    for (id, summary) in [
+        ("list_changes", "List the changes of several keys"),
+        ("get_history", "List the changes of a key"),
     ] {
-        api.add(request, id, summary)
+        api.add(id, summary)
             .details("Only one of the path, `key` and `prefix` can select keys.")
             .query(SELECTION)
             .query(&[
@@ -42,7 +42,7 @@ pub(super) fn describe(api: &mut Api) {
             .errors(KEY_ERRORS)
             .errors(REVISION_ERRORS);
     }
-    api.add("POST /v1/revert", "revert_keys", "Give a key or a prefix its earlier state")
+    api.add("revert_keys", "Give a key or a prefix its earlier state")
         .details("The request restores changed and deleted keys, and deletes newer keys, as one new revision.")
         .idempotent()
         .body::<RevertRequestBody>()
@@ -51,19 +51,19 @@ pub(super) fn describe(api: &mut Api) {
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS)
         .errors(&[LeaseNotFound, RevisionMismatch, ValueTooLarge]);
-    api.add("POST /v1/forget", "forget_key", "Erase the earlier values of a key")
+    api.add("forget_key", "Erase the earlier values of a key")
         .details("The current value stays. The caller needs the permission `admin` for the key.")
         .body::<ForgetBody>()
         .json::<ForgottenBody<'_>>(200, "What the request has erased, or would erase.")
         .errors(KEY_ERRORS);
-    api.add("GET /v1/diff", "diff_revisions", "Compare keys at two moments")
+    api.add("diff_revisions", "Compare keys at two moments")
         .details("Without `from` and `to`, the response shows the last change.")
         .query(SELECTION)
         .json::<DiffBody<'_>>(200, "A page of differences.")
         .response_headers(&[LINK])
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS);
-    api.add("POST /v1/diff", "diff_value", "Compare a stored value with another value")
+    api.add("diff_value", "Compare a stored value with another value")
         .details("The request writes nothing.")
         .query(&[CONSISTENCY])
         .body::<CompareBody>()

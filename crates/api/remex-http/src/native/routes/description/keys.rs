@@ -55,7 +55,7 @@ pub(super) fn describe(api: &mut Api) {
 
 fn read_key(api: &mut Api) {
     let value = json!({ "anyOf": [{}, api.schemas.of::<RecordBody<'_>>()] });
-    api.add("GET /v1/kv/{key}", "get_key", "Read a key")
+    api.add("get_key", "Read a key")
         .details("The body is the value, and its media type depends on the value. With `meta`, it is always a `Record`.")
         .query(READ)
         .query(&[
@@ -82,7 +82,7 @@ fn read_key(api: &mut Api) {
 }
 
 fn write_key(api: &mut Api) {
-    conditional(&mut api.add("PUT /v1/kv/{key}", "put_key", "Write a key"))
+    conditional(&mut api.add("put_key", "Write a key"))
         .details("The body is the value. With another media type than `application/json`, such as `text/plain` or `application/octet-stream`, it can be any text or bytes.")
         .query(LEASE)
         .query(&[Parameter("from_rev", Number(1), "Write the value that the key had at this revision. The body must be empty.")])
@@ -92,10 +92,11 @@ fn write_key(api: &mut Api) {
         .json::<PutBody<'_>>(201, "The key was created.")
         .response_headers(&[ETAG, REVISION, REPLAYED, KEY_LEASE])
         .errors(REVISION_ERRORS)
-        .errors(&[KeyNotFound, LeaseNotFound, ValueTooLarge]);
-    conditional(&mut api.add("DELETE /v1/kv/{key}", "delete_key", "Delete a key"))
+        .errors(&[KeyNotFound, LeaseNotFound, ValueTooLarge]).dry_run();
+    conditional(&mut api.add("delete_key", "Delete a key"))
         .json::<DeleteBody<'_>>(200, "The key was deleted, or did not exist.")
-        .response_headers(&[REVISION, REPLAYED]);
+        .response_headers(&[REVISION, REPLAYED])
+        .dry_run();
 }
 
 fn patch_key(api: &mut Api) {
@@ -120,7 +121,7 @@ fn patch_key(api: &mut Api) {
         json!({ "type": "array", "items": api.schemas.add("JsonPatchOperation", operation) });
     // With a plain array beside another media type, `openapi-python-client` generates code that fails for both.
     let list = json!({ "allOf": [list] });
-    conditional(&mut api.add("PATCH /v1/kv/{key}", "patch_key", "Change a part of a JSON value, or the lease"))
+    conditional(&mut api.add("patch_key", "Change a part of a JSON value, or the lease"))
         .details("The request has a patch as its body, or `incr`, or one of `ttl` and `lease`. The change is atomic.")
         .query(&[
             Parameter("incr", Opaque, "Add this number to the value, or to its part at `path`."),
@@ -132,7 +133,7 @@ fn patch_key(api: &mut Api) {
         .json::<PatchBody<'_>>(200, "The key was changed. After an increment, `value` is the new number.")
         .response_headers(&[ETAG, REVISION, REPLAYED, KEY_LEASE])
         .errors(&[KeyNotFound, LeaseNotFound, ValueTooLarge])
-        .reason(Reason::PatchFailed);
+        .reason(Reason::PatchFailed).dry_run();
 }
 
 /// Adds what all writes of one key have.
@@ -150,7 +151,7 @@ fn conditional<'a, 'b>(operation: &'a mut Operation<'b>) -> &'a mut Operation<'b
 
 fn many_keys(api: &mut Api) {
     let media = [(JSON, api.schemas.of::<BrowseBody<'_>>()), (NDJSON, transfer::export_line(api))];
-    api.add("GET /v1/kv", "list_keys", "List keys")
+    api.add("list_keys", "List keys")
         .details("All pages show the data at the revision of the first page. With `Accept: application/x-ndjson`, the response is an export of the whole range instead, which supports only the parameters for the range and the revision, `consistency` and `keys`.")
         .query(&[PREFIX])
         .query(RANGE)
@@ -170,7 +171,7 @@ fn many_keys(api: &mut Api) {
         .response_headers(&[REVISION, LINK])
         .errors(KEY_ERRORS)
         .errors(REVISION_ERRORS);
-    api.add("DELETE /v1/kv", "delete_keys", "Delete all keys with a prefix")
+    api.add("delete_keys", "Delete all keys with a prefix")
         .query(&[
             PREFIX,
             Parameter("all", Switch, "Delete every key. Needed if there is no prefix."),
@@ -185,7 +186,7 @@ fn many_keys(api: &mut Api) {
         "items": api.schemas.of::<BatchOperation<'_>>(),
         "examples": [[{ "put": { "key": "app/a", "value": 1 } }, { "delete": { "key": "app/b" } }]],
     });
-    api.add("POST /v1/batch", "write_batch", "Put and delete several keys atomically")
+    api.add("write_batch", "Put and delete several keys atomically")
         .details("The body can also have one operation per line (NDJSON).")
         .bodies(&[(JSON, operations)])
         .idempotent()
@@ -193,7 +194,7 @@ fn many_keys(api: &mut Api) {
         .response_headers(&[REVISION, REPLAYED])
         .errors(KEY_ERRORS)
         .errors(&[ValueTooLarge]);
-    api.add("POST /v1/txn", "run_transaction", "Run operations that depend on conditions")
+    api.add("run_transaction", "Run operations that depend on conditions")
         .body::<TransactionBody<'_>>()
         .idempotent()
         .json::<ResponseBody<'_>>(
@@ -202,7 +203,8 @@ fn many_keys(api: &mut Api) {
         )
         .response_headers(&[REVISION, REPLAYED])
         .errors(KEY_ERRORS)
-        .errors(&[ValueTooLarge, LeaseNotFound]);
+        .errors(&[ValueTooLarge, LeaseNotFound])
+        .dry_run();
 }
 
 fn watch(api: &mut Api) {
@@ -210,7 +212,7 @@ fn watch(api: &mut Api) {
     let events =
         [api.schemas.of::<PutEvent<'_>>(), api.schemas.of::<DeleteEvent<'_>>(), of_stream.clone()];
     let event = api.schemas.add("WatchEvent", json!({ "anyOf": events }));
-    api.add("GET /v1/watch", "watch_keys", "Stream the changes of keys")
+    api.add("watch_keys", "Stream the changes of keys")
         .details("The response stays open. It has server-sent events, or one event per line with `Accept: application/x-ndjson`. Without `key`, `prefix` and `start`, it covers all keys.")
         .query(&[
             Parameter("key", Texts("app/config"), "Watch these keys."),

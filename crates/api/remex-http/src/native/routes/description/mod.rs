@@ -3,13 +3,13 @@
 //!
 //! | part of the document | source |
 //! |---|---|
-//! | operations and their parameters | the files of this folder that are named after a topic, such as `keys` |
+//! | paths, methods, and the operations without credentials | the table of routes |
+//! | the parameters and responses of each operation | the files of this folder that are named after a topic, such as `keys` |
 //! | schemas | the types of the bodies, with their documentation |
 //! | the status of each error | the conversion of an error to a `Problem` |
-//! | operations without credentials | `path::is_public` |
 //!
-//! Tests compare the paths with the router. The test `cluster::openapi` of `remex-cli` compares methods and query
-//! parameters with a running node, and the judge `schemathesis` compares the responses.
+//! The test `cluster::openapi` of `remex-cli` compares the query parameters with a running node, and the judge
+//! `schemathesis` compares the responses.
 
 mod backups;
 mod cluster;

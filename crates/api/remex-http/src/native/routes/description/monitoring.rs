@@ -9,7 +9,7 @@ use crate::native::watch::StreamEvent;
 use crate::native::wire::{ClusterBody, MemberBody};
 
 pub(super) fn describe(api: &mut Api) {
-    api.add("GET /v1/doctor", "diagnose_cluster", "Find problems that need an operator")
+    api.add("diagnose_cluster", "Find problems that need an operator")
         .json::<DoctorBody>(200, "The findings, and the result of each check.");
     api.schemas.of::<LoadBody>();
     let events = [
@@ -23,7 +23,7 @@ pub(super) fn describe(api: &mut Api) {
         api.schemas.add(name, extended(&body, &kind))
     }));
     events.push(api.schemas.of::<StreamEvent<'_>>());
-    api.add("GET /v1/cluster/events", "watch_cluster", "Stream state, load and findings of the cluster")
+    api.add("watch_cluster", "Stream state, load and findings of the cluster")
         .details("The response stays open, also without a quorum. It has server-sent events, or one event per line with `Accept: application/x-ndjson`.")
         .response(200, "The events.", &stream_of(json!({ "anyOf": events })));
 }

@@ -15,7 +15,8 @@ use utoipa::ToSchema;
 use super::parameters::{self, IDEMPOTENCY_KEY, PRETTY, Parameter};
 use super::schemas::Schemas;
 use crate::conventions::Problem;
-use crate::native::path;
+use crate::native::routes::table::ROUTES;
+use crate::native::wire::DryRunBody;
 
 pub(super) const JSON: &str = "application/json";
 pub(super) const NDJSON: &str = "application/x-ndjson";
@@ -56,10 +57,17 @@ impl Api {
         self.tags.push(json!({ "name": name, "description": description }));
     }
 
-    /// Adds an operation such as `GET /v1/kv/{key}`. Generators use its `id` as the name of a method.
-    pub(super) fn add(&mut self, request: &'static str, id: &str, summary: &str) -> Operation<'_> {
-        let (method, path) = request.split_once(' ').expect("a method and a path");
-        let placeholders = path.split(['{', '}']).skip(1).step_by(2);
+    /// Describes the operation that has this id in the table of routes.
+    pub(super) fn add(&mut self, id: &str, summary: &str) -> Operation<'_> {
+        let (row, method) = ROUTES
+            .iter()
+            .find_map(|row| {
+                Some((row, row.operations.iter().find(|it| it.id == id)?.method.as_str()))
+            })
+            .unwrap_or_else(|| panic!("the table of routes has no operation {id}"));
+        let path = row.path.0;
+        let placeholders =
+            path.split(['{', '}']).skip(1).step_by(2).map(|it| it.trim_start_matches('*'));
         let fields = json!({
             "operationId": id,
             "summary": summary,
@@ -70,7 +78,7 @@ impl Api {
         let described = self.operations.last_mut().expect("an operation was added");
         let mut operation =
             Operation { described, schemas: &mut self.schemas, statuses: Vec::new() };
-        let (is_public, is_write) = (path::is_public(path), method != "GET");
+        let (is_public, is_write) = (row.is_public, method != "GET");
         operation.errors(ERRORS);
         if is_public {
             operation.described.fields["security"] = json!([]);
@@ -115,6 +123,14 @@ impl Operation<'_> {
     /// Adds the header `Idempotency-Key`.
     pub(super) fn idempotent(&mut self) -> &mut Self {
         self.headers(&[IDEMPOTENCY_KEY]).errors(&[RequestTooOld])
+    }
+
+    /// Adds the parameter `dry_run` and its response.
+    pub(super) fn dry_run(&mut self) -> &mut Self {
+        let meaning =
+            "Only check the request. It needs the same permissions, and has the same errors.";
+        self.query(&[Parameter("dry_run", parameters::Kind::Switch, meaning)])
+            .json::<DryRunBody>(202, "The request would succeed. Nothing was changed.")
     }
 
     /// Adds errors to those that all operations of this kind have.

@@ -25,72 +25,63 @@ pub(super) fn describe(api: &mut Api) {
 }
 
 fn access(api: &mut Api) {
-    api.add("GET /v1/auth/status", "get_auth_status", "Show whether users are enabled")
+    api.add("get_auth_status", "Show whether users are enabled")
         .json::<AuthStatusBody>(200, "The status.");
-    api.add("POST /v1/auth/enable", "enable_auth", "Require credentials from all clients")
-        .json::<AuthEnabledBody>(200, "Users are enabled.");
-    api.add("POST /v1/auth/disable", "disable_auth", "Stop requiring credentials")
-        .json::<AuthStatusBody>(200, "Users are disabled.");
-    api.add("POST /v1/auth/login", "login", "Get a token for a password")
+    api.add("enable_auth", "Require credentials from all clients")
+        .json::<AuthEnabledBody>(200, "Users are enabled.")
+        .dry_run();
+    api.add("disable_auth", "Stop requiring credentials")
+        .json::<AuthStatusBody>(200, "Users are disabled.")
+        .dry_run();
+    api.add("login", "Get a token for a password")
         .body::<Login>()
         .json::<IssuedTokenBody>(200, "The new token.");
-    api.add("POST /v1/auth/recover", "recover_root", "Get a token of root after all credentials were lost")
+    api.add("recover_root", "Get a token of root after all credentials were lost")
         .details("The file `auth-recovery` in the data directory must have the SHA-256 of the bearer token of this request.")
         .json::<IssuedTokenBody>(200, "The new token.");
-    api.add("GET /v1/auth/whoami", "whoami", "Show the user and the permissions of the caller")
+    api.add("whoami", "Show the user and the permissions of the caller")
         .json::<CallerBody>(200, "The caller.");
-    api.add("POST /v1/auth/check", "check_access", "Explain whether a user has an access")
+    api.add("check_access", "Explain whether a user has an access")
         .body::<Access>()
         .json::<DecisionBody>(200, "The decision.")
         .errors(&[NotFound]);
-    api.add("GET /v1/auth/tokens", "list_tokens", "List the tokens")
-        .json::<TokensBody>(200, "The tokens.");
-    api.add("POST /v1/auth/tokens", "create_token", "Create a token")
+    api.add("list_tokens", "List the tokens").json::<TokensBody>(200, "The tokens.");
+    api.add("create_token", "Create a token")
         .body::<NewToken>()
         .json::<IssuedTokenBody>(201, "The new token.")
         .errors(&[NotFound]);
-    api.add("DELETE /v1/auth/tokens/{id}", "revoke_token", "Revoke a token")
-        .json::<AuthStatusBody>(200, CHANGED);
+    api.add("revoke_token", "Revoke a token").json::<AuthStatusBody>(200, CHANGED).dry_run();
 }
 
 fn users_and_roles(api: &mut Api) {
-    api.add("GET /v1/auth/users", "list_users", "List the users")
-        .json::<UsersBody>(200, "The users.");
-    api.add("POST /v1/auth/users", "add_user", "Add a user")
+    api.add("list_users", "List the users").json::<UsersBody>(200, "The users.");
+    api.add("add_user", "Add a user")
         .body::<NewUser>()
         .json::<AuthStatusBody>(201, CHANGED)
         .errors(&[NotFound]);
-    api.add("GET /v1/auth/users/{user}", "get_user", "Show a user")
-        .json::<UserBody>(200, "The user.");
-    api.add("PUT /v1/auth/users/{user}/password", "set_password", "Change the password of a user")
+    api.add("get_user", "Show a user").json::<UserBody>(200, "The user.");
+    api.add("set_password", "Change the password of a user")
         .details("A caller without the role `root` must also send `current_password`.")
         .body::<NewPassword>()
-        .json::<AuthStatusBody>(200, CHANGED);
-    api.add("GET /v1/auth/roles", "list_roles", "List the roles")
-        .json::<RolesBody>(200, "The roles.");
-    api.add("POST /v1/auth/roles", "add_role", "Add a role")
-        .body::<NewRole>()
-        .json::<AuthStatusBody>(201, CHANGED);
-    api.add("GET /v1/auth/roles/{role}", "get_role", "Show a role")
-        .json::<RoleBody>(200, "The role.");
-    for (request, id, summary) in [
-        ("POST /v1/auth/roles/{role}/grant", "grant_permission", "Give a role a permission"),
-        ("POST /v1/auth/roles/{role}/revoke", "revoke_permission", "Take a permission from a role"),
+        .json::<AuthStatusBody>(200, CHANGED)
+        .dry_run();
+    api.add("list_roles", "List the roles").json::<RolesBody>(200, "The roles.");
+    api.add("add_role", "Add a role").body::<NewRole>().json::<AuthStatusBody>(201, CHANGED);
+    api.add("get_role", "Show a role").json::<RoleBody>(200, "The role.");
+    for (id, summary) in [
+        ("grant_permission", "Give a role a permission"),
+        ("revoke_permission", "Take a permission from a role"),
     ] {
-        api.add(request, id, summary).body::<Access>().json::<AuthStatusBody>(200, CHANGED);
+        api.add(id, summary).body::<Access>().json::<AuthStatusBody>(200, CHANGED).dry_run();
     }
-    for (request, id, summary) in [
-        ("DELETE /v1/auth/users/{user}", "remove_user", "Remove a user"),
-        (
-            "DELETE /v1/auth/users/{user}/password",
-            "remove_password",
-            "Remove the password of a user",
-        ),
-        ("PUT /v1/auth/users/{user}/roles/{role}", "grant_role", "Give a user a role"),
-        ("DELETE /v1/auth/users/{user}/roles/{role}", "revoke_role", "Take a role from a user"),
-        ("DELETE /v1/auth/roles/{role}", "remove_role", "Remove a role"),
+    for (id, summary) in [
+        ("remove_user", "Remove a user"),
+        ("remove_password", "Remove the password of a user"),
+        ("grant_role", "Give a user a role"),
+        ("revoke_role", "Take a role from a user"),
+        ("remove_role", "Remove a role"),
     ] {
-        api.add(request, id, summary).json::<AuthStatusBody>(200, CHANGED);
+        api.add(id, summary).json::<AuthStatusBody>(200, CHANGED).dry_run();
     }
 }
 
@@ -117,31 +108,33 @@ fn quotas(api: &mut Api) {
     let list = json!({ "type": "array", "items": quota });
     let all = json!({ "type": "object", "required": ["quotas"], "properties": { "quotas": list } });
     let all = api.schemas.add("Quotas", all);
-    api.add("GET /v1/quotas", "list_quotas", "List the quotas").response(
+    api.add("list_quotas", "List the quotas").response(
         200,
         "The quotas with their usage.",
         &[(JSON, all)],
     );
-    api.add("GET /v1/quotas/{quota}", "get_quota", "Show a quota").response(
+    api.add("get_quota", "Show a quota").response(
         200,
         "The quota with its usage.",
         &[(JSON, quota.clone())],
     );
-    api.add("PUT /v1/quotas/{quota}", "set_quota", "Create or replace a quota")
+    api.add("set_quota", "Create or replace a quota")
         .details("The body needs either `user` or `prefix`.")
         .bodies(&[(JSON, limits)])
         .idempotent()
-        .response(200, "The quota.", &[(JSON, quota)]);
-    api.add("DELETE /v1/quotas/{quota}", "remove_quota", "Remove a quota")
+        .response(200, "The quota.", &[(JSON, quota)])
+        .dry_run();
+    api.add("remove_quota", "Remove a quota")
         .query(&[PRETTY])
         .idempotent()
-        .response(204, "The quota was removed.", &[]);
+        .response(204, "The quota was removed.", &[])
+        .dry_run();
 }
 
 fn audit(api: &mut Api) {
     api.group("audit", "The audit log.");
     let lines = [api.schemas.of::<Line<'_>>(), api.schemas.of::<ErrorLine>()];
-    api.add("GET /v1/audit", "read_audit_log", "Stream the audit log")
+    api.add("read_audit_log", "Stream the audit log")
         .query(&[
             Parameter("from", Number(0), "Start at this sequence number."),
             Parameter("follow", Switch, "Keep the response open, and send new records."),

@@ -1,8 +1,7 @@
-use std::collections::BTreeSet;
 use std::fs;
 
 use super::document;
-use crate::native::routes::{auth, routes};
+use crate::native::routes::table::ROUTES;
 
 #[test]
 fn document_is_up_to_date() {
@@ -15,21 +14,14 @@ fn document_is_up_to_date() {
     }
 }
 
-/// Removes the names of placeholders, and a slash at the end.
-fn shape(path: &str) -> String {
-    path.trim_end_matches('/').split(['{', '}']).step_by(2).collect::<Vec<_>>().join("{}")
-}
-
 #[test]
-fn document_has_the_paths_of_the_router() {
-    // Only the debug output of a router lists its paths.
-    let router = format!("{:?}", routes());
-    let routed = router.split('"').filter(|it| it.starts_with('/') && !it.contains("fallback"));
-    let below_auth = auth::PATHS.iter().map(|(path, _)| shape(&format!("/v1/auth/{path}")));
-    let mut routed: BTreeSet<_> = routed.map(shape).chain(below_auth).collect();
-    routed.retain(|path| !["/v1/auth/{}", "/console/{}"].contains(&path.as_str()));
-    let described: BTreeSet<_> =
-        document::api().operations.iter().map(|it| shape(it.path)).collect();
-    let differences: Vec<_> = routed.symmetric_difference(&described).collect();
-    assert!(differences.is_empty(), "only routed or only described: {differences:?}");
+fn each_operation_except_static_files_has_one_description() {
+    let described = document::api().operations;
+    for row in ROUTES.iter().filter(|row| !row.is_static) {
+        for operation in row.operations {
+            let of_path = described.iter().filter(|it| it.path == row.path.0);
+            let count = of_path.filter(|it| operation.method == it.method).count();
+            assert_eq!(count, 1, "descriptions of {}", operation.id);
+        }
+    }
 }

@@ -46,7 +46,7 @@ pub(super) fn import(api: &mut Api) {
         "examples": [{ "key": "app/a", "value": 1 }],
     });
     let line = api.schemas.add("ImportLine", line);
-    api.add("POST /v1/import", "import_keys", "Write the lines of an export atomically")
+    api.add("import_keys", "Write the lines of an export atomically")
         .details("The body has one key per line (NDJSON). The node accepts every media type, also `application/x-ndjson`.")
         .query(&[
             Parameter(

@@ -7,8 +7,7 @@ use remex_client::{
     AddMember, Call, ChangeMember, Leader, Member, Outcome, Response, Transfer as TransferOptions,
 };
 
-use super::preview::{self, Action};
-use crate::commands::dry_run::DryRun;
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::{self, NodeAddress, REQUEST_TIMEOUT, Session};
 use crate::terminal::exit::Failure;
@@ -82,45 +81,37 @@ pub(crate) struct Change {
     dry_run: DryRun,
 }
 
+/// What happens to a member.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Action {
+    Remove,
+    Promote,
+    Demote,
+}
+
 impl Change {
     pub(super) async fn run(self, action: Action, globals: &Globals) -> Result<(), Failure> {
-        match action {
-            _ if self.dry_run.is_on => {
-                preview::change(&Session::open(globals)?, action, &self.name, self.force).await
-            }
-            Action::Remove => self.remove(globals).await,
-            Action::Promote => self.promote(globals).await,
-            Action::Demote => self.send(ChangeMember::demote, globals).await.map(drop),
-        }
-    }
-
-    async fn remove(self, globals: &Globals) -> Result<(), Failure> {
-        if let Some(Member { name, pending, .. }) = self.send(ChangeMember::remove, globals).await?
-        {
-            globals.note(&match pending {
-                true => format!("{name} was removed from the cluster before its node had started"),
-                false => format!("{name} is no longer a member of the cluster, so its node stops"),
-            });
-        }
-        Ok(())
-    }
-
-    async fn promote(self, globals: &Globals) -> Result<(), Failure> {
-        let member = self.send(ChangeMember::promote, globals).await?;
-        if let Some(Member { name, .. }) = member.filter(|member| member.pending) {
-            globals.note(&format!("{name} becomes a voter once its node has joined and caught up"));
-        }
-        Ok(())
-    }
-
-    async fn send(
-        self,
-        change: fn(String) -> ChangeMember,
-        globals: &Globals,
-    ) -> Result<Option<Member>, Failure> {
-        let change = change(self.name);
+        let change = match action {
+            Action::Remove => ChangeMember::remove(self.name),
+            Action::Promote => ChangeMember::promote(self.name),
+            Action::Demote => ChangeMember::demote(self.name),
+        };
         let change = if self.force { change.force() } else { change };
-        send(&Session::open(globals)?, &change.call()).await
+        let (session, call) = (Session::open(globals)?, change.call());
+        if self.dry_run.is_on {
+            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
+        }
+        let Some(Member { name, pending, .. }) = send(&session, &call).await? else {
+            return Ok(());
+        };
+        let state = match (action, pending) {
+            (Action::Remove, true) => "was removed from the cluster before its node had started",
+            (Action::Remove, false) => "is no longer a member of the cluster, so its node stops",
+            (Action::Promote, true) => "becomes a voter once its node has joined and caught up",
+            (Action::Promote, false) | (Action::Demote, _) => return Ok(()),
+        };
+        globals.note(&format!("{name} {state}"));
+        Ok(())
     }
 }
 
@@ -146,11 +137,11 @@ pub(crate) struct Transfer {
 impl Transfer {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
+        let (session, call) = (Session::open(globals)?, TransferOptions { to: self.name }.call());
         if self.dry_run.is_on {
-            return preview::transfer(&Session::open(globals)?, self.name.as_deref()).await;
+            return dry_run::ask(&session, call, Failure::from).await?.print(globals, &[]);
         }
-        let transfer = TransferOptions { to: self.name };
-        let response = request(&Session::open(globals)?, &transfer.call()).await?;
+        let response = request(&session, &call).await?;
         if format == Format::Json {
             return output::document(&response.body);
         }

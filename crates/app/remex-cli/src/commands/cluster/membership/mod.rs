@@ -4,12 +4,11 @@ mod change;
 mod compare;
 mod join_token;
 mod members;
-mod preview;
 mod recover;
 
 use clap::{Args, Subcommand};
 
-use self::preview::Action;
+use self::change::Action;
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 

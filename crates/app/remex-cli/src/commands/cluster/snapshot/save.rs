@@ -7,13 +7,11 @@ use std::time::Duration;
 
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
-use remex_client::{Consistency, SavedSnapshot, Snapshot};
-use remex_model::auth::Need;
+use remex_client::{Call, Consistency, SavedSnapshot, Snapshot};
 use tempfile::TempPath;
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
 
-use crate::commands::dry_run::rules::Access;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::server::writable::check_writable;
@@ -62,10 +60,11 @@ impl Save {
     }
 
     async fn preview(&self, session: &Session<'_>) -> Result<(), Failure> {
-        // A stale snapshot needs no quorum, but the read of the permissions does.
-        if session.globals.consistency == Consistency::Linearizable {
-            Access::read(session).await?.check(Need::Root)?;
+        let mut call = Call::read("/v1/snapshot");
+        if session.globals.consistency == Consistency::Stale {
+            call = call.query("consistency", "stale");
         }
+        dry_run::ask(session, call, Failure::from).await?;
         let (file, path) = (&self.file, Path::new(&self.file));
         let (action, directory) = match path.metadata() {
             _ if file == "-" => ("write a snapshot to standard output".to_owned(), None),

@@ -1,8 +1,8 @@
-//! Finds out why a cluster is unavailable, if the list of members does not show the reason.
+//! Reads why a cluster is unavailable. The node decides which members have a problem.
 
 use std::time::Duration;
 
-use remex_client::{Call, Client, Cluster, Member, Response};
+use remex_client::{Call, Client, Cluster, Response};
 use serde::Deserialize;
 
 use crate::session::Session;
@@ -16,9 +16,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) struct Cause {
     /// What the contacted node waits for, if it belongs to no cluster.
     pub(super) waits_for: Option<String>,
-    /// Names of the voters whose nodes run without the data of the cluster.
-    pub(super) without_data: Vec<String>,
-    /// The problems that the node reports. Earlier releases report none.
+    /// The problems that the node reports. Releases before 0.3 report none.
     pub(super) problems: Vec<Problem>,
 }
 
@@ -45,8 +43,13 @@ struct Problems {
 }
 
 impl Cause {
-    /// Reads the problems in `response`. Contacts its node if it belongs to no cluster, and the voters if the
-    /// quorum is lost.
+    /// Reads the problems in a response to `GET /v1/cluster`.
+    pub(crate) fn read(response: &Response) -> Self {
+        let Problems { problems } = response.json().unwrap_or_default();
+        Self { problems, waits_for: None }
+    }
+
+    /// Like [`Cause::read`], but asks a node that belongs to no cluster what it waits for.
     pub(super) async fn find(
         cluster: &Cluster,
         response: &Response,
@@ -58,16 +61,7 @@ impl Cause {
                 ..Self::default()
             };
         }
-        let Problems { problems } = response.json().unwrap_or_default();
-        let mut cause = Self { problems, ..Self::default() };
-        if cluster.quorum.reachable < cluster.quorum.needed {
-            for member in cluster.members.iter().filter(|member| member.role == "voter") {
-                if has_lost_data(member, session).await {
-                    cause.without_data.push(output::on_a_line(&member.name, 80));
-                }
-            }
-        }
-        cause
+        Self::read(response)
     }
 
     /// Returns what the responding node does and a hint, if it is a member but cannot see its cluster.
@@ -83,18 +77,9 @@ impl Cause {
     }
 }
 
-fn client(url: &str, session: &Session<'_>) -> Option<Client> {
-    Some(Client::for_node(session.secured(url.parse().ok()?), REQUEST_TIMEOUT))
-}
-
 async fn waits_for(url: &str, session: &Session<'_>) -> Option<String> {
-    let error = client(url, session)?.send(&Call::read("/readyz")).await.err()?;
+    let client = Client::for_node(session.secured(url.parse().ok()?), REQUEST_TIMEOUT);
+    let error = client.send(&Call::read("/readyz")).await.err()?;
     let check = error.problem.checks.into_iter().find(|check| check.name == "join")?;
     Some(output::on_a_line(&check.detail, 1000))
-}
-
-/// Returns whether a node outside of a cluster responds at the URL of a member.
-async fn has_lost_data(member: &Member, session: &Session<'_>) -> bool {
-    let Some(client) = client(&member.client_url, session) else { return false };
-    client.node().await.is_ok_and(|node| node.id != member.id && node.cluster_id.is_none())
 }

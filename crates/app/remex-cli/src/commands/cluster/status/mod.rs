@@ -21,10 +21,6 @@ use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
 
-/// After this time without a message, a member counts as down.
-const SILENCE_MAX_MS: u64 = 5_000;
-/// A member that lacks more log entries than this number counts as lagging.
-const LAG_MAX: u64 = 10_000;
 /// Maximum length of a description or a hint of a node.
 const TEXT_MAX: usize = 1000;
 
@@ -106,7 +102,7 @@ async fn request(session: &Session<'_>, timeout: Duration) -> Result<(Cluster, R
 /// Gets the leader from the members, if the responding node knows none although it has not lost the quorum. A node
 /// whose disk hangs, or that repairs its data, does not learn the result of an election.
 async fn find_leader(cluster: &Cluster, session: &Session<'_>) -> Option<(Cluster, Response)> {
-    let is_lost = cluster.quorum.voters > 0 && cluster.quorum.reachable < cluster.quorum.needed;
+    let is_lost = cluster.quorum.voters > 0 && quorum(cluster).is_lost();
     if cluster.id.is_none() || cluster.leader.is_some() || is_lost {
         return None;
     }
@@ -131,14 +127,14 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
     if let Some((detail, hint)) = cause.not_ready() {
         return Err(failed(detail).hint(hint));
     }
-    let (quorum, has_stuck_voter) = quorum(cluster, cause);
-    let state = quorum.describe_voters(has_stuck_voter);
-    if quorum.reachable < quorum.needed {
+    let quorum = quorum(cluster);
+    let state = quorum.describe_voters(has_stuck_voter(cluster, cause));
+    if quorum.is_lost() {
         let running = cause.problems.iter().filter(|problem| problem.is_of_running_member());
         let causes = running.map(|it| format!("; {}", output::on_a_line(&it.detail, TEXT_MAX)));
         let causes: String = causes.collect();
         return Err(failed(format!("quorum lost: {state}, {} needed{causes}", quorum.needed))
-            .hint(restore_quorum(cluster, cause)));
+            .hint(restore_quorum(cause)));
     }
     if cluster.leader.is_none() {
         return Err(failed(format!("no leader: {state}, an election is in progress"))
@@ -148,29 +144,10 @@ pub(crate) fn check(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Resu
 }
 
 /// Returns the steps that restore the quorum. Without a quorum, the membership cannot change.
-fn restore_quorum(cluster: &Cluster, cause: &Cause) -> String {
-    if let Some(problem) = cause.problem(None) {
-        return output::on_a_line(&problem.hint, TEXT_MAX);
-    }
-    let is_stopped = |member: &&Member| {
-        member.role == "voter"
-            && silence(member).is_some()
-            && !cause.without_data.contains(&output::on_a_line(&member.name, 80))
-    };
-    let stopped = cluster.members.iter().filter(is_stopped);
-    let names: Vec<String> = stopped.map(|member| output::on_a_line(&member.name, 80)).collect();
-    let missing = cluster.quorum.needed.saturating_sub(cluster.quorum.reachable);
-    let step = match names.len() {
-        count if count < missing && !cause.without_data.is_empty() => {
-            let names = cause.without_data.join(", ");
-            format!("{names}: running without data; start with the data directory of this cluster")
-        }
-        0 => format!("start {missing} more of the voters"),
-        count if count <= missing => format!("start {}", names.join(" and ")),
-        _ if missing == 1 => format!("start {}", names.join(" or ")),
-        _ => format!("start {missing} of these nodes: {}", names.join(", ")),
-    };
-    format!("{step}; if they are lost permanently: remex cluster recover --help")
+fn restore_quorum(cause: &Cause) -> String {
+    let general =
+        "start the stopped voters; if they are lost permanently: remex cluster recover --help";
+    output::on_a_line(cause.problem(None).map_or(general, |problem| &problem.hint), TEXT_MAX)
 }
 
 fn describe(
@@ -218,9 +195,8 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
         return vec![format!("{detail}: {hint}")];
     }
     let mut lines = Vec::new();
-    let has_quorum = cluster.quorum.reachable >= cluster.quorum.needed;
-    if !has_quorum {
-        lines.push(format!("no writes are possible: {}", restore_quorum(cluster, cause)));
+    if quorum(cluster).is_lost() {
+        lines.push(format!("no writes are possible: {}", restore_quorum(cause)));
     } else if cluster.leader.is_none() {
         let wait = globals.suggest("health --wait");
         lines.push(format!("no leader: an election is in progress; to wait for a leader: {wait}"));
@@ -228,32 +204,12 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
     if cluster.changing {
         lines.push("a membership change is in progress; further changes must wait".to_owned());
     }
-    for member in &cluster.members {
-        let name = output::on_a_line(&member.name, 80);
-        let problem = cause.problem(Some(&member.id));
-        let unreachable = || problem.map(|_| "cannot be reached".to_owned());
-        if cause.without_data.contains(&name) {
-            lines.push(format!("{name} runs, but has no data of this cluster"));
-        } else if let Some(problem) = problem.filter(|problem| problem.is_of_running_member()) {
-            let line = format!("{}: {}", problem.detail, problem.hint);
-            lines.push(output::on_a_line(&line, TEXT_MAX));
-            continue;
-        } else if let Some(silence) = silence(member).or_else(unreachable) {
-            let is_unique = cluster.members.iter().filter(|it| it.name == member.name).count() == 1;
-            let id = if is_unique { &name } else { &member.id };
-            let remove = globals.suggest(&format!("cluster remove {id}"));
-            let removal = format!(", or if it is lost permanently: {remove}");
-            // Without a quorum, no member can be removed.
-            let removal = if has_quorum { removal } else { String::new() };
-            lines.push(format!("{name} {silence}; start it{removal}"));
-        }
-        if member.disk.is_some_and(|disk| disk.full) {
-            lines.push(format!("the disk of {name} is full: free disk space, or delete keys"));
-        }
-        if let Some(lag) = member.lag.filter(|lag| *lag > LAG_MAX) {
-            lines.push(format!("{name} lacks {lag} log entries; check its disk and its log"));
-        }
+    if cause.problems.is_empty() && cluster.quorum.reachable < cluster.quorum.voters {
+        lines.push("the node does not name the voters that fail: compare LAST CONTACT".to_owned());
     }
+    lines.extend(
+        cluster.members.iter().filter_map(|it| member_problem(it, cluster, cause, globals)),
+    );
     let versions: BTreeSet<&str> =
         cluster.members.iter().filter_map(|member| member.version.as_deref()).collect();
     if versions.len() > 1 {
@@ -263,26 +219,45 @@ fn problems(cluster: &Cluster, cause: &Cause, globals: &Globals) -> Vec<String> 
     lines
 }
 
-/// Returns since when a member has not responded. Returns `None` if it responds, or is a learner that has not started
-/// yet.
-fn silence(member: &Member) -> Option<String> {
-    match member.last_contact_ms {
-        None if member.pending && member.role == "voter" => Some("has not started yet".to_owned()),
-        None if member.pending => None,
-        None => Some("has never responded".to_owned()),
-        Some(ms) if ms > SILENCE_MAX_MS => Some(format!("last responded {}", ago(ms))),
-        Some(_) => None,
+/// Returns the line for a member for which the node reports a problem.
+fn member_problem(
+    member: &Member,
+    cluster: &Cluster,
+    cause: &Cause,
+    globals: &Globals,
+) -> Option<String> {
+    let problem = cause.problem(Some(&member.id))?;
+    if problem.is_of_running_member() {
+        return Some(output::on_a_line(&format!("{}: {}", problem.detail, problem.hint), TEXT_MAX));
     }
+    let name = output::on_a_line(&member.name, 80);
+    let silence = match member.last_contact_ms {
+        None if member.pending => "has not started yet".to_owned(),
+        None => "has never responded".to_owned(),
+        Some(ms) => format!("cannot be reached, and last responded {}", ago(ms)),
+    };
+    // Without a quorum, no member can be removed.
+    if quorum(cluster).is_lost() {
+        return Some(format!("{name} {silence}; start it"));
+    }
+    let is_unique = cluster.members.iter().filter(|it| it.name == member.name).count() == 1;
+    let id = if is_unique { &name } else { &member.id };
+    let remove = globals.suggest(&format!("cluster remove {id}"));
+    Some(format!("{name} {silence}; start it, or if it is lost permanently: {remove}"))
 }
 
-/// Returns the quorum, and whether a voter runs but takes no log entries.
-fn quorum(cluster: &Cluster, cause: &Cause) -> (QuorumView, bool) {
-    let mut voters = cluster.members.iter().filter(|member| member.role == "voter");
-    let has_stuck_voter = voters.any(|member| {
-        cause.problem(Some(&member.id)).is_some_and(cause::Problem::is_of_running_member)
-    });
+/// Returns the quorum as the node has counted it.
+pub(super) fn quorum(cluster: &Cluster) -> QuorumView {
     let Quorum { voters, reachable, needed } = cluster.quorum;
-    (QuorumView { voters, reachable, needed }, has_stuck_voter)
+    QuorumView { voters, reachable, needed }
+}
+
+/// Returns whether a voter runs but takes no log entries.
+fn has_stuck_voter(cluster: &Cluster, cause: &Cause) -> bool {
+    let mut voters = cluster.members.iter().filter(|member| member.role == "voter");
+    voters.any(|member| {
+        cause.problem(Some(&member.id)).is_some_and(cause::Problem::is_of_running_member)
+    })
 }
 
 /// Describes how many more voters may fail.
@@ -293,14 +268,12 @@ fn margin(cluster: &Cluster, cause: &Cause) -> String {
     if cause.not_ready().is_some() {
         return "unknown".to_owned();
     }
-    let (quorum, has_stuck_voter) = quorum(cluster, cause);
-    quorum.describe_margin(has_stuck_voter)
+    quorum(cluster).describe_margin(has_stuck_voter(cluster, cause))
 }
 
 #[cfg(test)]
 mod tests {
     use clap::FromArgMatches;
-    use remex_client::Disk;
 
     use super::*;
 
@@ -321,6 +294,13 @@ mod tests {
         .unwrap()
     }
 
+    /// Returns a report in which n2 has this problem.
+    fn reported(code: &str) -> Cause {
+        let problem =
+            serde_json::json!({"member": "a2", "code": code, "detail": "cause", "hint": "remedy"});
+        Cause { problems: vec![serde_json::from_value(problem).unwrap()], waits_for: None }
+    }
+
     fn globals(options: &[&str]) -> Globals {
         let command = Globals::augment_args(clap::Command::new("remex").no_binary_name(true));
         Globals::from_arg_matches(&command.get_matches_from(options)).unwrap()
@@ -330,7 +310,7 @@ mod tests {
     fn suggested_commands_use_the_same_endpoint() {
         let globals = globals(&["-e", "http://10.0.0.1:7480"]);
         let leaderless = Cluster { leader: None, ..cluster(3, 3) };
-        let text = problems(&leaderless, &Cause::default(), &globals).join("\n");
+        let text = problems(&leaderless, &reported("unreachable"), &globals).join("\n");
         for command in ["remex health --wait", "remex cluster remove n2"] {
             assert!(text.contains(&format!("{command} -e http://10.0.0.1:7480")), "{text}");
         }
@@ -363,40 +343,38 @@ mod tests {
     }
 
     #[test]
-    fn problems_name_members_and_commands() {
+    fn only_the_node_decides_which_members_have_problems() {
         let mut cluster = cluster(3, 3);
+        (cluster.members[1].last_contact_ms, cluster.members[1].lag) =
+            (Some(180_000), Some(99_999));
+        assert_eq!(problems(&cluster, &Cause::default(), &globals(&[])), [""; 0]);
+        assert_eq!(problems(&cluster, &reported("lagging"), &globals(&[])), ["cause: remedy"]);
+        cluster.quorum.reachable = 2;
+        let lines = problems(&cluster, &Cause::default(), &globals(&[]));
+        assert!(lines[0].contains("does not name the voters"), "{lines:?}");
+    }
+
+    #[test]
+    fn problems_name_members_and_commands() {
+        let (mut cluster, cause) = (cluster(3, 3), reported("unreachable"));
         cluster.members[1].pending = true;
-        assert_eq!(
-            problems(&cluster, &Cause::default(), &globals(&[])),
-            Vec::<String>::new(),
-            "a pending learner does not have to respond"
-        );
-        cluster.members[1].role = "voter".to_owned();
-        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        let text = problems(&cluster, &cause, &globals(&[])).join("\n");
         assert!(text.starts_with("n2 has not started yet; start it"), "{text}");
-        cluster.members[1].role = "learner".to_owned();
-        cluster.members[1].pending = false;
-        cluster.members[1].last_contact_ms = Some(20);
-        assert_eq!(problems(&cluster, &Cause::default(), &globals(&[])), Vec::<String>::new());
 
         cluster.changing = true;
-        cluster.members[0].disk = Some(Disk { full: true, ..Disk::default() });
         cluster.members[1].last_contact_ms = Some(180_000);
-        cluster.members[1].lag = Some(LAG_MAX + 1);
         cluster.members[1].version = Some("0.2.0".to_owned());
-        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        let text = problems(&cluster, &cause, &globals(&[])).join("\n");
         for part in [
             "change is in progress",
-            "the disk of n1 is full",
-            "n2 last responded 3 min ago",
+            "last responded 3 min ago",
             "remex cluster remove n2",
-            "n2 lacks 10001 log entries",
             "0.1.0, 0.2.0",
         ] {
             assert!(text.contains(part), "no {part:?} in {text}");
         }
         cluster.quorum.reachable = 1;
-        let text = problems(&cluster, &Cause::default(), &globals(&[])).join("\n");
+        let text = problems(&cluster, &cause, &globals(&[])).join("\n");
         assert!(text.contains("remex cluster recover"), "{text}");
         assert!(!text.contains("remex cluster remove"), "impossible without a quorum: {text}");
     }
@@ -431,7 +409,7 @@ mod tests {
         let text = describe(
             &cluster(3, 3),
             &Commits::new(),
-            &Cause::default(),
+            &reported("unreachable"),
             "http://h:1",
             None,
             &globals(&[]),
@@ -457,17 +435,5 @@ mod tests {
         assert_eq!(problems(&cluster, &cause, &globals(&[])), want);
         let failure = check(&cluster, &cause, &globals(&[])).unwrap_err();
         assert_eq!(failure.hint.as_deref(), Some("start the nodes at h:5"));
-    }
-
-    #[test]
-    fn members_without_data_need_their_data_directory() {
-        let mut cluster = cluster(3, 1);
-        cluster.members[1].role = "voter".to_owned();
-        let cause = Cause { without_data: vec!["n2".to_owned()], ..Cause::default() };
-        cluster.quorum.needed = 2;
-        let text = problems(&cluster, &cause, &globals(&[])).join("\n");
-        for part in ["n2: running without data", "recover --help", "n2 runs, but has no data"] {
-            assert!(text.contains(part), "no {part:?} in {text}");
-        }
     }
 }

@@ -8,6 +8,7 @@ use ratatui::text::{Line, Span};
 use ratatui::widgets::{Cell, RenderDirection, Row, Sparkline, Table};
 use remex_client::{ClusterEvent, Finding, LiveCluster, Load, Sample};
 
+use crate::commands::cluster::status::quorum;
 use crate::terminal::output;
 
 /// Number of seconds that the charts can show.
@@ -81,11 +82,10 @@ impl Screen {
     }
 
     fn title(&self, live: &LiveCluster) -> Line<'static> {
-        let quorum = live.cluster.quorum;
-        let color = match quorum.reachable.cmp(&quorum.needed) {
-            std::cmp::Ordering::Less => Color::Red,
-            std::cmp::Ordering::Equal => Color::Yellow,
-            std::cmp::Ordering::Greater => Color::Green,
+        let color = match quorum(&live.cluster).margin() {
+            None => Color::Red,
+            Some(0) => Color::Yellow,
+            Some(_) => Color::Green,
         };
         Line::from(vec![
             "Remex  ".bold(),

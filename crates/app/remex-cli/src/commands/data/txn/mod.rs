@@ -1,7 +1,6 @@
 //! `remex txn`: executes a transaction.
 
 mod lines;
-mod preview;
 mod words;
 
 use clap::Args;
@@ -10,7 +9,7 @@ use remex_input::text::{self, Cause};
 use remex_model::Limits;
 
 use super::ls;
-use crate::commands::dry_run::DryRun;
+use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -75,7 +74,10 @@ impl Txn {
         let transaction = parse(&read(self.file).await?)?;
         let session = Session::open(globals)?;
         if self.dry_run.is_on {
-            return preview::run(&session, &transaction).await;
+            let answer = dry_run::ask(&session, transaction.call(), Failure::from).await?;
+            answer.print(globals, &["succeeded", "revision"])?;
+            let succeeded = answer.fields["succeeded"] == true;
+            return if succeeded { Ok(()) } else { Err(Failure::silent(Exit::ConditionFailed)) };
         }
         let response = session.send(&transaction.call()).await?;
         let result = TransactionResult::from_response(&response)?;

@@ -1,7 +1,6 @@
 //! `remex auth`: users, roles and tokens. Each subcommand sends one request.
 
 mod arguments;
-mod preview;
 
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
@@ -13,7 +12,7 @@ use remex_model::auth::{RECOVERY_FILE, TokenHash};
 use serde_json::{Value, json};
 
 use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction, token_id};
-use crate::commands::selection;
+use crate::commands::{dry_run, selection};
 use crate::options::Globals;
 use crate::options::credentials::{Password, new_password, password};
 use crate::session::Session;
@@ -46,19 +45,14 @@ pub(crate) struct Auth {
 impl Auth {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Table, Format::Json])?;
-        if let Some(change) = preview::change(&self.action)? {
-            return preview::run(&Session::open(globals)?, &self.action, &change).await;
-        }
         let request = self.action.request().await?;
+        if self.action.is_dry_run() {
+            let session = Session::open(globals)?;
+            return dry_run::ask(&session, request.call, explain).await?.print(globals, &[]);
+        }
         let response = match &self.action {
             Action::Recover { data_dir } => recover(data_dir, &request.call, globals).await?,
-            _ => request.send(&Session::open(globals)?).await.map_err(|error| {
-                match error.status {
-                    Some(400) => Failure { exit: Exit::Usage, ..error.into() },
-                    Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
-                    _ => error.into(),
-                }
-            })?,
+            _ => request.send(&Session::open(globals)?).await.map_err(explain)?,
         };
         if let Action::Role(RoleAction::Grant { keys, .. }) = &self.action {
             selection::note_wildcard_in_rule(keys.prefix.as_deref(), globals);
@@ -70,6 +64,15 @@ impl Auth {
             _ => self.action.print(&body, globals)?,
         }
         if body["allowed"] == false { Err(Failure::silent(Exit::Denied)) } else { Ok(()) }
+    }
+}
+
+/// Converts the error of a request about users or quotas.
+pub(super) fn explain(error: Error) -> Failure {
+    match error.status {
+        Some(400) => Failure { exit: Exit::Usage, ..error.into() },
+        Some(404) => Failure { exit: Exit::NotFound, ..error.into() },
+        _ => error.into(),
     }
 }
 
@@ -105,6 +108,21 @@ impl From<Call> for Request {
 }
 
 impl Action {
+    fn is_dry_run(&self) -> bool {
+        match self {
+            Self::Enable { dry_run }
+            | Self::Disable { dry_run }
+            | Self::User(
+                UserAction::Remove { dry_run, .. }
+                | UserAction::Passwd { dry_run, .. }
+                | UserAction::Revoke { dry_run, .. },
+            )
+            | Self::Role(RoleAction::Remove { dry_run, .. } | RoleAction::Revoke { dry_run, .. })
+            | Self::Token(TokenAction::Revoke { dry_run, .. }) => dry_run.is_on,
+            _ => false,
+        }
+    }
+
     async fn request(&self) -> Result<Request, Failure> {
         Ok(Request::from(match self {
             Self::Enable { .. } => write(Method::POST, "enable"),
@@ -219,6 +237,11 @@ impl UserAction {
             }
             Self::Ls => Call::read("/v1/auth/users"),
             Self::Remove { user, .. } => write(Method::DELETE, &format!("users/{user}")),
+            // A dry run checks no passwords, so it asks for none.
+            Self::Passwd { user, current, dry_run, .. } if dry_run.is_on => {
+                let body = json!({ "password": "", "current_password": current.then_some("") });
+                write(Method::PUT, &format!("users/{user}/password")).body(body.to_string())
+            }
             Self::Passwd { user, password_file, current, .. } => {
                 let current = match current {
                     true => Some(password(None, "Current password:").await?),

@@ -10,7 +10,6 @@ use remex_client::{Call, Consistency, List};
 use remex_input::path::expand_home;
 use serde_json::Value;
 
-use crate::commands::dry_run::items;
 use crate::options::Globals;
 use crate::runtime;
 use crate::session::Session;
@@ -143,4 +142,9 @@ async fn permitted(session: &Session<'_>, typed: &str) -> Result<Vec<String>, Fa
         .iter()
         .filter_map(|it| it["prefix"].as_str().or(it["key"].as_str()));
     Ok(names.filter(|name| name.starts_with(typed)).map(str::to_owned).collect())
+}
+
+/// Returns the items of a JSON array, or none for another value.
+fn items(array: &Value) -> &[Value] {
+    array.as_array().map_or(&[], Vec::as_slice)
 }

@@ -1,0 +1,73 @@
+//! Builds the parts of this layer, and gives each one the others that it needs.
+
+use std::sync::{Arc, OnceLock, Weak};
+
+use remex_input::option_names::OptionNames;
+
+use super::certificates::CertificateIssuer;
+use super::changes::client::LeaderClient;
+use super::conflict::ConflictDetector;
+use super::joining::claim::Claims;
+use super::joining::invitation::Invitations;
+use super::joining::joiner::Joiner;
+use super::local::LocalNode;
+use super::replacement::ReplacementReporter;
+use super::restored::Restored;
+use crate::Config;
+use crate::peers::protocol::handshake::Handshake;
+use crate::shared::measurements::Measurements;
+use crate::shared::rules::NodeRules;
+
+/// Creates the reports that other members request.
+pub(crate) trait ReportSource: Send + Sync {
+    /// Returns the encoded report with the load from the second `since` on, or `None` if `from` is no member.
+    fn report_for(&self, from: &Handshake, since: u64) -> Option<bytes::Bytes>;
+}
+
+/// The parts exist as long as the node, even while the replica restarts.
+#[derive(Debug)]
+pub(crate) struct MembershipParts {
+    pub(crate) local: Arc<LocalNode>,
+    pub(crate) joiner: Joiner,
+    pub(crate) leader: LeaderClient,
+    pub(crate) certificates: CertificateIssuer,
+    pub(crate) conflicts: Arc<ConflictDetector>,
+    pub(crate) restored: Arc<Restored>,
+    pub(super) claims: Arc<Claims>,
+    pub(super) invitations: Arc<Invitations>,
+    pub(super) replacement: ReplacementReporter,
+    pub(crate) report_source: OnceLock<Weak<dyn ReportSource>>,
+}
+
+impl MembershipParts {
+    pub(crate) fn new(
+        local: Arc<LocalNode>,
+        config: &Config,
+        option_names: OptionNames,
+        rules: Arc<NodeRules>,
+        measurements: Arc<Measurements>,
+    ) -> Self {
+        let node = || Arc::clone(&local);
+        let restored =
+            Arc::new(Restored::new(Arc::clone(&local.directory), config, &local.peer_address));
+        let claims = Arc::new(Claims::new(node()));
+        let invitations = Arc::new(Invitations::new(node()));
+        let join = config.join.clone();
+        let conflicts =
+            ConflictDetector::new(node(), Arc::clone(&invitations), Arc::clone(&restored), join);
+        let joiner =
+            Joiner::new(node(), Arc::clone(&invitations), Arc::clone(&claims), option_names);
+        Self {
+            joiner,
+            leader: LeaderClient::new(node(), option_names),
+            certificates: CertificateIssuer::new(node(), rules),
+            conflicts: Arc::new(conflicts),
+            restored,
+            claims,
+            invitations,
+            replacement: ReplacementReporter::new(node(), measurements),
+            report_source: OnceLock::new(),
+            local,
+        }
+    }
+}

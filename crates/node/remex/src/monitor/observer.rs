@@ -1,0 +1,146 @@
+//! Gives each caller the part of the observations that it may see.
+//!
+//! Permissions are checked against the rules of this node, so they need no quorum.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use remex_model::auth::{Need, Rules, Verb};
+use remex_model::monitor::{ClusterEvent, Diagnosis, Finding, Observer, PrefixLoad};
+use remex_model::{Caller, Context, Effect, Error, ErrorCode, KeyRange, ResultFuture};
+use tokio::sync::watch;
+
+use super::Monitor;
+use super::checks::Check;
+use super::observation::{Examination, Observation, Round};
+use super::refusals::redact;
+use crate::replica::handle::stopped;
+use crate::requests::handler::RequestHandler;
+use crate::shared::clock::LogClock;
+
+/// Number of prefixes in a sample.
+const PREFIXES_MAX: usize = 10;
+
+/// A diagnosis uses reports from at least this long after the request, when the members have tested their disks.
+const DIAGNOSIS_MIN: Duration = Duration::from_millis(100);
+
+/// After this time, a diagnosis no longer waits for members. It is long enough to find a hung disk.
+const DIAGNOSIS_MAX: Duration = Duration::from_secs(6);
+
+struct OpenObserver {
+    requests: Arc<RequestHandler>,
+    caller: Caller,
+    observations: watch::Receiver<Option<Observation>>,
+    /// The events of the last observation that the caller has not taken yet.
+    events: VecDeque<ClusterEvent>,
+    round: Option<Arc<Round>>,
+    findings: Option<Vec<Finding>>,
+}
+
+pub(crate) fn observe(monitor: &Monitor, caller: Caller) -> Result<Box<dyn Observer>, Error> {
+    let requests = Arc::clone(&monitor.node.requests);
+    requests.check_open()?;
+    requests.clock.authorize(&requests.rules.get(), &caller, Need::User)?;
+    let mut observations = monitor.observations.subscribe();
+    observations.mark_changed();
+    let (events, round, findings) = (VecDeque::new(), None, None);
+    Ok(Box::new(OpenObserver { requests, caller, observations, events, round, findings }))
+}
+
+impl Observer for OpenObserver {
+    fn next(&mut self) -> ResultFuture<'_, ClusterEvent> {
+        Box::pin(async move {
+            loop {
+                if let Some(event) = self.events.pop_front() {
+                    return Ok(event);
+                }
+                tokio::select! {
+                    Ok(()) = self.observations.changed() => {}
+                    () = self.requests.drained() => return Err(stopped(Effect::None)),
+                }
+                let observation = self.observations.borrow_and_update().clone();
+                if let Some(observation) = observation {
+                    self.queue_events(observation)?;
+                }
+            }
+        })
+    }
+}
+
+impl OpenObserver {
+    fn queue_events(&mut self, Observation { cluster, round }: Observation) -> Result<(), Error> {
+        let rules = Arc::clone(&self.requests.rules.get());
+        let identity = self.requests.clock.authorize(&rules, &self.caller, Need::User)?;
+        self.events.push_back(ClusterEvent::Cluster(cluster));
+        let Some(round) = round else { return Ok(()) };
+        match self.round.replace(Arc::clone(&round)) {
+            Some(before) if Arc::ptr_eq(&before, &round) => return Ok(()),
+            Some(_) => {}
+            None => self.events.push_back(ClusterEvent::Samples(round.past.clone())),
+        }
+        let mut sample = round.sample.clone();
+        let readable = sample
+            .prefixes
+            .iter()
+            .filter(|it| may_read(&self.requests.clock, &rules, &self.caller, it));
+        sample.prefixes = readable.take(PREFIXES_MAX).cloned().collect();
+        self.events.push_back(ClusterEvent::Sample(sample));
+        let findings = visible(&round.examination, identity.is_unrestricted).findings;
+        if self.findings.as_ref() != Some(&findings) {
+            self.findings = Some(findings.clone());
+            self.events.push_back(ClusterEvent::Findings(findings));
+        }
+        Ok(())
+    }
+}
+
+fn may_read(clock: &LogClock, rules: &Rules, caller: &Caller, load: &PrefixLoad) -> bool {
+    let range = KeyRange::prefix(load.prefix.clone());
+    clock.authorize(rules, caller, Need::Range(Verb::Read, &range)).is_ok()
+}
+
+pub(crate) async fn diagnose(monitor: &Monitor, context: &Context<'_>) -> Result<Diagnosis, Error> {
+    let (requests, start) = (&monitor.node.requests, Instant::now());
+    requests.check_open()?;
+    requests.authorize(context, Need::User).await?;
+    let mut observations = monitor.observations.subscribe();
+    let round_of = |newest: &Option<Observation>| newest.as_ref()?.round.clone();
+    let is_final = |round: Arc<Round>| {
+        round.observed_at >= start + DIAGNOSIS_MIN && round.examination.is_complete
+    };
+    let waiting = async {
+        observations.wait_for(|newest| round_of(newest).is_some_and(is_final)).await.is_ok()
+    };
+    let late = || Error::new(ErrorCode::Timeout, "the members have not reported in time");
+    let context = Context { deadline: context.deadline.min(start + DIAGNOSIS_MAX), ..*context };
+    let waited = requests.wait(&context, waiting, late).await;
+    let Some(round) = round_of(&observations.borrow()) else {
+        return Err(waited.err().unwrap_or_else(late).retry_after(1000));
+    };
+    let identity = requests.clock.authorize(&requests.rules.get(), &context.caller, Need::User)?;
+    Ok(visible(&round.examination, identity.is_unrestricted))
+}
+
+/// Returns each problem once, and only what the caller may see.
+fn visible(examination: &Examination, is_root: bool) -> Diagnosis {
+    let reported = examination.reported.iter().filter(|it| is_root || Check::is_public(&it.check));
+    let mut seen = BTreeSet::new();
+    let findings = reported.chain(&examination.public).filter(|finding| {
+        // Only the titles distinguish the histories of several prefixes.
+        seen.insert((finding.member.clone(), finding.title.clone()))
+    });
+    let mut diagnosis = Diagnosis::default();
+    diagnosis.findings.extend(findings.cloned().map(|it| if is_root { it } else { redact(it) }));
+    diagnosis.findings.sort_by_key(|finding| !finding.is_critical);
+    diagnosis.checks.clone_from(&examination.checks);
+    for check in &mut diagnosis.checks {
+        if !is_root && !Check::is_public(check.name) {
+            (check.ok, check.skipped) = (None, vec!["needs the role root".to_owned()]);
+        }
+        if diagnosis.findings.iter().any(|finding| finding.check == check.name) {
+            check.ok = Some(false);
+        }
+    }
+    diagnosis
+}

@@ -3,17 +3,16 @@
 use std::fs::{self, File};
 use std::io;
 use std::net::SocketAddr;
-use std::path::PathBuf;
-use std::process::{Command, Stdio};
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, bail};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use remex_testkit::cluster::{Logs, Process, ports};
+use remex_testkit::cluster::{self, Node, Plan};
 use remex_testkit::http::HttpClient;
 use serde_json::json;
-use tempfile::TempDir;
 
 use crate::process::{allocated_bytes, files, output, processor_time, size_mb, sync_file_system};
 use crate::slow_disk::SlowDisk;
@@ -84,19 +83,11 @@ impl Target {
 }
 
 #[derive(Debug)]
-struct Node {
-    client: SocketAddr,
-    peer: SocketAddr,
-    process: Option<Process>,
-}
-
-#[derive(Debug)]
 pub(crate) struct Cluster {
     pub(crate) store: Store,
     program: PathBuf,
     disk: Option<SlowDisk>,
-    nodes: Vec<Node>,
-    pub(crate) directory: TempDir,
+    pub(crate) processes: cluster::Cluster,
 }
 
 impl Cluster {
@@ -104,66 +95,57 @@ impl Cluster {
         store: Store,
         program: PathBuf,
         disk: Option<SlowDisk>,
-        directory: TempDir,
+        parent: &Path,
     ) -> anyhow::Result<Self> {
-        let mut cluster = Self { store, program, disk, nodes: Vec::new(), directory };
-        for _ in 0..NODES {
-            let (client, peer) = (ports::free_address()?, ports::free_address()?);
-            cluster.nodes.push(Node { client, peer, process: None });
-        }
+        let processes = cluster::Cluster::prepare_in(&Plan::new(&program, NODES, &[]), parent)?;
+        let mut cluster = Self { store, program, disk, processes };
         (0..NODES).try_for_each(|node| cluster.start_node(node))?;
         cluster.wait_ready()?;
         Ok(cluster)
     }
 
     pub(crate) fn start_node(&mut self, node: usize) -> anyhow::Result<()> {
-        let Node { client, peer, .. } = self.nodes[node];
-        let peers = |format: fn(usize, SocketAddr) -> String| {
-            let peers = self.nodes.iter().enumerate().map(|(number, it)| format(number, it.peer));
-            peers.collect::<Vec<_>>().join(",")
+        let own = &self.processes.nodes()[node];
+        let (client, peer) = (own.address(), own.peer_address());
+        let peers = |format: fn(&Node) -> String| {
+            self.processes.nodes().iter().map(format).collect::<Vec<_>>().join(",")
         };
         let options = match self.store {
             Store::Remex => format!(
                 "serve --listen {client} --peer-listen {peer} --expect {NODES} --join {}",
-                peers(|_, peer| peer.to_string())
+                peers(|it| it.peer_address().to_string())
             ),
             // The default quota of 2 GB is too small for some parts.
             Store::Etcd => format!(
                 "--listen-client-urls http://{client} --advertise-client-urls http://{client} \
                  --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} \
                  --quota-backend-bytes 8589934592 --log-level error --initial-cluster {}",
-                peers(|number, peer| format!("n{number}=http://{peer}"))
+                peers(|it| format!("{}=http://{}", it.name(), it.peer_address()))
             ),
         };
         let mut command = match &self.disk {
             Some(disk) => disk.command(&self.program),
             None => Command::new(&self.program),
         };
-        command.args(options.split(' ')).args(["--name", &format!("n{node}"), "--data-dir"]);
+        command.args(options.split(' ')).args(["--name", own.name(), "--data-dir"]);
         // Nodes of tests get small log segments, but these nodes must have the default.
-        command.arg(self.data(node)).env_remove("REMEX_SEGMENT_BYTES").stdin(Stdio::null());
-        let logs = Logs::new(self.directory.path(), &format!("log{node}"));
-        self.nodes[node].process = Some(Process::launch(command, &logs)?);
-        Ok(())
+        command.arg(self.data(node)).env_remove("REMEX_SEGMENT_BYTES");
+        self.processes.node(node).launch(command)
     }
 
-    fn data(&self, node: usize) -> PathBuf {
-        self.directory.path().join(format!("n{node}"))
+    fn data(&self, node: usize) -> &Path {
+        self.processes.nodes()[node].data_directory()
     }
 
-    pub(crate) fn kill(&mut self, node: usize) {
-        self.nodes[node].process = None;
-    }
-
-    pub(crate) fn process(&self, node: usize) -> anyhow::Result<&Process> {
-        self.nodes[node].process.as_ref().context("the node does not run")
+    fn process_id(&self, node: usize) -> anyhow::Result<u32> {
+        self.processes.nodes()[node].process_id().context("the node does not run")
     }
 
     /// Fails with the log of a node that has exited.
     pub(crate) fn check_running(&mut self) -> anyhow::Result<()> {
-        for process in self.nodes.iter_mut().filter_map(|node| node.process.as_mut()) {
-            if let Some(status) = process.exit_status()? {
-                bail!("a node has exited ({status})\n{}", process.logs().tail());
+        for node in self.processes.nodes_mut() {
+            if let Ok(status) = node.wait_exit(Duration::ZERO) {
+                bail!("a node has exited ({status})\n{}", node.logs().tail());
             }
         }
         Ok(())
@@ -182,19 +164,19 @@ impl Cluster {
     }
 
     pub(crate) fn addresses(&self) -> Vec<SocketAddr> {
-        self.nodes.iter().map(|node| node.client).collect()
+        self.processes.nodes().iter().map(Node::address).collect()
     }
 
     pub(crate) fn wait_leader(&self) -> anyhow::Result<usize> {
         // Remex has the JSON gateway of etcd too.
         let leads = |node: &Node| {
-            let mut client = HttpClient::new(node.client, STATUS_TIMEOUT);
+            let mut client = HttpClient::new(node.address(), STATUS_TIMEOUT);
             let reply = client.request("POST", "/v3/maintenance/status", &[], b"{}");
             reply.ok().and_then(|reply| reply.json().ok()).is_some_and(|status| {
                 status["leader"].is_string() && status["leader"] == status["header"]["member_id"]
             })
         };
-        wait::until("a leader", START_TIMEOUT, || Ok(self.nodes.iter().position(leads)))
+        wait::until("a leader", START_TIMEOUT, || Ok(self.processes.nodes().iter().position(leads)))
     }
 
     /// Lets Remex keep no replaced values.
@@ -205,7 +187,7 @@ impl Cluster {
             "history-revisions",
             "1",
             "-e",
-            &self.nodes[0].client.to_string(),
+            &self.processes.nodes()[0].address().to_string(),
         ]);
         output(&mut command).map(drop)
     }
@@ -220,20 +202,21 @@ impl Cluster {
                 break;
             }
         }
-        sync_file_system(self.directory.path())
+        sync_file_system(self.processes.directory())
     }
 
     fn will_flush(&self) -> anyhow::Result<bool> {
-        let mut nodes = self.nodes.iter().filter(|_| self.store == Store::Remex);
+        let mut nodes = self.processes.nodes().iter().filter(|_| self.store == Store::Remex);
         nodes.try_fold(false, |any, node| {
-            let status = HttpClient::new(node.client, START_TIMEOUT).get("/v1/status")?.json()?;
+            let status =
+                HttpClient::new(node.address(), START_TIMEOUT).get("/v1/status")?.json()?;
             Ok(any || status["engine"]["buffer_bytes"].as_u64() >= Some(FLUSH_BYTES_MIN))
         })
     }
 
     /// Some virtual machines remove idle files from the page cache, which would slow the cluster that has waited longest.
     pub(crate) fn fill_page_cache(&self) {
-        for path in (0..NODES).flat_map(|node| files(&self.data(node))) {
+        for path in (0..NODES).flat_map(|node| files(self.data(node))) {
             // The node may have deleted the file.
             File::open(path).and_then(|mut file| io::copy(&mut file, &mut io::sink())).ok();
         }
@@ -241,26 +224,26 @@ impl Cluster {
 
     /// Returns the processor time of all nodes together.
     pub(crate) fn processor_time(&self) -> anyhow::Result<Duration> {
-        (0..NODES).map(|node| processor_time(self.process(node)?.id())).sum()
+        (0..NODES).map(|node| processor_time(self.process_id(node)?)).sum()
     }
 
     /// Returns the highest `VmRSS` (resident memory) or `VmHWM` (its peak) of a node.
     pub(crate) fn memory_mb(&self, name: &str) -> anyhow::Result<f64> {
         (0..NODES).try_fold(0.0, |most: f64, node| {
-            Ok(most.max(size_mb(&format!("/proc/{}/status", self.process(node)?.id()), name)?))
+            Ok(most.max(size_mb(&format!("/proc/{}/status", self.process_id(node)?), name)?))
         })
     }
 
     pub(crate) fn reset_peak_memory(&self) -> anyhow::Result<()> {
         for node in 0..NODES {
-            fs::write(format!("/proc/{}/clear_refs", self.process(node)?.id()), "5")?;
+            fs::write(format!("/proc/{}/clear_refs", self.process_id(node)?), "5")?;
         }
         Ok(())
     }
 
     /// Returns the highest disk space of a node.
     pub(crate) fn disk_mb(&self) -> f64 {
-        (0..NODES).map(|node| allocated_bytes(&self.data(node))).fold(0, u64::max) as f64 / 1e6
+        (0..NODES).map(|node| allocated_bytes(self.data(node))).fold(0, u64::max) as f64 / 1e6
     }
 
     /// Returns the mean time of the syncs of the log, as the leader has measured them since its start.
@@ -269,7 +252,7 @@ impl Cluster {
             Store::Remex => "remex_log_sync_seconds",
             Store::Etcd => "etcd_disk_wal_fsync_duration_seconds",
         };
-        let leader = self.nodes[self.wait_leader()?].client;
+        let leader = self.processes.nodes()[self.wait_leader()?].address();
         let metrics = HttpClient::new(leader, START_TIMEOUT).get("/metrics")?.text();
         let value = |suffix| {
             let mut values = metrics.lines().filter_map(|line| line.strip_prefix(name));

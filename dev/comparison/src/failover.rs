@@ -49,7 +49,7 @@ fn run_round(cluster: &mut Cluster, signal: Signal) -> anyhow::Result<Duration> 
     let lock = || writes.lock().expect("no client panics");
     let fail_leader = || {
         wait::sleep(BEFORE)?;
-        cluster.process(leader)?.signal(signal)?;
+        cluster.processes.nodes()[leader].signal(signal)?;
         // Until the signal takes effect, the leader can still commit a write.
         let lost = Instant::now() + THINK_TIME;
         wait::until("a write after the loss of the leader", RECOVERY_TIMEOUT, || {
@@ -66,7 +66,7 @@ fn run_round(cluster: &mut Cluster, signal: Signal) -> anyhow::Result<Duration> 
         has_ended.store(true, Ordering::Relaxed);
         result
     })?;
-    cluster.kill(leader);
+    cluster.processes.node(leader).kill()?;
     cluster.start_node(leader)?;
     cluster.wait_ready()?;
     let gap = lock().windows(2).map(|pair| pair[1].1 - pair[0].1).max();

@@ -63,7 +63,7 @@ pub(crate) fn measure(run: &mut Run) {
 
 impl ControlPlane {
     fn start(run: &Run, cluster: Cluster) -> anyhow::Result<Self> {
-        let (directory, address) = (cluster.directory.path(), ports::free_address()?);
+        let (directory, address) = (cluster.processes.directory(), ports::free_address()?);
         let (url, token) = (format!("https://{address}"), format!("{:x}", fastrand::u128(..)));
         output(Command::new("openssl").args(["genrsa", "-out", "key"]).current_dir(directory))?;
         fs::write(directory.join("tokens"), format!("{token},admin,admin,system:masters\n"))?;
@@ -109,7 +109,7 @@ impl ControlPlane {
     fn request(&self, path: &str, options: &[&str]) -> anyhow::Result<()> {
         let mut curl = Command::new("curl");
         curl.args("--silent --show-error --fail --max-time 30 --noproxy * --cacert".split(' '));
-        curl.arg(self.cluster.directory.path().join("pki/apiserver.crt"));
+        curl.arg(self.cluster.processes.directory().join("pki/apiserver.crt"));
         curl.args(["--oauth2-bearer", &self.token])
             .args(options)
             .arg(format!("{}{path}", self.url));

@@ -148,7 +148,7 @@ pub(crate) fn sizes(run: &mut Run) {
 fn restart(run: &mut Run, cluster: &mut Cluster) -> anyhow::Result<()> {
     cluster.check_running()?;
     cluster.fill_page_cache();
-    (0..NODES).for_each(|node| cluster.kill(node));
+    (0..NODES).try_for_each(|node| cluster.processes.node(node).kill())?;
     let begin = Instant::now();
     (0..NODES).try_for_each(|node| cluster.start_node(node))?;
     cluster.wait_ready()?;

@@ -134,7 +134,7 @@ impl Run {
         };
         // The disk must first finish the removal of the last cluster.
         sync_file_system(self.directory.path())?;
-        Cluster::start(store, program, disk.cloned(), TempDir::new_in(&self.directory)?)
+        Cluster::start(store, program, disk.cloned(), self.directory.path())
     }
 
     /// Writes the keys in the largest batches that the store accepts, and waits until it is quiet.

@@ -4,11 +4,12 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
+use remex_testkit::wait::Deadline;
 use tokio::runtime::Builder;
 use tokio::signal::unix::{SignalKind, signal};
 
-const POLL_PAUSE: Duration = Duration::from_millis(20);
+const INTERRUPT_DELAY_MAX: Duration = Duration::from_millis(100);
 
 static IS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
@@ -34,7 +35,7 @@ pub(crate) fn sleep(time: Duration) -> anyhow::Result<()> {
     let end = Instant::now() + time;
     while let Some(left) = end.checked_duration_since(Instant::now()) {
         check_interrupt()?;
-        thread::sleep(left.min(5 * POLL_PAUSE));
+        thread::sleep(left.min(INTERRUPT_DELAY_MAX));
     }
     Ok(())
 }
@@ -45,12 +46,5 @@ pub(crate) fn until<T>(
     limit: Duration,
     mut probe: impl FnMut() -> anyhow::Result<Option<T>>,
 ) -> anyhow::Result<T> {
-    let begin = Instant::now();
-    while begin.elapsed() < limit {
-        if let Some(value) = probe()? {
-            return Ok(value);
-        }
-        sleep(POLL_PAUSE)?;
-    }
-    bail!("waited {limit:?} for {what}")
+    Deadline::after(limit).until(what, || check_interrupt().and_then(|()| probe()))
 }

@@ -28,6 +28,15 @@ pub struct Reply {
 }
 
 impl Reply {
+    /// Returns the response if it meets a condition.
+    ///
+    /// # Errors
+    /// Otherwise, the error has its status and body.
+    pub fn require(self, is_right: impl Fn(&Self) -> bool) -> anyhow::Result<Self> {
+        anyhow::ensure!(is_right(&self), "{} {}", self.status, self.text());
+        Ok(self)
+    }
+
     /// Returns the first header with this name, which must be in lower case.
     pub fn header(&self, name: &str) -> Option<&str> {
         self.headers.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
@@ -223,30 +232,14 @@ pub fn escape_key(key: &str) -> String {
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
-    use std::thread;
 
     use super::*;
+    use crate::script::{Script, Step};
 
-    /// Sends each response on a new connection. Returns the received requests.
-    fn serve(answers: &'static [&'static str]) -> (SocketAddr, thread::JoinHandle<Vec<String>>) {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap();
-        let server = thread::spawn(move || {
-            answers.iter().map(|answer| serve_one(&listener, answer)).collect()
-        });
-        (address, server)
-    }
-
-    fn serve_one(listener: &TcpListener, answer: &str) -> String {
-        let (mut stream, _) = listener.accept().unwrap();
-        let mut request = Vec::new();
-        let mut byte = [0];
-        while !request.ends_with(b"\r\n\r\n") {
-            stream.read_exact(&mut byte).unwrap();
-            request.push(byte[0]);
-        }
-        stream.write_all(answer.as_bytes()).unwrap();
-        String::from_utf8(request).unwrap()
+    /// Sends each response on a new connection.
+    fn serve(responses: &[&'static str]) -> (SocketAddr, Script) {
+        let script = Script::start(responses.iter().copied().map(Step::Raw).collect());
+        (script.address.parse().unwrap(), script)
     }
 
     fn client(address: SocketAddr) -> HttpClient {
@@ -266,7 +259,7 @@ mod tests {
         assert_eq!(first.header("etag"), Some("\"7\""));
         let last = client.get("/b").unwrap();
         assert_eq!((last.status, last.text().as_str()), (503, "hello"));
-        let requests = server.join().unwrap();
+        let requests = server.finish();
         assert!(requests[0].starts_with("PUT /v1/kv/a HTTP/1.1\r\n"), "{requests:?}");
         assert!(requests[0].contains("\r\nIf-Match: \"6\"\r\n"), "{requests:?}");
     }
@@ -275,7 +268,7 @@ mod tests {
     fn lost_response_differs_from_unsent_request() {
         let (address, server) = serve(&["HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhel"]);
         assert!(matches!(client(address).get("/"), Err(Failure::Lost(_))));
-        server.join().unwrap();
+        server.finish();
         // The port of the server can stay open for a moment in a process that another test starts. Port 0 is never open.
         let closed = SocketAddr::new(address.ip(), 0);
         assert!(matches!(client(closed).get("/"), Err(Failure::NotSent(_))));

@@ -4,6 +4,7 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::{TcpListener, TcpStream};
+use std::sync::mpsc;
 use std::thread;
 
 use tokio::sync::oneshot;
@@ -17,11 +18,21 @@ pub enum Step {
     ReplyAndClose(&'static str, &'static str),
     /// Sends a response without its last byte and closes the connection.
     CutBody(&'static str, &'static str),
+    /// Sends exactly this text and closes the connection.
+    Raw(&'static str),
     /// Closes the connection without a response.
     Hang,
     /// Sends no response and waits until the client closes the connection.
     Silence,
 }
+
+/// Returns a [`Step::Reply`] with a body that the test has computed.
+pub fn reply(head: &'static str, body: &str) -> Step {
+    Step::Reply(head, body.to_owned().leak())
+}
+
+const NOT_FOUND: &[u8] =
+    b"HTTP/1.1 404 Not Found\r\ncontent-length: 20\r\n\r\n{\"code\":\"not_found\"}";
 
 /// A received request.
 #[derive(Debug)]
@@ -37,6 +48,9 @@ pub struct ReceivedRequest {
 pub struct Script {
     /// The address of the server.
     pub address: String,
+    /// The address with `http://`.
+    pub url: String,
+    arrived: mpsc::Receiver<()>,
     seen: oneshot::Receiver<Vec<ReceivedRequest>>,
 }
 
@@ -46,12 +60,32 @@ impl Script {
     /// # Panics
     /// Panics if no port is free.
     pub fn start(steps: Vec<Step>) -> Self {
+        Self::spawn(steps, true)
+    }
+
+    /// Starts a server that refuses to open client sessions, like an old node. These requests use no [`Step`].
+    pub fn without_sessions(steps: Vec<Step>) -> Self {
+        Self::spawn(steps, false)
+    }
+
+    fn spawn(steps: Vec<Step>, has_sessions: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (sender, seen) = oneshot::channel();
+        let (arrival, arrived) = mpsc::channel();
         // Sending fails if the test ignores the requests.
-        thread::spawn(move || sender.send(play(&listener, steps)).ok());
-        Self { address, seen }
+        thread::spawn(move || sender.send(play(listener, steps, has_sessions, &arrival)).ok());
+        Self { url: format!("http://{address}"), address, arrived, seen }
+    }
+
+    /// Blocks until one more request has arrived.
+    pub fn wait_arrival(&self) {
+        self.arrived.recv().unwrap();
+    }
+
+    /// Like [`Script::seen`], but blocks, and returns each request as one text.
+    pub fn finish(self) -> Vec<String> {
+        self.seen.blocking_recv().unwrap().into_iter().map(|it| it.head + &it.body).collect()
     }
 
     /// Waits until the server has completed every [`Step`], and returns the received requests. The
@@ -64,18 +98,27 @@ impl Script {
     }
 }
 
-fn play(listener: &TcpListener, steps: Vec<Step>) -> Vec<ReceivedRequest> {
+fn play(
+    listener: TcpListener,
+    steps: Vec<Step>,
+    has_sessions: bool,
+    arrival: &mpsc::Sender<()>,
+) -> Vec<ReceivedRequest> {
     let mut seen = Vec::new();
     let mut open: Option<BufReader<TcpStream>> = None;
     for step in steps {
         let (mut connection, request) = loop {
             let mut connection =
                 open.take().unwrap_or_else(|| BufReader::new(listener.accept().unwrap().0));
-            if let Some(request) = read_request(&mut connection) {
+            let Some(request) = read_request(&mut connection) else { continue };
+            if has_sessions || !request.head.starts_with("POST /v1/sessions") {
                 break (connection, request);
             }
+            connection.get_mut().write_all(NOT_FOUND).unwrap();
+            open = Some(connection);
         };
         seen.push(request);
+        arrival.send(()).ok();
         let (head, body, keep) = match step {
             Step::Reply(head, body) => (head, body, true),
             Step::ReplyAndClose(head, body) => (head, body, false),
@@ -84,6 +127,10 @@ fn play(listener: &TcpListener, steps: Vec<Step>) -> Vec<ReceivedRequest> {
                 let body = &body[..length - 1];
                 let reply = format!("HTTP/1.1 {head}\r\ncontent-length: {length}\r\n\r\n{body}");
                 connection.get_mut().write_all(reply.as_bytes()).unwrap();
+                continue;
+            }
+            Step::Raw(text) => {
+                connection.get_mut().write_all(text.as_bytes()).unwrap();
                 continue;
             }
             Step::Hang => continue,

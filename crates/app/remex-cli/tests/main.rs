@@ -14,3 +14,8 @@ mod dialects;
 mod fault_injection;
 mod releases;
 mod terminal;
+
+/// The program under test.
+fn binary() -> &'static std::path::Path {
+    env!("CARGO_BIN_EXE_remex").as_ref()
+}

@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, ExitStatus, Stdio};
 use std::time::Duration;
 
-use anyhow::{Context, bail, ensure};
+use anyhow::{Context, ensure};
 use rustix::process::Signal;
 
-use super::Deadline;
-use super::process::{Logs, Process};
-use super::signals::new_command;
+use super::process::{Logs, Process, new_command};
 use crate::http::{Failure, HttpClient, Reply};
+use crate::wait;
 
 /// Time limit for one request to a node.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
@@ -143,13 +142,21 @@ impl Node {
     /// # Errors
     /// Fails if the node runs already, or the process cannot be started.
     pub fn start(&mut self) -> anyhow::Result<()> {
-        self.launch(new_command(&self.binary))
+        self.serve(new_command(&self.binary))
     }
 
-    fn launch(&mut self, mut command: Command) -> anyhow::Result<()> {
+    fn serve(&mut self, mut command: Command) -> anyhow::Result<()> {
+        command.args(&self.arguments).args(&self.flags);
+        self.launch(command)
+    }
+
+    /// Starts the node with a complete command line, which must make it listen on its addresses.
+    ///
+    /// # Errors
+    /// See [`Node::start`].
+    pub fn launch(&mut self, mut command: Command) -> anyhow::Result<()> {
         ensure!(self.process.is_none(), "{} runs already", self.name);
-        command.args(&self.arguments).args(&self.flags).stdin(Stdio::null());
-        command.envs(self.variables.iter().map(|(name, value)| (name, value)));
+        command.envs(self.variables.iter().map(|(name, value)| (name, value))).stdin(Stdio::null());
         self.process = Some(Process::launch(command, &self.logs)?);
         Ok(())
     }
@@ -172,7 +179,7 @@ impl Node {
         let script = format!("{commands}; exec \"$0\" \"$@\"");
         let mut shell = new_command("/bin/sh");
         shell.args(["-c", &script]).arg(&self.binary);
-        self.launch(shell)
+        self.serve(shell)
     }
 
     /// Kills the process with SIGKILL, if it runs.
@@ -218,7 +225,11 @@ impl Node {
         self.signal(Signal::TERM)
     }
 
-    fn signal(&self, signal: Signal) -> anyhow::Result<()> {
+    /// Sends a signal.
+    ///
+    /// # Errors
+    /// Fails if the node does not run.
+    pub fn signal(&self, signal: Signal) -> anyhow::Result<()> {
         let process = self.process.as_ref().with_context(|| format!("{} is down", self.name))?;
         process.signal(signal).with_context(|| format!("signalling {}", self.name))
     }
@@ -257,26 +268,14 @@ impl Node {
         target: &str,
         is_right: impl Fn(&Reply) -> bool,
     ) -> anyhow::Result<Reply> {
-        let mut deadline = Deadline::default();
-        loop {
-            let last = match self.get(target) {
-                Ok(reply) if is_right(&reply) => return Ok(reply),
-                Ok(reply) => format!("{} {}", reply.status, reply.text()),
-                Err(failure) => failure.to_string(),
-            };
-            let exited = self.running()?.exit_status()?;
-            if exited.is_some() {
-                self.process = None;
-            }
-            if exited.is_some() || !deadline.pause() {
-                let status =
-                    exited.map_or_else(|| "running".to_owned(), |status| status.to_string());
-                let (name, tail) = (&self.name, self.logs.tail());
-                bail!(
-                    "{name} ({status}) did not return the expected response to {target}: {last}\n{tail}"
-                );
-            }
+        let address = self.address;
+        let get =
+            |_: &Logs| HttpClient::new(address, REQUEST_TIMEOUT).get(target)?.require(&is_right);
+        let reply = self.running()?.wait_until(&format!("the expected response to {target}"), get);
+        if reply.is_err() && self.running()?.exit_status()?.is_some() {
+            self.process = None;
         }
+        reply
     }
 
     /// Returns the sum of all series of a metric whose labels contain `label`, or `None` if there
@@ -316,15 +315,14 @@ impl Node {
 /// Waits until any of these nodes has logged a line that contains all parts. A line can appear after a response.
 ///
 /// # Panics
-/// Panics after the [`Deadline`], or if a log cannot be read.
+/// Panics after [`super::TEST_TIMEOUT`], or if a log cannot be read.
 pub fn wait_for_log_line(nodes: &[&Node], parts: &[&str]) {
     let has_line = |node: &&Node| {
         let log = node.logs.stderr().expect("the log of a node is readable");
         log.lines().any(|line| parts.iter().all(|part| line.contains(part)))
     };
-    let mut deadline = Deadline::default();
-    while !nodes.iter().any(has_line) {
-        let tails = || nodes.iter().map(|node| node.logs.tail()).collect::<Vec<_>>().join("\n");
-        assert!(deadline.pause(), "no log line with {parts:?}\n{}", tails());
-    }
+    let tails = || nodes.iter().map(|node| node.logs.tail()).collect::<String>();
+    wait::until(&format!("a log line with {parts:?}"), || {
+        nodes.iter().copied().find(has_line).ok_or_else(tails)
+    });
 }

@@ -6,12 +6,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, thread};
 
-use anyhow::{Context, bail};
+use anyhow::{Context, ensure};
 use tempfile::TempDir;
 
 use super::node::Node;
-use super::{Deadline, SECRET, TEST_TIMEOUT, ports};
+use super::{SECRET, ports};
 use crate::history::History;
+use crate::wait::{self, Deadline};
 
 /// Settings of a test cluster.
 #[derive(Clone, Debug)]
@@ -23,6 +24,14 @@ pub struct Plan {
     pub nodes: usize,
     /// Additional arguments of `remex serve` for every node.
     pub arguments: Vec<String>,
+}
+
+impl Plan {
+    /// Returns the plan for a number of nodes with these additional arguments.
+    pub fn new(binary: impl Into<PathBuf>, nodes: usize, arguments: &[&str]) -> Self {
+        let arguments = arguments.iter().map(|&argument| argument.to_owned()).collect();
+        Self { binary: binary.into(), nodes, arguments }
+    }
 }
 
 /// The nodes of a cluster, and the temporary directory with all their files.
@@ -40,9 +49,17 @@ impl Cluster {
     /// # Errors
     /// Fails if the directory cannot be created, or no port is free.
     pub fn prepare(plan: &Plan) -> anyhow::Result<Self> {
+        Self::prepare_in(plan, &std::env::temp_dir())
+    }
+
+    /// Like [`Cluster::prepare`], with the directory of the cluster in `parent`.
+    ///
+    /// # Errors
+    /// See [`Cluster::prepare`].
+    pub fn prepare_in(plan: &Plan, parent: &Path) -> anyhow::Result<Self> {
         let directory = tempfile::Builder::new()
             .prefix("remex-cluster-")
-            .tempdir()
+            .tempdir_in(parent)
             .context("creating a directory for the cluster")?;
         let mut addresses = Vec::new();
         for _ in 0..plan.nodes {
@@ -87,7 +104,7 @@ impl Cluster {
     /// Starts a cluster, and waits until every node accepts requests.
     ///
     /// # Errors
-    /// Fails if a node exits, or does not accept requests within [`TEST_TIMEOUT`]. The error
+    /// Fails if a node exits, or does not accept requests within [`wait::TEST_TIMEOUT`]. The error
     /// contains the logs.
     pub fn start(plan: &Plan) -> anyhow::Result<Self> {
         let mut cluster = Self::prepare(plan)?;
@@ -130,7 +147,7 @@ impl Cluster {
     /// Waits until every started node accepts requests.
     ///
     /// # Errors
-    /// Fails if a node exits, or does not accept requests within [`TEST_TIMEOUT`]. The error
+    /// Fails if a node exits, or does not accept requests within [`wait::TEST_TIMEOUT`]. The error
     /// contains all logs.
     pub fn wait_ready(&mut self) -> anyhow::Result<()> {
         let mut running = self.nodes.iter_mut().filter(|node| node.is_started());
@@ -151,17 +168,29 @@ impl Cluster {
     /// Waits until the cluster has a leader.
     ///
     /// # Errors
-    /// Fails if no node becomes leader within [`TEST_TIMEOUT`]. The error contains all logs.
+    /// Fails if no node becomes leader within [`wait::TEST_TIMEOUT`]. The error contains all logs.
     pub fn wait_leader(&self) -> anyhow::Result<usize> {
-        let mut deadline = Deadline::default();
-        loop {
-            if let Some(leader) = self.leader() {
-                return Ok(leader);
-            }
-            if !deadline.pause() {
-                bail!("no node leads after {TEST_TIMEOUT:?}\n{}", self.log_tails());
-            }
-        }
+        Deadline::default()
+            .until("a leader", || Ok(self.leader()))
+            .with_context(|| self.log_tails())
+    }
+
+    /// Waits until a node reports exactly these members, in alphabetical order, all of them voters.
+    ///
+    /// # Panics
+    /// Panics after [`wait::TEST_TIMEOUT`].
+    #[track_caller]
+    pub fn wait_voters(&self, node: usize, names: &[&str]) {
+        wait::until(&format!("the voters {names:?}"), || {
+            let view = self.nodes[node].get("/v1/cluster")?.json()?;
+            let members = view["members"].as_array().cloned().unwrap_or_default();
+            let mut known: Vec<_> = members.iter().filter_map(|it| it["name"].as_str()).collect();
+            known.sort_unstable();
+            let all_vote = members.iter().all(|member| member["role"] == "voter");
+            let is_complete = known == names && all_vote && view["changing"] == false;
+            ensure!(is_complete, "{view}\n{}", self.log_tails());
+            Ok(())
+        });
     }
 
     /// Returns the last lines of all logs.

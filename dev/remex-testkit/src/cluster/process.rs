@@ -4,22 +4,35 @@ use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context, bail};
+use anyhow::{Context, anyhow, bail, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::signals::new_command;
-
-/// Pause between two checks whether the process has exited.
-const POLL_PAUSE: Duration = Duration::from_millis(10);
+use super::signals::with_default_signals;
+use crate::wait::{Deadline, Observation, TEST_TIMEOUT};
 
 /// Number of bytes of each log that an error message contains.
 const LOG_BYTES_SHOWN: usize = 8 * 1024;
 
 /// A node fills two log segments with zeros when it starts. With the default size, tests would mostly wait for the disk.
 const SEGMENT_BYTES: (&str, &str) = ("REMEX_SEGMENT_BYTES", "4MiB");
+
+/// Like [`Command::new`], but the process inherits no `REMEX_*` variable, and no ignored or blocked signal.
+pub fn new_command(program: impl AsRef<OsStr>) -> Command {
+    let mut command = with_default_signals(program);
+    remove_inherited_settings(&mut command);
+    command
+}
+
+fn remove_inherited_settings(command: &mut Command) {
+    for (name, _) in std::env::vars_os() {
+        let is_set = command.get_envs().any(|(other, _)| other == name);
+        if !is_set && name.to_string_lossy().starts_with("REMEX_") {
+            command.env_remove(name);
+        }
+    }
+}
 
 /// A child process and its log files. Dropping it kills the process.
 #[derive(Debug)]
@@ -59,12 +72,7 @@ impl Process {
         if command.get_envs().all(|(name, _)| name != SEGMENT_BYTES.0) {
             command.env(SEGMENT_BYTES.0, SEGMENT_BYTES.1);
         }
-        for (name, _) in std::env::vars_os() {
-            let is_set = command.get_envs().any(|(other, _)| other == name);
-            if !is_set && name.to_string_lossy().starts_with("REMEX_") {
-                command.env_remove(name);
-            }
-        }
+        remove_inherited_settings(&mut command);
         command.stdout(logs.open("stdout")?).stderr(logs.open("stderr")?);
         let program = command.get_program().to_string_lossy().into_owned();
         let child = command.spawn().with_context(|| format!("starting {program}"))?;
@@ -125,16 +133,39 @@ impl Process {
     /// Fails if the process is still running after `limit`. It then keeps running. The error
     /// contains its output.
     pub fn wait_exit(&mut self, limit: Duration) -> anyhow::Result<ExitStatus> {
-        let deadline = Instant::now() + limit;
-        loop {
-            if let Some(status) = self.exit_status()? {
-                return Ok(status);
+        let exit = Deadline::after(limit).until("the exit", || self.exit_status());
+        exit.with_context(|| format!("the process still runs\n{}", self.logs.tail()))
+    }
+
+    /// Repeats a probe until it succeeds.
+    ///
+    /// # Errors
+    /// Fails if the process exits first, or the time limit passes. The error contains its output.
+    pub fn wait_until<O: Observation>(
+        &mut self,
+        what: &str,
+        mut probe: impl FnMut(&Logs) -> O,
+    ) -> anyhow::Result<O::Value> {
+        let result = Deadline::default().until(what, || {
+            match (self.exit_status()?, probe(&self.logs).into_result()) {
+                (Some(status), Err(seen)) => {
+                    bail!("the process exited ({status}) before {what}\n{seen}")
+                }
+                (_, observation) => Ok(observation),
             }
-            if Instant::now() >= deadline {
-                bail!("the process still runs after {limit:?}\n{}", self.logs.tail());
-            }
-            thread::sleep(POLL_PAUSE);
-        }
+        });
+        result.map_err(|error| anyhow!("{error}\n{}", self.logs.tail()))
+    }
+
+    /// Sends SIGTERM, and waits for the exit.
+    ///
+    /// # Errors
+    /// Fails unless the process exits with code 0 within the time limit. The error contains its output.
+    pub fn stop(&mut self) -> anyhow::Result<()> {
+        self.signal(Signal::TERM)?;
+        let status = self.wait_exit(TEST_TIMEOUT)?;
+        ensure!(status.success(), "{status}\n{}", self.logs.tail());
+        Ok(())
     }
 }
 
@@ -212,7 +243,7 @@ mod tests {
     #[test]
     fn outputs_and_exit_status_are_available() {
         let (_directory, logs, mut process) = shell("echo out; echo err >&2; exit 3");
-        let status = process.wait_exit(super::super::TEST_TIMEOUT).unwrap();
+        let status = process.wait_exit(TEST_TIMEOUT).unwrap();
         assert_eq!(status.code(), Some(3));
         assert_eq!(
             (logs.stdout().unwrap().as_str(), logs.stderr().unwrap().as_str()),

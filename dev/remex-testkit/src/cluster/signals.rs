@@ -13,7 +13,7 @@ use rustix::process::Signal;
 const STANDARD_SIGNALS: u64 = (1 << 31) - 1;
 
 /// Like [`Command::new`], but on Linux the process starts with no signal ignored or blocked.
-pub fn new_command(program: impl AsRef<OsStr>) -> Command {
+pub(super) fn with_default_signals(program: impl AsRef<OsStr>) -> Command {
     if !would_inherit_signals() {
         return Command::new(program);
     }

@@ -14,6 +14,7 @@ const CRATES: &[&str] = &[
     "core/remex-consensus",
     "api/remex-dialects",
     "core/remex-engine",
+    "api/remex-etcd",
     "api/remex-http",
     "core/remex-input",
     "node/remex-ops",

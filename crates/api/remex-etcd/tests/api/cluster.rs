@@ -1,30 +1,28 @@
-//! [`Cluster`]: nodes that serve the native API and etcd's API.
+//! [`Cluster`]: servers of the native API and etcd's API on the nodes of [`embedded::Cluster`].
 
 use std::future::pending;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use remex::{Config, Node, SecurityOptions, SpaceOptions};
+use remex::{Config, Node, SpaceOptions};
 use remex_etcd::Options;
 use remex_etcd::client::Client;
 use remex_http::ServerConfig;
 use remex_model::{Command, Context, Get, ReadOptions, Value};
 use remex_testkit::cluster::ports::free_address;
+use remex_testkit::embedded;
 use remex_testkit::http::{HttpClient, Reply};
+use remex_testkit::wait::Deadline;
 use tokio::net::TcpListener;
-use tokio::task::JoinSet;
 
 /// Time after which a test stops waiting for something that must happen.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
+const NAMES: [&str; 3] = ["n0", "n1", "n2"];
+
 pub(crate) fn bytes(text: &str) -> Bytes {
     Bytes::copy_from_slice(text.as_bytes())
-}
-
-/// Waits for a future, and fails the test after [`TIMEOUT`].
-pub(crate) async fn soon<T>(future: impl Future<Output = T>) -> T {
-    tokio::time::timeout(TIMEOUT, future).await.expect("the result arrives in time")
 }
 
 /// The settings of one node.
@@ -38,9 +36,8 @@ pub(crate) struct Settings {
 
 /// The nodes `n0`, `n1`, and so on. Methods take the number of a node.
 pub(crate) struct Cluster {
-    nodes: Vec<Option<(Node, JoinSet<std::io::Result<()>>)>>,
+    nodes: embedded::Cluster,
     settings: Vec<(SocketAddr, Settings)>,
-    _folder: tempfile::TempDir,
 }
 
 impl Cluster {
@@ -50,20 +47,13 @@ impl Cluster {
     }
 
     pub(crate) async fn start_with(size: usize, change: impl Fn(&mut Settings)) -> Self {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        let peers: Vec<_> = (0..size).map(|_| free_address().expect("a free port")).collect();
-        let settings = peers.iter().enumerate().map(|(number, &peer_listen)| {
+        let nodes = embedded::Cluster::new(&NAMES[..size]);
+        let settings = NAMES[..size].iter().map(|name| {
             let address = free_address().expect("a free port");
-            let mut node = Config {
-                name: Some(format!("n{number}")),
-                peer_listen,
-                client_url: format!("http://{address}"),
-                segment_bytes: 16 * 1024 * 1024,
-                ..Config::new(folder.path().join(number.to_string()))
-            };
-            if size > 1 {
-                (node.join, node.expect) =
-                    (peers.iter().map(ToString::to_string).collect(), Some(size));
+            let mut node = nodes.default_config(name);
+            (node.client_url, node.segment_bytes) = (format!("http://{address}"), 16 * 1024 * 1024);
+            if size == 1 {
+                (node.join, node.expect) = (Vec::new(), None);
             }
             let mut settings = Settings {
                 node,
@@ -74,8 +64,7 @@ impl Cluster {
             change(&mut settings);
             (address, settings)
         });
-        let nodes = (0..size).map(|_| None).collect();
-        let mut cluster = Self { nodes, settings: settings.collect(), _folder: folder };
+        let mut cluster = Self { settings: settings.collect(), nodes };
         for number in 0..size {
             cluster.restart(number).await;
         }
@@ -89,16 +78,14 @@ impl Cluster {
     pub(crate) async fn restart(&mut self, number: usize) {
         let (address, Settings { node, http, mut etcd, space }) = self.settings[number].clone();
         etcd.quota_bytes = space.quota_bytes;
-        let node = Box::pin(Node::open_with_space(node, &SecurityOptions::default(), space))
-            .await
-            .expect("the node opens");
+        self.nodes.start_with_space(node, space).await;
+        let node = self.node(number);
         let listener = TcpListener::bind(address).await.expect("the port is free");
         let config =
             ServerConfig { options: http, ..ServerConfig::new(node.service(), node.admin()) };
         let protocols = move |server: &_| remex_etcd::protocols(server, etcd);
-        let mut server = JoinSet::new();
-        server.spawn(remex_http::serve_with([listener.into()], config, protocols, pending()));
-        self.nodes[number] = Some((node, server));
+        let server = remex_http::serve_with([listener.into()], config, protocols, pending());
+        self.nodes.attach(NAMES[number], server);
     }
 
     /// Stops a node, and starts it with other settings.
@@ -111,23 +98,19 @@ impl Cluster {
 
     /// Closes the connections of a node, and stops it.
     pub(crate) async fn stop(&mut self, number: usize) {
-        let (node, mut server) = self.nodes[number].take().expect("the node runs");
-        server.shutdown().await;
-        node.shutdown().await.expect("the node stops");
+        self.nodes.stop(NAMES[number]).await;
     }
 
     pub(crate) async fn wait_until_ready(&self, number: usize) {
         let (service, context) =
             (self.node(number).service(), Context::of_node(Instant::now() + TIMEOUT));
         let get = Get { key: "ready".into(), options: ReadOptions::default() };
-        while let Err(error) = service.get(&context, get.clone()).await {
-            assert!(Instant::now() < context.deadline, "{error}");
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
+        let read = async || service.get(&context, get.clone()).await;
+        Deadline::after(TIMEOUT).until_async("a read", read).await;
     }
 
     pub(crate) fn node(&self, number: usize) -> &Node {
-        &self.nodes[number].as_ref().expect("the node runs").0
+        self.nodes.node(NAMES[number])
     }
 
     pub(crate) fn address(&self, number: usize) -> SocketAddr {
@@ -143,7 +126,7 @@ impl Cluster {
 
     /// Writes a key on the first node that runs, without etcd's API.
     pub(crate) async fn put(&self, key: &str, value: impl Into<Bytes>) {
-        let service = self.nodes.iter().flatten().next().expect("a node runs").0.service();
+        let service = self.nodes.running().next().expect("a node runs").service();
         let (context, command) = (
             Context::of_node(Instant::now() + TIMEOUT),
             Command::put(key.into(), Value::raw(value)),

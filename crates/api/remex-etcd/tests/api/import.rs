@@ -8,9 +8,10 @@ use remex_etcd::proto::{
     PrepareImportRequest, PutRequest, RangeRequest,
 };
 use remex_etcd::{Code, Status};
+use remex_testkit::wait::soon;
 use sha2::{Digest, Sha256};
 
-use crate::cluster::{Cluster, bytes, soon};
+use crate::cluster::{Cluster, bytes};
 
 /// Returns a key with its create revision, mod revision and version.
 fn kv(key: &str, [create_revision, mod_revision, version]: [i64; 3]) -> KeyValue {

@@ -5,8 +5,9 @@ use remex_etcd::proto::{
     Empty, LeaseGrantRequest, LeaseId, LeaseResponse, LeaseTimeToLiveRequest, method,
 };
 use remex_etcd::{Code, Status};
+use remex_testkit::wait::soon;
 
-use crate::cluster::{Cluster, soon};
+use crate::cluster::Cluster;
 
 pub(crate) async fn grant(client: &Client, id: i64, ttl: i64) -> Result<LeaseResponse, Status> {
     client.call(method::LEASE_GRANT, &LeaseGrantRequest { ttl, id }).await

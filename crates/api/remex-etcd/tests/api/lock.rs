@@ -1,25 +1,20 @@
 //! The services `Lock` and `Election`.
 
-use std::time::Duration;
-
 use remex_etcd::Code;
 use remex_etcd::client::Receiver;
 use remex_etcd::proto::{
     CampaignRequest, LeaderRequest, LeaderResponse, LeaseId, LockRequest, ProclaimRequest,
     ResignRequest, UnlockRequest, method,
 };
+use remex_testkit::wait::{Deadline, soon};
 
-use crate::cluster::{Cluster, bytes, soon};
+use crate::cluster::{Cluster, TIMEOUT, bytes};
 use crate::lease::grant;
 
 async fn wait_for_status(cluster: &Cluster, key: &str, status: u16) {
     let target = format!("/v1/kv/{key}");
-    soon(async {
-        while cluster.http(0, "GET", &target, "").await.status != status {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    let has_status = async || cluster.http(0, "GET", &target, "").await.status == status;
+    Deadline::after(TIMEOUT).until_async(key, has_status).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

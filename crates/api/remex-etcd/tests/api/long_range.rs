@@ -1,17 +1,16 @@
 //! Ranges that are read while they are sent.
 
-use std::time::Duration;
-
 use futures_util::future::join_all;
 use remex_etcd::Status;
 use remex_etcd::client::{Client, Receiver};
 use remex_etcd::proto::{
     DeleteRangeRequest, Json, RangeRequest, RangeResponse, method, sort_order, sort_target,
 };
+use remex_testkit::wait::{Deadline, soon};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, bytes, soon};
+use crate::cluster::{Cluster, TIMEOUT, bytes};
 use crate::transport::reserved_bytes;
 
 const MIB: usize = 1024 * 1024;
@@ -94,12 +93,8 @@ async fn slow_reader_gets_one_revision_and_holds_little_memory() {
     assert!((0..).zip(response.kvs).all(|(number, kv)| kv.value == vec![number; MIB / 4]));
 
     drop(begin(&client).await);
-    soon(async {
-        while reserved_bytes(&cluster).await > MIB / 4 {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
-    })
-    .await;
+    let is_released = async || reserved_bytes(&cluster).await <= MIB / 4;
+    Deadline::after(TIMEOUT).until_async("released memory", is_released).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

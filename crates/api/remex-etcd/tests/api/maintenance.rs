@@ -1,6 +1,6 @@
 //! `Compact`, alarms, the status, hashes and the transfer of leadership.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use futures_util::future::join_all;
 use remex_etcd::Status;
@@ -10,8 +10,9 @@ use remex_etcd::proto::{
     MoveLeaderRequest, PutRequest, alarm_action, alarm_type, downgrade_action, method,
 };
 use remex_model::{Context, Revision};
+use remex_testkit::wait::Deadline;
 
-use crate::cluster::{Cluster, TIMEOUT, soon};
+use crate::cluster::{Cluster, TIMEOUT};
 
 /// Returns the revision in the header.
 async fn compact(client: &Client, revision: i64) -> Result<i64, Status> {
@@ -75,10 +76,8 @@ async fn members_agree_on_marks_alarms_hashes_and_the_leader() {
     let clients = join_all((0..3).map(|number| cluster.client(number))).await;
     cluster.put("a", "1").await;
     // A node refuses to raise the cluster version until all members have reported theirs.
-    let deadline = Instant::now() + TIMEOUT;
-    while compact(&clients[0], 1).await.is_err_and(|error| error != Status::COMPACTED) {
-        assert!(Instant::now() < deadline);
-    }
+    let is_done = async || !compact(&clients[0], 1).await.is_err_and(|it| it != Status::COMPACTED);
+    Deadline::after(TIMEOUT).until_async("a compaction", is_done).await;
     join_all((0..3).map(|number| cluster.wait_until_ready(number))).await;
     let results = join_all(clients.iter().map(|client| compact(client, 2))).await;
     assert_eq!(results.iter().filter(|it| **it == Ok(2)).count(), 1, "{results:?}");
@@ -203,10 +202,7 @@ async fn refusal_of_the_cluster_version_names_its_cause() {
     cluster.restart(0).await;
     cluster.wait_until_ready(0).await;
     let client = cluster.client(0).await;
-    soon(async {
-        while !compact(&client, 1).await.unwrap_err().message().contains("n2 has not reported") {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
+    let names_cause =
+        async || compact(&client, 1).await.unwrap_err().message().contains("n2 has not reported");
+    Deadline::after(TIMEOUT).until_async("the cause", names_cause).await;
 }

@@ -1,7 +1,5 @@
 //! The service `Cluster`.
 
-use std::time::Duration;
-
 use remex::{Config, Node};
 use remex_etcd::Status;
 use remex_etcd::client::Client;
@@ -9,8 +7,9 @@ use remex_etcd::proto::{
     Member, MemberAddRequest, MemberId, MemberListRequest, MemberUpdateRequest, method,
 };
 use remex_testkit::cluster::ports::free_address;
+use remex_testkit::wait::Deadline;
 
-use crate::cluster::{Cluster, soon};
+use crate::cluster::{Cluster, TIMEOUT};
 
 async fn list(client: &Client) -> Vec<Member> {
     let request = MemberListRequest { linearizable: true };
@@ -96,13 +95,10 @@ async fn learner_keeps_its_id_whether_it_asks_to_join_or_is_invited() {
             ..Config::new(folder.path())
         };
         let node = Box::pin(Node::open(config)).await.unwrap();
-        soon(async {
-            while let Err(status) = promote(client, id).await {
-                assert_eq!(status, Status::LEARNER_NOT_READY);
-                tokio::time::sleep(Duration::from_millis(20)).await;
-            }
-        })
-        .await;
+        let promoted = async || {
+            promote(client, id).await.inspect_err(|it| assert_eq!(*it, Status::LEARNER_NOT_READY))
+        };
+        Deadline::after(TIMEOUT).until_async("the promotion", promoted).await;
         let members = list(client).await;
         let late = members.iter().find(|member| member.name == "late").unwrap();
         assert_eq!((members.len(), late.id, late.is_learner), (2, id, false));

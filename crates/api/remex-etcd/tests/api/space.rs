@@ -9,8 +9,9 @@ use remex_etcd::proto::{
     alarm_action, alarm_type, method,
 };
 use remex_model::Revision;
+use remex_testkit::wait::{Deadline, soon};
 
-use crate::cluster::{Cluster, Settings, bytes, soon};
+use crate::cluster::{Cluster, Settings, TIMEOUT, bytes};
 use crate::maintenance::alarm;
 
 const QUOTA: u64 = 256 << 10;
@@ -34,15 +35,6 @@ async fn alarms(client: &Client) -> Vec<(u64, i32)> {
     alarm(client, alarm_action::GET, 0, alarm_type::NONE).await
 }
 
-async fn until(condition: impl AsyncFn() -> bool) {
-    soon(async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    })
-    .await;
-}
-
 #[tokio::test(flavor = "multi_thread")]
 async fn overwrites_give_up_the_oldest_history_and_stay_within_the_quota() {
     let cluster = Cluster::start_with(1, with_quota).await;
@@ -56,9 +48,11 @@ async fn overwrites_give_up_the_oldest_history_and_stay_within_the_quota() {
     }
     assert_eq!(read_at(&client, 2).await, Err(Status::COMPACTED));
     assert_eq!(read_at(&client, 295).await, Ok(()));
-    until(async || admin.status().engine.disk_bytes <= QUOTA).await;
+    let is_within_quota = async || admin.status().engine.disk_bytes <= QUOTA;
+    Deadline::after(TIMEOUT).until_async("free space", is_within_quota).await;
     let findings = async || cluster.http(0, "GET", "/v1/doctor", "").await.text();
-    until(async || findings().await.contains("to stay within its quota")).await;
+    let is_reported = async || findings().await.contains("to stay within its quota");
+    Deadline::after(TIMEOUT).until_async("a finding", is_reported).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -100,7 +94,8 @@ async fn member_raises_the_alarm_for_puts_through_another_member() {
     let client = cluster.client(0).await;
     put(&client, "a", vec![0; 300 << 10]).await.unwrap();
     let expected = [(cluster.node(1).admin().id().get(), alarm_type::NOSPACE)];
-    until(async || alarms(&client).await == expected).await;
+    let has_alarms = async || alarms(&client).await == expected;
+    Deadline::after(TIMEOUT).until_async("the alarms", has_alarms).await;
     assert_eq!(put(&client, "b", vec![0]).await, Err(Status::NO_SPACE));
 }
 
@@ -117,7 +112,8 @@ async fn auto_compaction_that_a_restart_adds_needs_no_write() {
         };
         cluster.reconfigure(0, change).await;
         let client = cluster.client(0).await;
-        until(async || read_at(&client, mark - 1).await == Err(Status::COMPACTED)).await;
+        let is_compacted = async || read_at(&client, mark - 1).await == Err(Status::COMPACTED);
+        Deadline::after(TIMEOUT).until_async("a compaction", is_compacted).await;
         assert_eq!(read_at(&client, mark).await, Ok(()));
         let oldest = cluster.node(0).admin().status().oldest_revision;
         assert_eq!(oldest, Revision(mark.cast_unsigned() - 1));

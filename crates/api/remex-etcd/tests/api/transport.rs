@@ -8,11 +8,12 @@ use remex_etcd::proto::{
     HealthCheckRequest, LeaseId, PutRequest, RangeRequest, method, serving_status, sort_target,
 };
 use remex_etcd::{Code, Status};
+use remex_testkit::wait::{self, soon};
 use serde_json::json;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, bytes, soon};
+use crate::cluster::{Cluster, bytes};
 
 const MIB: usize = 1024 * 1024;
 
@@ -130,9 +131,8 @@ async fn unread_responses_use_only_the_memory_of_their_connection() {
         sender.send_last(&range("a", "b")).unwrap();
         unread.push(receiver);
     }
-    while soon(reserved_bytes(&cluster)).await < 2 * MIB {
-        tokio::time::sleep(Duration::from_millis(5)).await;
-    }
+    wait::until_async("kept responses", async || soon(reserved_bytes(&cluster)).await >= 2 * MIB)
+        .await;
     let other = cluster.client(0).await;
     assert_eq!(other.call(method::RANGE, &range("a0", "")).await.unwrap().kvs[0].value.len(), MIB);
     assert!(reserved_bytes(&cluster).await < 8 * MIB);

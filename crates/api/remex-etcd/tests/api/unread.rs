@@ -1,14 +1,13 @@
 //! Listings as JSON keep no memory outside of the budget while their client does not read.
 
-use std::time::Duration;
-
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::client::{Builder, ResponseFuture, SendRequest};
 use http::Request;
+use remex_testkit::wait::{self, soon};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, soon};
+use crate::cluster::Cluster;
 use crate::transport::{cluster_with_little_memory, reserved_bytes};
 
 const KIB: usize = 1024;
@@ -50,9 +49,8 @@ async fn export_reserves_each_part_until_it_is_read() {
     }
     let idle = reserved_bytes(&cluster).await;
     let wait_for_parts = async |parts| {
-        while reserved_bytes(&cluster).await.saturating_sub(idle) / VALUE_BYTES != parts {
-            tokio::time::sleep(Duration::from_millis(5)).await;
-        }
+        let reserved = async || reserved_bytes(&cluster).await.saturating_sub(idle) / VALUE_BYTES;
+        wait::until_async("reserved parts", async || reserved().await == parts).await;
     };
     let request = Request::get("http://localhost/v1/kv").header("accept", "application/x-ndjson");
     let mut client = connect(&cluster).await;

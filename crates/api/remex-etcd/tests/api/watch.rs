@@ -11,8 +11,9 @@ use remex_etcd::proto::{
 };
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{Command, Context, KeyRange, Value, Write};
+use remex_testkit::wait::soon;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes, soon};
+use crate::cluster::{Cluster, TIMEOUT, bytes};
 
 struct Stream(Sender<WatchRequest>, Receiver<WatchResponse>);
 

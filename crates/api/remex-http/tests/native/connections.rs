@@ -13,8 +13,7 @@ use remex_http::{Listener, NonHttpProtocol};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::client::{Client, encode_request};
-use crate::fake::Fake;
-use crate::server::Server;
+use crate::server::{Server, fake_node};
 
 #[tokio::test]
 async fn body_over_limit_is_rejected_and_connection_stays_open() {
@@ -217,7 +216,7 @@ async fn only_client_port_accepts_other_protocols() {
         ports.push(socket.local_addr().unwrap().port());
         listeners.push(Listener { socket, protocol });
     }
-    let mut config = Arc::new(Fake::new()).config();
+    let mut config = fake_node().1;
     config.non_http = Some(Arc::new(AlwaysMatches));
     let server = tokio::spawn(remex_http::serve(listeners, config, std::future::pending()));
     let mut client = Client::connect(ports[1]).await;
@@ -281,8 +280,7 @@ async fn request_times_out_before_its_client() {
 
 #[tokio::test]
 async fn router_responds_like_server() {
-    let fake = std::sync::Arc::new(crate::fake::Fake::new());
-    let router = remex_http::router(fake.config());
+    let router = remex_http::router(fake_node().1);
     let service = hyper_util::service::TowerToHyperService::new(router);
     let send = async |method: &str, path: &str, body: &'static str| {
         let body: Full<Bytes> = Full::new(Bytes::from(body));

@@ -50,7 +50,7 @@ async fn responses_have_stored_bytes_and_type() {
     let server = Server::start().await;
     let client = &mut server.connect().await;
     for value in values() {
-        server.fake.write(Command::put("a".into(), value.clone()));
+        server.fake.apply(Command::put("a".into(), value.clone()));
         for (line, pointer) in [
             ("GET /v1/kv?prefix=a", "/items/0"),
             ("GET /v1/kv?prefix=a&pretty", "/items/0"),
@@ -69,7 +69,7 @@ async fn events_have_stored_bytes_and_type() {
     let server = Server::start().await;
     for value in values() {
         for accept in ["application/x-ndjson", "text/event-stream"] {
-            server.fake.write(Command::put("a".into(), value.clone()));
+            server.fake.apply(Command::put("a".into(), value.clone()));
             let target = "/v1/watch?key=a&initial&prev";
             let mut stream = Stream::open(&server, target, &[("accept", accept)]).await;
             let mut next = async || loop {
@@ -80,7 +80,7 @@ async fn events_have_stored_bytes_and_type() {
             };
             assert_eq!(recover(&next().await), value);
             assert_eq!(next().await["type"], "sync");
-            server.fake.write(Command::put("a".into(), value.clone()));
+            server.fake.apply(Command::put("a".into(), value.clone()));
             let change = next().await;
             assert_eq!([&recover(&change), &recover(&change["prev"])], [&value; 2], "{change}");
         }
@@ -92,7 +92,7 @@ async fn batch_writes_entry_of_listing_exactly() {
     let server = Server::start().await;
     let client = &mut server.connect().await;
     for value in values() {
-        server.fake.write(Command::put("a".into(), value.clone()));
+        server.fake.apply(Command::put("a".into(), value.clone()));
         let entry = send(client, "GET /v1/kv/a?meta", "").await;
         let field = if entry["text"].is_null() { "value" } else { "text" };
         let batch = json!([{"put": {"key": "b", "json": entry["json"], field: entry[field]}}]);

@@ -1,53 +1,11 @@
-//! The history of the fake store, and the cost and the pages of comparisons.
+//! The cost and the pages of comparisons.
 
 #![expect(clippy::unwrap_used, reason = "a test panics at an unexpected result")]
 
-use remex_model::{
-    Command, HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory, ReadOptions,
-    Revision, Value, Write,
-};
+use remex_model::{Command, Value, Write};
 use serde_json::Value as Json;
 
-use crate::fake::{State, TIME_MS};
 use crate::server::Server;
-
-impl State {
-    /// A page has at most one revision, so that the pages of the fake store are short or empty.
-    pub(crate) fn read_history(&self, read: &ReadHistory) -> HistoryPage {
-        let newest = HistoryPosition { revision: self.revision, after: None };
-        let HistoryPosition { revision, after } = read.start.clone().unwrap_or(newest);
-        let (revision, mut page) = (revision.min(self.revision), HistoryPage::default());
-        page.revision = self.revision;
-        if Some(revision) < read.from {
-            return page;
-        }
-        if revision <= self.oldest {
-            let mut end = HistoryEnd::default();
-            (end.revision, end.setting) = (self.oldest, Some("history-age"));
-            page.end = (self.oldest > Revision(1)).then_some(end);
-            return page;
-        }
-        let before = Revision(revision.get() - 1);
-        let (_, previous) = self.at(&ReadOptions { min_revision: None, at: Some(before) }).unwrap();
-        page.next = (Some(before) >= read.from)
-            .then_some(HistoryPosition { revision: before, after: None });
-        for change in self.changes(revision, std::slice::from_ref(&read.range)) {
-            if Some(&change.key) <= after.as_ref() {
-                continue;
-            }
-            if let Some(last) = page.changes.last().filter(|_| page.changes.len() >= read.limit) {
-                page.next = Some(HistoryPosition { revision, after: Some(last.key.clone()) });
-                break;
-            }
-            let mut past = PastChange::new(revision, change.key, change.record);
-            past.previous = previous.get(&past.key).cloned();
-            past.is_expired = change.is_expired;
-            past.time_ms = Some(TIME_MS + 1000 * revision.get());
-            page.changes.push(past);
-        }
-        page
-    }
-}
 
 fn put_all(server: &Server, numbers: impl Iterator<Item = usize>, value: &str) {
     let value = Value::from(value);
@@ -56,7 +14,7 @@ fn put_all(server: &Server, numbers: impl Iterator<Item = usize>, value: &str) {
         value: value.clone(),
         lease: 0,
     };
-    server.fake.write(Command { writes: numbers.map(put).collect(), ..Command::default() });
+    server.fake.apply(Command { writes: numbers.map(put).collect(), ..Command::default() });
 }
 
 /// Follows the links to the next pages. Returns the keys of all items, and the number of pages.

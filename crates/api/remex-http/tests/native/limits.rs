@@ -14,7 +14,7 @@ use http_body::{Body, Frame};
 use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use remex_http::mount::{Availability, Protocol};
-use remex_model::{Error, ErrorCode, Limits, Service};
+use remex_model::{Error, ErrorCode, Limits};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
@@ -300,8 +300,7 @@ async fn stalled_requests_on_http_2_connection_use_eighth_of_memory() {
         .text()
         .lines()
         .find_map(|line| line.strip_prefix("remex_http_reserved_bytes ")?.parse::<usize>().ok());
-    let own_bytes = server.fake.limits().value_bytes_max;
-    assert_eq!(reserved, Some(EIGHTH + own_bytes));
+    assert_eq!(reserved, Some(EIGHTH));
     let batch = [br#"[{"put":{"key":"a","value":"1"}}]"#, &vec![b' '; EIGHTH / 2][..]].concat();
     assert_eq!(other.request("POST /v1/batch HTTP/1.1", &batch).await.status(), 200);
     assert!(stalled.iter().all(|request| !request.is_finished()));

@@ -1,13 +1,10 @@
 //! Tests of the native API with a fake store in memory and real sockets.
 
-mod backups;
 mod client;
-mod cluster;
 mod codes;
 mod connections;
 mod event_source;
 mod exact;
-mod fake;
 mod history;
 mod limits;
 mod mounted;

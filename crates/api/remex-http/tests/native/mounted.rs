@@ -13,7 +13,7 @@ use remex_server::{Class, Conventions, Protocol};
 use tokio::net::TcpListener;
 
 use crate::client::Client;
-use crate::fake::Fake;
+use crate::server::fake_node;
 
 #[derive(Debug)]
 struct Ping;
@@ -56,7 +56,7 @@ async fn each_protocol_of_a_port_keeps_its_conventions() {
     let port = socket.local_addr().unwrap().port();
     let server = tokio::spawn(remex_http::serve_with(
         [socket.into()],
-        Arc::new(Fake::new()).config(),
+        fake_node().1,
         |_server| vec![Arc::new(Ping)],
         std::future::pending(),
     ));

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use remex_http::LogControl;
+use remex_testkit::wait;
 use tracing_subscriber::fmt::MakeWriter;
 
 use crate::client::encode_request;
@@ -107,9 +108,8 @@ async fn snapshot_arrives_completely_and_disconnect_releases_its_permit() {
     let rejected = client.request("GET /v1/snapshot HTTP/1.1", b"").await;
     assert_eq!((rejected.status(), rejected.header("retry-after")), (429, Some("5")));
     drop(slow);
-    while client.request("HEAD /v1/snapshot HTTP/1.1", b"").await.status() == 429 {
-        tokio::task::yield_now().await;
-    }
+    let is_free = async || client.request("HEAD /v1/snapshot HTTP/1.1", b"").await.status() != 429;
+    wait::until_async("the end of the first snapshot", is_free).await;
     assert_eq!(client.request("GET /v1/snapshot HTTP/1.1", b"").await.body.len(), bytes.len());
 }
 

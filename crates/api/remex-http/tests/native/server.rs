@@ -3,12 +3,25 @@
 use std::sync::Arc;
 
 use remex_http::ServerConfig;
+use remex_model::Limits;
+use remex_testkit::fake::Fake;
+use remex_testkit::wait;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
 use crate::client::Client;
-use crate::fake::Fake;
+
+/// Returns a fake node with small limits, and the configuration of a server for it.
+pub(crate) fn fake_node() -> (Arc<Fake>, ServerConfig) {
+    let fake = Arc::new(Fake::with_limits(Limits {
+        key_chars_max: 128,
+        value_bytes_max: 16 * 1024,
+        request_bytes_max: 64 * 1024,
+        ..Limits::default()
+    }));
+    (fake.clone(), ServerConfig::new(fake.clone(), fake))
+}
 
 #[derive(Debug)]
 pub(crate) struct Server {
@@ -25,11 +38,10 @@ impl Server {
 
     /// Starts a server with a changed configuration.
     pub(crate) async fn start_with(change: impl FnOnce(&mut ServerConfig)) -> Self {
-        let fake = Arc::new(Fake::new());
+        let (fake, mut config) = fake_node();
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("there is a free port");
         let port = listener.local_addr().expect("a bound socket has an address").port();
         let (shutdown, stopped) = oneshot::channel();
-        let mut config = fake.config();
         change(&mut config);
         let stopped = async move { drop(stopped.await) };
         let task = tokio::spawn(remex_http::serve([listener.into()], config, stopped));
@@ -42,9 +54,7 @@ impl Server {
 
     /// Waits until the store has received this number of calls.
     pub(crate) async fn wait_for_calls(&self, calls: usize) {
-        while self.fake.calls() < calls {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("calls of the node", async || self.fake.calls() >= calls).await;
     }
 
     /// Starts the shutdown.

@@ -21,6 +21,7 @@ use hyper::client::conn::{http1, http2};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use remex_http::ServerConfig;
 use remex_http::mount::{Availability, Protocol, Route, ServerState, final_response};
+use remex_testkit::wait;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc::{Receiver, channel};
 
@@ -233,9 +234,7 @@ async fn stream_is_closed_if_client_stops_reading() {
         .await;
         let response = get_stream(&server, version, &format!("/flood/{flood}")).await;
         let flood = &FLOODS[flood];
-        while !flood.is_over.load(Ordering::Relaxed) {
-            tokio::task::yield_now().await;
-        }
+        wait::until_async("a closed stream", async || flood.is_over.load(Ordering::Relaxed)).await;
         assert!(flood.sent() < FLOOD_BYTES);
         drop(response);
     }

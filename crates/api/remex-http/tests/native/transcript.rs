@@ -33,10 +33,10 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use remex_model::{Command, Error, ErrorCode, Key, NodeId, NodeRole, Revision, Value};
+use remex_testkit::fake::Fake;
 
 use crate::client::Response;
 use crate::codes;
-use crate::fake::Fake;
 use crate::server::Server;
 
 /// Every response must have these headers. A script shows them only if they have another value.
@@ -170,13 +170,16 @@ fn direct(fake: &Fake, directive: &str) {
             fake.state().cluster.failure = Some(failure(code, rest));
         }
         ["role", name] => fake.state().cluster.role = role(name),
-        ["compact", revision] => fake.compact(Revision(number(revision))),
-        ["leader", "none"] => fake.lead(None),
-        ["leader", id] => fake.lead(Some(NodeId(number(id)))),
-        ["check", state, ref detail @ ..] => fake.check(state == "good", &detail.join(" ")),
+        ["compact", revision] => fake.state().store.compact(Revision(number(revision))),
+        ["leader", "none"] => fake.state().cluster.leader = None,
+        ["leader", id] => fake.state().cluster.leader = Some(NodeId(number(id))),
+        ["check", state, ref detail @ ..] => {
+            let check = &mut fake.state().cluster.check;
+            (check.ok, check.detail) = (state == "good", detail.join(" "));
+        }
         ["bytes", key, value] => {
             let (key, value) = (Key::new(unescape(key)), Value::raw(unescape(value)));
-            fake.write(Command::put(key, value));
+            fake.apply(Command::put(key, value));
         }
         _ => panic!("unknown directive: {directive}"),
     }

@@ -80,7 +80,7 @@ fn delete(key: &str) -> Write {
 }
 
 fn write(server: &Server, writes: Vec<Write>) {
-    server.fake.write(Command { writes, ..Command::default() });
+    server.fake.apply(Command { writes, ..Command::default() });
 }
 
 #[tokio::test]
@@ -153,7 +153,7 @@ async fn watch_selects_keys_types_and_previous_records() {
         assert_eq!(stream.line().await.unwrap(), expected);
     }
     // The key did not exist before revision 2. Revision 4 has a previous record that is no longer stored.
-    server.fake.compact(Revision(1));
+    server.fake.state().store.compact(Revision(1));
     let mut stream = Stream::open(&server, "/v1/watch?key=a&prev&from=2", &[NDJSON]).await;
     assert_eq!(stream.next().await, ("sync".to_owned(), 1));
     assert_eq!(stream.line().await.unwrap()["prev"], Json::Null);
@@ -191,7 +191,7 @@ async fn compacted_watch_ends_with_oldest_revision() {
     for _ in 0..5 {
         write(&server, vec![put("a", "1")]);
     }
-    server.fake.compact(Revision(100));
+    server.fake.state().store.compact(Revision(100));
     let compacted = stream.line().await.unwrap();
     assert_eq!(
         (&compacted["type"], &compacted["oldest_revision"]),
@@ -199,7 +199,7 @@ async fn compacted_watch_ends_with_oldest_revision() {
     );
     assert_eq!(stream.line().await, None);
 
-    server.fake.compact(Revision(4));
+    server.fake.state().store.compact(Revision(4));
     let rejected = Stream::open(&server, "/v1/watch?key=a&from=4", &[NDJSON]).await;
     assert_eq!(rejected.status(), 410);
     let mut accepted = Stream::open(&server, "/v1/watch?key=a&from=5", &[NDJSON]).await;
@@ -228,7 +228,7 @@ async fn idle_watch_sends_progress_until_node_has_no_leader() {
     assert_eq!(stream.next().await, ("sync".to_owned(), 1));
     write(&server, vec![put("b", "1")]);
     assert_eq!(stream.next().await, ("progress".to_owned(), 2));
-    server.fake.lead(None);
+    server.fake.state().cluster.leader = None;
     let mut line = stream.line().await.unwrap();
     while line["type"] == "progress" {
         line = stream.line().await.unwrap();
@@ -313,7 +313,7 @@ async fn read_waits_until_key_changes() {
     write(&server, vec![delete("a")]);
     let deleted = client.request("GET /v1/kv/a?wait=600s&after=4 HTTP/1.1", b"").await;
     assert_eq!((deleted.status(), deleted.header("remex-revision")), (404, Some("5")));
-    server.fake.compact(Revision(5));
+    server.fake.state().store.compact(Revision(5));
     let deleted = client.request("GET /v1/kv/a?wait=600s&after=4 HTTP/1.1", b"").await;
     assert_eq!(deleted.status(), 404);
 }

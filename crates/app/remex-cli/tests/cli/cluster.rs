@@ -2,7 +2,8 @@
 
 use std::fs;
 
-use crate::cli::scripted_server::{ScriptedServer, Step, reply};
+use remex_testkit::script::{Script, Step, reply};
+
 use crate::cli::{binary, run};
 
 const SHA256: &str = "9a52e4ccaaf7a745b59b003104fb6bb298a808579ca0b77cf0a1ff83d72e9a66";
@@ -22,7 +23,7 @@ fn problem(code: &str) -> String {
 fn cluster_commands_change_members_by_name() {
     let ok = || reply("200 OK", MEMBER);
     let node = r#"{"id":"04","name":"n4","peer_address":"10.0.0.4:7481"}"#;
-    let server = ScriptedServer::start(vec![
+    let server = Script::without_sessions(vec![
         reply("202 Accepted", MEMBER),
         ok(),
         ok(),
@@ -67,23 +68,46 @@ fn cluster_commands_change_members_by_name() {
 }
 
 #[test]
+fn dry_run_fails_if_an_earlier_release_refuses_its_parameter() {
+    for line in ["cluster remove n4", "put a 1", "settings history-age 1h", "auth disable"] {
+        let refusal = || reply("400 Bad Request", &problem("unknown_parameter"));
+        let server = Script::without_sessions(vec![refusal(), refusal()]);
+        let line = format!("{line} --dry-run -e {}", server.url);
+        let output = run(&line.split(' ').collect::<Vec<_>>());
+        output.expect(1, "");
+        assert!(output.stderr.contains("too old for this dry run"), "{}", output.stderr);
+        assert!(server.finish()[1].contains("?dry_run=true HTTP"), "{line}");
+    }
+}
+
+#[test]
+fn dry_run_is_not_sent_through_a_proxy_that_drops_the_query() {
+    let server = Script::without_sessions(vec![reply("200 OK", MEMBER)]);
+    let output = run(&["cluster", "remove", "n4", "--dry-run", "-e", &server.url]);
+    output.expect(1, "");
+    assert!(output.stderr.contains("a dry run is not safe"), "{}", output.stderr);
+    assert!(server.finish()[0].starts_with("GET "));
+}
+
+#[test]
 fn refused_cluster_commands_have_distinct_exit_codes() {
     for (status, code, exit) in [
         ("404 Not Found", "member_not_found", 3),
         ("409 Conflict", "would_lose_quorum", 9),
         ("409 Conflict", "change_in_progress", 1),
     ] {
-        let server = ScriptedServer::start(vec![Step::Reply(status, problem(code))]);
+        let server = Script::without_sessions(vec![reply(status, &problem(code))]);
         let output = run(&["cluster", "remove", "n4", "-e", &server.url]);
         output.expect(exit, "");
         assert_eq!(output.stderr, "error: cause\nhint: remedy\n");
         server.finish();
     }
     // The client does not retry a removal, because the name could belong to a new node by then.
-    let server = ScriptedServer::start(vec![Step::HangUp]);
+    let server = Script::without_sessions(vec![Step::Hang]);
     let output = run(&["cluster", "remove", "n4", "-e", &server.url]);
     output.expect(7, "");
-    let members = format!("to check, run: {} cluster members -e {}\n", binary(), server.url);
+    let members =
+        format!("to check, run: {} cluster members -e {}\n", binary().display(), server.url);
     assert!(output.stderr.ends_with(&members), "{output:?}");
     assert_eq!(server.finish().len(), 1);
 }
@@ -91,10 +115,14 @@ fn refused_cluster_commands_have_distinct_exit_codes() {
 #[test]
 fn cluster_members_prints_json_and_table() {
     let list = format!("{{\"changing\":false,\"members\":[{MEMBER}]}}\n");
-    let server = ScriptedServer::start(vec![reply("200 OK", &list), reply("200 OK", &list)]);
+    let server = Script::without_sessions(vec![reply("200 OK", &list), reply("200 OK", &list)]);
     run(&["cluster", "members", "-e", &server.url]).expect(0, &list);
     let output = run(&["cluster", "members", "-o", "table", "-e", &server.url]);
-    assert!(output.stdout().contains("\nn4      04  learner  -        h:2"), "{}", output.stdout());
+    assert!(
+        output.stdout.contains("\nn4      04  learner  -        h:2"),
+        "{}",
+        output.stdout.as_str()
+    );
     server.finish();
 }
 
@@ -114,7 +142,7 @@ fn health_exits_with_0_or_8_and_can_wait() {
     let ready = || reply("200 OK", "{\"status\":\"ok\"}\n");
     let not_ready = || reply("503 Service Unavailable\r\nretry-after: 1", bad);
     let server =
-        ScriptedServer::start(vec![ready(), not_ready(), not_ready(), not_ready(), ready()]);
+        Script::without_sessions(vec![ready(), not_ready(), not_ready(), not_ready(), ready()]);
     run(&["health", "-e", &server.url]).expect(0, &format!("{} ready\n", server.url));
     let output = run(&["health", "-e", &server.url]);
     output.expect(8, &format!("{} not ready leader: none for 3 s\n", server.url));
@@ -126,7 +154,7 @@ fn health_exits_with_0_or_8_and_can_wait() {
     server.finish();
     let output = run(&["health", "-e", &gone]);
     assert_eq!(output.code, Some(8), "{output:?}");
-    assert!(output.stdout().starts_with(&format!("{gone} not ready cannot reach ")), "{output:?}");
+    assert!(output.stdout.starts_with(&format!("{gone} not ready cannot reach ")), "{output:?}");
 }
 
 #[test]
@@ -134,7 +162,7 @@ fn snapshot_save_writes_complete_file_or_nothing() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("a.snapshot");
     let path = file.to_str().unwrap();
-    let server = ScriptedServer::start(vec![
+    let server = Script::without_sessions(vec![
         reply(SNAPSHOT, BYTES),
         reply(SNAPSHOT, "something else"),
         reply("507 Insufficient Storage", &problem("no_space")),
@@ -167,7 +195,7 @@ fn snapshot_save_writes_complete_file_or_nothing() {
     // standard output.
     let parent = directory.path().to_str().unwrap();
     let output = run(&["snapshot", "save", parent, "-o", "json", "-e", &server.url]);
-    let printed: serde_json::Value = serde_json::from_str(output.stdout()).unwrap();
+    let printed: serde_json::Value = serde_json::from_str(output.stdout.as_str()).unwrap();
     assert_eq!((&printed["revision"], &printed["sha256"]), (&42.into(), &SHA256.into()));
     let proposed = directory.path().join("remex-c1-9.snapshot");
     assert_eq!(fs::read_to_string(proposed).unwrap(), BYTES);
@@ -191,7 +219,7 @@ fn invalid_snapshot_file_exits_with_8() {
 #[test]
 fn bench_stops_at_first_invalid_request() {
     let server =
-        ScriptedServer::start(vec![Step::Reply("413 Too Large", problem("value_too_large"))]);
+        Script::without_sessions(vec![reply("413 Too Large", &problem("value_too_large"))]);
     let arguments = ["bench", "put", "--clients", "1", "--duration", "1h", "--warmup", "0"];
     let output = run(&[&arguments[..], &["-e", &server.url]].concat());
     output.expect(1, "");

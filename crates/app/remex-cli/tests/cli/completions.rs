@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use remex_testkit::script::{Script, Step, reply};
+
 use crate::cli::node::Node;
-use crate::cli::scripted_server::{ScriptedServer, Step, reply};
 use crate::cli::{run, run_with_input};
 use crate::terminal::Terminal;
 
@@ -13,7 +14,7 @@ fn complete(line: &str) -> Vec<String> {
     let request = format!("{typed}\0{typed}{rest}");
     let output = run_with_input(&["completions", "fish", "--complete="], request.as_bytes());
     assert_eq!((output.code, output.stderr.as_str()), (Some(0), ""));
-    let values = output.stdout().lines().filter_map(|line| line.split('\t').next());
+    let values = output.stdout.lines().filter_map(|line| line.split('\t').next());
     values.filter(|line| *line != "words").map(str::to_owned).collect()
 }
 
@@ -39,7 +40,7 @@ fn keys_come_from_the_cluster_of_the_line_and_add_no_lines() {
     let token = folder.path().join("token");
     fs::write(&token, "typed").unwrap();
     let page = r#"{"prefixes":["a/b/"],"items":[{"key":"a/c d"},{"key":"a/\nx"},{"key":"a/\u001b[2J"},{"key":{"base64":"YS//"}}],"next":null}"#;
-    let server = ScriptedServer::start(vec![reply("200 OK", page)]);
+    let server = Script::without_sessions(vec![reply("200 OK", page)]);
     let line = format!(
         "remex del --prefix 'a/| ' -e {} --token-file={} --timeout 1m",
         server.url,
@@ -52,7 +53,7 @@ fn keys_come_from_the_cluster_of_the_line_and_add_no_lines() {
 
 #[test]
 fn silent_node_results_in_no_candidates() {
-    let server = ScriptedServer::start(vec![Step::Silence]);
+    let server = Script::without_sessions(vec![Step::Silence]);
     assert!(complete(&format!("remex -e {} get |", server.url)).is_empty());
 }
 

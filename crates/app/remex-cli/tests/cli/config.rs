@@ -19,7 +19,7 @@ fn run_in(folder: &Path, line: &str) -> CommandOutput {
 #[track_caller]
 fn expect_problem(folder: &Path, options: &str, part: &str) {
     let output = run_in(folder, &format!("config check {options}"));
-    assert!(output.code == Some(8) && output.stdout().contains(part), "{options}: {output:?}");
+    assert!(output.code == Some(8) && output.stdout.contains(part), "{options}: {output:?}");
     assert!(!format!("{output:?}").contains("rmx_secret"), "{output:?}");
 }
 
@@ -50,10 +50,10 @@ fn show_prints_sources_and_no_secret() {
         command.current_dir(folder.path()).envs(variables).output().unwrap().into();
     assert!(
         output.code == Some(0)
-            && !(output.stdout().to_owned() + &output.stderr).contains("rmx_secret"),
+            && !(output.stdout.to_owned() + &output.stderr).contains("rmx_secret"),
         "{output:?}"
     );
-    let shown: Value = serde_json::from_slice(&output.stdout).unwrap();
+    let shown: Value = serde_json::from_str(&output.stdout).unwrap();
     for (name, value, source) in [
         ("heartbeat", "50ms", "--heartbeat"),
         ("log-level", "warn", "REMEX_LOG_LEVEL"),
@@ -68,7 +68,7 @@ fn show_prints_sources_and_no_secret() {
     let invalid = run_in(folder.path(), "config show --join http://ada:rmx_secret@h");
     assert!(
         invalid.code == Some(2)
-            && !(invalid.stdout().to_owned() + &invalid.stderr).contains("rmx_secret"),
+            && !(invalid.stdout.to_owned() + &invalid.stderr).contains("rmx_secret"),
         "{invalid:?}"
     );
 }

@@ -4,9 +4,9 @@ use std::fs;
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
 
+use remex_testkit::script::{Script, reply};
 use tempfile::TempDir;
 
-use crate::cli::scripted_server::{ScriptedServer, reply};
 use crate::cli::{CommandOutput, remex_command};
 
 /// A user with a new folder for the configuration, which is also the working directory.
@@ -56,7 +56,7 @@ fn contexts_are_stored_privately_with_absolute_paths() {
     assert!(text.contains(token.to_str().unwrap()) && !text.contains("of-context"), "{text}");
     assert!(
         user.run("context ls -o table")
-            .stdout()
+            .stdout
             .contains("\n*  prod  http://127.0.0.1:1  token-file\n")
     );
     assert!(user.run("get k --context prd").expect(3, "").stderr.contains("did you mean 'prod'?"));
@@ -98,7 +98,7 @@ fn token_of_a_context_goes_only_to_its_nodes() {
         ("far", "get k --context far -e URL", None),
         ("far", "REMEX_CONTEXT=far REMEX_ENDPOINTS=URL get k", None),
     ] {
-        let (user, server) = (User::new(), ScriptedServer::start(vec![reply("200 OK", "v")]));
+        let (user, server) = (User::new(), Script::without_sessions(vec![reply("200 OK", "v")]));
         let context = |name, url| {
             format!("[contexts.{name}]\nendpoints = '{url}'\ntoken-file = '../token'\n")
         };
@@ -119,7 +119,7 @@ fn token_of_a_context_goes_only_to_its_nodes() {
 #[test]
 fn hints_and_refusals_name_the_cluster() {
     let denied = || reply("403 Forbidden", r#"{"code":"denied","hint":"run: remex auth whoami"}"#);
-    let server = ScriptedServer::start(vec![
+    let server = Script::without_sessions(vec![
         denied(),
         denied(),
         reply("200 OK", r#"{"deleted":2,"revision":5}"#),
@@ -139,7 +139,7 @@ fn hints_and_refusals_name_the_cluster() {
 
 #[test]
 fn broken_file_stops_only_commands_that_need_it() {
-    let (user, server) = (User::new(), ScriptedServer::start(vec![reply("200 OK", "v")]));
+    let (user, server) = (User::new(), Script::without_sessions(vec![reply("200 OK", "v")]));
     fs::create_dir(user.0.path().join("remex")).unwrap();
     let broken = "\u{feff}current = 'a'\r\n[contexts.a]\r\nendpoints = http://h\r\n";
     fs::write(user.file(), broken).unwrap();

@@ -2,30 +2,17 @@
 
 use std::fs;
 use std::path::Path;
-use std::process::Stdio;
-use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::new_command;
+use remex_testkit::cluster::{TEST_TIMEOUT, new_command};
 
-use crate::cli::{CommandOutput, remex_command, run};
+use crate::cli::{CommandOutput, launch, remex_command, run};
 
-/// Time limit of one command.
-const LIMIT: Duration = Duration::from_secs(60);
-
-/// Runs a command and fails the test if the command does not exit within [`LIMIT`].
+/// Runs a command and fails the test if the command does not exit within [`TEST_TIMEOUT`].
 fn run_within_limit(arguments: &[&str]) -> CommandOutput {
-    let mut command = remex_command(arguments);
-    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let begin = Instant::now();
-    while child.try_wait().unwrap().is_none() {
-        if begin.elapsed() > LIMIT {
-            child.kill().unwrap();
-            child.wait().unwrap();
-            panic!("{arguments:?} hangs");
-        }
-        std::thread::sleep(Duration::from_millis(10));
-    }
-    child.wait_with_output().unwrap().into()
+    let (mut process, _logs) = launch(remex_command(arguments));
+    let code = process.wait_exit(TEST_TIMEOUT).unwrap().code();
+    let (stdout, stderr) = (process.logs().stdout().unwrap(), process.logs().stderr().unwrap());
+    CommandOutput { code, stdout, stderr }
 }
 
 fn make_pipe(path: &Path) {
@@ -98,8 +85,8 @@ fn compare_escapes_control_characters_of_reports() {
     fs::write(&path, report.to_string()).unwrap();
     let output = run(&["cluster", "compare", path.to_str().unwrap()]);
     assert_eq!(output.code, Some(0), "{output:?}");
-    assert_eq!(output.stdout().lines().count(), 5, "heading, 3 directories, result: {output:?}");
-    let text = format!("{}{}", output.stdout(), output.stderr);
+    assert_eq!(output.stdout.lines().count(), 5, "heading, 3 directories, result: {output:?}");
+    let text = format!("{}{}", output.stdout.as_str(), output.stderr);
     assert!(!text.contains(['\u{1b}', '\r']), "{output:?}");
     let recover: Vec<&str> = text.lines().filter(|line| line.starts_with("recover ")).collect();
     assert_eq!(recover.len(), 1, "{output:?}");

@@ -5,8 +5,8 @@ use std::process::Stdio;
 
 use remex_testkit::cluster::new_command;
 use remex_testkit::cluster::ports::free_address;
+use remex_testkit::script::{Script, Step, reply};
 
-use crate::cli::scripted_server::{ScriptedServer, Step, reply};
 use crate::cli::{binary, remex_command, run, run_with_input};
 
 const WRITTEN: &str = "{\"key\":\"a\",\"revision\":42,\"create_revision\":2,\"version\":9}\n";
@@ -17,7 +17,7 @@ const NO_LEADER: &str = r#"{"code":"no_leader","detail":"n2 knows no leader",
 
 #[test]
 fn get_prints_value_unchanged() {
-    let server = ScriptedServer::start(vec![reply("200 OK", "{ \"n\": 1.50 }")]);
+    let server = Script::without_sessions(vec![reply("200 OK", "{ \"n\": 1.50 }")]);
     run(&["get", "a/b", "-e", &server.url]).expect(0, "{ \"n\": 1.50 }");
     assert!(server.finish()[0].starts_with("GET /v1/kv/a/b HTTP/1.1\r\n"));
 }
@@ -25,7 +25,7 @@ fn get_prints_value_unchanged() {
 #[test]
 fn get_sends_revision_consistency_and_meta() {
     let object = "{\"key\":\"a\",\"value\":1}\n";
-    let server = ScriptedServer::start(vec![reply("200 OK", object), reply("200 OK", object)]);
+    let server = Script::without_sessions(vec![reply("200 OK", object), reply("200 OK", object)]);
     let arguments = ["get", "a", "--rev", "7", "--consistency", "stale", "-e", &server.url];
     run(&[&arguments[..], &["-o", "json"]].concat()).expect(0, object);
     // The default format is JSON if the output is not a terminal.
@@ -41,7 +41,7 @@ fn get_sends_revision_consistency_and_meta() {
 
 #[test]
 fn get_missing_key_exits_with_3() {
-    let server = ScriptedServer::start(vec![reply("404 Not Found", MISSING)]);
+    let server = Script::without_sessions(vec![reply("404 Not Found", MISSING)]);
     let output = run(&["get", "a", "-e", &server.url]);
     output.expect(3, "");
     assert_eq!(output.stderr, "error: the key `a` does not exist\n");
@@ -54,7 +54,7 @@ fn put_reads_value_from_argument_file_or_stdin() {
     std::fs::write(&file, "from a file").unwrap();
     let at_file = format!("@{}", file.display());
     let written = || reply("200 OK", WRITTEN);
-    let server = ScriptedServer::start(vec![written(), written(), written(), written()]);
+    let server = Script::without_sessions(vec![written(), written(), written(), written()]);
     run(&["put", "a", "-5", "-e", &server.url]).expect(0, "");
     run(&["put", "a", &at_file, "-e", &server.url, "--if-rev", "41"]).expect(0, "");
     let piped = run_with_input(&["put", "a", "-", "-e", &server.url, "--if-absent"], b"piped\n");
@@ -73,7 +73,7 @@ fn put_reads_value_from_argument_file_or_stdin() {
 #[test]
 fn put_and_touch_send_time_to_live_or_lease() {
     let written = || reply("200 OK", WRITTEN);
-    let server = ScriptedServer::start((0..4).map(|_| written()).collect());
+    let server = Script::without_sessions((0..4).map(|_| written()).collect());
     run(&["put", "a", "1", "--ttl", "1m", "-e", &server.url]).expect(0, "");
     run(&["put", "a", "1", "--lease", "2a", "-e", &server.url]).expect(0, "");
     run(&["touch", "a", "--ttl", "1m", "-e", &server.url]).expect(0, "");
@@ -102,7 +102,7 @@ fn lease_prints_id_keys_and_deleted_keys() {
             "{{\"id\":\"2a\",\"ttl_ms\":1,\"remaining_ms\":1,\"keys\":[\"a\"],\"next\":{next}}}"
         )
     };
-    let server = ScriptedServer::start(vec![
+    let server = Script::without_sessions(vec![
         reply("201 Created", lease),
         reply("200 OK", lease),
         reply("200 OK", page),
@@ -138,7 +138,7 @@ fn put_refuses_empty_input_without_allow_empty() {
         );
     }
     let written = || reply("200 OK", WRITTEN);
-    let server = ScriptedServer::start(vec![written(), written(), written()]);
+    let server = Script::without_sessions(vec![written(), written(), written()]);
     run(&["put", "a", "-", "--allow-empty", "-e", &server.url]).expect(0, "");
     run(&["put", "a", &at_file, "--allow-empty", "-e", &server.url]).expect(0, "");
     run(&["put", "a", "", "-e", &server.url]).expect(0, "");
@@ -159,7 +159,7 @@ fn put_with_unreadable_file_is_a_usage_error() {
 fn put_with_failed_condition_exits_with_4() {
     let body = r#"{"code":"revision_mismatch","detail":"at 41, not 40","hint":"read again"}"#;
     let server =
-        ScriptedServer::start(vec![reply("412 Precondition Failed\r\netag: \"41\"", body)]);
+        Script::without_sessions(vec![reply("412 Precondition Failed\r\netag: \"41\"", body)]);
     let output = run(&["put", "a", "1", "--if-rev", "40", "-e", &server.url]);
     output.expect(4, "");
     assert_eq!(output.stderr, "error: at 41, not 40\nhint: read again\n");
@@ -181,10 +181,10 @@ fn unavailable_exits_with_6_and_unknown_outcome_with_7() {
     );
 
     let server =
-        ScriptedServer::start(vec![reply("503 Service Unavailable", NO_LEADER), Step::HangUp]);
+        Script::without_sessions(vec![reply("503 Service Unavailable", NO_LEADER), Step::Hang]);
     let output = run(&["put", "a", "1", "--retries", "0", "-e", &server.url]);
     output.expect(6, "");
-    let hint = format!("error: n2 knows no leader\nhint: Run: {} status\n", binary());
+    let hint = format!("error: n2 knows no leader\nhint: Run: {} status\n", binary().display());
     assert_eq!(output.stderr, hint);
     let output = run(&["put", "a", "1", "--retries", "0", "-e", &server.url]);
     output.expect(7, "");
@@ -194,7 +194,7 @@ fn unavailable_exits_with_6_and_unknown_outcome_with_7() {
 
 #[test]
 fn put_retries_with_same_idempotency_key_after_lost_response() {
-    let server = ScriptedServer::start(vec![Step::HangUp, reply("200 OK", WRITTEN)]);
+    let server = Script::without_sessions(vec![Step::Hang, reply("200 OK", WRITTEN)]);
     run(&["put", "a", "1", "-e", &server.url]).expect(0, "");
     let requests = server.finish();
     let key = |request: &str| {
@@ -208,7 +208,7 @@ fn put_retries_with_same_idempotency_key_after_lost_response() {
 fn del_prefix_without_terminal_requires_yes() {
     let counted = "{\"deleted\":12,\"dry_run\":true,\"revision\":5}\n";
     let deleted = "{\"deleted\":12,\"revision\":6}\n";
-    let server = ScriptedServer::start(vec![reply("200 OK", counted), reply("200 OK", deleted)]);
+    let server = Script::without_sessions(vec![reply("200 OK", counted), reply("200 OK", deleted)]);
     let output = run(&["del", "--prefix", "app/", "-e", &server.url]);
     output.expect(9, "");
     assert!(output.stderr.contains("12 keys under 'app/'") && output.stderr.contains("--yes"));
@@ -224,10 +224,12 @@ fn del_prefix_without_terminal_requires_yes() {
 
 #[test]
 fn del_prints_number_of_deleted_keys() {
-    let server = ScriptedServer::start(vec![reply("200 OK", "{\"deleted\":0,\"revision\":5}\n")]);
+    let server =
+        Script::without_sessions(vec![reply("200 OK", "{\"deleted\":0,\"revision\":5}\n")]);
     run(&["del", "a", "--if-rev", "4", "-e", &server.url]).expect(0, "deleted 0\n");
     assert!(server.finish()[0].contains("if-match: \"4\"\r\n"));
-    let server = ScriptedServer::start(vec![reply("200 OK", "{\"deleted\":0,\"revision\":5}\n")]);
+    let server =
+        Script::without_sessions(vec![reply("200 OK", "{\"deleted\":0,\"revision\":5}\n")]);
     let output = run(&["del", "a/", "-e", &server.url]);
     output.expect(0, "deleted 0\n");
     assert!(
@@ -258,17 +260,18 @@ fn ls_fetches_all_pages() {
             b    3         1        \"x\"\n",
         ),
     ] {
-        let server = ScriptedServer::start(vec![reply("200 OK", PAGE_1), reply("200 OK", PAGE_2)]);
+        let server =
+            Script::without_sessions(vec![reply("200 OK", PAGE_1), reply("200 OK", PAGE_2)]);
         run(&[&["ls", "p/", "-e", &server.url], arguments].concat()).expect(0, want);
         let requests = server.finish();
         assert!(requests[0].starts_with("GET /v1/kv?prefix=p%2F&limit=1000"), "{}", requests[0]);
         assert!(requests[1].contains("&cursor=C1 HTTP"), "{}", requests[1]);
         assert!(requests.iter().all(|request| request.contains("&count=false")), "{requests:?}");
     }
-    let server = ScriptedServer::start(vec![reply("200 OK", PAGE_2)]);
+    let server = Script::without_sessions(vec![reply("200 OK", PAGE_2)]);
     run(&["ls", "--prefix", "p/", "--keys", "-e", &server.url]).expect(0, "b\n");
     assert!(server.finish()[0].starts_with("GET /v1/kv?prefix=p%2F&limit=1000"));
-    let server = ScriptedServer::start(vec![reply("200 OK", PAGE_1)]);
+    let server = Script::without_sessions(vec![reply("200 OK", PAGE_1)]);
     run(&["ls", "-o", "json", "--limit", "1", "-e", &server.url]).expect(0, PAGE_1);
     assert!(server.finish()[0].starts_with("GET /v1/kv?prefix=&limit=1 HTTP"));
 }
@@ -277,7 +280,7 @@ fn ls_fetches_all_pages() {
 fn closed_output_pipe_is_not_an_error() {
     // The value is larger than the buffer of a pipe, so the program writes to the closed pipe.
     let value = "x".repeat(1_000_000);
-    let server = ScriptedServer::start(vec![Step::Reply("200 OK", value)]);
+    let server = Script::without_sessions(vec![reply("200 OK", &value)]);
     let mut command = remex_command(&["get", "a", "-e", &server.url]);
     let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     drop(child.stdout.take());
@@ -290,7 +293,7 @@ fn closed_output_pipe_is_not_an_error() {
 
 #[test]
 fn ctrl_c_exits_with_130() {
-    let server = ScriptedServer::start(vec![Step::Silence]);
+    let server = Script::without_sessions(vec![Step::Silence]);
     let mut command = remex_command(&["get", "a", "-e", &server.url, "--timeout", "1h"]);
     let mut child = command.stdout(Stdio::piped()).spawn().unwrap();
     server.wait_arrival();
@@ -302,7 +305,7 @@ fn ctrl_c_exits_with_130() {
 
 #[test]
 fn verbose_prints_request_as_curl_command() {
-    let server = ScriptedServer::start(vec![reply("200 OK", "1")]);
+    let server = Script::without_sessions(vec![reply("200 OK", "1")]);
     let output = run(&["-v", "get", "a b", "-e", &server.url]);
     output.expect(0, "1");
     assert_eq!(output.stderr, format!("curl '{}/v1/kv/-?name=a%20b'\n", server.url));
@@ -311,7 +314,7 @@ fn verbose_prints_request_as_curl_command() {
 
 #[test]
 fn options_override_endpoints_and_output_of_environment() {
-    let server = ScriptedServer::start(vec![reply("200 OK", WRITTEN), reply("200 OK", WRITTEN)]);
+    let server = Script::without_sessions(vec![reply("200 OK", WRITTEN), reply("200 OK", WRITTEN)]);
     let mut command = remex_command(&["put", "a", "1"]);
     command.env("REMEX_ENDPOINTS", &server.url).env("REMEX_OUTPUT", "json");
     assert_eq!(command.output().unwrap().stdout, WRITTEN.as_bytes());
@@ -336,13 +339,16 @@ fn cluster(reachable: usize, leader: bool, url: &str) -> String {
 
 #[test]
 fn status_queries_leader_and_prints_how_many_voters_can_fail() {
-    let leader = ScriptedServer::start(vec![Step::Reply("200 OK", cluster(3, true, ""))]);
-    let follower =
-        ScriptedServer::start(vec![Step::Reply("200 OK", cluster(2, true, &leader.url))]);
+    let leader = Script::without_sessions(vec![reply("200 OK", &cluster(3, true, ""))]);
+    let follower = Script::without_sessions(vec![reply("200 OK", &cluster(2, true, &leader.url))]);
     let output = run(&["status", "-o", "table", "-e", &follower.url]);
     assert_eq!(output.code, Some(0), "{output:?}");
-    assert!(output.stdout().contains("quorum   3 of 3 voters reachable; can lose 1 more\n"));
-    assert!(output.stdout().contains(&format!("seen by  {}\n", leader.url)), "{}", output.stdout());
+    assert!(output.stdout.contains("quorum   3 of 3 voters reachable; can lose 1 more\n"));
+    assert!(
+        output.stdout.contains(&format!("seen by  {}\n", leader.url)),
+        "{}",
+        output.stdout.as_str()
+    );
     leader.finish();
     follower.finish();
 }
@@ -350,10 +356,10 @@ fn status_queries_leader_and_prints_how_many_voters_can_fail() {
 #[test]
 fn status_skips_node_without_cluster() {
     let outside = cluster(0, false, "").replace("\"id\":\"c1\"", "\"id\":null");
-    let removed = ScriptedServer::start(vec![Step::Reply("200 OK", outside)]);
-    let member = ScriptedServer::start(vec![Step::Reply("200 OK", cluster(3, true, ""))]);
+    let removed = Script::without_sessions(vec![reply("200 OK", &outside)]);
+    let member = Script::without_sessions(vec![reply("200 OK", &cluster(3, true, ""))]);
     let output = run(&["status", "-e", &format!("{},{}", removed.url, member.url)]);
-    assert!(output.stdout().contains("\"id\":\"c1\""), "{output:?}");
+    assert!(output.stdout.contains("\"id\":\"c1\""), "{output:?}");
     removed.finish();
     member.finish();
 }
@@ -361,7 +367,7 @@ fn status_skips_node_without_cluster() {
 #[test]
 fn status_without_quorum_exits_with_8_and_prints_json() {
     let object = cluster(1, false, "");
-    let server = ScriptedServer::start(vec![Step::Reply("200 OK", object.clone())]);
+    let server = Script::without_sessions(vec![reply("200 OK", &object)]);
     let output = run(&["status", "-e", &server.url]);
     output.expect(8, &format!("{object}\n"));
     assert!(output.stderr.contains("1 of 3 voters reachable, 2 needed"), "{}", output.stderr);
@@ -374,7 +380,7 @@ fn bench_without_reachable_node_exits_with_6() {
     let arguments = ["bench", "get", "--duration", "100ms", "--warmup", "0", "-e", &unused_address];
     let output = run(&arguments);
     assert_eq!(output.code, Some(6), "{output:?}");
-    let report: serde_json::Value = serde_json::from_str(output.stdout()).unwrap();
+    let report: serde_json::Value = serde_json::from_str(output.stdout.as_str()).unwrap();
     assert_eq!(report["ops"], 0);
     assert!(report["errors"]["unreachable"].as_u64().unwrap() > 0);
 }
@@ -385,7 +391,7 @@ fn txn_explains_why_keys_are_missing() {
     for (head, code, reason) in
         [("200 OK\r\nidempotency-replayed: true", 1, "was retried"), ("200 OK", 0, "too many keys")]
     {
-        let server = ScriptedServer::start(vec![reply(head, body)]);
+        let server = Script::without_sessions(vec![reply(head, body)]);
         let output = run_with_input(&["txn", "-e", &server.url], b"then\nget a\nelse\ndel a\n");
         assert!(output.expect(code, "").stderr.contains(reason), "{output:?}");
     }
@@ -407,7 +413,7 @@ fn txn_rejects_text_that_is_probably_a_mistake() {
         assert!(output.expect(2, "").stderr.contains(reason), "{text}: {output:?}");
     }
     let body = r#"{"succeeded":true,"revision":2,"results":[]}"#;
-    let server = ScriptedServer::start(vec![reply("200 OK", body)]);
+    let server = Script::without_sessions(vec![reply("200 OK", body)]);
     let valid = b"then\nput a \"@b # c --d\"\nput color #fff\nput b now and then";
     run_with_input(&["txn", "-e", &server.url], valid).expect(0, "");
 }

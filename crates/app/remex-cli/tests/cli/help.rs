@@ -13,11 +13,11 @@ fn help_is_printed_to_stdout_with_examples() {
     let front = run(&["--help"]);
     assert_eq!((front.code, front.stderr.as_str()), (Some(0), ""));
     for command in COMMANDS {
-        let names = front.stdout().lines().filter_map(|line| line.split("  ").nth(1));
+        let names = front.stdout.lines().filter_map(|line| line.split("  ").nth(1));
         assert!(names.flat_map(|it| it.split(", ")).any(|it| it == command), "{command}");
         let help = run(&[command, "--help"]);
         assert_eq!((help.code, help.stderr.as_str()), (Some(0), ""), "{command}");
-        let (_, examples) = help.stdout().rsplit_once("\nExamples:\n").unwrap();
+        let (_, examples) = help.stdout.rsplit_once("\nExamples:\n").unwrap();
         let examples = examples.replace("\\\n", "");
         let good = |line: &str| line.starts_with("  ") && line.contains("remex");
         assert!(examples.trim_end().lines().all(good), "{examples}");
@@ -91,7 +91,7 @@ fn cli_reference_lists_all_commands_and_settings() {
     let help = run(&["serve", "--help"]);
     // In the output of `remex serve --help`, lines with options have exactly six leading spaces. Lines with more spaces
     // continue a description.
-    let flags = help.stdout().lines().filter_map(|line| line.strip_prefix("      --"));
+    let flags = help.stdout.lines().filter_map(|line| line.strip_prefix("      --"));
     let names: Vec<&str> = flags.filter_map(|flag| flag.split(' ').next()).collect();
     assert!(names.len() > 15, "{names:?}");
     for name in names.into_iter().filter(|name| *name != "config") {

@@ -3,8 +3,9 @@
 use std::fs;
 use std::path::Path;
 
+use remex_testkit::script::{Script, reply};
+
 use crate::cli::node::Node;
-use crate::cli::scripted_server::{ScriptedServer, reply};
 use crate::cli::{CommandOutput, remex_command, run, run_with_input};
 
 /// Returns a text as Notepad saves it, and as `>` of Windows PowerShell does.
@@ -61,7 +62,7 @@ fn transactions_bodies_and_values_from_windows_are_understood() {
     for value in windows_forms("{\"n\": 3}\n") {
         save(&value);
         assert_note(&remex("put v @~/file"), 0, "", "conditions on its fields are false");
-        assert_eq!(remex("get v").stdout, value);
+        assert_eq!(remex_command(&["get", "v", "-e", &node.url]).output().unwrap().stdout, value);
     }
     save(b"{\"n\":1}\n{\"n\":2}\n");
     remex("put v @file").expect(0, "");
@@ -88,8 +89,8 @@ fn habits_from_etcdctl_work_and_patterns_get_a_note() {
     run(&[&endpoints, "get", "other"]).expect(0, "3");
     run(&["get", "other", &endpoints]).expect(0, "3");
     let both = run(&["health", "-e", &node.url, "-e", &node.url.replace("127.0.0.1", "localhost")]);
-    assert_eq!((both.code, both.stdout().lines().count()), (Some(0), 2), "{both:?}");
-    assert!(remex("lease grant 60 -o json").stdout().contains("\"ttl_ms\":60000"));
+    assert_eq!((both.code, both.stdout.lines().count()), (Some(0), 2), "{both:?}");
+    assert!(remex("lease grant 60 -o json").stdout.contains("\"ttl_ms\":60000"));
 
     assert_note(&remex("get app/"), 3, "", " ls app/");
     assert_note(&remex("get app/*"), 3, "", " ls app/");
@@ -120,7 +121,8 @@ fn watch_takes_prefix_after_key_and_notes_other_selections() {
         (&["app/"], "key=app", Some("watching only the key")),
         (&["--prefix", "app/*"], "prefix=app", Some("no wildcards")),
     ] {
-        let server = ScriptedServer::start(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
+        let server =
+            Script::without_sessions(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
         let output = run(&[&["watch", "-e", &server.url], arguments].concat());
         assert!(note.is_none_or(|note| output.stderr.contains(note)), "{output:?}");
         assert_eq!(output.stderr.contains(" watch --prefix app/"), note.is_some(), "{output:?}");
@@ -153,7 +155,7 @@ fn tokens_and_passwords_from_windows_are_understood() {
     assert_eq!(login("new", "\u{feff}open sesame"), 200);
     assert_eq!(login("old", "\u{feff}open sesam"), 401);
 
-    for token in windows_forms(remex("auth enable").stdout()) {
+    for token in windows_forms(remex("auth enable").stdout.as_str()) {
         save("token", &token);
         remex("ls --token-file token").expect(0, "");
     }
@@ -167,7 +169,7 @@ fn tokens_and_passwords_from_windows_are_understood() {
 #[test]
 fn login_repeats_password_as_an_earlier_release_has_stored_it() {
     let wrong = reply("401 Unauthorized", r#"{"code":"unauthenticated"}"#);
-    let server = ScriptedServer::start(vec![wrong, reply("200 OK", r#"{"token":"t"}"#)]);
+    let server = Script::without_sessions(vec![wrong, reply("200 OK", r#"{"token":"t"}"#)]);
     let input = "\u{feff}open sesame\r\n".as_bytes();
     run_with_input(&["auth", "login", "ada", "-e", &server.url], input).expect(0, "t\n");
     let requests = server.finish();
@@ -205,7 +207,7 @@ fn quotes_and_line_ends_of_an_environment_file_are_not_part_of_a_value() {
     let start = || Node::start(directory.path(), &[], &variables);
     let node = start();
     run(&["put", "a", "1", "-e", &node.url]).expect(0, "");
-    let token = format!("\"{}\"", run(&["auth", "enable", "-e", &node.url]).stdout().trim());
+    let token = format!("\"{}\"", run(&["auth", "enable", "-e", &node.url]).stdout.trim());
     node.stop();
 
     // An earlier release has created its data directory under the name as it is written.
@@ -217,7 +219,7 @@ fn quotes_and_line_ends_of_an_environment_file_are_not_part_of_a_value() {
 
 #[test]
 fn host_in_cluster_add_has_the_default_port() {
-    let server = ScriptedServer::start(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
+    let server = Script::without_sessions(vec![reply("403 Forbidden", r#"{"code":"forbidden"}"#)]);
     run(&["cluster", "add", "n4.example", "-e", &server.url]);
     let requests = server.finish();
     assert!(requests[0].contains("n4.example:7481"), "{requests:?}");

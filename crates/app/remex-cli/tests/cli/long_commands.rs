@@ -1,7 +1,8 @@
 //! The start and the end of commands that run for a long time, with a scripted server.
 
+use remex_testkit::script::{Script, Step, reply};
+
 use crate::cli::run;
-use crate::cli::scripted_server::{ScriptedServer, Step, reply};
 
 const LED: &str =
     r#"{"revision":7,"holder":{"key":"e/1","lease":"1","revision":7,"value":"n1"},"waiters":[]}"#;
@@ -13,7 +14,7 @@ fn bad_gateway() -> Step {
 
 #[test]
 fn observer_ends_at_timeout() {
-    let server = ScriptedServer::start(vec![reply("200 OK", LED), Step::Silence]);
+    let server = Script::without_sessions(vec![reply("200 OK", LED), Step::Silence]);
     run(&["elect", "e", "--observe", "--timeout", "2s", "-e", &server.url]).expect(0, "n1\n");
     server.finish();
 }
@@ -27,7 +28,7 @@ fn commands_wait_for_proxy_at_the_start_and_later() {
         ("elect e --observe", reply("200 OK", LED), "n1\n"),
         ("audit --follow -o json", reply("200 OK\r\nremex-audit-sequence: 1", record), record),
     ] {
-        let server = ScriptedServer::start(vec![
+        let server = Script::without_sessions(vec![
             bad_gateway(),
             bad_gateway(),
             response,
@@ -44,7 +45,7 @@ fn commands_wait_for_proxy_at_the_start_and_later() {
 #[test]
 fn failure_of_proxy_has_exit_code_of_its_effect() {
     for (command, code) in [(&["get", "a"][..], 6), (&["put", "a", "1"], 7)] {
-        let server = ScriptedServer::start(vec![bad_gateway()]);
+        let server = Script::without_sessions(vec![bad_gateway()]);
         run(&[command, &["--retries", "0", "-e", &server.url]].concat()).expect(code, "");
         server.finish();
     }

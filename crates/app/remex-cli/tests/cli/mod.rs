@@ -14,56 +14,21 @@ mod manual;
 mod node;
 mod notify;
 mod refused_starts;
-mod scripted_server;
 mod watch;
 
-use std::io::Write;
-use std::process::{Command, Output, Stdio};
+use std::path::Path;
+use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::new_command;
+use remex_testkit::cluster::{CommandOutput, Logs, Process, new_command};
+use tempfile::TempDir;
 
-fn binary() -> &'static str {
-    env!("CARGO_BIN_EXE_remex")
-}
+use crate::binary;
 
 /// Returns a command for the program `remex` without the `REMEX_` variables of the environment.
 fn remex_command(arguments: &[&str]) -> Command {
     let mut command = new_command(binary());
     command.args(arguments).stdin(Stdio::null()).env_remove("NO_COLOR");
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("REMEX_")) {
-        command.env_remove(name);
-    }
     command
-}
-
-#[derive(Debug)]
-struct CommandOutput {
-    code: Option<i32>,
-    stdout: Vec<u8>,
-    stderr: String,
-}
-
-impl CommandOutput {
-    fn stdout(&self) -> &str {
-        std::str::from_utf8(&self.stdout).unwrap()
-    }
-
-    /// Checks the exit code and the standard output.
-    #[track_caller]
-    fn expect(&self, code: i32, stdout: &str) -> &Self {
-        assert_eq!((self.code, self.stdout()), (Some(code), stdout), "{self:?}");
-        self
-    }
-}
-
-impl From<Output> for CommandOutput {
-    fn from(output: Output) -> Self {
-        Self {
-            code: output.status.code(),
-            stdout: output.stdout,
-            stderr: String::from_utf8(output.stderr).unwrap(),
-        }
-    }
 }
 
 fn run(arguments: &[&str]) -> CommandOutput {
@@ -72,9 +37,23 @@ fn run(arguments: &[&str]) -> CommandOutput {
 
 /// Runs the program `remex` with this standard input.
 fn run_with_input(arguments: &[&str], input: &[u8]) -> CommandOutput {
-    let mut command = remex_command(arguments);
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    child.stdin.take().unwrap().write_all(input).unwrap();
-    child.wait_with_output().unwrap().into()
+    CommandOutput::with_input(&mut remex_command(arguments), input)
+}
+
+/// Starts `remex` in the background. The directory has its output.
+fn launch(command: Command) -> (Process, TempDir) {
+    let logs = tempfile::tempdir().unwrap();
+    (Process::launch(command, &Logs::new(logs.path(), "remex")).unwrap(), logs)
+}
+
+/// Starts a node on free ports, with this working directory.
+fn launch_node(
+    directory: &Path,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+) -> (Process, TempDir) {
+    let mut command =
+        remex_command(&["serve", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"]);
+    command.args(arguments).current_dir(directory).envs(variables.iter().copied());
+    launch(command)
 }

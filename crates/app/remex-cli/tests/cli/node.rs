@@ -2,45 +2,33 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
-use std::process::{Child, Stdio};
-use std::thread::JoinHandle;
 use std::time::Duration;
 
-use remex_testkit::cluster::new_command;
+use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
+use tempfile::TempDir;
 
-use crate::cli::{binary, remex_command, run, run_with_input};
+use crate::cli::{binary, launch_node, run, run_with_input};
 
 /// Time limit of one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A node on a free port. Dropping the value kills the node.
 pub(super) struct Node {
-    child: Child,
+    process: Process,
     pub(super) url: String,
-    /// Reads the log continuously, because a full pipe would block the node.
-    log: Option<JoinHandle<String>>,
+    _logs: TempDir,
 }
 
 impl Node {
     pub(super) fn start(directory: &Path, arguments: &[&str], variables: &[(&str, &str)]) -> Self {
-        let ports = ["serve", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
-        let mut command = remex_command(&[&ports[..], arguments].concat());
-        command.current_dir(directory).envs(variables.iter().copied());
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let mut stderr = child.stderr.take().unwrap();
-        let log = std::thread::spawn(move || {
-            let mut logged = String::new();
-            stderr.read_to_string(&mut logged).unwrap();
-            logged
-        });
-        let mut banner = String::new();
-        BufReader::new(child.stdout.take().unwrap()).read_line(&mut banner).unwrap();
+        let (mut process, _logs) = launch_node(directory, arguments, variables);
+        let first_line = |logs: &Logs| Some(logs.stdout().ok()?.split_once('\n')?.0.to_owned());
+        let banner = process.wait_until("the banner", first_line).unwrap();
         let url = banner.trim_end().rsplit_once(" serves ").unwrap().1.to_owned();
         run(&["health", "--wait", "-e", &url]).expect(0, &format!("{url} ready\n"));
-        Self { child, url, log: Some(log) }
+        Self { process, url, _logs }
     }
 
     pub(super) fn request(
@@ -57,19 +45,8 @@ impl Node {
 
     /// Stops the node gracefully and returns its log.
     pub(super) fn stop(mut self) -> String {
-        let pid = self.child.id().to_string();
-        assert!(new_command("kill").args(["-TERM", &pid]).status().unwrap().success());
-        let logged = self.log.take().unwrap().join().unwrap();
-        assert!(self.child.wait().unwrap().success(), "{logged}");
-        logged
-    }
-}
-
-impl Drop for Node {
-    fn drop(&mut self) {
-        // After a failed test, the node may still run and must be killed.
-        self.child.kill().ok();
-        self.child.wait().ok();
+        self.process.stop().unwrap();
+        self.process.logs().stderr().unwrap()
     }
 }
 
@@ -200,8 +177,9 @@ fn node_exits_when_its_data_directory_is_replaced() {
     let data = directory.path().join("data");
     fs::rename(&data, directory.path().join("old")).unwrap();
     fs::create_dir(&data).unwrap();
-    let logged = node.log.take().unwrap().join().unwrap();
-    assert_eq!(node.child.wait().unwrap().code(), Some(1), "{logged}");
+    let status = node.process.wait_exit(TEST_TIMEOUT).unwrap();
+    let logged = node.process.logs().stderr().unwrap();
+    assert_eq!(status.code(), Some(1), "{logged}");
     assert!(logged.contains("data was moved, removed or unmounted"), "{logged}");
     assert_eq!(fs::read_dir(&data).unwrap().count(), 0);
     let again = Node::start(directory.path(), &["--data-dir", "old"], &[]);
@@ -212,7 +190,7 @@ fn node_exits_when_its_data_directory_is_replaced() {
 fn server_hints_are_printed_as_working_commands() {
     let directory = tempfile::tempdir().unwrap();
     let node = Node::start(directory.path(), &[], &[]);
-    let list = format!("hint: list the keys: {} ls -e {}\n", binary(), node.url);
+    let list = format!("hint: list the keys: {} ls -e {}\n", binary().display(), node.url);
     for (arguments, exit, hint) in [
         (&["get", "nokey"][..], 3, &*list),
         (

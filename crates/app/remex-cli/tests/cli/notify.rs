@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use remex_testkit::cluster::new_command;
+use remex_testkit::cluster::Process;
+use tempfile::TempDir;
 
-use crate::cli::remex_command;
+use crate::cli::launch_node;
 
 /// Time limit for receiving one message.
 const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -17,7 +17,8 @@ const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// A service manager with one service. Dropping the value kills the service.
 struct ServiceManager {
     socket: UnixDatagram,
-    service: Child,
+    service: Process,
+    _logs: TempDir,
 }
 
 impl ServiceManager {
@@ -25,11 +26,9 @@ impl ServiceManager {
         let path = directory.join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
         socket.set_read_timeout(Some(RECEIVE_TIMEOUT)).unwrap();
-        let ports = ["serve", "--listen", "127.0.0.1:0", "--peer-listen", "127.0.0.1:0"];
-        let mut command = remex_command(&[&ports[..], arguments].concat());
-        command.current_dir(directory).env("NOTIFY_SOCKET", &path);
-        let service = command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
-        Self { socket, service }
+        let variables = [("NOTIFY_SOCKET", path.to_str().unwrap())];
+        let (service, _logs) = launch_node(directory, arguments, &variables);
+        Self { socket, service, _logs }
     }
 
     /// Receives the next status message of `remex serve`, and returns its lines.
@@ -56,26 +55,16 @@ impl ServiceManager {
         }
     }
 
-    /// Stops the service. Returns its last message and its exit code.
-    fn stop(mut self) -> (BTreeSet<String>, Option<i32>) {
-        let pid = self.service.id().to_string();
-        assert!(new_command("kill").args(["-TERM", &pid]).status().unwrap().success());
-        let code = self.service.wait().unwrap().code();
+    /// Stops the service, which must exit with code 0. Returns its last message.
+    fn stop(mut self) -> BTreeSet<String> {
+        self.service.stop().unwrap();
         let last = self.receive_until("STOPPING=1");
         self.socket.set_nonblocking(true).unwrap();
         assert!(
             self.socket.recv(&mut [0; 1]).is_err(),
             "the service sent a message after STOPPING=1"
         );
-        (last, code)
-    }
-}
-
-impl Drop for ServiceManager {
-    fn drop(&mut self) {
-        // After a failed test, the service may still run and must be killed.
-        self.service.kill().ok();
-        self.service.wait().ok();
+        last
     }
 }
 
@@ -88,9 +77,8 @@ fn service_manager_is_notified_of_start_role_and_stop() {
     if !first.iter().any(|line| line.starts_with("STATUS=leader in term ")) {
         manager.receive_until("STATUS=leader in term ");
     }
-    let (last, code) = manager.stop();
+    let last = manager.stop();
     assert!(last.contains("STATUS=stopping"), "{last:?}");
-    assert_eq!(code, Some(0));
 }
 
 #[test]
@@ -101,5 +89,5 @@ fn waiting_node_notifies_service_manager_that_it_is_ready() {
     assert!(first.contains("READY=1"), "{first:?}");
     let waits = "STATUS=waiting for other nodes or for an invitation";
     assert!(first.contains(waits), "{first:?}");
-    assert_eq!(manager.stop().1, Some(0));
+    manager.stop();
 }

@@ -1,7 +1,8 @@
 //! `remex watch` with a scripted server.
 
+use remex_testkit::script::{Script, reply};
+
 use crate::cli::run;
-use crate::cli::scripted_server::{ScriptedServer, reply};
 
 const OPEN: &str = "200 OK\r\nremex-revision: 5";
 const PUT: &str = r#"{"type":"put","key":"a\tb","value":"x \"y\"","revision":6,"version":1}"#;
@@ -10,10 +11,10 @@ const COMPACTED: &str =
     r#"{"type":"compacted","oldest_revision":20,"code":"compacted","detail":"no longer stored"}"#;
 
 /// Starts a server that sends two changes and then ends the watch.
-fn server() -> ScriptedServer {
+fn server() -> Script {
     let events = format!("{{\"type\":\"sync\",\"revision\":5}}\n{PUT}\n{DELETE}\n");
     let goodbye = "{\"type\":\"goodbye\",\"revision\":7}\n";
-    ScriptedServer::start(vec![reply(OPEN, &(events + goodbye)), reply("410 Gone", COMPACTED)])
+    Script::without_sessions(vec![reply(OPEN, &(events + goodbye)), reply("410 Gone", COMPACTED)])
 }
 
 #[test]
@@ -49,7 +50,7 @@ fn watch_runs_command_for_each_change() {
 #[test]
 fn watch_ends_if_command_fails() {
     let events = format!("{PUT}\n{DELETE}\n");
-    let server = ScriptedServer::start(vec![reply(OPEN, &events)]);
+    let server = Script::without_sessions(vec![reply(OPEN, &events)]);
     let output = run(&["watch", "a", "--exec", "echo once; exit 5", "-e", &server.url]);
     output.expect(1, "once\n");
     assert_eq!(
@@ -68,7 +69,7 @@ fn watch_exits_with_6_if_no_node_can_be_reached() {
 #[test]
 fn watch_sends_ranges_and_filters_and_prints_previous_value() {
     let event = r#"{"type":"put","key":"a","value":2,"revision":6,"prev":{"key":"a","value":1,"revision":3}}"#;
-    let server = ScriptedServer::start(vec![
+    let server = Script::without_sessions(vec![
         reply(OPEN, &format!("{event}\n")),
         reply("410 Gone", COMPACTED),
     ]);
@@ -84,7 +85,7 @@ fn watch_sends_ranges_and_filters_and_prints_previous_value() {
 
 #[test]
 fn failed_command_for_existing_key_advises_initial() {
-    let server = ScriptedServer::start(vec![reply(OPEN, &format!("{PUT}\n"))]);
+    let server = Script::without_sessions(vec![reply(OPEN, &format!("{PUT}\n"))]);
     let output = run(&["watch", "a", "--initial", "--exec", "false", "-e", &server.url]);
     assert!(output.expect(1, "").stderr.ends_with("again with --initial\n"), "{output:?}");
 }

@@ -1,24 +1,16 @@
 //! The audit log and quotas in clusters of real processes.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::os::unix::fs::PermissionsExt;
-use std::process::Child;
 
-use remex_testkit::cluster::{TEST_TIMEOUT, new_command};
+use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::cluster::users::User;
-use crate::cluster::{binary, expect_success, prepare, restart_all, start, text_at, wait_for};
-
-struct KillOnDrop(Child);
-
-impl Drop for KillOnDrop {
-    fn drop(&mut self) {
-        self.0.kill().and_then(|()| self.0.wait()).ok();
-    }
-}
+use crate::cluster::{binary, expect_success, prepare, restart_all, start, text_at};
 
 fn run(user: &User<'_>, line: &str) -> String {
     expect_success(user.run(line, ""))
@@ -27,7 +19,8 @@ fn run(user: &User<'_>, line: &str) -> String {
 #[test]
 fn audit_file_and_follower_miss_no_record_when_a_node_dies() {
     let mut cluster = prepare(3);
-    let [file, followed] = ["audit.jsonl", "followed"].map(|name| cluster.directory().join(name));
+    let [file, followed] =
+        ["audit.jsonl", "follow.stdout"].map(|name| cluster.directory().join(name));
     cluster
         .node(0)
         .set_variables(vec![("REMEX_AUDIT_FILE".to_owned(), file.display().to_string())]);
@@ -44,9 +37,9 @@ fn audit_file_and_follower_miss_no_record_when_a_node_dies() {
         "-e",
         &endpoints.join(","),
     ]);
-    let _follow = KillOnDrop(follow.stdout(File::create(&followed).unwrap()).spawn().unwrap());
+    let _follow = Process::launch(follow, &Logs::new(cluster.directory(), "follow")).unwrap();
     let wait_for_text = |text: &str| {
-        wait_for(text, || {
+        wait::until(text, || {
             [&file, &followed].iter().all(|it| fs::read_to_string(it).unwrap().contains(text))
         })
     };
@@ -95,7 +88,9 @@ fn audit_names_the_user_and_only_root_reads_it() {
         );
     }
     assert_eq!(root.send("GET /v1/snapshot").status, 200);
-    wait_for("record of the snapshot", || run(&root, "audit -o table").contains("snapshot.save"));
+    wait::until("record of the snapshot", || {
+        run(&root, "audit -o table").contains("snapshot.save")
+    });
     root.send(r#"PUT /v1/settings {"audit-keys":true,"audit-values":"on"}"#);
     let put = ada.send("PUT /v1/kv/app/a [\n{\"sequence\":1}\n]");
     let all = run(&root, "audit -o json");
@@ -163,7 +158,7 @@ fn each_limit_refuses_with_the_name_of_its_quota() {
         assert_eq!(ada.run("put app/b v", "").code, Some(1));
         assert!(run(&root, "quota ls -o table").contains("1 of 1"));
         drop(watch);
-        wait_for("closed watch", || {
+        wait::until("closed watch", || {
             ada.send("PUT /v1/kv/app/a 12345");
             root.send("GET /v1/quotas/team").json().unwrap()["usage"]["watches"] == 0
         });

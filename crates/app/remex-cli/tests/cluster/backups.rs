@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use remex_client::Client;
 use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::cluster::users::User;
 use crate::cluster::{
-    CommandOutput, expect_success, get, put, run, run_on, start, wait_for, wait_for_settings,
+    CommandOutput, expect_success, get, put, run, run_on, start, wait_for_settings,
 };
 
 /// Runs `remex backup` with the words of a line.
@@ -32,7 +33,7 @@ pub(super) fn state(node: &Node) -> Value {
 }
 
 pub(super) fn wait_for_state(node: &Node, wanted: &str) {
-    wait_for(wanted, || state(node)["schedule"]["state"] == wanted);
+    wait::until(wanted, || state(node)["schedule"]["state"] == wanted);
 }
 
 pub(super) fn gauge(node: &Node, name: &str) -> f64 {
@@ -85,14 +86,14 @@ fn schedule_continues_with_users_after_a_killed_leader_and_a_restart() {
     };
     let (old, other) = (cluster.nodes()[leader].name().to_owned(), (leader + 1) % 3);
     cluster.node(leader).kill().unwrap();
-    wait_for("a backup of the next leader", || {
+    wait::until("a backup of the next leader", || {
         last(&cluster.nodes()[other])["member"].as_str().is_some_and(|member| member != old)
     });
     let before = stored_jobs(&folder).pop().unwrap();
     cluster.node(leader).start().unwrap();
     crate::cluster::restart_all(&mut cluster);
     let node = &cluster.nodes()[0];
-    wait_for("more backups", || last(node)["id"].as_u64() > Some(before + 2));
+    wait::until("more backups", || last(node)["id"].as_u64() > Some(before + 2));
 
     let root = User(node, &token);
     let reader = root.add_user("ada", "read");
@@ -213,7 +214,7 @@ fn restore_has_the_keys_of_a_moment_and_leaves_the_original_backups_alone() {
     let moment = node.get("/v1/kv/leased?meta").unwrap().json().unwrap()["revision"].clone();
     let time = node.get("/v1/history/leased").unwrap().json().unwrap()["items"][0]["time"].clone();
     let time = time.as_str().unwrap();
-    wait_for("a later time", || {
+    wait::until("a later time", || {
         jiff::Timestamp::now().as_millisecond()
             > time.parse::<jiff::Timestamp>().unwrap().as_millisecond()
     });
@@ -286,7 +287,7 @@ fn rust_client_manages_backups() {
     let client = Client::connect(&format!("http://{}", cluster.nodes()[0].address())).unwrap();
     let job = runtime.block_on(client.create_backup(Some(&folder))).unwrap();
     let file = || runtime.block_on(client.backup_job(job.id)).unwrap().file;
-    wait_for("the end of the job", || file().is_some());
+    wait::until("the end of the job", || file().is_some());
     let set = runtime.block_on(client.schedule_backups(&folder, Duration::from_secs(600), 5));
     assert_eq!(set.unwrap().schedule.map(|it| (it.every_ms, it.keep)), Some((600_000, 5)));
     assert_eq!(runtime.block_on(client.backup_files()).unwrap().first(), file().as_ref());

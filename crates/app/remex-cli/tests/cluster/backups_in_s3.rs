@@ -13,11 +13,12 @@ use remex_testkit::cluster::{
     Cluster, Logs, Node, Process, TEST_TIMEOUT, free_address, new_command,
 };
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::json;
 
 use super::backups::{backup, expect_failure, gauge, state, wait_for_state};
 use super::nginx::Nginx;
-use crate::cluster::{binary, expect_success, prepare, put, run_on, wait_for};
+use crate::cluster::{binary, expect_success, prepare, put, run_on};
 
 const KEY: &str = "AKIAOFTHETEST";
 const SECRET: &str = "secret-of-the-test";
@@ -70,7 +71,7 @@ impl Seaweed {
         self.process =
             Some(launched.expect("this test needs `weed` of SeaweedFS: see .ci/install-tools"));
         // A file through the filer creates the bucket, and proves that the volume server is ready.
-        wait_for("SeaweedFS", || {
+        wait::until("SeaweedFS", || {
             let stored =
                 self.filer().request("PUT", "/buckets/backups/remex/foreign", &[], &[7; 4096]);
             stored.is_ok_and(|reply| reply.status == 201)
@@ -96,7 +97,7 @@ impl Seaweed {
     /// with a file that it deletes again.
     fn expect_only_backup(&self, job: &serde_json::Value) {
         let mut names = Vec::new();
-        wait_for("the removal of the test files", || {
+        wait::until("the removal of the test files", || {
             names = self.names("remex");
             !names.iter().any(|name| name.starts_with(".remex-test-"))
         });
@@ -150,7 +151,7 @@ impl Gate {
         self.counts.1.store(0, Ordering::SeqCst);
         self.counts.0.store(9 << 20, Ordering::SeqCst);
         let job = node.client().request("POST", "/v1/backups", &[], b"").unwrap().json().unwrap();
-        wait_for("a held upload", || self.counts.1.load(Ordering::SeqCst) > 0);
+        wait::until("a held upload", || self.counts.1.load(Ordering::SeqCst) > 0);
         self.counts.0.store(u64::MAX, Ordering::SeqCst);
         job["id"].as_u64().unwrap()
     }

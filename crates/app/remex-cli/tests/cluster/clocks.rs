@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use remex_testkit::cluster::Node;
 use remex_testkit::shim::Shim;
+use remex_testkit::wait;
 
 use crate::cluster::backups::{backup, stored_jobs, wait_for_state};
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, prepare, put, text_at, wait_for, wait_for_settings};
+use crate::cluster::{expect_success, prepare, put, text_at, wait_for_settings};
 
 fn is_accepted(node: &Node, token: &str) -> bool {
     User(node, token).send("GET /v1/backups").status == 200
@@ -63,15 +64,15 @@ fn members_decide_by_the_clock_of_each_leader() {
         expect_success(admin.run(&format!("cluster transfer {}", leader.name()), ""));
         assert!(is_accepted(follower, &admin.auth("token create root --ttl 10m")));
         let short = admin.auth("token create root --ttl 1s");
-        wait_for("the expiry of a token", || !is_accepted(follower, &short));
-        wait_for("a backup in time", || {
+        wait::until("the expiry of a token", || !is_accepted(follower, &short));
+        wait::until("a backup in time", || {
             text_at(&admin.send("GET /v1/backups"), "/schedule/state") == "ok"
         });
         let path = format!("/v1/kv/{}", leader.name());
         admin.send(&format!("PUT {path} new"));
         let status_at = |age: &str| admin.send(&format!("GET {path}?at={age}")).status;
         assert_eq!(status_at("10m"), 404);
-        wait_for("the age of the key", || status_at("100ms") == 200);
+        wait::until("the age of the key", || status_at("100ms") == 200);
     }
     let jobs = stored_jobs(&folder);
     assert!(jobs.len() <= 3, "each change of the leader causes at most one backup: {jobs:?}");
@@ -111,7 +112,7 @@ fn doctor_reports_a_leap_until_it_is_undone() {
     cluster.wait_ready().unwrap();
     let findings = || cluster.nodes()[0].get("/v1/doctor").unwrap().text();
     std::os::unix::fs::symlink((400 * 86_400).to_string(), &link).unwrap();
-    wait_for("the finding", || findings().contains("has jumped 400 days ahead"));
+    wait::until("the finding", || findings().contains("has jumped 400 days ahead"));
     std::fs::remove_file(link).unwrap();
-    wait_for("the end of the finding", || !findings().contains("clock_jumped"));
+    wait::until("the end of the finding", || !findings().contains("clock_jumped"));
 }

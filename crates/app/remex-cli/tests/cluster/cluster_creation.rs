@@ -4,8 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use remex_testkit::cluster::{Cluster, Logs, Node, Process, TEST_TIMEOUT, ports};
+use remex_testkit::wait;
 
-use crate::cluster::{binary, cluster_id, copy_folder, get, prepare, put, run_on, start, wait_for};
+use crate::cluster::{binary, cluster_id, copy_folder, get, prepare, put, run_on, start};
 
 #[test]
 fn any_start_order_creates_one_cluster() {
@@ -60,7 +61,7 @@ fn status_names_option_that_prevents_cluster_creation() {
             cluster.node(node).start().unwrap();
         }
         for node in cluster.nodes() {
-            wait_for(part, || node.logs().stdout().unwrap().contains(part));
+            wait::until(part, || node.logs().stdout().unwrap().contains(part));
             let status = run_on(node, &["status"]);
             assert_eq!(status.code, Some(8), "{status:?}");
             assert!(status.stderr.contains(part), "{status:?}");
@@ -115,7 +116,7 @@ fn node_of_another_cluster_is_refused_with_both_cluster_ids() {
     assert_ne!(ours, theirs);
     let names_both =
         |log: &str| log.lines().any(|line| line.contains(&ours) && line.contains(&theirs));
-    wait_for("log line with both cluster ids", || {
+    wait::until("log line with both cluster ids", || {
         let logs = [other_node.logs(), cluster.nodes()[0].logs(), cluster.nodes()[1].logs()];
         logs.iter().any(|logs| names_both(&logs.stderr().unwrap()))
     });
@@ -224,7 +225,7 @@ fn copy_of_running_node_is_refused() {
     cluster.wait_ready().unwrap();
     copy.start().unwrap();
     let (original, copied) = (cluster.nodes()[2].peer_address(), copy.peer_address());
-    wait_for("log line with both addresses", || {
+    wait::until("log line with both addresses", || {
         let logs = [copy.logs(), cluster.nodes()[0].logs(), cluster.nodes()[1].logs()];
         let names_both =
             |line: &str| line.contains(&original.to_string()) && line.contains(&copied.to_string());

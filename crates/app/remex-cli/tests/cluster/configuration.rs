@@ -5,26 +5,22 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::process::Stdio;
 
-use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, new_command, ports};
+use remex_testkit::cluster::{Cluster, Logs, Node, Process, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
-use tempfile::TempDir;
+use remex_testkit::wait;
 
-use crate::cluster::{binary, wait_for};
+use crate::cluster::{binary, prepare};
 
 /// Three nodes that read their addresses from one cluster file.
-struct FileCluster {
-    directory: TempDir,
-    api: Vec<SocketAddr>,
-    processes: Vec<Option<Process>>,
-}
+struct FileCluster(Cluster);
 
 impl FileCluster {
     /// Writes the cluster file. `single_port` gives clients and peers of a node the same port.
     fn new(single_port: bool) -> Self {
-        let directory = tempfile::tempdir().unwrap();
-        let api: Vec<SocketAddr> = (0..3).map(|_| ports::free_address().unwrap()).collect();
-        let line = |(index, api): (usize, &SocketAddr)| {
-            let rpc = if single_port { *api } else { ports::free_address().unwrap() };
+        let cluster = prepare(3);
+        let line = |(index, node): (usize, &Node)| {
+            let api = node.address();
+            let rpc = if single_port { api } else { node.peer_address() };
             let name = format!("node-{}", index + 1);
             serde_json::json!({
                 "node_id": name,
@@ -32,29 +28,24 @@ impl FileCluster {
                 "api_url": format!("http://localhost:{}", api.port()),
             })
         };
-        let nodes: Vec<serde_json::Value> = api.iter().enumerate().map(line).collect();
+        let nodes: Vec<serde_json::Value> = cluster.nodes().iter().enumerate().map(line).collect();
         let text = serde_json::to_string(&nodes).unwrap();
-        fs::write(directory.path().join("cluster.json"), text).unwrap();
-        Self { directory, api, processes: vec![None, None, None] }
+        fs::write(cluster.directory().join("cluster.json"), text).unwrap();
+        Self(cluster)
     }
 
     /// Starts a node with its name, the cluster file and these options.
     fn start(&mut self, index: usize, options: &[&str]) {
         let name = format!("node-{}", index + 1);
         let mut command = new_command(binary());
-        command.current_dir(self.directory.path()).stdin(Stdio::null());
+        command.current_dir(self.0.directory());
         command.args(["serve", "--name", &name, "--data-dir", &name]);
         command.args(["--cluster-file", "cluster.json"]).args(options);
-        let logs = Logs::new(self.directory.path(), &name);
-        self.processes[index] = Some(Process::launch(command, &logs).unwrap());
-    }
-
-    fn process(&mut self, index: usize) -> &mut Process {
-        self.processes[index].as_mut().unwrap()
+        self.0.node(index).launch(command).unwrap();
     }
 
     fn request(&self, index: usize, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
-        let mut client = HttpClient::new(self.api[index], TEST_TIMEOUT);
+        let mut client = HttpClient::new(self.0.nodes()[index].address(), TEST_TIMEOUT);
         let reply = client.request(method, path, &[], body.as_bytes()).ok()?;
         Some((reply.status, reply.text()))
     }
@@ -62,10 +53,10 @@ impl FileCluster {
     /// Writes a value through the first node, and waits until every node returns it.
     fn write_and_read(&self, value: &str) {
         let put = || self.request(0, "PUT", "/v1/kv/color", value);
-        wait_for("successful write", || put().is_some_and(|(status, _)| status / 100 == 2));
+        wait::until("successful write", || put().is_some_and(|(status, _)| status / 100 == 2));
         for index in 0..3 {
             let get = || self.request(index, "GET", "/v1/kv/color", "");
-            wait_for("read of the new value", || get() == Some((200, value.to_owned())));
+            wait::until("read of the new value", || get() == Some((200, value.to_owned())));
         }
     }
 }
@@ -78,7 +69,7 @@ fn u12_nodes_start_from_cluster_file_and_name() {
     }
     nodes.write_and_read("blue");
     // A restart can add options that the cluster file does not contain.
-    nodes.process(1).kill().unwrap();
+    nodes.0.node(1).kill().unwrap();
     nodes.start(1, &["--election-timeout", "2s", "--heartbeat", "500ms"]);
     nodes.write_and_read("green");
 }
@@ -94,10 +85,10 @@ fn single_port_serves_clients_and_peers() {
     assert_eq!(status, 200, "{cluster}");
     let cluster: serde_json::Value = serde_json::from_str(&cluster).unwrap();
     for (index, member) in cluster["members"].as_array().unwrap().iter().enumerate() {
-        let port = format!("localhost:{}", nodes.api[index].port());
+        let port = format!("localhost:{}", nodes.0.nodes()[index].address().port());
         assert_eq!(member["peer_address"], port, "{cluster}");
     }
-    nodes.process(0).kill().unwrap();
+    nodes.0.node(0).kill().unwrap();
     nodes.start(0, &[]);
     nodes.write_and_read("green");
 }
@@ -119,19 +110,19 @@ fn log_directory_is_remembered_and_required_at_start() {
         node["id"].clone()
     };
     let before = id(&nodes);
-    nodes.process(0).kill().unwrap();
+    nodes.0.node(0).kill().unwrap();
 
     let moved_directory = fast.path().join("moved_directory");
     fs::rename(log_directory, &moved_directory).unwrap();
     for options in [&[][..], &["--log-dir", log_directory]] {
         nodes.start(0, options);
-        let exit = nodes.process(0).wait_exit(TEST_TIMEOUT).unwrap();
-        let log = nodes.process(0).logs().stderr().unwrap();
+        let exit = nodes.0.node(0).wait_exit(TEST_TIMEOUT).unwrap();
+        let log = nodes.0.node(0).logs().stderr().unwrap();
         assert_eq!(exit.code(), Some(1), "{log}");
         assert!(log.contains("mounted") && log.contains(log_directory), "{log}");
     }
     nodes.start(0, &["--log-dir", "elsewhere"]);
-    assert_eq!(nodes.process(0).wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
+    assert_eq!(nodes.0.node(0).wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
     fs::rename(&moved_directory, log_directory).unwrap();
     nodes.start(0, &[]);
     nodes.write_and_read("green");
@@ -152,7 +143,7 @@ fn dialect_port_is_printed_and_serves_only_the_dialect() {
             HttpClient::new(address, TEST_TIMEOUT).request(method, path, &[], body.as_bytes());
         reply.map(|reply| (reply.status, reply.text())).ok()
     };
-    wait_for("response of the dialect", || {
+    wait::until("response of the dialect", || {
         let response = request(dialect, "POST", "/key", r#"{"user1":"batman"}"#);
         response.is_some_and(|(status, _)| status == 200)
     });
@@ -167,7 +158,6 @@ fn dialect_port_is_printed_and_serves_only_the_dialect() {
     assert!(banner.contains(&format!("hraftd  http://{dialect}")), "{banner}");
     assert!(example.is_some_and(|line| line.contains(&dialect.to_string())), "{banner}");
     // After a graceful stop, the port for the API of hraftd must be closed, too.
-    process.signal(remex_testkit::cluster::Signal::TERM).unwrap();
-    assert!(process.wait_exit(TEST_TIMEOUT).unwrap().success());
+    process.stop().unwrap();
     assert_eq!(request(dialect, "GET", "/key/user1", ""), None);
 }

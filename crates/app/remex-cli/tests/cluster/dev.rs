@@ -12,9 +12,10 @@ use std::time::Duration;
 
 use remex_testkit::cluster::{Logs, Process, Signal, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use tempfile::TempDir;
 
-use crate::cluster::{CommandOutput, binary, expect_success, run, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, run};
 
 /// Distance between the client ports of two nodes. The peer port of a node is its client port plus 1.
 const STRIDE: u16 = 10;
@@ -42,7 +43,7 @@ impl Addresses {
 
     fn wait_ready(&self, processes: &mut [Process], tail: impl Fn() -> String) {
         for node in 0..self.0.len() {
-            wait_for("ready node", || {
+            wait::until("ready node", || {
                 for process in &mut *processes {
                     let exited = process.exit_status().unwrap();
                     assert!(exited.is_none(), "{exited:?}\n{}", tail());
@@ -55,7 +56,7 @@ impl Addresses {
     /// Waits until all ports are free, which means that all node processes have exited.
     fn wait_free(&self) {
         for address in self.0.iter().flatten() {
-            wait_for("free port of an exited node", || TcpListener::bind(address).is_ok());
+            wait::until("free port of an exited node", || TcpListener::bind(address).is_ok());
         }
     }
 }
@@ -196,7 +197,7 @@ fn dev_stops_all_nodes_on_sigterm_and_reuses_kept_data() {
     assert_eq!(get(&dev.addresses, 1, "color"), "blue");
     for [address, _] in &dev.addresses.0 {
         let address = address.to_string();
-        wait_for("address on standard output", || dev.logs.stdout().unwrap().contains(&address));
+        wait::until("address on standard output", || dev.logs.stdout().unwrap().contains(&address));
     }
     let printed = dev.logs.stdout().unwrap();
     let process_ids: Vec<_> = printed.lines().filter_map(|it| it.split_once("  pid ")).collect();
@@ -400,7 +401,7 @@ fn r9_every_node_serves_dialect_on_its_own_port() {
     let reply = dialect_client(0).request("PUT", "/my-key", &[], b"hello").unwrap();
     assert_eq!(reply.status, 204, "{}", reply.text());
     let read = || dialect_client(2).get("/my-key").is_ok_and(|reply| reply.text() == "hello");
-    wait_for("value on another node", read);
+    wait::until("value on another node", read);
     // `remex dev` also enables the API of the store TailFeather on the client port of every node.
     let target = "/tailfeather/key-val/read?key=my-key&mode=quorum";
     let reply = dev.addresses.client(1).get(target).unwrap();
@@ -426,13 +427,7 @@ fn run_with_path(path: &str, variables: &[(&str, &str)], arguments: &[&str]) -> 
     command.args(arguments).env("PATH", path).envs(variables.iter().copied());
     // `remex dev` must not see `TMUX`, although the test itself may run in a tmux session.
     command.env_remove("TMUX").stdin(Stdio::null());
-    let output = command.output().unwrap();
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    CommandOutput {
-        code: output.status.code(),
-        stdout: text(&output.stdout),
-        stderr: text(&output.stderr),
-    }
+    command.output().unwrap().into()
 }
 
 #[test]
@@ -506,7 +501,7 @@ fn u13_make_clean_deletes_nothing_before_nodes_have_exited() {
     let mut command = new_command("sh");
     command.args(["-c", &format!("echo $$ > pid; {stopping}")]).current_dir(&directory);
     let mut node = Process::launch(command, &Logs::new(directory.path(), "node")).unwrap();
-    wait_for("process id", || {
+    wait::until("process id", || {
         fs::read(directory.path().join("pid")).is_ok_and(|it| !it.is_empty())
     });
     for (program, script) in [

@@ -8,11 +8,10 @@ use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
 use crate::cluster::load::Load;
-use crate::cluster::{
-    binary, copy_folder, get, node_id, put, start, wait_for, wait_for_log_line, wait_voters,
-};
+use crate::cluster::{binary, copy_folder, get, node_id, put, start, wait_for_log_line};
 
 fn follower(cluster: &Cluster) -> usize {
     let leader = cluster.wait_leader().unwrap();
@@ -44,12 +43,12 @@ fn node_with_old_disk_copy_rejoins_under_load_without_lost_writes() {
     cluster.node(victim).start().unwrap();
     wait_for_log_line(&[&cluster.nodes()[victim]], &["rolled_back"]);
     // The node rejoins under a new node id without help.
-    wait_for("new node id", || {
+    wait::until("new node id", || {
         let node = cluster.nodes()[victim].get("/v1/node");
         node.is_ok_and(|reply| reply.json().is_ok_and(|node| node["id"] != old_id.as_str()))
     });
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, victim, &["n1", "n2", "n3"]);
+    cluster.wait_voters(victim, &["n1", "n2", "n3"]);
     let repairs = cluster.nodes()[victim].metric("remex_repairs_total", "rolled_back").unwrap();
     assert_eq!(repairs, Some(1.0));
     load.wait_writes(50);
@@ -93,7 +92,7 @@ fn node_with_old_disk_copy_does_not_count_for_quorum() {
     }
     cluster.node(leader).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, leader, &["n1", "n2", "n3"]);
+    cluster.wait_voters(leader, &["n1", "n2", "n3"]);
     for node in cluster.nodes() {
         // "red" is possible, too: its write failed with a timeout, but may have been applied later.
         assert!(["green", "red"].contains(&get(node, "color").as_str()));
@@ -134,7 +133,7 @@ fn two_nodes_with_the_same_disk_never_both_serve() {
     // repaired.
     cluster.node(victim).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, victim, &["n1", "n2", "n3"]);
+    cluster.wait_voters(victim, &["n1", "n2", "n3"]);
     load.wait_writes(50);
     let counts = load.check_history();
     assert!(counts.written > 250, "{counts:?}");

@@ -9,10 +9,10 @@ use std::path::{Path, PathBuf};
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
 use crate::cluster::{
-    FILLER_KEYS, get, node_id, put, start, start_small, wait_for, wait_for_log_line, wait_voters,
-    write_filler_keys,
+    FILLER_KEYS, get, node_id, put, start, start_small, wait_for_log_line, write_filler_keys,
 };
 
 /// Size of a block in bytes. In a log segment, the header and each group of log records start at a new block: see
@@ -142,12 +142,12 @@ fn damage_engine(data_directory: &Path) {
 
 /// Waits until the metrics of a node show a repair with this cause, and the node is ready again.
 fn wait_repaired(cluster: &mut Cluster, node: usize, cause: &str) {
-    wait_for("repair in the metrics", || {
+    wait::until("repair in the metrics", || {
         let repairs = cluster.nodes()[node].metric("remex_repairs_total", cause);
         repairs.is_ok_and(|repairs| repairs >= Some(1.0))
     });
     cluster.wait_ready().unwrap();
-    wait_voters(cluster, node, &["n1", "n2", "n3"]);
+    cluster.wait_voters(node, &["n1", "n2", "n3"]);
     wait_for_log_line(&[&cluster.nodes()[node]], &["damaged", cause]);
 }
 
@@ -182,7 +182,7 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
     // so a backup is fetched too, which reads all tables.
     let mut number = 0;
     let mut client = HttpClient::new(cluster.nodes()[victim].address(), TEST_TIMEOUT);
-    wait_for("repair of the engine", || {
+    wait::until("repair of the engine", || {
         let target = format!("/v1/kv/filler/{:04}?consistency=stale", number % FILLER_KEYS);
         number += 1;
         let node = &cluster.nodes()[victim];

@@ -5,8 +5,9 @@ use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use remex_client::{Diagnosis, Finding};
-use remex_testkit::cluster::{Cluster, Deadline, Logs, Node, Process, new_command};
+use remex_testkit::cluster::{Cluster, Logs, Node, Process, new_command};
 use remex_testkit::shim::{Shim, SlowDisk};
+use remex_testkit::wait;
 
 use crate::cluster::events::Events;
 use crate::cluster::tls::{remex, start_with};
@@ -25,18 +26,14 @@ impl Doctor {
 
     /// Waits until the findings have exactly these codes.
     pub(crate) fn wait(&self, codes: &[&str]) -> Diagnosis {
-        let mut deadline = Deadline::default();
-        loop {
+        wait::until(&format!("the findings {codes:?}"), || {
             let output = remex(&format!("doctor {}", self.0));
             let diagnosis = serde_json::from_str::<Diagnosis>(&output.stdout).ok();
-            match diagnosis.filter(|it| it.findings.iter().map(|it| &it.code).eq(codes)) {
-                Some(diagnosis) => {
-                    assert_eq!(output.code, Some(if codes.is_empty() { 0 } else { 8 }));
-                    return diagnosis;
-                }
-                None => assert!(deadline.pause(), "the findings are not {codes:?}: {output:?}"),
-            }
-        }
+            diagnosis
+                .filter(|it| it.findings.iter().map(|it| &it.code).eq(codes))
+                .inspect(|_| assert_eq!(output.code, Some(if codes.is_empty() { 0 } else { 8 })))
+                .ok_or_else(|| format!("{output:?}"))
+        })
     }
 
     /// Waits until there is only one finding, with this code.

@@ -1,9 +1,10 @@
 //! Runs the examples of the documents against real processes.
 
 use remex_testkit::cluster::{Cluster, Logs, Process, new_command};
+use remex_testkit::wait;
 use serde_json::{Map, Value};
 
-use crate::cluster::{expect_success, get, put, run_on, start, wait_for, wait_for_settings};
+use crate::cluster::{expect_success, get, put, run_on, start, wait_for_settings};
 
 const REFERENCE: &str = include_str!("../../../../../docs/reference/http-api.md");
 const TUTORIAL: &str = include_str!("../../../../../docs/tutorial/first-application.md");
@@ -118,7 +119,7 @@ fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
     let program = with_addresses(&blocks.collect::<String>(), &cluster);
     let output = |worker: &Process| worker.logs().stdout().unwrap();
     let wait_output =
-        |worker: &Process, text: &str| wait_for(text, || output(worker).contains(text));
+        |worker: &Process, text: &str| wait::until(text, || output(worker).contains(text));
     let launch = |name: &str| {
         let mut command = new_command("python3");
         command.args(["-u", "-c", &program, name]);
@@ -132,7 +133,7 @@ fn application_of_tutorial_survives_loss_of_node_and_of_its_leader() {
     wait_output(&ben, "order B-");
     break_and_undo_configuration(&cluster, || wait_output(&ben, "order None"));
     let has_recovered = || output(&ben).rsplit("None").next().unwrap().contains("order B-");
-    wait_for("the earlier prefix", has_recovered);
+    wait::until("the earlier prefix", has_recovered);
 
     cluster.node(0).kill().unwrap();
     cluster.wait_leader().unwrap();

@@ -6,9 +6,10 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 
 use remex_testkit::cluster::{Cluster, Node, new_command};
+use remex_testkit::wait;
 
 use crate::cluster::users::User;
-use crate::cluster::{binary, expect_success, run, start, wait_for, wait_for_settings};
+use crate::cluster::{binary, expect_success, run, start, wait_for_settings};
 
 /// The commands that destroy nothing. The last two change a part of one value, and `remex revert` undoes that.
 const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect history diff status top \
@@ -25,16 +26,16 @@ const TESTED_ELSEWHERE: [&str; 5] = ["dev", "export", "import", "revert", "forge
 const OF_ROOT: &[(&str, i32, &str)] = &[
     ("put app/a 22", 0, "would replace 'app/a' (1 B of revision"),
     ("put app/new 1", 0, "would create 'app/new'"),
-    ("put app/a 1 --if-absent", 4, "the condition does not hold"),
+    ("put app/a 1 --if-absent", 4, "the key exists"),
     ("put app/a {\"a\"", 1, "is not JSON"),
     ("put app/a 1 --lease 99", 3, "lease"),
     (r#"patch app/a {"b":2}"#, 0, "would patch 'app/a'"),
     (r#"patch app/a {"op":"remove","path":"/b"}"#, 0, "for a JSON patch, put it in [ ]"),
     (r#"patch app/a [{"op":"test","path":"","value":7}]"#, 4, "the test failed"),
-    ("patch app/a {} --if-rev 999", 4, "the condition does not hold"),
+    ("patch app/a {} --if-rev 999", 4, "not 999"),
     ("patch app/new {}", 3, "does not exist"),
     ("del app/a", 0, "would delete 1 key: 'app/a'"),
-    ("del app/a --if-rev 999", 4, "the condition does not hold"),
+    ("del app/a --if-rev 999", 4, "not 999"),
     ("del --prefix app/ --yes", 0, "would delete 2 keys under 'app/'"),
     ("touch app/a --ttl 2s", 0, "would delete 'app/a' after 2s"),
     ("touch app/new --ttl 2s", 3, "does not exist"),
@@ -85,7 +86,9 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
 ];
 
 /// The commands that a user with only the permission to read must not pass.
-const DENIED: [&str; 13] = [
+const DENIED: [&str; 15] = [
+    "patch app/a {}",
+    "bench put --prefix app/",
     "put app/a 1",
     "del app/a",
     "del --prefix app/",
@@ -166,7 +169,7 @@ fn prepare(folder: &Path, root: &User<'_>) {
     fs::write(folder.join("inner.txn"), inner).unwrap();
     fs::write(folder.join("delete.txn"), "if app/a = 1\nthen\ndel --prefix app/\nput b 1").unwrap();
     fs::write(folder.join("twice.txn"), "then\nput b 1\nput b 2").unwrap();
-    wait_for("counted quota", || {
+    wait::until("counted quota", || {
         root.send("GET /v1/quotas/q").json().unwrap()["counting"] == false
     });
 }
@@ -206,8 +209,10 @@ fn check_lost_members(cluster: &mut Cluster, token: &str, folder: &Path) {
     };
     cluster.node(2).kill().unwrap();
     let node = &cluster.nodes()[0];
-    wait_for("unreachable member", || is_reported_down(&User(node, token)));
-    expect(node, "cluster remove n2", 9, "only 1 of 2 voters");
+    wait::until("unreachable member", || is_reported_down(&User(node, token)));
+    expect(node, "cluster remove n2", 9, "needs 2 voters that can take writes, but only 1 can");
+    expect_agreement(folder, &User(node, token), "cluster remove n2", 9);
+    expect_agreement(folder, &User(node, token), "cluster transfer n3", 1);
     expect(node, "cluster demote n2 --force", 0, "would stop all writes");
     expect(node, "cluster remove n3", 0, "would leave 2 voters");
 
@@ -224,6 +229,81 @@ fn check_lost_members(cluster: &mut Cluster, token: &str, folder: &Path) {
         "would create a new cluster",
     );
     assert!(before == files(node.data_directory()));
+}
+
+/// Runs a command as a dry run, and then really. Both must have this exit code, and the same error.
+fn expect_agreement(folder: &Path, user: &User<'_>, line: &str, code: i32) {
+    let [dry, real] = [&format!("{line} --dry-run"), line].map(|line| {
+        let (found, output) = run_in(folder, user, line);
+        assert_eq!(found, code, "{line}: {output}");
+        output.lines().find(|it| it.starts_with("error:")).map(str::to_owned)
+    });
+    assert_eq!(dry, real, "{line}");
+}
+
+/// Commands in their order, with the exit code for a user who may only write under `app/`, and then for root.
+const AGREEING: &[(&str, i32, i32)] = &[
+    ("put app/a 1", 0, 0),
+    ("put other 1", 5, 0),
+    ("put app/a 1 --if-absent", 5, 4),
+    ("put app/a {\"a\"", 1, 1),
+    ("put app/b 1 --lease 2a", 5, 0),
+    ("put app/b 1 --lease 99", 3, 3),
+    ("touch app/new --ttl 1h", 3, 3),
+    ("touch app/a --ttl 1h", 0, 0),
+    (r#"patch app/a [{"op":"test","path":"","value":7}]"#, 5, 4),
+    ("patch app/new {}", 5, 3),
+    ("quota set q --prefix app/ --keys 2", 5, 0),
+    ("put app/third 1", 1, 1),
+    ("quota set rival --prefix app/ --keys 2", 5, 1),
+    ("quota set u --user nobody --keys 2", 5, 3),
+    ("quota remove q", 5, 0),
+    ("put app/a-key-that-is-long 1", 0, 0),
+    ("settings max-key-chars 16", 5, 0),
+    ("settings max-key-chars 0", 5, 2),
+    ("put app/a-key-that-is-long 2", 1, 1),
+    ("del app/a-key-that-is-long", 0, 1),
+    ("lease revoke 2a", 5, 0),
+    ("txn twice.txn", 5, 1),
+    ("txn inner.txn", 5, 4),
+    ("txn delete.txn", 5, 0),
+    ("cluster remove n1", 5, 9),
+    ("cluster demote n1 --force", 5, 9),
+    ("cluster remove n9", 5, 3),
+    ("cluster promote n1", 5, 0),
+    ("cluster transfer", 5, 1),
+    ("cluster transfer n1", 5, 0),
+    ("snapshot save backup", 5, 0),
+    ("auth user remove root", 5, 1),
+    ("auth role revoke ada read --prefix other/", 5, 3),
+    ("auth user remove ada", 5, 0),
+];
+
+#[test]
+fn dry_run_and_real_run_agree() {
+    let (cluster, folder) = (start(1), tempfile::tempdir().unwrap());
+    let (node, folder) = (&cluster.nodes()[0], folder.path());
+    wait_for_settings(node);
+    let token = User(node, "").auth("enable");
+    let root = User(node, &token);
+    let writer = root.add_user("ada", "write");
+    prepare(folder, &root);
+    for &(line, of_writer, of_root) in AGREEING {
+        expect_agreement(folder, &User(node, &writer), line, of_writer);
+        expect_agreement(folder, &root, line, of_root);
+    }
+}
+
+#[test]
+fn dry_run_hides_what_the_user_may_not_read() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    let writer = User(node, &User(node, "").auth("enable")).add_user("ada", "write");
+    let writer = User(node, &writer);
+    expect_success(writer.run("put app/a 1", ""));
+    let output = expect_success(writer.run("del app/a --dry-run -o json", ""));
+    let want = serde_json::json!({"deleted": null, "dry_run": true, "would": ["delete 'app/a' if it exists"]});
+    assert_eq!(serde_json::from_str::<serde_json::Value>(&output).unwrap(), want);
 }
 
 /// A new command fails this test until it has a tested dry run, or is listed as harmless.

@@ -2,6 +2,7 @@
 
 use remex_client::{Client, ClusterEvent, ClusterEvents, Error, LiveCluster, Sample};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT};
+use remex_testkit::wait;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cluster::users::User;
@@ -91,10 +92,7 @@ fn samples_have_the_requests_of_all_members_also_from_before_the_stream() {
     }
     let too_old = third.get("/v1/kv/app/0?rev=999999").unwrap();
     assert_eq!(text_at(&too_old, "/code"), "future_revision");
-    let mut is_complete = false;
-    let mut deadline = remex_testkit::cluster::Deadline::default();
-    while !is_complete {
-        assert!(deadline.pause(), "the samples lack requests");
+    wait::until("samples with all requests", || {
         let past = Events::open(&[first], None).try_find(|event| match event {
             ClusterEvent::Samples(samples) => Some(samples),
             _ => None,
@@ -103,8 +101,8 @@ fn samples_have_the_requests_of_all_members_also_from_before_the_stream() {
         let sum = |count: fn(&Sample) -> f64| past.iter().map(count).sum::<f64>();
         let sums = [sum(|it| it.total.reads), sum(|it| it.total.writes), sum(|it| it.total.errors)];
         assert!(past.windows(2).all(|pair| pair[1].time_ms == pair[0].time_ms + 1000));
-        is_complete = sums == [21.0, 20.0, 1.0];
-    }
+        sums == [21.0, 20.0, 1.0]
+    });
 
     let mut events = Events::open(&[first], None);
     let sample = events.sample(|sample| {

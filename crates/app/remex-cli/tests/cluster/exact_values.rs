@@ -4,9 +4,10 @@ use std::fs;
 
 use remex_client::{Batch, Client, ExactValue, List, Operations, Transaction, Watch};
 use remex_testkit::cluster::{Logs, Process, new_command};
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{binary, expect_success, put, run_on, start, wait_for, wait_for_settings};
+use crate::cluster::{binary, expect_success, put, run_on, start, wait_for_settings};
 
 /// Returns keys in order, with values that look alike in JSON.
 fn values() -> Vec<(String, ExactValue)> {
@@ -77,7 +78,7 @@ async fn commands_deliver_exact_values() {
     let command = remex(&["watch", "--prefix", "v/", "--initial", "--exec", script]);
     let watch = Process::launch(command, &Logs::new(directory, "watch")).unwrap();
     let types: String = values().iter().map(|(_, it)| format!("{}\n", it.is_json())).collect();
-    wait_for("command for each key", || watch.logs().stdout().unwrap() == types);
+    wait::until("command for each key", || watch.logs().stdout().unwrap() == types);
     let mut lines = Vec::new();
     for (key, value) in values() {
         assert_eq!(fs::read(directory.join(&key)).unwrap(), value.bytes()[..], "{key}");

@@ -8,12 +8,12 @@ use base64::engine::general_purpose::STANDARD;
 use remex_client::{Client, Export, Import};
 use remex_testkit::cluster::ports::free_address;
 use remex_testkit::cluster::{Logs, Node, Process, new_command};
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::cluster::browsing::etcd_put;
 use crate::cluster::{
-    CommandOutput, expect_success, get, put, run_on, start, start_small, wait_for,
-    wait_for_settings,
+    CommandOutput, expect_success, get, put, run_on, start, start_small, wait_for_settings,
 };
 
 fn import(node: &Node, folder: &Path, lines: &str, options: &[&str]) -> CommandOutput {
@@ -233,7 +233,7 @@ fn import_reads_the_export_of_consul() {
         let output = command.output().unwrap();
         output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
     };
-    wait_for("Consul", || consul(&["put", "app/"]).is_some());
+    wait::until("Consul", || consul(&["put", "app/"]).is_some());
     for arguments in [
         &["-flags=42", "app/db", r#"{"a": 1}"#][..],
         &["app/empty", ""],

@@ -5,8 +5,9 @@ use std::thread;
 use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
+use remex_testkit::wait;
 
-use crate::cluster::{cluster_id, get, prepare, put, run, wait_for, wait_voters};
+use crate::cluster::{cluster_id, get, prepare, put, run};
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -61,7 +62,7 @@ fn first_write_survives_leader_failure_for_any_start_order() {
             put(&cluster.nodes()[node], "color", "blue");
         }
         cluster.node(leader).start().unwrap();
-        wait_voters(&cluster, leader, &NAMES);
+        cluster.wait_voters(leader, &NAMES);
     }
 }
 
@@ -116,7 +117,7 @@ fn nodes_of_different_clusters_exit_when_they_share_a_join_list() {
         for node in 0..3 {
             cluster.node(node).start().unwrap();
         }
-        wait_for("common cluster of all nodes", || {
+        wait::until("common cluster of all nodes", || {
             cluster
                 .nodes()
                 .iter()

@@ -10,7 +10,6 @@ use crate::cluster::browsing::etcd_put;
 use crate::cluster::users::User;
 use crate::cluster::{
     binary, expect_success, get, put, restart_all, run_on, start, start_small, wait_for_settings,
-    wait_voters,
 };
 
 const LEAK: &str = "kQ7zX2mW9vB4";
@@ -85,7 +84,7 @@ fn forgotten_value_is_unreadable_on_all_nodes_and_leaves_new_data_directories() 
     fs::remove_dir_all(cluster.nodes()[2].data_directory()).unwrap();
     cluster.node(2).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, 2, &["n1", "n2", "n3"]);
+    cluster.wait_voters(2, &["n1", "n2", "n3"]);
     assert_unreadable(&cluster.nodes()[2]);
     assert!(!files_have_leak(cluster.nodes()[2].data_directory()));
 }

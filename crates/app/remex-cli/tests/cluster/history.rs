@@ -1,10 +1,11 @@
 //! `remex history`, `remex diff` and reads of the past, with real processes.
 
 use remex_client::{Browse, ChangeKind, Client, Diff, History, List, Moment, Revert};
+use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, put, run_on, start, text_at, wait_for, wait_for_settings};
+use crate::cluster::{expect_success, put, run_on, start, text_at, wait_for_settings};
 
 /// Returns the words of each line of a table, without the revision and the time.
 fn rows(table: &str) -> Vec<String> {
@@ -30,11 +31,11 @@ fn history_names_users_deletes_and_expiries_after_a_node_was_killed() {
         let reply = User(node, token).send(request);
         assert!(reply.status < 300, "{request}: {}", reply.text());
     }
-    wait_for("expiry", || User(node, &bob).send("GET /v1/kv/app/session").status == 404);
+    wait::until("expiry", || User(node, &bob).send("GET /v1/kv/app/session").status == 404);
     cluster.node(0).kill().unwrap();
 
     let reader = User(&cluster.nodes()[1], &alice);
-    wait_for("leader", || reader.send("GET /v1/kv/app/config").status == 200);
+    wait::until("leader", || reader.send("GET /v1/kv/app/config").status == 200);
     let session = reader.send("GET /v1/history/app/session").json().unwrap();
     let lease = session["items"][1]["lease"].as_str().unwrap();
     assert_eq!(
@@ -66,7 +67,7 @@ fn commands_compare_read_the_past_and_report_the_end_of_the_history() {
     let meta = || node.get("/v1/kv/app/text?meta").unwrap();
     put(node, "app/text", "one\ntwo\n");
     let (time, first) = (text_at(&meta(), "/time"), meta().json().unwrap()["revision"].to_string());
-    wait_for("later time", || {
+    wait::until("later time", || {
         put(node, "clock", "0");
         text_at(&node.get("/v1/kv/clock?meta").unwrap(), "/time") > time
     });
@@ -101,7 +102,7 @@ fn commands_compare_read_the_past_and_report_the_end_of_the_history() {
     }
 
     expect_success(run("settings history-revisions 2"));
-    wait_for("end of the history", || {
+    wait::until("end of the history", || {
         put(node, "clock", "0");
         run("diff app/new").stderr.contains("the history has no change to compare")
     });
@@ -170,7 +171,7 @@ fn end_of_the_history_does_not_blame_a_limit_that_was_raised_or_removed() {
     ] {
         let history = format!("history {prefix}key");
         expect_success(run(&format!("settings {limit} --prefix {prefix}")));
-        wait_for("end of the history", || {
+        wait::until("end of the history", || {
             put(node, &format!("{prefix}key"), "1");
             run(&history).stderr.contains("to keep more")
         });

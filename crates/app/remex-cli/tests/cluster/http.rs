@@ -1,8 +1,9 @@
 //! The native HTTP API on every node of a cluster, with and without a quorum.
 
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
-use crate::cluster::{get, send, start, text_at, wait_for};
+use crate::cluster::{get, send, start, text_at};
 
 /// JSON that a server must store unchanged, with its white space, order of members and digits.
 const JSON: &str = "{ \"replicas\": 3,  \"big\": 12345678901234567890, \"a\": 1.50 }";
@@ -193,7 +194,7 @@ fn accepted_connections_have_tcp_keepalive() {
     for address in [cluster.nodes()[0].address(), cluster.nodes()[0].peer_address()] {
         let stream = std::net::TcpStream::connect(address).unwrap();
         let ports = [address, stream.local_addr().unwrap()].map(|it| format!(":{:04X}", it.port()));
-        wait_for("keepalive timer", || {
+        wait::until("keepalive timer", || {
             std::fs::read_to_string("/proc/net/tcp").unwrap().lines().any(|line| {
                 let fields: Vec<&str> = line.split_whitespace().collect();
                 fields[1].ends_with(&ports[0])

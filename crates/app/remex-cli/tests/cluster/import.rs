@@ -5,7 +5,8 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::cluster::{Deadline, Logs, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
 use rustix::process::Signal;
 use serde_json::Value;
 
@@ -31,15 +32,8 @@ impl Etcd {
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         command.args(["--initial-cluster", &format!("default={peer}"), "--bcrypt-cost", "4"]);
         let process = Process::launch(command, &Logs::new(folder, name)).unwrap();
-        wait_until("etcd starts", || try_etcdctl(address, "get ready").is_ok());
+        wait::until("etcd starts", || try_etcdctl(address, "get ready").is_ok());
         Self { address, process }
-    }
-}
-
-fn wait_until(subject: &str, condition: impl Fn() -> bool) {
-    let mut deadline = Deadline::default();
-    while !condition() {
-        assert!(deadline.pause(), "timeout: {subject}");
     }
 }
 
@@ -139,15 +133,15 @@ fn import_follows_etcd_until_the_switch() {
     ]);
     let mut import = Process::launch(command, &Logs::new(folder, "import")).unwrap();
     let is_equal = || contents(remex, "").1 == contents(source, "").1;
-    wait_until("the copy", || import.logs().stderr().unwrap().contains("in sync"));
+    wait::until("the copy", || import.logs().stderr().unwrap().contains("in sync"));
 
     let second_lease = put_leased(source, "/second");
     etcdctl(source, &format!("lease revoke {first_lease}"));
-    wait_until("the changes", is_equal);
-    wait_until("the end of the lease", || !etcdctl(remex, "lease list").contains(&first_lease));
+    wait::until("the changes", is_equal);
+    wait::until("the end of the lease", || !etcdctl(remex, "lease list").contains(&first_lease));
 
     let missed_lease = etcdctl(source, "lease grant 600").split(' ').nth(1).unwrap().to_owned();
-    wait_until("the lease", || etcdctl(remex, "lease list").contains(&missed_lease));
+    wait::until("the lease", || etcdctl(remex, "lease list").contains(&missed_lease));
 
     // The import misses changes, because etcd restarts and compacts them.
     import.signal(Signal::STOP).unwrap();
@@ -158,7 +152,7 @@ fn import_follows_etcd_until_the_switch() {
         etcdctl(source, line);
     }
     import.signal(Signal::CONT).unwrap();
-    wait_until("the second copy", is_equal);
+    wait::until("the second copy", is_equal);
 
     etcdctl(source, "put /last 1");
     etcdctl(source, "user delete early");
@@ -239,10 +233,10 @@ fn etcdctl_saves_and_mirrors_remex() {
     let mut command = new_command("etcdctl");
     command.args([format!("--endpoints={remex}"), "make-mirror".into(), etcd.address.to_string()]);
     let _mirror = Process::launch(command, &Logs::new(folder, "mirror")).unwrap();
-    wait_until("the copy", || etcdctl(etcd.address, "get /a") == "/a\n1\n");
+    wait::until("the copy", || etcdctl(etcd.address, "get /a") == "/a\n1\n");
     etcdctl(remex, "del /a");
     etcdctl(remex, "put /b 2");
-    wait_until("the changes", || etcdctl(etcd.address, "get / --prefix") == "/b\n2\n");
+    wait::until("the changes", || etcdctl(etcd.address, "get / --prefix") == "/b\n2\n");
 }
 
 #[test]

@@ -5,10 +5,11 @@ use std::fs;
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
 use crate::cluster::{
-    cluster_id, expect_success, get, node_id, put, run_on, start, start_small, text_at, wait_for,
-    wait_for_log_line, wait_voters, write_filler_keys,
+    cluster_id, expect_success, get, node_id, put, run_on, start, start_small, text_at,
+    wait_for_log_line, write_filler_keys,
 };
 
 /// Returns the URL for clients.
@@ -37,14 +38,14 @@ fn node_joins_through_any_member_and_ignores_join_after_restart() {
     // The log no longer starts at the first entry, so a new node needs a snapshot.
     write_filler_keys(&cluster.nodes()[0]);
     join(&mut cluster, 0);
-    wait_voters(&cluster, 0, &["n1", "n2"]);
+    cluster.wait_voters(0, &["n1", "n2"]);
     // A node can join through a follower, and through an address for clients.
     join(&mut cluster, 1);
-    wait_voters(&cluster, 1, &["n1", "n2", "n3"]);
+    cluster.wait_voters(1, &["n1", "n2", "n3"]);
     let address = url(&cluster.nodes()[2]);
     let last = cluster.add(&["--join", &address]).unwrap();
     cluster.node(last).start().unwrap();
-    wait_voters(&cluster, 0, &["n1", "n2", "n3", "n4"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3", "n4"]);
     cluster.wait_ready().unwrap();
     let (id, last_id) = (cluster_id(&cluster.nodes()[0]), node_id(&cluster.nodes()[last]));
     for node in cluster.nodes() {
@@ -56,7 +57,7 @@ fn node_joins_through_any_member_and_ignores_join_after_restart() {
         cluster.node(node).start().unwrap();
         cluster.wait_ready().unwrap();
     }
-    wait_voters(&cluster, last, &["n1", "n2", "n3", "n4"]);
+    cluster.wait_voters(last, &["n1", "n2", "n3", "n4"]);
     assert_eq!(node_id(&cluster.nodes()[last]), last_id);
     assert_eq!(get(&cluster.nodes()[last], "color"), "blue");
 }
@@ -93,7 +94,7 @@ fn waiting_node_joins_when_it_is_added() {
     let peer = cluster.nodes()[waiting].peer_address().to_string();
     let printed = expect_success(run_on(&cluster.nodes()[0], &["cluster", "add", &peer]));
     assert!(printed.starts_with("n2 "), "{printed}");
-    wait_voters(&cluster, waiting, &["n1", "n2"]);
+    cluster.wait_voters(waiting, &["n1", "n2"]);
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[waiting], "color"), "blue");
     // A second `remex cluster add` for the same node changes nothing. The option `--wait` of `remex serve` has no
@@ -102,7 +103,7 @@ fn waiting_node_joins_when_it_is_added() {
     cluster.node(waiting).kill().unwrap();
     cluster.node(waiting).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, waiting, &["n1", "n2"]);
+    cluster.wait_voters(waiting, &["n1", "n2"]);
 }
 
 #[test]
@@ -118,7 +119,7 @@ fn cluster_add_accepts_node_of_empty_cluster_only() {
     let [empty, with_data] = [1, 2].map(|node: usize| url(&cluster.nodes()[node]));
 
     expect_success(run_on(&cluster.nodes()[0], &["cluster", "add", &empty]));
-    wait_voters(&cluster, 1, &["n1", "n2"]);
+    cluster.wait_voters(1, &["n1", "n2"]);
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[1], "color"), "blue");
 
@@ -130,7 +131,7 @@ fn cluster_add_accepts_node_of_empty_cluster_only() {
     }
     assert!(output.stderr.contains("--data-dir"), "no remedy: {}", output.stderr);
     assert_eq!(get(&cluster.nodes()[2], "color"), "red");
-    wait_voters(&cluster, 0, &["n1", "n2"]);
+    cluster.wait_voters(0, &["n1", "n2"]);
 }
 
 /// Checks that only this node has reported a repair, and only once.
@@ -153,7 +154,7 @@ fn node_with_lost_disk_rejoins_under_new_id() {
     put(&cluster.nodes()[0], "color", "blue");
     cluster.node(2).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, 0, &["n1", "n2", "n3"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3"]);
     assert_eq!(cluster_id(&cluster.nodes()[2]), id);
     assert_ne!(node_id(&cluster.nodes()[2]), old);
     assert_eq!(get(&cluster.nodes()[2], "color"), "blue");
@@ -180,7 +181,7 @@ fn node_with_lost_disk_does_not_count_for_quorum() {
     }
     cluster.node(1).start().unwrap();
     cluster.wait_ready().unwrap();
-    wait_voters(&cluster, 2, &["n1", "n2", "n3"]);
+    cluster.wait_voters(2, &["n1", "n2", "n3"]);
     assert_eq!(get(&cluster.nodes()[2], "color"), "blue");
 }
 
@@ -189,18 +190,18 @@ fn first_node_rejoins_without_addresses_after_disk_loss() {
     let mut cluster = start(1);
     join(&mut cluster, 0);
     join(&mut cluster, 0);
-    wait_voters(&cluster, 0, &["n1", "n2", "n3"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3"]);
     cluster.wait_ready().unwrap();
     put(&cluster.nodes()[0], "color", "blue");
     let (id, old) = (cluster_id(&cluster.nodes()[1]), node_id(&cluster.nodes()[0]));
     wipe(&mut cluster, 0);
     // The first node has no `--join` option, so it creates a new cluster before it finds its old one.
     cluster.node(0).start().unwrap();
-    wait_for("first node in its old cluster", || {
+    wait::until("first node in its old cluster", || {
         let view = cluster.nodes()[0].get("/v1/cluster").ok().and_then(|reply| reply.json().ok());
         view.is_some_and(|view| view["id"] == id.as_str())
     });
-    wait_voters(&cluster, 0, &["n1", "n2", "n3"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3"]);
     cluster.wait_ready().unwrap();
     assert_ne!(node_id(&cluster.nodes()[0]), old);
     assert_repair_was_reported(&cluster, 0);

@@ -6,11 +6,11 @@ use std::thread;
 use remex_client::{Client, Code, Options, Patch};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT};
 use remex_testkit::http::Reply;
+use remex_testkit::wait;
 
 use crate::cluster::users::User;
 use crate::cluster::{
-    expect_success, get, put, restart_all, run_on, send, start, text_at, wait_for,
-    wait_for_settings,
+    expect_success, get, put, restart_all, run_on, send, start, text_at, wait_for_settings,
 };
 
 const MERGE: (&str, &str) = ("content-type", "application/merge-patch+json");
@@ -59,7 +59,7 @@ fn retry_gets_first_result_on_every_node_after_leader_change_and_restart() {
     let check = |node: &Node| {
         let retry = |target, name, body| {
             let mut last = None;
-            wait_for("response to the patch", || {
+            wait::until("response to the patch", || {
                 last.insert(patch(node, target, &[OPERATIONS, ("idempotency-key", name)], body))
                     .status
                     < 500

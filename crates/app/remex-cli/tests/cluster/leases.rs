@@ -1,8 +1,9 @@
 //! Leases of real processes: they end in time, but never early, and survive failures of nodes.
 
 use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::wait;
 
-use crate::cluster::{expect_success, get, put, run_on, start, text_at, wait_for};
+use crate::cluster::{expect_success, get, put, run_on, start, text_at};
 
 /// The remaining time of a lease can increase by this much after a change of the leader.
 const LOST_MS: u64 = 1_500;
@@ -43,7 +44,7 @@ fn leased_keys_are_deleted_on_all_nodes_after_their_time() {
     }
     for node in cluster.nodes() {
         for key in ["short", "own-0", "own-1", "own-2"] {
-            wait_for("end of the lease", || !exists(node, key));
+            wait::until("end of the lease", || !exists(node, key));
         }
         assert_eq!(get(node, "long"), "leased");
         (0..3).for_each(|number| assert_eq!(get(node, &format!("renewed-{number}")), "2"));
@@ -62,7 +63,7 @@ fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
     let node = |cluster: &Cluster| cluster.wait_leader().unwrap();
     // Otherwise the remaining time could not show whether the whole time to live has started again.
     let mut before_ms = 20_000;
-    wait_for("lower remaining time", || {
+    wait::until("lower remaining time", || {
         before_ms = remaining_ms(&cluster.nodes()[0], &lease).unwrap();
         before_ms < 12_000
     });
@@ -71,7 +72,7 @@ fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
     cluster.node(leader).kill().unwrap();
     let other = (leader + 1) % 3;
     let mut after_ms = None;
-    wait_for("new leader", || {
+    wait::until("new leader", || {
         after_ms = remaining_ms(&cluster.nodes()[other], &lease);
         after_ms.is_some()
     });
@@ -82,7 +83,7 @@ fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
     cluster.wait_ready().unwrap();
     let restarted_ms = remaining_ms(&cluster.nodes()[leader], &lease).unwrap();
     assert!(restarted_ms <= before_ms + LOST_MS, "{restarted_ms} ms after {before_ms} ms");
-    wait_for("end of the lease", || !exists(&cluster.nodes()[0], "a"));
+    wait::until("end of the lease", || !exists(&cluster.nodes()[0], "a"));
 }
 
 #[test]
@@ -94,14 +95,14 @@ fn paused_leader_ends_no_renewed_lease() {
     let node = &cluster.nodes()[(old + 1) % 3];
     let keepalive = format!("/v1/leases/{renewed}/keepalive");
     // The other lease shows when the time to live has passed without a renewal.
-    wait_for("end of the other lease", || {
+    wait::until("end of the other lease", || {
         let reply = node.client().request("POST", &keepalive, &[], b"").unwrap();
         assert!(matches!(reply.status, 200 | 503 | 504), "{}", reply.text());
         remaining_ms(node, &other).is_none() && node.get("/v1/kv/other").unwrap().status == 404
     });
     cluster.nodes()[old].resume().unwrap();
     for node in cluster.nodes() {
-        wait_for("key of the renewed lease", || {
+        wait::until("key of the renewed lease", || {
             node.get("/v1/kv/renewed").is_ok_and(|reply| reply.status == 200)
         });
         assert!(!exists(node, "other"));
@@ -126,7 +127,7 @@ fn node_without_quorum_ends_no_lease() {
 
     (0..3).filter(|&node| node != leader).for_each(|node| cluster.node(node).start().unwrap());
     cluster.wait_ready().unwrap();
-    wait_for("end of the lease", || !exists(&cluster.nodes()[leader], "a"));
+    wait::until("end of the lease", || !exists(&cluster.nodes()[leader], "a"));
 }
 
 #[test]

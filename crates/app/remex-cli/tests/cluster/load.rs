@@ -6,10 +6,11 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, Deadline, SECRET, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT};
 use remex_testkit::history::History;
 use remex_testkit::linearizability::{Found, Outcome, check, check_revisions};
 use remex_testkit::recorded::RecordedClient;
+use remex_testkit::wait;
 
 /// Time limit of one request. An election can take longer, so the history also contains requests with an unknown outcome.
 const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
@@ -88,12 +89,11 @@ impl Load {
     /// Waits until this many more writes have been acknowledged.
     pub(crate) fn wait_writes(&self, writes: u64) {
         let goal = self.progress.acknowledged.load(Ordering::Relaxed) + writes;
-        let mut deadline = Deadline::default();
-        while self.progress.acknowledged.load(Ordering::Relaxed) < goal {
+        wait::until(&format!("{writes} writes"), || {
             let dead = self.clients.iter().any(JoinHandle::is_finished);
             assert!(!dead, "a client received an invalid response");
-            assert!(deadline.pause(), "{writes} writes took longer than {TEST_TIMEOUT:?}");
-        }
+            self.progress.acknowledged.load(Ordering::Relaxed) >= goal
+        });
     }
 
     /// Stops the clients, reads all written keys through every node, and checks the whole history. All nodes must be ready.

@@ -8,9 +8,10 @@ use std::process::Stdio;
 
 use remex_testkit::cluster::{Cluster, Logs, Node, Process, Signal, TEST_TIMEOUT, new_command};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::Value;
 
-use crate::cluster::{CommandOutput, binary, expect_success, run, start, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, run, start};
 
 /// Starts `remex` with all nodes of the cluster as endpoints. Its output is in the directory of the cluster.
 fn spawn(cluster: &Cluster, name: &str, arguments: &[&str]) -> Process {
@@ -63,7 +64,7 @@ fn wait_for_empty_store(node: &Node) {
         let page = node.get(target).unwrap().json().unwrap();
         page["items"].as_array().unwrap().len()
     };
-    wait_for("store without keys and leases", || {
+    wait::until("store without keys and leases", || {
         count("/v1/kv?prefix=") == 0 && count("/v1/leases") == 0
     });
 }
@@ -82,7 +83,7 @@ fn second_client_gets_lock_after_release() {
 
     let second = std::thread::scope(|scope| {
         let waiting = scope.spawn(|| post(node, "jobs", &[], r#"{"wait":"1m"}"#));
-        wait_for("waiting client", || waiters(node, "jobs") == 1);
+        wait::until("waiting client", || waiters(node, "jobs") == 1);
         assert_eq!(delete(node, &format!("/v1/locks/jobs?lease={lease}")), 200);
         waiting.join().unwrap()
     });
@@ -104,16 +105,16 @@ fn client_that_stops_waiting_leaves_no_key_and_no_lease() {
     // The client disconnects.
     let body = r#"{"wait":"10m"}"#;
     let stream = begin_post(node, body);
-    wait_for("waiting client", || waiters(node, "jobs") == 1);
+    wait::until("waiting client", || waiters(node, "jobs") == 1);
     drop(stream);
-    wait_for("removed key", || waiters(node, "jobs") == 0);
+    wait::until("removed key", || waiters(node, "jobs") == 0);
     // The timeout of the client is shorter than its wait.
     let (status, problem) = post(node, "jobs", &[("Remex-Timeout-Ms", "300")], body);
     assert_eq!(status, 409, "{problem}");
     assert_eq!(waiters(node, "jobs"), 0);
     // The command is interrupted.
     let waiting = spawn(&cluster, "waiting", &["lock", "jobs", "--wait", "10m", "--", "true"]);
-    wait_for("waiting client", || waiters(node, "jobs") == 1);
+    wait::until("waiting client", || waiters(node, "jobs") == 1);
     let mut waiting = waiting;
     waiting.signal(Signal::INT).unwrap();
     assert_eq!(waiting.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(130));
@@ -131,12 +132,14 @@ fn abandoned_request_keeps_the_key_of_another_request_with_its_lease() {
     node.client().request("POST", "/v1/leases", &[], br#"{"ttl":"1h","id":"2a"}"#).unwrap();
     let body = r#"{"wait":"10m","lease":"2a"}"#;
     let _retry = begin_post(node, body);
-    wait_for("waiting client", || waiters(node, "jobs") == 1);
+    wait::until("waiting client", || waiters(node, "jobs") == 1);
     let before = lock_state(node, "jobs");
     let delayed = begin_post(node, body);
-    wait_for("second write", || lock_state(node, "jobs")["revision"] != before["revision"]);
+    wait::until("second write", || lock_state(node, "jobs")["revision"] != before["revision"]);
     drop(delayed);
-    wait_for("end of the request", || node.metric("remex_http_streams", "").unwrap() == Some(1.0));
+    wait::until("end of the request", || {
+        node.metric("remex_http_streams", "").unwrap() == Some(1.0)
+    });
     assert_eq!(lock_state(node, "jobs")["waiters"], before["waiters"]);
     // A refused request removes the key, because the lease has never held the lock.
     assert_eq!(post(node, "jobs", &[], r#"{"lease":"2a"}"#).0, 409);
@@ -163,7 +166,7 @@ fn waiting_client_keeps_its_place_when_its_node_is_killed() {
     let script = "echo $REMEX_LOCK_REVISION";
     let mut waiting =
         spawn(&cluster, "waiting", &["lock", "jobs", "--wait", "10m", "--", "sh", "-c", script]);
-    wait_for("waiting client", || waiters(&cluster.nodes()[1], "jobs") == 1);
+    wait::until("waiting client", || waiters(&cluster.nodes()[1], "jobs") == 1);
     let place = lock_state(&cluster.nodes()[1], "jobs")["waiters"][0]["revision"].clone();
     // The client uses its first endpoint as long as that endpoint responds.
     cluster.node(0).kill().unwrap();
@@ -180,7 +183,7 @@ fn next_client_gets_lock_after_holder_is_killed() {
     let node = &cluster.nodes()[0];
     let mut holder =
         spawn(&cluster, "holder", &["lock", "jobs", "--ttl", "2s", "--", "sleep", "600"]);
-    wait_for("holder", || !lock_state(node, "jobs")["holder"].is_null());
+    wait::until("holder", || !lock_state(node, "jobs")["holder"].is_null());
     let revision = lock_state(node, "jobs")["holder"]["revision"].as_u64().unwrap();
     let refused = run_lock(node, &["jobs", "--", "true"]);
     assert_eq!(refused.code, Some(4), "{refused:?}");
@@ -231,7 +234,7 @@ fn only_one_client_holds_lock_while_leaders_are_killed() {
         text.lines().map(|line| line.parse().unwrap()).collect()
     };
     for killed in 1..=3 {
-        wait_for("critical sections", || revisions().len() >= killed * CLIENTS);
+        wait::until("critical sections", || revisions().len() >= killed * CLIENTS);
         let leader = cluster.wait_leader().unwrap();
         cluster.node(leader).kill().unwrap();
         cluster.node(leader).start().unwrap();
@@ -263,7 +266,7 @@ fn command_is_stopped_before_lock_is_lost() {
             "trap 'echo stopped' TERM; echo started; while :; do sleep 0.05; done",
         ],
     );
-    wait_for("command", || holder.logs().stdout().unwrap() == "started\n");
+    wait::until("command", || holder.logs().stdout().unwrap() == "started\n");
     // Without a node, the client cannot renew the lock.
     cluster.node(0).kill().unwrap();
     assert_eq!(holder.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
@@ -279,14 +282,14 @@ fn next_leader_is_elected_after_leader_stops() {
     let elect = |name: &str| spawn(&cluster, name, &["elect", "scheduler", "--value", name]);
     let observer = spawn(&cluster, "observer", &["elect", "scheduler", "--observe"]);
     let mut first = elect("first");
-    wait_for("leader", || observer.logs().stdout().unwrap() == "first\n");
+    wait::until("leader", || observer.logs().stdout().unwrap() == "first\n");
     let mut second = elect("second");
-    wait_for("candidate", || waiters(node, "scheduler") == 1);
+    wait::until("candidate", || waiters(node, "scheduler") == 1);
     assert_eq!(second.logs().stdout().unwrap(), "");
     first.signal(Signal::TERM).unwrap();
     assert_eq!(first.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(0));
-    wait_for("next leader", || observer.logs().stdout().unwrap() == "first\nsecond\n");
-    wait_for("result of the election", || second.logs().stdout().unwrap() == "second\n");
+    wait::until("next leader", || observer.logs().stdout().unwrap() == "first\nsecond\n");
+    wait::until("result of the election", || second.logs().stdout().unwrap() == "second\n");
     second.signal(Signal::INT).unwrap();
     assert_eq!(second.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(0));
     drop(observer);
@@ -306,7 +309,7 @@ fn lock_returns_exit_code_of_command_and_forwards_signals() {
     assert!(missing.stderr.contains("cannot run /nonexistent/command"), "{missing:?}");
     let script = "trap 'echo signal; exit 3' USR1; echo ready; while :; do sleep 0.05; done";
     let mut process = spawn(&cluster, "signals", &["lock", "jobs", "--", "sh", "-c", script]);
-    wait_for("command", || process.logs().stdout().unwrap() == "ready\n");
+    wait::until("command", || process.logs().stdout().unwrap() == "ready\n");
     process.signal(Signal::USR1).unwrap();
     assert_eq!(process.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(3));
     assert_eq!(process.logs().stdout().unwrap(), "ready\nsignal\n");
@@ -363,7 +366,7 @@ fn all_processes_of_command_end_before_next_holder_starts() {
             command.env("REMEX_ENDPOINTS", node.address().to_string());
             let logs = Logs::new(cluster.directory(), &format!("{shell}-{signal:?}"));
             let mut holder = Process::launch(command, &logs).unwrap();
-            wait_for("worker", || logs.stdout().unwrap().lines().count() == 2);
+            wait::until("worker", || logs.stdout().unwrap().lines().count() == 2);
             let ids: Vec<i32> =
                 logs.stdout().unwrap().lines().map(|id| id.trim().parse().unwrap()).collect();
             if let Some(signal) = signal {

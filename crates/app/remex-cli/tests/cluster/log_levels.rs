@@ -14,6 +14,7 @@ use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, new_command};
 use remex_testkit::{
     cluster::{Logs, Process, ports},
     http::HttpClient,
+    wait,
 };
 
 #[cfg(target_os = "linux")]
@@ -21,7 +22,7 @@ use rustix::process::Signal;
 
 #[cfg(target_os = "linux")]
 use crate::cluster::binary;
-use crate::cluster::{expect_success, get, prepare, put, run_on, start, wait_for, wait_voters};
+use crate::cluster::{expect_success, get, prepare, put, run_on, start};
 
 /// Returns the log lines above INFO.
 fn warnings_and_errors(node: &Node) -> Vec<String> {
@@ -60,7 +61,7 @@ fn normal_start_join_election_and_stop_log_nothing_above_info() {
     }
     let peer = cluster.nodes()[invited].peer_address().to_string();
     expect_success(run_on(&cluster.nodes()[0], &["cluster", "add", &peer]));
-    wait_voters(&cluster, 0, &["n1", "n2", "n3", "n4", "n5"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3", "n4", "n5"]);
     cluster.wait_ready().unwrap();
     // The leader stops gracefully, and another node becomes leader.
     let leader = cluster.wait_leader().unwrap();
@@ -79,7 +80,7 @@ fn stop_does_not_warn_about_requests_of_the_node_itself() {
     stop_all(&mut cluster);
     let node = cluster.node(0);
     node.start().unwrap();
-    wait_for("pending read", || {
+    wait::until("pending read", || {
         node.metric("remex_proposals_pending", "").is_ok_and(|pending| pending > Some(0.0))
     });
     node.terminate().unwrap();
@@ -93,7 +94,7 @@ fn unreachable_member_is_logged_as_warning_with_address() {
     let mut cluster = start(3);
     let address = cluster.nodes()[2].peer_address().to_string();
     cluster.node(2).kill().unwrap();
-    wait_for("warning with the address of the killed node", || {
+    wait::until("warning with the address of the killed node", || {
         let warnings = warnings_and_errors(&cluster.nodes()[0]);
         warnings.iter().any(|line| line.contains("WARN") && line.contains(&address))
     });
@@ -110,14 +111,14 @@ fn waiting_node_prints_next_step_before_it_serves() {
         cluster.nodes()[node].logs().stdout().unwrap().contains(text)
     };
     let others = cluster.nodes()[1].peer_address().to_string();
-    wait_for("next step on standard output", || {
+    wait::until("next step on standard output", || {
         has_printed(&cluster, 0, &others) && has_printed(&cluster, invited, "cluster add")
     });
     assert!(!has_printed(&cluster, 0, "serves") && !has_printed(&cluster, invited, "serves"));
     for node in [1, 2] {
         cluster.node(node).start().unwrap();
     }
-    wait_for("address for clients on standard output", || {
+    wait::until("address for clients on standard output", || {
         has_printed(&cluster, 0, " serves http://")
     });
     assert!(!has_printed(&cluster, invited, "serves"));
@@ -130,7 +131,7 @@ fn sighup_does_not_stop_node() {
     let pid = node.process_id().unwrap().to_string();
     for round in ["1", "2"] {
         assert!(new_command("kill").args(["-HUP", &pid]).status().unwrap().success());
-        wait_for("log line about SIGHUP", || {
+        wait::until("log line about SIGHUP", || {
             let log = node.logs().stderr().unwrap();
             log.matches("SIGHUP").count() >= round.parse().unwrap()
         });
@@ -168,15 +169,15 @@ fn node_survives_closed_terminal() {
     let (address, peers) = (ports::free_address().unwrap(), ports::free_address().unwrap());
     let line = format!("serve --data-dir data --listen {address} --peer-listen {peers}");
     let mut terminal = in_terminal(directory.path(), &line);
-    wait_for("ready node in a terminal", || is_ready(address));
+    wait::until("ready node in a terminal", || is_ready(address));
     terminal.kill().unwrap();
     // Each SIGHUP makes the node write a log line to the closed terminal.
     for _ in 0..3 {
         assert!(signal(directory.path(), "-HUP"));
-        wait_for("ready node without a terminal", || is_ready(address));
+        wait::until("ready node without a terminal", || is_ready(address));
     }
     assert!(signal(directory.path(), "-TERM"));
-    wait_for("exit of the node", || !signal(directory.path(), "-0"));
+    wait::until("exit of the node", || !signal(directory.path(), "-0"));
 }
 
 /// The program that reads the log hangs. Before the log had a queue, the node stopped after 64 KiB.
@@ -193,7 +194,7 @@ fn node_serves_while_standard_error_is_blocked() {
     );
     let logs = Logs::new(directory.path(), "node");
     let mut node = Process::start(Path::new("/bin/sh"), &["-c", &script], &logs).unwrap();
-    wait_for("ready node", || is_ready(address));
+    wait::until("ready node", || is_ready(address));
     let mut client = HttpClient::new(address, TEST_TIMEOUT);
     // The node logs each of these requests in more than 100 bytes, which is more than the pipe and the queue can hold.
     for _ in 0..6_000 {
@@ -217,10 +218,10 @@ fn dev_survives_sighup_but_stops_with_its_terminal() {
     let base = ports::free_address().unwrap().port();
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, base));
     let mut terminal = in_terminal(directory.path(), &format!("dev --nodes 1 --port-base {base}"));
-    wait_for("ready cluster in a terminal", || is_ready(address));
+    wait::until("ready cluster in a terminal", || is_ready(address));
     assert!(signal(directory.path(), "-HUP"));
     assert!(is_ready(address));
     terminal.kill().unwrap();
-    wait_for("exit of remex dev", || !signal(directory.path(), "-0"));
-    wait_for("free port", || TcpListener::bind(address).is_ok());
+    wait::until("exit of remex dev", || !signal(directory.path(), "-0"));
+    wait::until("free port", || TcpListener::bind(address).is_ok());
 }

@@ -5,10 +5,11 @@ use std::path::Path;
 use std::process::Stdio;
 
 use remex_testkit::cluster::{Cluster, Logs, Process, Signal, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
 use serde_json::Value;
 
 use super::users::User;
-use crate::cluster::{binary, start, wait_for};
+use crate::cluster::{binary, start};
 
 /// Starts a program in the directory of the cluster, with the words of a line as arguments.
 fn spawn(cluster: &Cluster, program: &Path, name: &str, line: &str) -> Process {
@@ -19,18 +20,13 @@ fn spawn(cluster: &Cluster, program: &Path, name: &str, line: &str) -> Process {
 }
 
 fn wait_for_output(process: &mut Process, text: &str) {
-    wait_for(text, || {
-        let exit = process.exit_status().unwrap();
-        let is_printed = process.logs().stdout().unwrap().contains(text);
-        assert!(is_printed || exit.is_none(), "{exit:?}\n{}", process.logs().tail());
-        is_printed
-    });
+    process.wait_until(text, |logs| logs.stdout().unwrap().contains(text)).unwrap();
 }
 
 fn wait_for_waiter(user: &User<'_>, name: &str) -> Value {
     let waiter =
         || user.send(&format!("GET /v1/locks/{name}")).json().unwrap()["waiters"][0].clone();
-    wait_for("waiting client", || !waiter().is_null());
+    wait::until("waiting client", || !waiter().is_null());
     waiter()
 }
 
@@ -61,7 +57,7 @@ fn commands_survive_rotation_of_their_token() {
     fs::write(&file, "").unwrap();
     root.auth(&format!("token revoke {}", old["id"].as_str().unwrap()));
     root.send("PUT /v1/kv/a second");
-    wait_for("refusal", || watch.logs().stderr().unwrap().contains("revoked"));
+    wait::until("refusal", || watch.logs().stderr().unwrap().contains("revoked"));
     fs::write(&file, new).unwrap();
 
     wait_for_output(&mut watch, "second");
@@ -69,7 +65,7 @@ fn commands_survive_rotation_of_their_token() {
     let state = root.send("GET /v1/locks/jobs").json().unwrap();
     let lease = format!("GET /v1/leases/{}", state["holder"]["lease"].as_str().unwrap());
     let mut last_ms = u64::MAX;
-    wait_for("renewal", || {
+    wait::until("renewal", || {
         let left_ms = root.send(&lease).json().unwrap()["remaining_ms"].as_u64().unwrap();
         left_ms > std::mem::replace(&mut last_ms, left_ms)
     });
@@ -107,7 +103,7 @@ fn candidate_joins_the_queue_again_after_its_lease_has_expired() {
     let first = wait_for_waiter(&user, "jobs");
     candidate.signal(Signal::STOP).unwrap();
     let lease = format!("GET /v1/leases/{}", first["lease"].as_str().unwrap());
-    wait_for("end of the lease", || user.send(&lease).status == 404);
+    wait::until("end of the lease", || user.send(&lease).status == 404);
     candidate.signal(Signal::CONT).unwrap();
     assert_ne!(wait_for_waiter(&user, "jobs")["lease"], first["lease"]);
     user.send(&format!("DELETE /v1/leases/{}", holder["lease"].as_str().unwrap()));

@@ -2,7 +2,9 @@
 
 use std::fs;
 
-use crate::cluster::{expect_success, run, run_on, start, wait_for};
+use remex_testkit::wait;
+
+use crate::cluster::{expect_success, run, run_on, start};
 
 const TIMEOUT: [&str; 2] = ["--timeout", "3s"];
 
@@ -14,7 +16,7 @@ fn commands_report_lost_quorum_with_next_steps() {
         cluster.node(node).kill().unwrap();
     }
     let survivor = &cluster.nodes()[0];
-    wait_for("lost quorum in the cluster view", || {
+    wait::until("lost quorum in the cluster view", || {
         let view = survivor.get("/v1/cluster").unwrap().json().unwrap();
         view["leader"].is_null() && view["quorum"]["reachable"] == 1
     });
@@ -60,14 +62,14 @@ fn status_names_members_that_run_without_data() {
         cluster.node(node).start().unwrap();
     }
     for node in cluster.nodes() {
-        wait_for("hint about cluster recovery", || {
+        wait::until("hint about cluster recovery", || {
             let status = run_on(node, &["status"]);
             let parts = ["data", "remex cluster recover --help"];
             status.code == Some(8) && parts.iter().all(|part| status.stderr.contains(part))
         });
     }
     // The hint also appears while the node has heard from only one of the two.
-    wait_for("both members without data", || {
+    wait::until("both members without data", || {
         let status = run_on(&cluster.nodes()[2], &["status"]);
         status.stderr.contains("n1, n2: running without data; start with the data")
     });

@@ -3,13 +3,12 @@
 use std::thread;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, Deadline, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
 use remex_testkit::http::{HttpClient, Reply};
+use remex_testkit::wait;
 
 use crate::cluster::load::Load;
-use crate::cluster::{
-    expect_success, get, put, run_on, start, start_small, wait_for, wait_for_log_line, wait_voters,
-};
+use crate::cluster::{expect_success, get, put, run_on, start, start_small, wait_for_log_line};
 
 /// Exit code of a removed node and of a refused change that would lose the quorum.
 const PROTECTED: i32 = 9;
@@ -55,31 +54,28 @@ impl ChangingCluster {
     /// temporary error, like an operator.
     fn change(&mut self, change: &Change) {
         self.kill_during(change);
-        let mut deadline = Deadline::default();
-        loop {
+        wait::until("the membership change", || {
             let node = self.members[self.random.usize(..self.members.len())];
             match (request_change(&self.cluster, node, change), change) {
-                (Some(reply), Change::Add(_)) if matches!(reply.status, 200 | 202) => break,
-                (Some(reply), Change::Remove(_)) if matches!(reply.status, 200 | 404) => break,
+                (Some(reply), Change::Add(_)) if matches!(reply.status, 200 | 202) => return Ok(()),
+                (Some(reply), Change::Remove(_)) if matches!(reply.status, 200 | 404) => {
+                    return Ok(());
+                }
                 (Some(reply), _) => {
                     let retried = matches!(reply.status, 409 | 429 | 503 | 504);
                     assert!(retried, "{}: {}", reply.status, reply.text());
                 }
                 (None, _) => {}
             }
-            assert!(
-                deadline.pause(),
-                "the membership change never succeeds\n{}",
-                self.cluster.log_tails()
-            );
-        }
+            Err(self.cluster.log_tails())
+        });
         match change {
             Change::Add(number) => self.members.push(*number),
             Change::Remove(number) => self.members.retain(|member| member != number),
         }
         let names = self.names();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        wait_voters(&self.cluster, self.members[0], &names);
+        self.cluster.wait_voters(self.members[0], &names);
     }
 
     /// Sends the request once, and kills the leader up to 250 ms later.
@@ -176,7 +172,7 @@ fn removed_node_exits_with_reason_when_restarted() {
     // The node is removed while it is stopped, so it learns about its removal only after it starts.
     let name = format!("n{}", removed + 1);
     cluster.node(removed).kill().unwrap();
-    wait_for("cluster view with 2 reachable voters", || {
+    wait::until("cluster view with 2 reachable voters", || {
         let view = cluster.nodes()[leader].get("/v1/cluster").unwrap().json().unwrap();
         view["quorum"]["reachable"] == 2
     });
@@ -212,7 +208,7 @@ fn refused_membership_changes_have_distinct_exit_codes() {
     let down = (leader + 1) % 3;
     let rest = (leader + 2) % 3;
     cluster.node(down).kill().unwrap();
-    wait_for("cluster view with 2 reachable voters", || {
+    wait::until("cluster view with 2 reachable voters", || {
         let view = cluster.nodes()[leader].get("/v1/cluster").unwrap().json().unwrap();
         view["quorum"]["reachable"] == 2
     });

@@ -68,17 +68,13 @@ mod version;
 mod watch;
 
 use std::fs;
-use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::path::Path;
 
-use remex_testkit::cluster::{
-    Cluster, Deadline, Node, Plan, TEST_TIMEOUT, new_command, wait_for_log_line,
-};
+use remex_testkit::cluster::{Cluster, CommandOutput, Node, Plan, new_command, wait_for_log_line};
 use remex_testkit::http::{HttpClient, Reply};
+use remex_testkit::wait;
 
-fn binary() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_remex"))
-}
+use crate::binary;
 
 /// Starts a cluster and waits until all nodes are ready.
 fn start(nodes: usize) -> Cluster {
@@ -91,7 +87,7 @@ fn prepare(nodes: usize) -> Cluster {
 }
 
 fn plan(nodes: usize) -> Plan {
-    Plan { binary: PathBuf::from(binary()), nodes, arguments: Vec::new() }
+    Plan::new(binary(), nodes, &[])
 }
 
 /// Small segments and buffers. The leader keeps no log entries for lagging followers, so a follower that misses a few
@@ -110,19 +106,12 @@ const SMALL_LIMITS: [&str; 10] = [
 ];
 
 fn small_plan(nodes: usize) -> Plan {
-    Plan { arguments: SMALL_LIMITS.map(str::to_owned).to_vec(), ..plan(nodes) }
+    Plan::new(binary(), nodes, &SMALL_LIMITS)
 }
 
 /// Starts a cluster with [`SMALL_LIMITS`].
 fn start_small(nodes: usize) -> Cluster {
     Cluster::start(&small_plan(nodes)).unwrap()
-}
-
-#[derive(Debug)]
-struct CommandOutput {
-    code: Option<i32>,
-    stdout: String,
-    stderr: String,
 }
 
 /// Runs a client command with this node as its endpoint.
@@ -133,14 +122,7 @@ fn run_on(node: &Node, arguments: &[&str]) -> CommandOutput {
 
 /// Runs the program `remex` until it exits.
 fn run(arguments: &[&str]) -> CommandOutput {
-    let mut command = new_command(binary());
-    let output = command.args(arguments).stdin(Stdio::null()).output().unwrap();
-    let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-    CommandOutput {
-        code: output.status.code(),
-        stdout: text(&output.stdout),
-        stderr: text(&output.stderr),
-    }
+    new_command(binary()).args(arguments).output().unwrap().into()
 }
 
 /// Returns the standard output of a command that must succeed.
@@ -149,30 +131,9 @@ fn expect_success(output: CommandOutput) -> String {
     output.stdout
 }
 
-/// Waits until a node reports exactly these members, all of them voters.
-fn wait_voters(cluster: &Cluster, node: usize, names: &[&str]) {
-    let mut last = String::new();
-    let mut deadline = Deadline::default();
-    loop {
-        let view =
-            cluster.nodes()[node].get("/v1/cluster").ok().and_then(|reply| reply.json().ok());
-        if let Some(view) = view {
-            let members = view["members"].as_array().cloned().unwrap_or_default();
-            let mut known: Vec<&str> = members.iter().filter_map(|m| m["name"].as_str()).collect();
-            known.sort_unstable();
-            let all_vote = members.iter().all(|member| member["role"] == "voter");
-            if known == names && all_vote && view["changing"] == false {
-                return;
-            }
-            last = view.to_string();
-        }
-        assert!(deadline.pause(), "members are not {names:?}: {last}\n{}", cluster.log_tails());
-    }
-}
-
 /// Waits until a new cluster has stored its first settings. It then has the cluster version for sessions.
 fn wait_for_settings(node: &Node) {
-    wait_for("first settings", || node.get("/v1/settings/max-key-chars").unwrap().status == 200);
+    wait::until("first settings", || node.get("/v1/settings/max-key-chars").unwrap().status == 200);
 }
 
 /// Kills all nodes, starts them again, and waits until they are ready.
@@ -196,7 +157,7 @@ fn write_filler_keys(node: &Node) {
         assert!(matches!(reply.status, 200 | 201), "{}: {}", reply.status, reply.text());
     }
     let first = |node: &Node| node.metric("remex_log_first_index", "").unwrap().unwrap_or(0.0);
-    wait_for("removed log segments", || first(node) > 100.0);
+    wait::until("removed log segments", || first(node) > 100.0);
 }
 
 /// Number of keys that [`write_filler_keys`] writes.
@@ -244,12 +205,4 @@ fn cluster_id(node: &Node) -> String {
 /// Sends a request without a body. Any response status is accepted.
 fn send(client: &mut HttpClient, method: &str, target: &str, headers: &[(&str, &str)]) -> Reply {
     client.request(method, target, headers, b"").unwrap()
-}
-
-/// Repeats a check until its result is true. Fails after [`TEST_TIMEOUT`].
-fn wait_for(condition: &str, mut is_true: impl FnMut() -> bool) {
-    let mut deadline = Deadline::default();
-    while !is_true() {
-        assert!(deadline.pause(), "no {condition} after {TEST_TIMEOUT:?}");
-    }
 }

@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use remex_testkit::cluster::{Cluster, Node, Plan, SECRET};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
-use crate::cluster::{expect_success, get, plan, put, run, run_on, start, wait_for};
+use crate::cluster::{expect_success, get, plan, put, run, run_on, start};
 
 /// Returns the rows of `docs/reference/metrics.md`: name, type and labels.
 fn documented_metrics() -> BTreeMap<String, (String, String)> {
@@ -60,8 +61,8 @@ fn metrics_match_their_documentation() {
     cluster.node(down).kill().unwrap();
     let name = format!("n{}", down + 1);
     let leader = &cluster.nodes()[leader];
-    wait_for("quorum margin of 0", || one(leader, "remex_quorum_margin", "") == Some(0.0));
-    wait_for("disconnected peer in the metrics", || {
+    wait::until("quorum margin of 0", || one(leader, "remex_quorum_margin", "") == Some(0.0));
+    wait::until("disconnected peer in the metrics", || {
         one(leader, "remex_peer_connected", &name) == Some(0.0)
     });
 }
@@ -76,12 +77,12 @@ fn status_prints_how_many_voters_can_fail() {
     let leader = cluster.wait_leader().unwrap();
     let (down, rest) = ((leader + 1) % 3, (leader + 2) % 3);
     cluster.node(down).kill().unwrap();
-    wait_for("status with 2 of 3 voters", || {
+    wait::until("status with 2 of 3 voters", || {
         let output = status(&cluster, rest);
         output.code == Some(0) && output.stdout.contains("2 of 3 voters reachable; can lose none")
     });
     cluster.node(leader).kill().unwrap();
-    wait_for("status with a lost quorum", || {
+    wait::until("status with a lost quorum", || {
         let output = status(&cluster, rest);
         output.code == Some(8) && output.stdout.contains("LOST")
     });
@@ -99,7 +100,7 @@ fn status_prints_how_many_voters_can_fail() {
     let output = waiting.join().unwrap();
     assert_eq!(output.code, Some(0), "{output:?}");
     assert_eq!(output.stdout.matches(" ready").count(), 3, "{output:?}");
-    wait_for("status with 3 of 3 voters", || {
+    wait::until("status with 3 of 3 voters", || {
         status(&cluster, down).stdout.contains("can lose 1 more")
     });
 }
@@ -144,7 +145,7 @@ fn json_logs_have_documented_fields_and_no_values() {
     let reply = client.request("PUT", "/v1/kv/bad", &json, bad.as_bytes()).unwrap();
     assert_eq!(reply.status, 400);
     // At level TRACE, the node logs refused requests without their bodies.
-    wait_for("DEBUG lines in the log", || debug_lines(node) >= 2);
+    wait::until("DEBUG lines in the log", || debug_lines(node) >= 2);
     let level = node.client().request("PUT", "/v1/log-level", &[], b"loud").unwrap();
     assert_eq!(level.status, 400, "{}", level.text());
     let level = node.get("/v1/log-level").unwrap().json().unwrap();

@@ -6,8 +6,9 @@ use std::path::Path;
 use std::process::Stdio;
 
 use remex_testkit::cluster::{Logs, Process, free_address, new_command};
+use remex_testkit::wait;
 
-use crate::cluster::{binary, expect_success, run, run_on, start, wait_for};
+use crate::cluster::{binary, expect_success, run, run_on, start};
 
 /// One process of nginx on loopback, with all its files in one folder.
 pub(super) struct Nginx {
@@ -31,7 +32,7 @@ impl Nginx {
         command.arg("-p").arg(folder).args(["-c", "nginx.conf"]);
         let process = Process::launch(command, &Logs::new(folder, "nginx"))
             .expect("this test needs `nginx`: see .ci/install-tools");
-        wait_for("nginx", || TcpStream::connect(address).is_ok());
+        wait::until("nginx", || TcpStream::connect(address).is_ok());
         Self { address, _process: process }
     }
 }

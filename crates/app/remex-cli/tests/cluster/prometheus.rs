@@ -7,11 +7,12 @@ use std::process::Command;
 
 use remex_testkit::cluster::{Cluster, Logs, Process, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::Value;
 use yaml_rust2::{Yaml, YamlLoader};
 
 use super::tls::{init, launch, remex_on};
-use super::{binary, expect_success, prepare, put, send, wait_for};
+use super::{binary, expect_success, prepare, put, send};
 
 const GUIDE: &str = include_str!("../../../../../docs/how-to/monitoring.md");
 
@@ -145,7 +146,7 @@ fn dashboard_and_alerts_query_only_series_and_labels_of_a_real_cluster() {
     for target in ["/v1/kv", "/v1/batch", "/v1/txn", "/version"] {
         send(&mut node.client(), "GET", target, &[]);
     }
-    wait_for("round trip", || node.metric("remex_peer_rtt_seconds", "").unwrap().is_some());
+    wait::until("round trip", || node.metric("remex_peer_rtt_seconds", "").unwrap().is_some());
     let mut metrics = node.get("/metrics").unwrap().text();
     // The status 5xx appears with the first such response.
     (1..3).for_each(|offset| cluster.node((leader + offset) % 3).kill().unwrap());
@@ -214,7 +215,7 @@ fn configure_prometheus(cluster: &Cluster, dir: &str) {
 fn wait_for_result(prometheus: &mut HttpClient, expression: &str) {
     let expression = expression.replace("$job", "remex").replace("$__rate_interval", "1m");
     let escaped: String = expression.bytes().map(|byte| format!("%{byte:02X}")).collect();
-    wait_for(&format!("result of {expression}"), || {
+    wait::until(&format!("result of {expression}"), || {
         let Ok(reply) = prometheus.get(&format!("/api/v1/query?query={escaped}")) else {
             return false;
         };

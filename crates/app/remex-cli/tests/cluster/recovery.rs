@@ -7,8 +7,9 @@ use std::process::Stdio;
 use std::thread;
 
 use remex_testkit::cluster::{Cluster, Node, Plan, new_command};
+use remex_testkit::wait;
 
-use crate::cluster::{binary, expect_success, get, put, run, start, wait_for};
+use crate::cluster::{binary, expect_success, get, put, run, start};
 
 fn data_directory(node: &Node) -> String {
     node.data_directory().display().to_string()
@@ -41,7 +42,7 @@ fn recover_requires_newest_term_not_longest_log() {
     let (isolated_leader, join) = (0, cluster.nodes()[0].peer_address().to_string());
     let others = [(); 2].map(|()| cluster.add(&["--join", &join]).unwrap());
     others.into_iter().for_each(|other| cluster.node(other).start().unwrap());
-    (0..3).for_each(|node| super::wait_voters(&cluster, node, &["n1", "n2", "n3"]));
+    (0..3).for_each(|node| cluster.wait_voters(node, &["n1", "n2", "n3"]));
     put(&cluster.nodes()[0], "color", "blue");
     for other in others {
         cluster.node(other).kill().unwrap();
@@ -52,7 +53,7 @@ fn recover_requires_newest_term_not_longest_log() {
     thread::scope(|scope| {
         let node = &cluster.nodes()[isolated_leader];
         let mut sent = 0.0;
-        wait_for("uncommitted log entries", || {
+        wait::until("uncommitted log entries", || {
             sent += 1.0;
             let mut client = node.client();
             let target = format!("/v1/kv/never/{sent}");

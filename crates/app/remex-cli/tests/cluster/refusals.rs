@@ -6,10 +6,11 @@ use std::net::TcpStream;
 use remex_client::Finding;
 use remex_model::{ClusterVersion, SupportedVersions};
 use remex_testkit::cluster::Node;
+use remex_testkit::wait;
 
 use crate::cluster::doctor::{Doctor, run_fix};
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, prepare, put, run_on, start, wait_for, wait_for_settings};
+use crate::cluster::{expect_success, prepare, put, run_on, start, wait_for_settings};
 
 fn is_refusing(node: &Node, cause: &str) -> bool {
     node.metric("remex_refusing", &format!("cause=\"{cause}\"")).unwrap() == Some(1.0)
@@ -17,10 +18,10 @@ fn is_refusing(node: &Node, cause: &str) -> bool {
 
 /// Checks the metric of the refusing node, and `remex doctor` and `remex status` through the asked node.
 fn expect_visible(refusing: &Node, asked: &Node, cause: &str) -> Finding {
-    wait_for(cause, || is_refusing(refusing, cause));
+    wait::until(cause, || is_refusing(refusing, cause));
     let finding = Doctor::of(asked).find(cause);
     let line = format!("\n! {}; see: ", finding.title);
-    wait_for(&line, || {
+    wait::until(&line, || {
         run_on(asked, &["status", "-o", "table"]).stdout.matches(&line).count() == 1
     });
     finding
@@ -51,7 +52,7 @@ fn alarms_and_the_refusals_of_one_follower_are_visible_through_the_leader() {
 
     let user = User(follower, "");
     expect_success(user.run("quota set closed --prefix app/ --rate 0", ""));
-    wait_for("refused read", || user.send("GET /v1/kv/app/a").status == 429);
+    wait::until("refused read", || user.send("GET /v1/kv/app/a").status == 429);
     let finding = expect_visible(follower, leader, "rate_limited");
     assert_eq!(finding.member.as_deref(), Some(follower.name()));
     assert!(run_fix(&finding, &cluster).contains("closed"));
@@ -68,7 +69,7 @@ fn quota_is_visible_when_it_refuses_or_is_used_up_and_only_root_sees_its_name() 
     assert_eq!(user.send("PUT /v1/kv/hr/a too long").status, 507);
     assert!(expect_visible(node, node, "quota_exceeded").detail.contains("`hr/`"));
     expect_success(user.run("quota set payroll --prefix hr/ --keys 1 --leases 0", ""));
-    wait_for("end of the finding", || !is_refusing(node, "quota_exceeded"));
+    wait::until("end of the finding", || !is_refusing(node, "quota_exceeded"));
     put(node, "hr/a", "1");
     assert!(expect_visible(node, node, "quota_exceeded").detail.contains("1 of 1 keys"));
 
@@ -115,7 +116,7 @@ fn full_table_of_erased_keys_is_visible_before_it_refuses_a_request() {
             assert_eq!(reply.status, 200, "{}", reply.text());
         }
     }
-    wait_for("finding", || root.send("GET /v1/doctor").text().contains("forget_table_full"));
+    wait::until("finding", || root.send("GET /v1/doctor").text().contains("forget_table_full"));
 }
 
 #[test]
@@ -132,7 +133,7 @@ fn exhausted_streams_and_connections_are_visible() {
     // A connection is in use once the node has asked for the body. Before that, the next connection would replace it.
     let head = "PUT /v1/kv/a HTTP/1.1\r\nhost: localhost\r\nexpect: 100-continue\r\ncontent-length: 1\r\n\r\n";
     let mut busy = Vec::new();
-    wait_for("refused connection", || {
+    wait::until("refused connection", || {
         let (mut stream, mut status) = (TcpStream::connect(node.address()).unwrap(), [0; 12]);
         stream.write_all(head.as_bytes()).unwrap();
         stream.read_exact(&mut status).unwrap();
@@ -152,7 +153,7 @@ fn learner_is_visible_until_its_promotion_and_so_is_a_missing_leader() {
     let [voter, learner] = [0, added].map(|it| &cluster.nodes()[it]);
     let change = |line: String| expect_success(User(voter, "").run(&line, ""));
     change(format!("cluster add {} --learner", learner.peer_address()));
-    wait_for("refused put", || {
+    wait::until("refused put", || {
         User(learner, "").send(r#"POST /v3/kv/put {"key":"YQ=="}"#).text().contains("for learner")
     });
     expect_visible(learner, voter, "learner");
@@ -160,7 +161,7 @@ fn learner_is_visible_until_its_promotion_and_so_is_a_missing_leader() {
     put(learner, "a", "1");
     assert!(!is_refusing(learner, "learner"));
     cluster.node(0).kill().unwrap();
-    wait_for("no_leader", || is_refusing(&cluster.nodes()[added], "no_leader"));
+    wait::until("no_leader", || is_refusing(&cluster.nodes()[added], "no_leader"));
 }
 
 #[test]
@@ -175,13 +176,13 @@ fn missing_cluster_version_is_visible_until_all_members_support_it() {
     cluster.node(0).wait_ready().unwrap();
     let increment = |node: &Node| User(node, "").send("PATCH /v1/kv/a?incr");
     let node = &cluster.nodes()[0];
-    wait_for("refused patch", || increment(node).text().contains("needs cluster version"));
+    wait::until("refused patch", || increment(node).text().contains("needs cluster version"));
     assert!(is_refusing(node, "cluster_version"));
-    wait_for("warning", || {
+    wait::until("warning", || {
         run_on(node, &["status", "-o", "table"]).stdout.contains("need a higher cluster version")
     });
     cluster.node(2).start().unwrap();
-    wait_for("patch", || increment(&cluster.nodes()[0]).status < 300);
+    wait::until("patch", || increment(&cluster.nodes()[0]).status < 300);
     assert!(!is_refusing(&cluster.nodes()[0], "cluster_version"));
 }
 

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use remex_client::{Client, Lock, LockGuard};
 use remex_testkit::cluster::{Logs, Node, Process, TEST_TIMEOUT};
+use remex_testkit::wait;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
-use crate::cluster::{binary, expect_success, put, run, run_on, start, wait_for};
+use crate::cluster::{binary, expect_success, put, run, run_on, start};
 
 fn revision(node: &Node) -> u64 {
     node.get("/v1/kv/app/color?meta").unwrap().json().unwrap()["revision"].as_u64().unwrap()
@@ -19,7 +20,7 @@ fn queue(runtime: &Runtime, client: &Client, name: &'static str) -> JoinHandle<L
     let (own, options) = (client.clone(), Lock { wait: TEST_TIMEOUT, ..Lock::default() });
     let waiter = runtime.spawn(async move { own.lock(name, &options).await.unwrap() });
     let state = || runtime.block_on(client.lock_state(name)).unwrap();
-    wait_for("a waiting client", || state().waiters.len() == 1);
+    wait::until("a waiting client", || state().waiters.len() == 1);
     waiter
 }
 
@@ -53,7 +54,7 @@ fn clients_of_former_cluster_notice_the_restore() {
     let arguments = ["watch", "--prefix", "app/", "--initial", "-o", "json", "-e", &url];
     let watch = Process::start(binary(), &arguments, &Logs::new(&folder, "watch")).unwrap();
     let printed = || watch.logs().stdout().unwrap();
-    wait_for("first keys", || printed().contains("app/vanishes") && color().is_some());
+    wait::until("first keys", || printed().contains("app/vanishes") && color().is_some());
 
     // The first lock is free after the restore, and the second one has the holder of the snapshot.
     let _lost_holder = lock("new");
@@ -66,7 +67,7 @@ fn clients_of_former_cluster_notice_the_restore() {
     node.start().unwrap();
     node.wait_ready().unwrap();
 
-    wait_for("restored keys", || printed().contains("saved") && color().unwrap() == "saved");
+    wait::until("restored keys", || printed().contains("saved") && color().unwrap() == "saved");
     assert_eq!(cache.values().keys().collect::<Vec<_>>(), ["app/color"]);
     let summary = |line: &str| {
         let event: serde_json::Value = serde_json::from_str(line).unwrap();
@@ -86,7 +87,7 @@ fn clients_of_former_cluster_notice_the_restore() {
         put(node, "app/color", "new");
         assert_eq!(send("PUT", "/v1/kv/app/color", &[("if-match", &tag)]).status, 412);
     }
-    wait_for("new changes", || printed().contains("new") && color().unwrap() == "new");
+    wait::until("new changes", || printed().contains("new") && color().unwrap() == "new");
 
     let holder = async {
         lost_holder.lost(Duration::ZERO).await;

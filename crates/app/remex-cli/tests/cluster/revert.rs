@@ -4,13 +4,12 @@ use std::thread;
 
 use remex_testkit::cluster::{Node, new_command};
 use remex_testkit::http::Reply;
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::cluster::browsing::etcd_put;
 use crate::cluster::users::User;
-use crate::cluster::{
-    binary, expect_success, get, put, start, text_at, wait_for, wait_for_settings,
-};
+use crate::cluster::{binary, expect_success, get, put, start, text_at, wait_for_settings};
 
 fn post(user: &User<'_>, body: &Value) -> Reply {
     user.send(&format!("POST /v1/revert {body}"))
@@ -148,7 +147,7 @@ fn applied_revert_has_the_earlier_state_despite_concurrent_writers_and_retries()
             for number in 0..60 {
                 let method = if number % 2 == 0 { "DELETE" } else { "PUT" };
                 let request = format!("{method} /v1/kv/app/{:05}", number % 25);
-                wait_for("write", || User(b, "").send(&request).status < 300);
+                wait::until("write", || User(b, "").send(&request).status < 300);
             }
         });
         // A revert can lose against the writer, or time out on a busy machine. At least one must succeed.
@@ -165,7 +164,7 @@ fn applied_revert_has_the_earlier_state_despite_concurrent_writers_and_retries()
         while !writer.is_finished() {
             revert();
         }
-        wait_for("revert", revert);
+        wait::until("revert", revert);
     });
 
     put(a, "app/00001", "1");

@@ -9,7 +9,8 @@ use std::thread;
 use std::time::Duration;
 
 use remex_client::{Client, Put};
-use remex_testkit::cluster::{Cluster, Deadline, Plan, SECRET};
+use remex_testkit::cluster::{Cluster, Plan, SECRET};
+use remex_testkit::wait;
 use tokio::runtime::Builder;
 
 use crate::cluster::{binary, plan, run, start};
@@ -33,10 +34,8 @@ impl Progress {
     fn wait(&self, library: u64, commands: u64) {
         let now = || (self.library.load(Ordering::Relaxed), self.commands.load(Ordering::Relaxed));
         let begin = now();
-        let mut deadline = Deadline::default();
-        while now().0 < begin.0 + library || now().1 < begin.1 + commands {
-            assert!(deadline.pause(), "clients make no progress: {begin:?} → {:?}", now());
-        }
+        wait::until("requests of the library", || now().0 >= begin.0 + library);
+        wait::until("requests of commands", || now().1 >= begin.1 + commands);
     }
 
     fn is_running(&self) -> bool {

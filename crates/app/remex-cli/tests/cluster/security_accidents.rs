@@ -3,9 +3,10 @@
 use std::fs;
 
 use remex_testkit::cluster::{Node, TEST_TIMEOUT};
+use remex_testkit::wait;
 
 use super::tls::{init, launch, remex, remex_on, start_with};
-use super::{expect_success, prepare, wait_for};
+use super::{expect_success, prepare};
 
 /// Starts a node that must exit with this code, and returns its last line.
 fn refused(node: &mut Node, flags: &str, code: i32) -> String {
@@ -71,7 +72,7 @@ fn node_with_lost_disk_replaces_its_member_with_a_valid_token() {
 fn start_errors_that_can_pass_have_exit_code_1() {
     let mut cluster = prepare(1);
     let dir = init(&cluster, "--node n1 --ttl 1ms");
-    wait_for("expiry", || {
+    wait::until("expiry", || {
         remex(&format!("cert show {dir}/n1.crt -o table")).stdout.contains("(-1 days")
     });
     let error = refused(cluster.node(0), &format!("--tls {dir}"), 1);

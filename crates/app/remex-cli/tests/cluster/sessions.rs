@@ -2,10 +2,11 @@
 
 use remex_testkit::cluster::Node;
 use remex_testkit::http::Reply;
+use remex_testkit::wait;
 
 use crate::cluster::{
-    expect_success, restart_all, run_on, send, start, start_small, text_at, wait_for,
-    wait_for_settings, write_filler_keys,
+    expect_success, restart_all, run_on, send, start, start_small, text_at, wait_for_settings,
+    write_filler_keys,
 };
 
 fn open(node: &Node, ttl: &str) -> String {
@@ -16,7 +17,7 @@ fn open(node: &Node, ttl: &str) -> String {
 /// Writes the key `a`. Retries while the cluster has no leader.
 fn write(node: &Node, idempotency_key: &str) -> Reply {
     let mut last = None;
-    wait_for("response to the write", || {
+    wait::until("response to the write", || {
         let reply =
             send(&mut node.client(), "PUT", "/v1/kv/a", &[("Idempotency-Key", idempotency_key)]);
         last.insert(reply).status < 500
@@ -62,28 +63,6 @@ fn retry_is_applied_once_after_snapshot_leader_change_and_restart() {
 }
 
 #[test]
-fn session_remembers_outcome_after_plain_idempotency_key_is_forgotten() {
-    let cluster = start(1);
-    let node = &cluster.nodes()[0];
-    let key = format!("session={}; request=1", open(node, "1h"));
-    assert_eq!([version(&write(node, &key)), version(&write(node, "plain"))], [1, 2]);
-    std::thread::scope(|scope| {
-        for thread in 0..128 {
-            let mut client = node.client();
-            scope.spawn(move || {
-                for number in 0..=65_536 / 128 {
-                    let headers = [("Idempotency-Key", &*format!("{thread}-{number}"))];
-                    wait_for("delete", || {
-                        send(&mut client, "DELETE", "/v1/kv/b", &headers).status == 200
-                    });
-                }
-            });
-        }
-    });
-    assert_eq!([version(&write(node, &key)), version(&write(node, "plain"))], [1, 3]);
-}
-
-#[test]
 fn earlier_request_and_ended_session_are_refused_as_too_old() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
@@ -101,7 +80,7 @@ fn earlier_request_and_ended_session_are_refused_as_too_old() {
         );
     }
     assert_too_old(&request("request=3"));
-    wait_for("end of the short session", || sessions(node) == 0.0);
+    wait::until("end of the short session", || sessions(node) == 0.0);
     assert_too_old(&write(node, &format!("session={short}; request=1")));
     let read = node.get("/v1/kv/a").unwrap();
     assert_eq!(read.header("remex-revision"), Some("4"), "only the three writes have a revision");
@@ -148,6 +127,6 @@ fn commands_close_their_sessions() {
         // `remex lock` also grants a lease, which has the same labels as a session.
         let leases = f64::from(command.contains(" lock "));
         assert!(posts() - before > leases, "{command} has opened no session");
-        wait_for(&format!("closed session of {command}"), || sessions(node) == 0.0);
+        wait::until(&format!("closed session of {command}"), || sessions(node) == 0.0);
     }
 }

@@ -1,10 +1,10 @@
 //! Settings of the cluster are equal on all nodes, whatever options the nodes have.
 
 use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::wait;
 
 use crate::cluster::{
-    expect_success, prepare, put, restart_all, run_on, start, start_small, wait_for,
-    wait_for_settings,
+    expect_success, prepare, put, restart_all, run_on, start, start_small, wait_for_settings,
 };
 
 fn settings(node: &Node, arguments: &str) {
@@ -54,10 +54,10 @@ fn retention_applies_to_prefix_or_to_store() {
             ["log/a", "other"].iter().for_each(|key| put(node, key, &"v".repeat(1000)));
             node.get(&format!("/v1/kv/{key}?rev=3")).unwrap().status
         };
-        wait_for(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
+        wait::until(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
         assert_eq!(status("other"), 200, "{limit}");
         settings(node, limit);
-        wait_for(&format!("effect of {limit} on the store"), || status("other") == 410);
+        wait::until(&format!("effect of {limit} on the store"), || status("other") == 410);
     }
 }
 

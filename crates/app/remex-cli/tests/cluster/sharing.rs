@@ -6,9 +6,10 @@ use std::thread;
 
 use remex_client::{Diff, History, List};
 use remex_testkit::cluster::TEST_TIMEOUT;
+use remex_testkit::wait;
 
 use crate::cluster::users::User;
-use crate::cluster::{put, send, start, text_at, wait_for};
+use crate::cluster::{put, send, start, text_at};
 
 /// Returns tokens of the admins of the prefixes `app/` and `web/`.
 fn add_admins(root: &User<'_>) -> [String; 2] {
@@ -135,11 +136,11 @@ fn unread_stream_with_long_values_reserves_memory() {
     (0..8).for_each(|number| put(node, &format!("a{number}"), &"v".repeat(1_500_000)));
     let reserved = || node.metric("remex_http_reserved_bytes", "").ok().flatten();
     for target in ["audit?follow", "watch?prefix=a&initial", "watch?prefix=a&from=2"] {
-        wait_for("free memory", || reserved().is_some_and(|bytes| bytes <= 1e6));
+        wait::until("free memory", || reserved().is_some_and(|bytes| bytes <= 1e6));
         let mut stream = TcpStream::connect(node.address()).unwrap();
         stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
         write!(stream, "GET /v1/{target} HTTP/1.0\r\n\r\n").unwrap();
-        wait_for(target, || reserved().is_some_and(|bytes| bytes > 1e6));
+        wait::until(target, || reserved().is_some_and(|bytes| bytes > 1e6));
         let lines = BufReader::new(stream).lines().map(Result::unwrap);
         assert_eq!(lines.filter(|line| line.len() > 1_500_000).take(2).count(), 2);
     }

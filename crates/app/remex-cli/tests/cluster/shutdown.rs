@@ -2,7 +2,9 @@
 
 use std::io::{Read, Write};
 use std::net::TcpStream;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use remex_testkit::wait::Deadline;
 
 use crate::cluster::load::Load;
 use crate::cluster::{get, put, start};
@@ -58,11 +60,8 @@ fn stopping_node_executes_a_write_that_has_begun_to_arrive() {
     write!(socket, "{head}\r\ncontent-length: {}\r\n\r\n", body.len()).unwrap();
     socket.read_exact(&mut [0; "HTTP/1.1 100 Continue\r\n\r\n".len()]).unwrap();
     cluster.nodes()[0].terminate().unwrap();
-    let deadline = Instant::now() + EXIT_LIMIT;
-    while TcpStream::connect(address).is_ok() {
-        assert!(Instant::now() < deadline, "the node closes its port");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    let is_closed = || Ok(TcpStream::connect(address).is_err());
+    Deadline::after(EXIT_LIMIT).until("a closed port", is_closed).unwrap();
     socket.write_all(body.as_bytes()).unwrap();
     let mut response = String::new();
     socket.read_to_string(&mut response).unwrap();

@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
 use remex_testkit::shim::{Shim, SlowDisk};
+use remex_testkit::wait;
 
 use crate::cluster::load::Load;
-use crate::cluster::{kill, prepare, rolling_restart, wait_for};
+use crate::cluster::{kill, prepare, rolling_restart};
 
 const SYNC: Duration = Duration::from_millis(3);
 
@@ -61,11 +62,11 @@ fn cluster_serves_while_any_disk_hangs() {
             load.wait_writes(WRITES);
         }
         // The node with the hanging disk must not believe that it still leads.
-        wait_for("other leader", || {
+        wait::until("other leader", || {
             let status = cluster.nodes()[victim].get("/v1/status").unwrap().json().unwrap();
             status["role"] != "leader"
         });
-        wait_for("failed readiness check", || {
+        wait::until("failed readiness check", || {
             cluster.nodes()[victim].get("/readyz/disk").unwrap().status == 503
         });
         disks[victim].resume();
@@ -88,7 +89,7 @@ fn node_is_not_ready_while_it_waits_for_its_engine() {
     node.start().unwrap();
     node.wait_ready().unwrap();
     disk.hang();
-    wait_for("failed readiness check", || {
+    wait::until("failed readiness check", || {
         // The put fails once the write buffers are full.
         drop(node.client().request("PUT", "/v1/kv/a", &[], &[b'v'; 16 * 1024]));
         node.get("/readyz/disk").unwrap().status == 503
@@ -110,7 +111,7 @@ fn node_serves_while_its_engine_writes_the_list_of_tables() {
     let files = |folder| std::fs::read_dir(node.data_directory().join(folder)).unwrap().count();
     let tables = || files("engine/tables");
     // The first compaction leaves `current`, `tables` and one list. If it hung, the flush would not begin.
-    wait_for("first compaction", || files("engine") == 3);
+    wait::until("first compaction", || files("engine") == 3);
     let put = |key: usize, bytes: usize| {
         let path = format!("/v1/kv/{key}");
         let response = node.client().request("PUT", &path, &[], &vec![b'v'; bytes]).unwrap();
@@ -119,7 +120,7 @@ fn node_serves_while_its_engine_writes_the_list_of_tables() {
     let tables_before = tables();
     disk.hang();
     (0..80).for_each(|key| put(key, 16 * 1024));
-    wait_for("flush", || tables() > tables_before);
+    wait::until("flush", || tables() > tables_before);
     for key in 80..180 {
         put(key, 1);
         for (path, status) in [("/v1/kv/missing", 404), ("/v1/kv?limit=1", 200), ("/metrics", 200)]

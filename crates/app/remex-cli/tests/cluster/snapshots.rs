@@ -5,11 +5,12 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, TEST_TIMEOUT};
+use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
+use remex_testkit::wait;
 
 use crate::cluster::{
     FILLER_KEYS, cluster_id, expect_success, get, put, run, run_on, small_plan, start, start_small,
-    wait_for, wait_voters, write_filler_keys,
+    write_filler_keys,
 };
 
 /// Kills a node and writes more data than the logs of the other nodes keep.
@@ -60,22 +61,18 @@ fn pause_during_transfer(cluster: &Cluster, receiver: usize) -> bool {
     let node = &cluster.nodes()[receiver];
     let revision = |node: &Node| node.metric("remex_revision", "").ok().flatten();
     let newest = revision(&cluster.nodes()[(receiver + 1) % 3]);
-    let mut deadline = Deadline::default();
-    loop {
+    wait::until("the transfer of a snapshot", || {
         for _ in 0..200 {
             node.pause().unwrap();
             if received_bytes(node).is_some_and(|bytes| bytes > 0) {
-                return true;
+                return Ok(true);
             }
             node.resume().unwrap();
             thread::sleep(STEP);
         }
         // `/readyz` can succeed before the transfer has begun, so only the revision shows its end.
-        if revision(node) >= newest {
-            return false;
-        }
-        assert!(deadline.pause(), "the node fetches no snapshot\n{}", cluster.log_tails());
-    }
+        if revision(node) >= newest { Ok(false) } else { Err(cluster.log_tails()) }
+    })
 }
 
 /// Time that the receiver runs between two checks of the received size.
@@ -116,7 +113,7 @@ fn interrupted_snapshot_transfer_is_resumed() {
         let node = &cluster.nodes()[lagging];
         // The node can be ready before the transfer has begun.
         let is_read = || node.get("/v1/kv/filler/0000").is_ok_and(|reply| reply.status == 200);
-        wait_for("caught-up node", is_read);
+        wait::until("caught-up node", is_read);
         assert_eq!(get(node, &format!("filler/{:04}", FILLER_KEYS - 1)).len(), 15_000);
         let log = node.logs().stderr().unwrap()[log_length..].to_owned();
         resumed += usize::from(log.contains("continuing an interrupted download"));
@@ -155,7 +152,7 @@ fn log_is_kept_during_slow_snapshot_transfer() {
         }
         let is_read =
             |node: &Node| node.get("/v1/kv/filler/0000").is_ok_and(|reply| reply.status == 200);
-        wait_for("caught-up node", || is_read(&cluster.nodes()[lagging]));
+        wait::until("caught-up node", || is_read(&cluster.nodes()[lagging]));
         if was_interrupted {
             return;
         }
@@ -218,7 +215,7 @@ fn restored_backup_starts_new_cluster_that_others_join() {
     let address = cluster.nodes()[0].peer_address().to_string();
     cluster.node(1).set_flags(&["--join".to_owned(), address]);
     cluster.node(1).start().unwrap();
-    wait_voters(&cluster, 0, &["n1", "n2"]);
+    cluster.wait_voters(0, &["n1", "n2"]);
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[1], "color"), "green");
 }
@@ -262,10 +259,10 @@ fn recovered_survivor_starts_new_cluster_that_others_join() {
     for lost in [1, 2] {
         cluster.node(lost).start().unwrap();
     }
-    wait_for("ready second node", || {
+    wait::until("ready second node", || {
         cluster.nodes()[1].get("/readyz").is_ok_and(|reply| reply.status == 200)
     });
-    wait_voters(&cluster, 0, &["n1", "n2", "n3"]);
+    cluster.wait_voters(0, &["n1", "n2", "n3"]);
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[2], "color"), "green");
 }

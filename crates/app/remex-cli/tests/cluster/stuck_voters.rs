@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
 use remex_testkit::shim::{Shim, SlowDisk};
+use remex_testkit::wait;
 
-use crate::cluster::{expect_success, prepare, put, run_on, wait_for};
+use crate::cluster::{expect_success, prepare, put, run_on};
 
 /// Starts three nodes, and returns their disks.
 fn start(shim: &Shim) -> (Cluster, Vec<SlowDisk>) {
@@ -19,7 +20,7 @@ fn start(shim: &Shim) -> (Cluster, Vec<SlowDisk>) {
 
 fn wait_margin(cluster: &Cluster, margin: f64) {
     for node in cluster.nodes() {
-        wait_for("quorum margin", || {
+        wait::until("quorum margin", || {
             node.metric("remex_quorum_margin", "").unwrap() == Some(margin)
         });
     }
@@ -39,7 +40,7 @@ fn voter_whose_disk_hangs_counts_neither_for_status_nor_for_changes() {
     assert!(refused.code == Some(9) && refused.stderr.contains(stuck.name()), "{refused:?}");
     wait_margin(&cluster, 0.0);
     for node in cluster.nodes() {
-        wait_for("cause in the status", || {
+        wait::until("cause in the status", || {
             let status = run_on(node, &["status", "-o", "table"]).stdout;
             status.contains("can lose none") && status.contains(&cause)
         });

@@ -8,8 +8,9 @@ use std::thread::{self, JoinHandle};
 
 use remex_client::{Client, ClientTls, Endpoint, Options, Put};
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
+use remex_testkit::wait;
 
-use super::{CommandOutput, expect_success, prepare, run, run_on, start, wait_for};
+use super::{CommandOutput, expect_success, prepare, run, run_on, start};
 
 /// Runs `remex` with the words of a line.
 pub(super) fn remex(line: &str) -> CommandOutput {
@@ -38,7 +39,7 @@ pub(super) fn start_with(node: &mut Node, flags: &str) {
         |node: &Node| node.logs().stdout().unwrap_or_default().matches(" serves ").count();
     let before = banners(node);
     launch(node, flags);
-    wait_for("banner", || banners(node) > before);
+    wait::until("banner", || banners(node) > before);
 }
 
 pub(super) fn launch(node: &mut Node, flags: &str) {
@@ -83,7 +84,7 @@ impl Load {
 
     fn advance(&self) {
         let goal = self.rounds.load(Ordering::Relaxed) + 3;
-        wait_for("requests", || {
+        wait::until("requests", || {
             self.thread.is_finished() || self.rounds.load(Ordering::Relaxed) >= goal
         });
     }
@@ -124,10 +125,14 @@ fn change_to_tls_and_rotation_of_certificates_and_ca_fail_no_request() {
             assert_eq!(remex(&format!("cert rotate drop-ca {dir}")).code, Some(9));
         }
         expect_success(remex(&format!("cert rotate {step} {dir}")));
-        wait_for(step, || nodes.iter().all(|node| count(node, "loaded new certificates") > before));
+        wait::until(step, || {
+            nodes.iter().all(|node| count(node, "loaded new certificates") > before)
+        });
         loads.iter().for_each(Load::advance);
     }
-    wait_for("closed connection", || nodes.iter().any(|node| count(node, "no longer trusted") > 0));
+    wait::until("closed connection", || {
+        nodes.iter().any(|node| count(node, "no longer trusted") > 0)
+    });
     loads.into_iter().for_each(Load::finish);
     for node in nodes {
         expect_success(remex_on(node, &dir, "get n1 --timeout 60s"));
@@ -149,7 +154,7 @@ fn change_to_peer_secret_fails_no_request_and_keeps_other_nodes_out() {
         let index = cluster.add(&[]).unwrap();
         let node = cluster.node(index);
         launch(node, &format!("--join {member} {flags}"));
-        wait_for("refusal", || node.logs().stderr().unwrap().contains("authentication failed"));
+        wait::until("refusal", || node.logs().stderr().unwrap().contains("authentication failed"));
     }
 }
 
@@ -209,7 +214,7 @@ fn join_token_does_not_outlast_the_securing_of_a_cluster() {
     assert!(pasted.code == Some(2) && !pasted.stderr.contains(token.trim()), "{pasted:?}");
 
     expect_success(remex(&format!("cert rotate add-ca {dir}")));
-    wait_for("two CAs", || node.logs().stderr().unwrap().contains("loaded new certificates"));
+    wait::until("two CAs", || node.logs().stderr().unwrap().contains("loaded new certificates"));
     let refused = remex_on(node, &dir, &format!("{create} --token-file {dir}/root"));
     assert!(refused.stderr.contains("several CAs"), "{refused:?}");
 }
@@ -249,5 +254,5 @@ fn client_certificate_names_user_and_expiry_is_reported() {
     }
     let status = expect_success(with("client-root", "status -o table"));
     assert!(status.contains("certificate expires in"), "{status}");
-    wait_for("warning", || node.logs().stderr().unwrap().contains("certificate expires soon"));
+    wait::until("warning", || node.logs().stderr().unwrap().contains("certificate expires soon"));
 }

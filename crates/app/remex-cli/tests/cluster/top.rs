@@ -1,6 +1,6 @@
 //! `remex top` in a terminal of 80 columns and 24 lines.
 
-use remex_testkit::cluster::Deadline;
+use remex_testkit::wait;
 
 use crate::cluster::{run_on, start};
 use crate::terminal::Terminal;
@@ -15,11 +15,10 @@ fn top_shows_the_load_survives_its_node_and_restores_the_terminal() {
     terminal.wait_for("can lose 1 more");
 
     // U+202E would reverse the rest of the line.
-    let mut deadline = Deadline::default();
-    while !terminal.screen().contains(r"busy\u{202e}/") {
+    wait::until("the busy prefix", || {
         run_on(&cluster.nodes()[1], &["put", "busy\u{202e}/key", "1"]);
-        assert!(deadline.pause(), "{}", terminal.screen());
-    }
+        terminal.find(r"busy\u{202e}/")
+    });
     for text in ["leader", "follower", "LAG", "writes/s", "p99"] {
         terminal.wait_for(text);
     }

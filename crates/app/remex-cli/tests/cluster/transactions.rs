@@ -3,11 +3,10 @@
 use std::path::Path;
 
 use remex_testkit::cluster::{Cluster, Node};
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{
-    expect_success, get, put, run_on, start, text_at, wait_for, wait_for_settings,
-};
+use crate::cluster::{expect_success, get, put, run_on, start, text_at, wait_for_settings};
 
 fn send(node: &Node, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
     let reply = node.client().request("POST", "/v1/txn", headers, body.as_bytes()).unwrap();
@@ -75,7 +74,7 @@ fn transaction_without_writes_needs_no_log_entry_and_returns_acknowledged_writes
         "if": [{"key": "a", "exists": true}],
         "then": [{"txn": {"if": [{"key": "a", "value": 0}], "then": [{"get": {"key": "a"}}]}}],
     });
-    wait_for("two requests in one term", || {
+    wait::until("two requests in one term", || {
         let before = term_and_last_index();
         let response = execute(follower, &read);
         assert_eq!(response["results"][0]["txn"]["results"][0]["get"]["items"][0]["value"], 0);

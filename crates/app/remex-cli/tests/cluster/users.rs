@@ -2,7 +2,6 @@
 
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
@@ -10,8 +9,9 @@ use std::thread;
 use remex_client::{Client, Endpoint, Options, Put};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT, new_command};
 use remex_testkit::http::Reply;
+use remex_testkit::wait;
 
-use crate::cluster::{CommandOutput, binary, expect_success, put, start, text_at, wait_for};
+use crate::cluster::{CommandOutput, binary, expect_success, put, start, text_at};
 
 /// A client of one node with a token, which may be empty.
 pub(crate) struct User<'a>(pub(crate) &'a Node, pub(crate) &'a str);
@@ -24,20 +24,7 @@ impl User<'_> {
             .args(["--timeout", "60s"])
             .env("REMEX_TOKEN", self.1)
             .env("REMEX_ENDPOINTS", self.0.address().to_string());
-        let mut child = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
-            .spawn()
-            .unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).unwrap();
-        let (output, text) =
-            (child.wait_with_output().unwrap(), |bytes| String::from_utf8(bytes).unwrap());
-        CommandOutput {
-            code: output.status.code(),
-            stdout: text(output.stdout),
-            stderr: text(output.stderr),
-        }
+        CommandOutput::with_input(&mut command, input.as_bytes())
     }
 
     pub(crate) fn auth(&self, line: &str) -> String {
@@ -111,7 +98,7 @@ fn running_cluster_moves_to_users_without_a_failed_request() {
     let wait_for_requests = || {
         for count in rounds.iter() {
             let before = count.load(Ordering::SeqCst);
-            wait_for("further requests", || count.load(Ordering::SeqCst) > before + 10);
+            wait::until("further requests", || count.load(Ordering::SeqCst) > before + 10);
         }
     };
     let operator = User(&cluster.nodes()[0], "");
@@ -132,7 +119,7 @@ fn running_cluster_moves_to_users_without_a_failed_request() {
     // Without a quorum, the operator still sees the status, and a stranger sees nothing.
     cluster.nodes_mut()[1..].iter_mut().for_each(|node| node.kill().unwrap());
     let node = &cluster.nodes()[0];
-    wait_for("status without a quorum", || User(node, &root).run("status", "").code == Some(8));
+    wait::until("status without a quorum", || User(node, &root).run("status", "").code == Some(8));
     assert_eq!(User(node, "").send("GET /v1/kv/app/0?consistency=stale").status, 401);
 }
 
@@ -251,7 +238,7 @@ fn watches_and_lock_waiters_end_with_their_access() {
     let queue = || root.send("GET /v1/kv?prefix=app/job/").json().unwrap()["count"].clone();
     thread::scope(|scope| {
         let waiter = scope.spawn(|| ada.send(lock).status);
-        wait_for("waiting client", || queue() == 2);
+        wait::until("waiting client", || queue() == 2);
         ada.auth(&format!(
             "token revoke {}",
             text_at(&ada.send("GET /v1/auth/whoami"), "/token/id")

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use remex_testkit::cluster::new_command;
+use remex_testkit::wait;
 
-use super::{expect_success, run_on, start, wait_for};
+use super::{expect_success, run_on, start};
 
 #[test]
 fn commit_is_that_of_the_checkout() {
@@ -23,7 +24,7 @@ fn status_and_metric_show_version_and_commit() {
     let node = &cluster.nodes()[0];
     let own = expect_success(run_on(node, &["version"])).replace("remex ", "");
     for command in [&["status"][..], &["cluster", "members"]] {
-        wait_for("the versions of all members", || {
+        wait::until("the versions of all members", || {
             run_on(node, &[command, &["-o", "table"]].concat()).stdout.matches(&own).count() == 3
         });
     }

@@ -9,11 +9,12 @@ use remex::{Config, Node};
 use remex_client::{Batch, Client, Options, Watch};
 use remex_http::ServerConfig;
 use remex_testkit::cluster::{Cluster, SECRET, TEST_TIMEOUT, new_command};
+use remex_testkit::wait;
 use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
 use crate::cluster::load::Load;
-use crate::cluster::{binary, expect_success, put, run_on, start, wait_for};
+use crate::cluster::{binary, expect_success, put, run_on, start};
 
 /// Number of writes between two failures.
 const WRITES: u64 = 100;
@@ -181,7 +182,7 @@ async fn watch_does_not_return_to_silent_node() {
     let mut stream = client.watch(Watch::key("a")).await.unwrap();
     nodes[0].pause().unwrap();
     let write = || nodes[1].client().request("PUT", "/v1/kv/a", &[], b"1");
-    wait_for("write", || write().is_ok_and(|reply| reply.status < 300));
+    wait::until("write", || write().is_ok_and(|reply| reply.status < 300));
     let event = tokio::time::timeout(TEST_TIMEOUT, stream.next()).await.unwrap().unwrap();
     assert_eq!(event.changes[0].value_bytes(), "1");
 }

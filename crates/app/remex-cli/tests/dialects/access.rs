@@ -5,10 +5,11 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 
 use remex_testkit::cluster::ports::free_address;
+use remex_testkit::wait;
 
 use crate::dialects::across::AllDialects;
 use crate::dialects::dialect_node::DialectNode;
-use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, own_ip, send, send_with};
+use crate::dialects::{Sandbox, TEST_TIMEOUT, own_ip, send, send_with};
 
 const SET: &str = "/tailfeather/key-val/set?key=k&val=1";
 const READ: &str = "/tailfeather/key-val/read?key=k";
@@ -60,8 +61,7 @@ fn requests(node: &AllDialects) -> Vec<(SocketAddr, &'static str, &'static str, 
 
 #[test]
 fn request_of_another_site_is_rejected_by_every_api() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "k", "1");
     for (address, method, target, body) in requests(&node) {
         for header in [
@@ -107,7 +107,7 @@ fn dialects_accept_any_host_name_beyond_loopback() {
     let arguments = ["serve", "--listen", &listen, "--peer-listen", "127.0.0.1:0"];
     let example = format!("tailfeather,raft-example={}:0", address.ip());
     sandbox.start("node", &[&arguments[..], &["--dialect", &example]].concat());
-    eventually("a node that is ready", || {
+    wait::until("a node that is ready", || {
         TcpStream::connect(address).ok()?;
         Some(send(address, "GET", "/readyz", "")).filter(|reply| reply.status == 200)
     });
@@ -131,7 +131,7 @@ fn host_name_in_the_settings_is_accepted_on_loopback() {
     command.env("REMEX_ALLOW_HOST", "kv.example.com");
     sandbox.launch("node", command);
     let address = SocketAddr::from(([127, 0, 0, 1], port));
-    eventually("a write", || {
+    wait::until("a write", || {
         TcpStream::connect(address).ok()?;
         let reply = send(address, "POST", "/set", r#"{"key":"x","value":"23"}"#);
         Some(reply).filter(|reply| reply.status == 200)
@@ -144,8 +144,7 @@ fn host_name_in_the_settings_is_accepted_on_loopback() {
 
 #[test]
 fn tailfeather_is_served_only_if_the_settings_name_it() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, "hraftd", "n1");
+    let node = DialectNode::alone("hraftd", "n1");
     for (method, target) in [("GET", SET), ("GET", READ), ("POST", "/tailfeather/key-val/batch")] {
         let reply = send(node.native, method, target, "");
         assert_eq!(reply.status, 404, "{target}: {}", reply.text());
@@ -153,7 +152,7 @@ fn tailfeather_is_served_only_if_the_settings_name_it() {
         assert!(hint.contains("--dialect tailfeather"), "{hint}");
     }
     // A node can serve the API of the store TailFeather on a separate port.
-    let node = DialectNode::alone(&mut sandbox, "tailfeather", "n2");
+    let node = DialectNode::alone("tailfeather", "n2");
     assert_eq!(
         send(node.dialect, "GET", "/tailfeather/key-val/set?key=k&val={ 'a': 1 }", "").status,
         202
@@ -177,7 +176,7 @@ fn tailfeather_can_be_enabled_by_a_variable_or_a_file() {
             _ => command.env("REMEX_CONFIG", "remex.toml"),
         };
         sandbox.launch(origin, command);
-        eventually("a write", || {
+        wait::until("a write", || {
             TcpStream::connect(address).ok()?;
             Some(send(address, "GET", SET, "")).filter(|reply| reply.status == 202)
         });

@@ -6,7 +6,7 @@ use remex_testkit::cluster::ports::free_address;
 use serde_json::{Value, json};
 
 use crate::dialects::dialect_node::DialectNode;
-use crate::dialects::{Sandbox, send};
+use crate::dialects::send;
 
 /// The key for tests that compare values.
 const KEY: &str = "/app/color";
@@ -25,16 +25,17 @@ pub(crate) struct AllDialects {
     pub(crate) raftexample: SocketAddr,
     pub(crate) hraftd: SocketAddr,
     pub(crate) raft_example: SocketAddr,
+    _node: DialectNode,
 }
 
 impl AllDialects {
-    pub(crate) fn start(sandbox: &mut Sandbox) -> Self {
+    pub(crate) fn start() -> Self {
         let [hraftd, raft_example] = [(); 2].map(|()| free_address().unwrap());
         let more = format!("tailfeather,hraftd={hraftd},raft-example={raft_example}");
         let mut node = DialectNode::new("raftexample", "n1", &["--dialect", &more]);
-        node.start(sandbox);
+        node.start();
         node.wait_ready();
-        Self { native: node.native, raftexample: node.dialect, hraftd, raft_example }
+        Self { native: node.native, raftexample: node.dialect, hraftd, raft_example, _node: node }
     }
 
     /// Writes a text through one of the APIs of the node, for example `hraftd`.
@@ -176,8 +177,7 @@ const CASES: &[Case] = &[
 
 #[test]
 fn value_written_by_one_dialect_is_read_by_all_others() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     for case in CASES {
         for writer in case.writers {
             node.write(writer, KEY, case.written);
@@ -192,8 +192,7 @@ fn value_written_by_one_dialect_is_read_by_all_others() {
 
 #[test]
 fn key_has_the_same_name_in_all_dialects() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     for writer in WRITERS {
         // Write all keys first: a key that is mistaken for another key would be overwritten.
         for key in KEYS {
@@ -214,8 +213,7 @@ fn key_has_the_same_name_in_all_dialects() {
 
 #[test]
 fn key_deleted_by_one_dialect_is_missing_in_all_others() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     for (address, method, target) in [
         (node.native, "DELETE", "/v1/kv/%2Fapp%2Fcolor"),
         (node.native, "DELETE", "/v1/data//app/color"),
@@ -241,8 +239,7 @@ fn key_deleted_by_one_dialect_is_missing_in_all_others() {
 
 #[test]
 fn listener_of_a_dialect_serves_only_that_dialect() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     for target in ["/v1/kv/a", "/v1/status", "/metrics", "/readyz", "/"] {
         for address in [node.raft_example, node.hraftd] {
             let reply = send(address, "GET", target, "");

@@ -4,9 +4,10 @@ use std::fs;
 use std::net::SocketAddr;
 
 use remex_testkit::cluster::TEST_TIMEOUT;
+use remex_testkit::wait;
 
 use crate::dialects::as_commands::addresses;
-use crate::dialects::{Sandbox, eventually, send};
+use crate::dialects::{Sandbox, send};
 
 fn words(line: &str) -> Vec<&str> {
     line.split_whitespace().collect()
@@ -50,7 +51,7 @@ fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
 
     let (one, list) = (start(sandbox, 1, ""), "with the same --initial-cluster list");
     sandbox.until(one, clients[1], ("GET", "/readyz", ""), |reply| reply.text().contains(list));
-    eventually("the advice in the log", || sandbox.stderr(one).contains(list).then_some(()));
+    wait::until("the advice in the log", || sandbox.stderr(one).contains(list).then_some(()));
     let two = start(sandbox, 2, "");
     sandbox.until(one, clients[1], ("GET", "/readyz", ""), |reply| reply.status == 200);
     let late = start(sandbox, 0, "");
@@ -71,7 +72,7 @@ fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
     });
 
     let remove = || send(clients[0], "DELETE", "/v1/cluster/members/n2", "").status;
-    eventually("the removal", || matches!(remove(), ..300 | 404).then_some(()));
+    wait::until("the removal", || matches!(remove(), ..300 | 404).then_some(()));
     let error = wait_for_error(sandbox, two);
     assert!(
         error.contains("--initial-cluster-state existing") && !error.contains("--wait"),

@@ -3,18 +3,10 @@
 use std::net::SocketAddr;
 use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Deadline, Signal, TEST_TIMEOUT, new_command, ports};
+use remex_testkit::cluster::{CommandOutput, Logs, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::{HttpClient, Reply};
 
 use crate::dialects::Sandbox;
-
-/// The result of a command.
-#[derive(Debug)]
-pub(crate) struct Ended {
-    pub(crate) code: Option<i32>,
-    pub(crate) stdout: String,
-    pub(crate) stderr: String,
-}
 
 /// Returns unused addresses on loopback.
 pub(crate) fn addresses<const N: usize>() -> [SocketAddr; N] {
@@ -23,17 +15,8 @@ pub(crate) fn addresses<const N: usize>() -> [SocketAddr; N] {
 
 impl Sandbox {
     /// Runs remex in the directory until it exits.
-    pub(crate) fn run(&self, arguments: &[&str]) -> Ended {
-        let mut command = self.command(arguments);
-        for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("REMEX_")) {
-            command.env_remove(name);
-        }
-        let output = command.output().unwrap();
-        Ended {
-            code: output.status.code(),
-            stdout: String::from_utf8(output.stdout).unwrap(),
-            stderr: String::from_utf8(output.stderr).unwrap(),
-        }
+    pub(crate) fn run(&self, arguments: &[&str]) -> CommandOutput {
+        self.command(arguments).output().unwrap().into()
     }
 
     /// Repeats a request until the response is good.
@@ -47,33 +30,16 @@ impl Sandbox {
         (method, target, body): (&str, &str, &str),
         is_good: impl Fn(&Reply) -> bool,
     ) -> Reply {
-        let mut deadline = Deadline::default();
-        loop {
-            let reply = HttpClient::new(address, TEST_TIMEOUT).request(
-                method,
-                target,
-                &[],
-                body.as_bytes(),
-            );
-            let last = match reply {
-                Ok(reply) if is_good(&reply) => return reply,
-                Ok(reply) => format!("{} {}", reply.status, reply.text()),
-                Err(failure) => failure.to_string(),
-            };
-            let ended = self.process(node).exit_status().unwrap();
-            if ended.is_some() || !deadline.pause() {
-                let tail = self.process(node).logs().tail();
-                panic!("{method} {target} at {address} ({ended:?}): {last}\n{tail}");
-            }
-        }
+        let send = |_: &Logs| {
+            let mut client = HttpClient::new(address, TEST_TIMEOUT);
+            client.request(method, target, &[], body.as_bytes())?.require(&is_good)
+        };
+        self.process(node).wait_until(&format!("{method} {target} at {address}"), send).unwrap()
     }
 
     /// Stops a node with SIGTERM, and checks that its exit code is 0.
     pub(crate) fn stop(&mut self, node: usize) {
-        let process = self.process(node);
-        process.signal(Signal::TERM).unwrap();
-        let status = process.wait_exit(TEST_TIMEOUT).unwrap();
-        assert_eq!(status.code(), Some(0), "{}", process.logs().tail());
+        self.process(node).stop().unwrap();
     }
 
     /// Returns the command of `remex serve` that a node printed.

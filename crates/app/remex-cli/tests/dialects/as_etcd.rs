@@ -11,11 +11,12 @@ use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{Member, MemberListRequest, method};
 use remex_testkit::cluster::new_command;
+use remex_testkit::wait;
 use remex_tls::ClientTls;
 use serde_json::{Value, json};
 
 use crate::dialects::as_commands::addresses;
-use crate::dialects::{Sandbox, binary, eventually, send};
+use crate::dialects::{Sandbox, binary, send};
 
 fn start(sandbox: &mut Sandbox, name: &str, line: &str) -> usize {
     let line = format!("as etcd --name {name} {line}");
@@ -23,7 +24,7 @@ fn start(sandbox: &mut Sandbox, name: &str, line: &str) -> usize {
 }
 
 fn wait_for_log(sandbox: &mut Sandbox, node: usize, text: &str) {
-    eventually(text, || {
+    wait::until(text, || {
         let log = sandbox.stderr(node);
         assert_eq!(sandbox.process(node).exit_status().unwrap(), None, "{log}");
         log.contains(text).then_some(())
@@ -220,7 +221,7 @@ fn ports_have_separate_certificates_as_with_kubeadm() {
     assert_eq!(list(path, client, "ca.crt", Some("apiserver")).unwrap().len(), 2);
 
     authority(path, "new-ca")("server", "renamed");
-    eventually("the new certificate", || list(path, client, "new-ca.crt", Some("apiserver")).ok());
+    wait::until("the new certificate", || list(path, client, "new-ca.crt", Some("apiserver")).ok());
 
     sandbox.process(one).kill().unwrap();
     let weaker = format!(

@@ -5,9 +5,10 @@ use std::fs;
 use std::net::SocketAddr;
 
 use remex_model::Limits;
+use remex_testkit::wait;
 
 use crate::dialects::as_commands::addresses;
-use crate::dialects::{Sandbox, eventually, send};
+use crate::dialects::{Sandbox, send};
 
 /// Returns the largest key and the largest value. A line feed needs two bytes in JSON.
 fn largest() -> (String, String) {
@@ -121,7 +122,7 @@ fn u1_raft_accepts_the_largest_key_and_value_unless_an_option_limits_them() {
         assert_eq!(send(api, "POST", "/v1/data", &body).status, status);
     }
     let lines =
-        eventually("the first line", || Some(sandbox.stderr(node)).filter(|it| !it.is_empty()));
+        wait::until("the first line", || Some(sandbox.stderr(node)).filter(|it| !it.is_empty()));
     assert!(lines.lines().all(|line| line.starts_with('{')), "{lines}");
     assert!(lines.contains("--max-value-bytes 20KiB --log-format json"), "{lines}");
 }

@@ -2,8 +2,10 @@
 
 use std::net::SocketAddr;
 
+use remex_testkit::wait;
+
 use crate::dialects::as_commands::{addresses, assert_printed};
-use crate::dialects::{Sandbox, binary, eventually, send};
+use crate::dialects::{Sandbox, binary, send};
 
 const SET: (&str, &str, &str) = ("POST", "/set", r#"{"key": "x", "value": "23"}"#);
 const GET: (&str, &str, &str) = ("GET", "/get?key=x", "");
@@ -127,7 +129,7 @@ fn printed_serve_command_starts_the_same_node() {
     let node = sandbox.launch("json", command);
     sandbox.until(node, http, GET, |reply| reply.status == 200);
     let stderr =
-        eventually("the notes", || Some(sandbox.stderr(node)).filter(|it| it.contains("note: ")));
+        wait::until("the notes", || Some(sandbox.stderr(node)).filter(|it| it.contains("note: ")));
     let messages: Vec<String> = stderr
         .lines()
         .map(|line| serde_json::from_str::<serde_json::Value>(line).unwrap()["message"].to_string())

@@ -6,12 +6,11 @@ use std::net::{Shutdown, TcpStream};
 use remex_testkit::cluster::TEST_TIMEOUT;
 
 use crate::dialects::across::AllDialects;
-use crate::dialects::{Sandbox, send, send_with};
+use crate::dialects::{send, send_with};
 
 #[test]
 fn part_of_body_is_refused_by_every_api() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "a", "whole");
     for (address, method, target, body) in [
         (node.raftexample, "PUT", "/a", "part"),
@@ -43,8 +42,7 @@ fn part_of_body_is_refused_by_every_api() {
 
 #[test]
 fn every_api_serves_values_with_nosniff_and_no_cache() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "a", "<script>");
     for (address, target) in [
         (node.native, "/v1/kv/"),

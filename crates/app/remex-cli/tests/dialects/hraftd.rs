@@ -1,11 +1,12 @@
 //! Tests of the API of the store hraftd.
 
-use remex_testkit::cluster::Deadline;
+use remex_testkit::cluster::wait_for_log_line;
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::json;
 
 use crate::dialects::dialect_node::{DialectNode, wait_for};
-use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
+use crate::dialects::{TEST_TIMEOUT, send, send_with};
 
 const DIALECT: &str = "hraftd";
 
@@ -17,9 +18,9 @@ fn newcomer(address: impl ToString, id: &str) -> String {
 }
 
 /// Starts a cluster of `node0` and `node1`. The request to join has the host name `localhost`.
-fn pair(sandbox: &mut Sandbox) -> (DialectNode, DialectNode) {
-    let first = DialectNode::alone(sandbox, DIALECT, "node0");
-    let second = DialectNode::alone(sandbox, DIALECT, "node1");
+fn pair() -> (DialectNode, DialectNode) {
+    let first = DialectNode::alone(DIALECT, "node0");
+    let second = DialectNode::alone(DIALECT, "node1");
     let body = newcomer(format!("localhost:{}", second.peer.port()), "node1");
     let reply = send(first.dialect, "POST", "/join", &body);
     assert_eq!((reply.status, reply.text().as_str()), (200, ""));
@@ -29,8 +30,7 @@ fn pair(sandbox: &mut Sandbox) -> (DialectNode, DialectNode) {
 
 #[test]
 fn h4_paths_with_a_directory_accept_the_requests_of_huffleraft() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let kind = ("Content-Type", "application-type/json");
     let body = r#"{"key":"yes","val":"no"}"#;
     for directory in ["/raft1", "//tmp/raft1", "/./keys"] {
@@ -53,8 +53,7 @@ fn h4_paths_with_a_directory_accept_the_requests_of_huffleraft() {
 
 #[test]
 fn h4_invalid_requests_have_the_statuses_of_huffleraft() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let large = json!({"key": "a", "val": "v".repeat(1536 * 1024 + 1)}).to_string();
     for (method, target, body, status) in [
         ("POST", "/raft1/key", "", 400),
@@ -86,15 +85,14 @@ fn h4_invalid_requests_have_the_statuses_of_huffleraft() {
 
 #[test]
 fn h4_join_in_a_directory_needs_only_an_address() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node0");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let first = DialectNode::alone(DIALECT, "node0");
+    let second = DialectNode::alone(DIALECT, "node1");
     let body = json!({"addr": second.peer.to_string()}).to_string();
     for _ in 0..2 {
         assert_eq!(send(first.dialect, "POST", "/raft1/join", &body).status, 200);
         first.wait_voters(&["node0", "node1"]);
     }
-    let third = DialectNode::alone(&mut sandbox, DIALECT, "node2");
+    let third = DialectNode::alone(DIALECT, "node2");
     let body = json!({"addr": third.peer.to_string()}).to_string();
     assert_eq!(
         send(second.dialect, "POST", "/raft2/join", &body).status,
@@ -106,15 +104,14 @@ fn h4_join_in_a_directory_needs_only_an_address() {
 
 #[test]
 fn h4_h10_write_without_a_leader_is_an_error_with_retry_after() {
-    let mut sandbox = Sandbox::new();
     let mut node = DialectNode::new(DIALECT, "node0", &["--wait", "--request-timeout", "300ms"]);
-    node.start(&mut sandbox);
+    node.start();
     for (target, body, status) in [
         ("/raft1/key", r#"{"key":"a","val":"1"}"#, 400),
         ("/key", r#"{"a":"1"}"#, 500),
         ("/join", r#"{"addr":"127.0.0.1:1","id":"node1"}"#, 500),
     ] {
-        let reply = eventually("an answer", || {
+        let reply = wait::until("an answer", || {
             HttpClient::new(node.dialect, TEST_TIMEOUT)
                 .request("POST", target, &[], body.as_bytes())
                 .ok()
@@ -126,8 +123,7 @@ fn h4_h10_write_without_a_leader_is_an_error_with_retry_after() {
 
 #[test]
 fn h5_h11_get_of_a_missing_key_returns_an_empty_text() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let reply = send(node.dialect, "GET", "/key/user1", "");
     assert_eq!((reply.status, reply.text().trim_end()), (200, r#"{"user1":""}"#));
     assert_eq!(send(node.dialect, "POST", "/key", r#"{"user1": "batman"}"#).status, 200);
@@ -146,9 +142,8 @@ fn h5_h11_get_of_a_missing_key_returns_an_empty_text() {
 /// The original hraftd also logs values. Remex must not, because values can be secret.
 #[test]
 fn h9_debug_log_has_keys_but_no_values() {
-    let mut sandbox = Sandbox::new();
     let mut node = DialectNode::new(DIALECT, "node0", &["--log-level", "info,remex::writes=debug"]);
-    node.start(&mut sandbox);
+    node.start();
     node.wait_ready();
     let body = r#"{"yes": "planted-secret", "no": "planted-secret"}"#;
     assert_eq!(send(node.dialect, "POST", "/key", body).status, 200);
@@ -157,8 +152,6 @@ fn h9_debug_log_has_keys_but_no_values() {
     assert_eq!(send(node.dialect, "DELETE", "/key/no", "").status, 200);
     assert_eq!(send(node.native, "PUT", "/v1/kv/any/api", "planted-secret").status, 201);
     // The log line of a write can appear after the response, so the test repeats this check.
-    let mut deadline = Deadline::default();
-    let mut log = node.log(&mut sandbox);
     for line in [
         "set key=\"yes\"",
         "set key=\"no\"",
@@ -166,18 +159,15 @@ fn h9_debug_log_has_keys_but_no_values() {
         "deleted key=\"no\"",
         "set key=\"any/api\"",
     ] {
-        while !log.contains(line) {
-            assert!(deadline.pause(), "{line}: {log}");
-            log = node.log(&mut sandbox);
-        }
+        wait_for_log_line(&[node.process()], &[line]);
     }
+    let log = node.process().logs().stderr().unwrap();
     assert!(!log.contains("planted-secret"), "{log}");
 }
 
 #[test]
 fn h10_pairs_of_one_request_are_written_atomically() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let revision =
         || send(node.native, "GET", "/v1/status", "").json().unwrap()["revision"].as_u64().unwrap();
     let before = revision();
@@ -202,8 +192,7 @@ fn h10_pairs_of_one_request_are_written_atomically() {
 
 #[test]
 fn h10_invalid_pair_rejects_the_whole_request() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let large = json!({"a": "1", "b": "v".repeat(1536 * 1024 + 1)}).to_string();
     let long = json!({"a": "1", "k".repeat(4097): "2"}).to_string();
     for body in [
@@ -229,8 +218,7 @@ fn h10_invalid_pair_rejects_the_whole_request() {
 /// In the original hraftd, only the leader accepts writes.
 #[test]
 fn h10_h11_every_node_accepts_and_returns_writes() {
-    let mut sandbox = Sandbox::new();
-    let (first, second) = pair(&mut sandbox);
+    let (first, second) = pair();
     for (writer, value) in [(&first, "batman"), (&second, "robin")] {
         let body = json!({"user1": value}).to_string();
         assert_eq!(send(writer.dialect, "POST", "/key", &body).status, 200);
@@ -242,8 +230,7 @@ fn h10_h11_every_node_accepts_and_returns_writes() {
 
 #[test]
 fn h11_delete_removes_a_key_and_unknown_methods_have_status_405() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     assert_eq!(send(node.dialect, "POST", "/key", r#"{"a/b": "1"}"#).status, 200);
     for _ in 0..2 {
         let reply = send(node.dialect, "DELETE", "/key/a/b", "");
@@ -267,8 +254,7 @@ fn h11_delete_removes_a_key_and_unknown_methods_have_status_405() {
 
 #[test]
 fn h12_repeated_join_changes_nothing() {
-    let mut sandbox = Sandbox::new();
-    let (first, second) = pair(&mut sandbox);
+    let (first, second) = pair();
     let before = first.member("node1");
     for address in [second.peer.to_string(), format!("localhost:{}", second.peer.port())] {
         let reply = send(first.dialect, "POST", "/join", &newcomer(&address, "node1"));
@@ -285,8 +271,7 @@ fn h12_repeated_join_changes_nothing() {
 
 #[test]
 fn h12_malformed_join_has_status_400() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let node = DialectNode::alone(DIALECT, "node0");
     let long = newcomer("h".repeat(5_000), "node1");
     for body in [
         "",
@@ -308,13 +293,12 @@ fn h12_malformed_join_has_status_400() {
 
 #[test]
 fn h12_node_can_join_before_it_runs() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node0");
+    let first = DialectNode::alone(DIALECT, "node0");
     let mut second = DialectNode::new(DIALECT, "node1", &[]);
     let reply = send(first.dialect, "POST", "/join", &newcomer(second.peer, "node1"));
     assert_eq!(reply.status, 200, "{}", reply.text());
     assert_eq!(send(first.dialect, "POST", "/key", r#"{"a": "1"}"#).status, 200);
-    second.start(&mut sandbox);
+    second.start();
     first.wait_voters(&["node0", "node1"]);
     wait_for(second.dialect, "/key/a", 200, "{\"a\":\"1\"}\n");
 }
@@ -322,15 +306,14 @@ fn h12_node_can_join_before_it_runs() {
 /// The old member is removed and exits.
 #[test]
 fn h12_join_with_a_known_id_replaces_the_member() {
-    let mut sandbox = Sandbox::new();
-    let (first, second) = pair(&mut sandbox);
+    let (first, mut second) = pair();
     let old = first.member("node1");
     let mut third = DialectNode::new(DIALECT, "node1", &[]);
-    third.start(&mut sandbox);
+    third.start();
     third.wait_ready();
     let reply = send(first.dialect, "POST", "/join", &newcomer(third.peer, "node1"));
     assert_eq!(reply.status, 200, "{}", reply.text());
-    assert_eq!(second.wait_exit(&mut sandbox), Some(REMOVED));
+    assert_eq!(second.wait_exit(), Some(REMOVED));
     first.wait_voters(&["node0", "node1"]);
     let new = first.member("node1");
     assert_ne!(new["id"], old["id"]);
@@ -342,19 +325,18 @@ fn h12_join_with_a_known_id_replaces_the_member() {
 /// take that node for the leader.
 #[test]
 fn h12_join_with_a_known_address_replaces_the_member() {
-    let mut sandbox = Sandbox::new();
-    let mut nodes = Vec::from(DialectNode::three(&mut sandbox, DIALECT));
+    let mut nodes = Vec::from(DialectNode::three(DIALECT));
     let leads = |node: &DialectNode| {
         send(node.native, "GET", "/v1/status", "").json().unwrap()["role"] == "leader"
     };
-    let gone = nodes.remove(nodes.iter().position(leads).unwrap());
+    let mut gone = nodes.remove(nodes.iter().position(leads).unwrap());
     let [first, second] = &nodes[..] else { panic!("two nodes remain") };
     let names = ["1", "2", "3"].into_iter().filter(|&name| name != gone.name());
     let voters: Vec<&str> = names.chain(["4"]).collect();
-    gone.kill(&mut sandbox);
+    gone.process().kill().unwrap();
     let mut fourth = DialectNode::new(DIALECT, "4", &[]);
     fourth.move_to(&gone);
-    fourth.start(&mut sandbox);
+    fourth.start();
     fourth.wait_ready();
     let reply = send(first.dialect, "POST", "/join", &newcomer(fourth.peer, "4"));
     assert_eq!(reply.status, 200, "{}", reply.text());
@@ -364,8 +346,7 @@ fn h12_join_with_a_known_address_replaces_the_member() {
 
 #[test]
 fn h12_failed_join_removes_no_member() {
-    let mut sandbox = Sandbox::new();
-    let (first, second) = pair(&mut sandbox);
+    let (first, second) = pair();
     for (body, why) in [
         // The node at this address has another id than the request.
         (newcomer(second.peer, "node7"), "is node1, not node7"),
@@ -386,13 +367,12 @@ fn h12_failed_join_removes_no_member() {
 
 #[test]
 fn h13_status_names_the_leader_and_its_followers() {
-    let mut sandbox = Sandbox::new();
-    let (first, second) = pair(&mut sandbox);
+    let (first, second) = pair();
     let node = |dialect_node: &DialectNode, id: &str| json!({"id": id, "address": dialect_node.peer.to_string()});
     let (zero, one) = (node(&first, "node0"), node(&second, "node1"));
     for (asked, me) in [(&first, &zero), (&second, &one)] {
         let expected = json!({"me": me, "leader": zero, "followers": [one]});
-        let reply = eventually("a status with all nodes", || {
+        let reply = wait::until("a status with all nodes", || {
             let reply = send(asked.dialect, "GET", "/status", "");
             (reply.json().unwrap() == expected).then_some(reply)
         });

@@ -28,29 +28,24 @@ mod tailfeather;
 mod users;
 
 use std::net::{IpAddr, SocketAddr, UdpSocket};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Cluster, Deadline, Logs, Plan, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::cluster::{Cluster, Logs, Plan, Process, TEST_TIMEOUT, new_command};
 use remex_testkit::http::{HttpClient, Reply};
 use tempfile::TempDir;
 
-/// The program under test.
-fn binary() -> &'static Path {
-    Path::new(env!("CARGO_BIN_EXE_remex"))
-}
+use crate::binary;
 
 /// Starts a cluster whose nodes also serve the API of the store TailFeather.
 fn cluster(nodes: usize) -> Cluster {
-    let arguments = ["--dialect", "tailfeather"].map(str::to_owned).to_vec();
-    Cluster::start(&Plan { binary: PathBuf::from(binary()), nodes, arguments }).unwrap()
+    Cluster::start(&Plan::new(binary(), nodes, &["--dialect", "tailfeather"])).unwrap()
 }
 
 /// Starts a cluster like [`cluster`], with the limits of `remex as tailfeather`.
 fn limited_cluster(nodes: usize) -> Cluster {
     let arguments = ["--dialect=tailfeather", "--max-key-chars=128", "--max-value-bytes=16KiB"];
-    let arguments = arguments.map(str::to_owned).to_vec();
-    Cluster::start(&Plan { binary: PathBuf::from(binary()), nodes, arguments }).unwrap()
+    Cluster::start(&Plan::new(binary(), nodes, &arguments)).unwrap()
 }
 
 /// A directory for processes. Dropping it kills the processes.
@@ -115,15 +110,4 @@ fn send_with(
 ) -> Reply {
     let mut client = HttpClient::new(address, TEST_TIMEOUT);
     client.request(method, target, headers, body.as_bytes()).unwrap()
-}
-
-/// Repeats a check until it returns a value.
-fn eventually<T>(what: &str, mut look: impl FnMut() -> Option<T>) -> T {
-    let mut deadline = Deadline::default();
-    loop {
-        if let Some(reply) = look() {
-            return reply;
-        }
-        assert!(deadline.pause(), "{what}: not within {TEST_TIMEOUT:?}");
-    }
 }

@@ -1,11 +1,10 @@
 //! Tests of the API of the key/value store `raft`, which Remex imitates.
 
-use std::path::PathBuf;
-
 use remex_testkit::cluster::{Cluster, Plan};
 use remex_testkit::http::Reply;
+use remex_testkit::wait;
 
-use crate::dialects::{binary, cluster, eventually, send, send_with};
+use crate::dialects::{binary, cluster, send, send_with};
 
 const JSON: (&str, &str) = ("Content-Type", "application/json");
 
@@ -128,8 +127,8 @@ fn u5_every_node_returns_the_newest_value() {
 /// The leader is paused. The election timeout is so long that the leader keeps its role.
 #[test]
 fn u5_forward_timeout_has_status_500() {
-    let arguments = ["--election-timeout", "600s"].map(str::to_owned).to_vec();
-    let plan = Plan { binary: PathBuf::from(binary()), nodes: 1, arguments };
+    let arguments = ["--election-timeout", "600s"];
+    let plan = Plan::new(binary(), 1, &arguments);
     let mut cluster = Cluster::start(&plan).unwrap();
     let join = cluster.nodes()[0].peer_address().to_string();
     let other = cluster.add(&["--join", &join, "--forward-timeout", "500ms"]).unwrap();
@@ -148,7 +147,7 @@ fn u5_forward_timeout_has_status_500() {
         assert!(text.contains("forward timeout of 500 ms") && text.contains(expected), "{text}");
     }
     cluster.nodes()[0].resume().unwrap();
-    eventually("a response of the leader", || {
+    wait::until("a response of the leader", || {
         Some(send(follower, "GET", "/v1/data/a", "")).filter(|reply| reply.status == 200)
     });
 }
@@ -174,7 +173,7 @@ fn u4_request_without_a_leader_has_status_500() {
     assert!(reply.text().contains("leader"), "{}", reply.text());
     assert_try_again(&send(last, "DELETE", "/v1/data/a", ""));
     cluster.node(0).start().unwrap();
-    let reply = eventually("a leader again", || {
+    let reply = wait::until("a leader again", || {
         let reply = send(last, "GET", "/v1/data/a", "");
         (reply.status == 200).then_some(reply)
     });

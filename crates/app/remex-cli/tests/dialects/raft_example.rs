@@ -1,9 +1,10 @@
 //! Tests of the API of the store raft-example.
 
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
 use crate::dialects::dialect_node::{DialectNode, wait_for};
-use crate::dialects::{Sandbox, TEST_TIMEOUT, eventually, send, send_with};
+use crate::dialects::{TEST_TIMEOUT, send, send_with};
 
 const DIALECT: &str = "raft-example";
 const JSON: (&str, &str) = ("Content-Type", "application/json");
@@ -11,23 +12,21 @@ const PAIR: &str = r#"{"key": "x", "value": "23"}"#;
 
 #[test]
 fn e2_new_node_leads_its_own_cluster_and_keeps_its_keys() {
-    let mut sandbox = Sandbox::new();
-    let mut first = DialectNode::alone(&mut sandbox, DIALECT, "node1");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "node2");
+    let mut first = DialectNode::alone(DIALECT, "node1");
+    let second = DialectNode::alone(DIALECT, "node2");
     assert_eq!(send(first.dialect, "POST", "/set", PAIR).status, 200);
     assert_eq!(send(second.dialect, "GET", "/get?key=x", "").text(), "{\"data\":\"\"}\n");
     first.wait_voters(&["node1"]);
     second.wait_voters(&["node2"]);
-    first.kill(&mut sandbox);
-    first.start(&mut sandbox);
+    first.process().kill().unwrap();
+    first.start();
     wait_for(first.dialect, "/get?key=x", 200, "{\"data\":\"23\"}\n");
 }
 
 #[test]
 fn e3_e6_e9_joined_nodes_share_all_keys() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node1");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "node2");
+    let first = DialectNode::alone(DIALECT, "node1");
+    let second = DialectNode::alone(DIALECT, "node2");
     let join = format!("/join?followerAddr=localhost:{}&followerId=node2", second.peer.port());
     let reply = send(first.dialect, "GET", &join, "");
     assert_eq!((reply.status, reply.text().as_str()), (200, ""));
@@ -45,8 +44,7 @@ fn e3_e6_e9_joined_nodes_share_all_keys() {
 
 #[test]
 fn e3_join_accepts_a_node_that_is_not_running_yet() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let first = DialectNode::alone(DIALECT, "node1");
     let mut second = DialectNode::new(DIALECT, "node2", &[]);
     let join = format!("/join?followerAddr={}&followerId=node2", second.peer);
     assert_eq!(send(first.dialect, "GET", &join, "").status, 200);
@@ -56,15 +54,14 @@ fn e3_join_accepts_a_node_that_is_not_running_yet() {
         "the cluster does not need the new node"
     );
     // The node creates its own cluster first, and then gives up that cluster.
-    second.start(&mut sandbox);
+    second.start();
     first.wait_voters(&["node1", "node2"]);
     wait_for(second.dialect, "/get?key=x", 200, "{\"data\":\"23\"}\n");
 }
 
 #[test]
 fn e4_join_on_a_follower_is_rejected() {
-    let mut sandbox = Sandbox::new();
-    let nodes = DialectNode::three(&mut sandbox, DIALECT);
+    let nodes = DialectNode::three(DIALECT);
     let join = "/join?followerAddr=localhost:2223&followerId=node4";
     let leads = |node: &DialectNode| {
         let status = send(node.native, "GET", "/v1/status", "").json().unwrap();
@@ -83,9 +80,8 @@ fn e4_join_on_a_follower_is_rejected() {
 
 #[test]
 fn e5_join_rejects_an_invalid_node() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node1");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "node2");
+    let first = DialectNode::alone(DIALECT, "node1");
+    let second = DialectNode::alone(DIALECT, "node2");
     let wrong = format!("/join?followerAddr={}&followerId=node3", second.peer);
     for (target, why) in [
         ("/join", "followerAddr"),
@@ -106,9 +102,8 @@ fn e5_join_rejects_an_invalid_node() {
 
 #[test]
 fn e5_join_rejects_a_node_with_its_own_keys() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "node1");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "node2");
+    let first = DialectNode::alone(DIALECT, "node1");
+    let second = DialectNode::alone(DIALECT, "node2");
     assert_eq!(send(second.dialect, "POST", "/set", PAIR).status, 200);
     let join = format!("/join?followerAddr={}&followerId=node2", second.peer);
     let reply = send(first.dialect, "GET", &join, "");
@@ -118,8 +113,7 @@ fn e5_join_rejects_a_node_with_its_own_keys() {
 
 #[test]
 fn e6_set_accepts_any_method_and_any_letter_case() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let node = DialectNode::alone(DIALECT, "node1");
     for (method, body, value) in [
         ("POST", PAIR, "23"),
         ("PUT", r#"{"KEY":"x","Value":"24"}"#, "24"),
@@ -143,8 +137,7 @@ fn e6_set_accepts_any_method_and_any_letter_case() {
 /// In the original raft-example, only the leader accepts writes.
 #[test]
 fn e7_every_node_accepts_writes() {
-    let mut sandbox = Sandbox::new();
-    let nodes = DialectNode::three(&mut sandbox, DIALECT);
+    let nodes = DialectNode::three(DIALECT);
     for (number, node) in nodes.iter().enumerate() {
         let body = format!(r#"{{"key":"x","value":"{number}"}}"#);
         assert_eq!(send(node.dialect, "POST", "/set", &body).status, 200);
@@ -159,10 +152,9 @@ fn e7_every_node_accepts_writes() {
 
 #[test]
 fn e7_write_without_a_leader_has_status_500_and_retry_after() {
-    let mut sandbox = Sandbox::new();
     let mut node = DialectNode::new(DIALECT, "node1", &["--wait", "--request-timeout", "300ms"]);
-    node.start(&mut sandbox);
-    let reply = eventually("a response", || {
+    node.start();
+    let reply = wait::until("a response", || {
         HttpClient::new(node.dialect, TEST_TIMEOUT)
             .request("POST", "/set", &[], PAIR.as_bytes())
             .ok()
@@ -174,12 +166,11 @@ fn e7_write_without_a_leader_has_status_500_and_retry_after() {
 
 #[test]
 fn e8_set_rejects_an_invalid_body_before_the_log() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let node = DialectNode::alone(DIALECT, "node1");
     let status = || send(node.native, "GET", "/v1/status", "").json().unwrap();
     let index = || (status()["revision"].clone(), status()["commit_index"].clone());
     // They are the last entry that a new leader appends by itself.
-    eventually("the first settings", || {
+    wait::until("the first settings", || {
         (send(node.native, "GET", "/v1/settings/max-key-chars", "").status == 200).then_some(())
     });
     let before = index();
@@ -207,8 +198,7 @@ fn e8_set_rejects_an_invalid_body_before_the_log() {
 
 #[test]
 fn e9_get_returns_text_with_the_escapes_of_go() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let node = DialectNode::alone(DIALECT, "node1");
     let body = r#"{"key":"a b","value":"<b>\"1\" & 2</b> ü\u2028"}"#;
     assert_eq!(send(node.dialect, "POST", "/set", body).status, 200);
     let shown = r#"{"data":"\u003cb\u003e\"1\" \u0026 2\u003c/b\u003e ü\u2028"}"#;
@@ -224,8 +214,7 @@ fn e9_get_returns_text_with_the_escapes_of_go() {
 
 #[test]
 fn e10_get_of_a_missing_key_returns_an_empty_text() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let node = DialectNode::alone(DIALECT, "node1");
     let reply = send(node.dialect, "GET", "/get?key=missing", "");
     assert_eq!((reply.status, reply.text().as_str()), (200, "{\"data\":\"\"}\n"));
 }
@@ -233,8 +222,7 @@ fn e10_get_of_a_missing_key_returns_an_empty_text() {
 /// The original raft-example has no path `/del`.
 #[test]
 fn e11_del_deletes_a_key() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "node1");
+    let node = DialectNode::alone(DIALECT, "node1");
     assert_eq!(send(node.dialect, "POST", "/set", PAIR).status, 200);
     for _ in 0..2 {
         let reply = send(node.dialect, "POST", "/del?key=x", "");

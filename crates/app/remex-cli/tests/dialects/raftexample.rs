@@ -4,9 +4,10 @@ use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 
 use crate::dialects::dialect_node::{DialectNode, wait_for};
-use crate::dialects::{Sandbox, TEST_TIMEOUT, send};
+use crate::dialects::{TEST_TIMEOUT, send};
 
 const DIALECT: &str = "raftexample";
 
@@ -15,8 +16,7 @@ const REMOVED: i32 = 9;
 
 #[test]
 fn r1_put_responds_after_the_commit() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let reply = send(node.dialect, "PUT", "/key", "value");
     assert_eq!((reply.status, reply.text().as_str()), (204, ""));
     // The node responds only after the write is applied, so the next read finds the value.
@@ -35,8 +35,7 @@ fn r1_put_responds_after_the_commit() {
 
 #[test]
 fn r2_put_rejects_a_key_or_value_over_the_limit() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let large = "v".repeat(1536 * 1024 + 1);
     let key = format!("/{}", "k".repeat(4097));
     for (target, body, why) in [
@@ -59,8 +58,7 @@ fn r2_put_rejects_a_key_or_value_over_the_limit() {
 /// The client closes the connection in the middle of a chunk.
 #[test]
 fn r2_put_rejects_an_incomplete_body() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let mut stream = TcpStream::connect(node.dialect).unwrap();
     stream.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let request =
@@ -76,8 +74,7 @@ fn r2_put_rejects_an_incomplete_body() {
 
 #[test]
 fn r3_get_returns_the_bare_value_or_status_404() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let reply = send(node.dialect, "GET", "/my-key", "");
     assert_eq!(reply.status, 404);
     assert!(reply.text().starts_with("Failed to GET\n"), "{}", reply.text());
@@ -97,8 +94,7 @@ fn r3_get_returns_the_bare_value_or_status_404() {
 
 #[test]
 fn r4_key_is_the_request_target_after_its_first_slash() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let keys = [
         ("/", "/"),
         ("/?a=b", "?a=b"),
@@ -138,8 +134,7 @@ fn r4_key_is_the_request_target_after_its_first_slash() {
 
 #[test]
 fn r5_node_can_be_added_before_it_runs() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let first = DialectNode::alone(DIALECT, "1");
     assert_eq!(send(first.dialect, "PUT", "/my-key", "hello").status, 204);
     let mut fourth = DialectNode::new(DIALECT, "4", &["--wait"]);
     let url = format!("http://{}", fourth.peer);
@@ -151,7 +146,7 @@ fn r5_node_can_be_added_before_it_runs() {
     assert_eq!(send(first.dialect, "PUT", "/my-key", "hello").status, 204);
     assert_eq!(send(first.dialect, "POST", "/0x4", &url).status, 204);
     assert_eq!(first.member("4")["id"], member["id"]);
-    fourth.start(&mut sandbox);
+    fourth.start();
     fourth.wait_ready();
     first.wait_voters(&["1", "4"]);
     wait_for(fourth.dialect, "/my-key", 200, "hello");
@@ -161,9 +156,8 @@ fn r5_node_can_be_added_before_it_runs() {
 
 #[test]
 fn r5_post_responds_after_the_node_votes() {
-    let mut sandbox = Sandbox::new();
-    let first = DialectNode::alone(&mut sandbox, DIALECT, "1");
-    let second = DialectNode::alone(&mut sandbox, DIALECT, "2");
+    let first = DialectNode::alone(DIALECT, "1");
+    let second = DialectNode::alone(DIALECT, "2");
     let url = format!("http://{}\n", second.peer);
     assert_eq!(send(first.dialect, "POST", "/0b10", &url).status, 204);
     first.wait_voters(&["1", "2"]);
@@ -173,8 +167,7 @@ fn r5_post_responds_after_the_node_votes() {
 
 #[test]
 fn r5_post_rejects_an_invalid_number_or_url() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     let long = format!("http://{}:1", "h".repeat(2_000));
     for (target, body) in [
         ("/four", "http://127.0.0.1:42379"),
@@ -196,11 +189,10 @@ fn r5_post_rejects_an_invalid_number_or_url() {
 
 #[test]
 fn r6_delete_removes_a_node_which_then_exits() {
-    let mut sandbox = Sandbox::new();
-    let [first, second, third] = DialectNode::three(&mut sandbox, DIALECT);
+    let [first, second, mut third] = DialectNode::three(DIALECT);
     assert_eq!(send(first.dialect, "PUT", "/3", "a value").status, 204);
     assert_eq!(send(first.dialect, "DELETE", "/3", "").status, 204);
-    assert_eq!(third.wait_exit(&mut sandbox), Some(REMOVED));
+    assert_eq!(third.wait_exit(), Some(REMOVED));
     first.wait_voters(&["1", "2"]);
     assert_eq!(
         send(first.dialect, "GET", "/3", "").text(),
@@ -216,13 +208,12 @@ fn r6_delete_removes_a_node_which_then_exits() {
 /// If the node leads, it transfers its leadership before it responds and exits.
 #[test]
 fn r6_node_can_remove_itself() {
-    let mut sandbox = Sandbox::new();
-    let nodes = DialectNode::three(&mut sandbox, DIALECT);
+    let mut nodes = DialectNode::three(DIALECT);
     for number in ["1", "2"] {
-        let node = &nodes[number.parse::<usize>().unwrap() - 1];
+        let node = &mut nodes[number.parse::<usize>().unwrap() - 1];
         let reply = send(node.dialect, "DELETE", &format!("/{number}"), "");
         assert_eq!(reply.status, 204, "{number}: {}", reply.text());
-        assert_eq!(node.wait_exit(&mut sandbox), Some(REMOVED), "{number}");
+        assert_eq!(node.wait_exit(), Some(REMOVED), "{number}");
     }
     nodes[2].wait_voters(&["3"]);
     assert_eq!(send(nodes[2].dialect, "PUT", "/my-key", "hello").status, 204);
@@ -230,8 +221,7 @@ fn r6_node_can_remove_itself() {
 
 #[test]
 fn r6_delete_rejects_an_invalid_number_and_the_last_node() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     for target in ["/my-key", "/", "/1x", "/1"] {
         let reply = send(node.dialect, "DELETE", target, "");
         assert_eq!(reply.status, 400, "{target}");
@@ -242,8 +232,7 @@ fn r6_delete_rejects_an_invalid_number_and_the_last_node() {
 
 #[test]
 fn r7_unknown_methods_have_status_405() {
-    let mut sandbox = Sandbox::new();
-    let node = DialectNode::alone(&mut sandbox, DIALECT, "1");
+    let node = DialectNode::alone(DIALECT, "1");
     for method in ["PATCH", "OPTIONS", "TRACE", "HEAD", "FROB"] {
         let reply = send(node.dialect, method, "/my-key", "");
         assert_eq!(reply.status, 405, "{method}");
@@ -255,21 +244,19 @@ fn r7_unknown_methods_have_status_405() {
 
 #[test]
 fn r10_restarted_node_has_the_missed_write() {
-    let mut sandbox = Sandbox::new();
-    let [first, mut second, third] = DialectNode::three(&mut sandbox, DIALECT);
+    let [first, mut second, third] = DialectNode::three(DIALECT);
     assert_eq!(send(first.dialect, "PUT", "/my-key", "foo").status, 204);
     wait_for(second.dialect, "/my-key", 200, "foo");
-    second.kill(&mut sandbox);
+    second.process().kill().unwrap();
     assert_eq!(send(first.dialect, "PUT", "/my-key", "bar").status, 204);
     wait_for(third.dialect, "/my-key", 200, "bar");
-    second.start(&mut sandbox);
+    second.start();
     wait_for(second.dialect, "/my-key", 200, "bar");
 }
 
 #[test]
 fn r11_every_member_accepts_writes() {
-    let mut sandbox = Sandbox::new();
-    let three = DialectNode::three(&mut sandbox, DIALECT);
+    let three = DialectNode::three(DIALECT);
     for (number, node) in three.iter().enumerate() {
         let value = number.to_string();
         assert_eq!(send(node.dialect, "PUT", "/my-key", &value).status, 204);
@@ -281,10 +268,9 @@ fn r11_every_member_accepts_writes() {
 
 #[test]
 fn r11_write_without_a_leader_has_status_500() {
-    let mut sandbox = Sandbox::new();
     let mut node = DialectNode::new(DIALECT, "1", &["--wait", "--request-timeout", "300ms"]);
-    node.start(&mut sandbox);
-    let reply = crate::dialects::eventually("a response", || {
+    node.start();
+    let reply = wait::until("a response", || {
         HttpClient::new(node.dialect, TEST_TIMEOUT).request("PUT", "/my-key", &[], b"hello").ok()
     });
     assert_eq!(reply.status, 500, "{}", reply.text());

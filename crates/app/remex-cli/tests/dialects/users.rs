@@ -2,7 +2,7 @@
 
 use crate::dialects::across::AllDialects;
 use crate::dialects::dialect_node::DialectNode;
-use crate::dialects::{Sandbox, send, send_with};
+use crate::dialects::{send, send_with};
 
 /// Enables users. Returns the header `Authorization` of root.
 pub(crate) fn enable(node: std::net::SocketAddr) -> String {
@@ -12,8 +12,7 @@ pub(crate) fn enable(node: std::net::SocketAddr) -> String {
 
 #[test]
 fn cve_2026_33413_every_route_refuses_a_request_without_credentials() {
-    let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     let start_page = send(node.native, "GET", "/", "").text().replace(['{', '}'], "");
     let mut paths: Vec<_> =
         start_page.split_whitespace().filter(|it| it.starts_with('/')).collect();
@@ -72,14 +71,13 @@ fn cve_2026_33413_every_route_refuses_a_request_without_credentials() {
 
 #[test]
 fn get_request_writes_only_if_its_api_is_listed() {
-    let mut sandbox = Sandbox::new();
     for (listed, expected) in [("tailfeather", [true, false]), ("raft-example", [false, true])] {
         let mut node = DialectNode::new(
             "raft-example",
             "n1",
             &["--dialect", "tailfeather", "--allow-get-writes", listed],
         );
-        node.start(&mut sandbox);
+        node.start();
         node.wait_ready();
         let root = enable(node.native);
         let is_allowed = |(address, target)| {

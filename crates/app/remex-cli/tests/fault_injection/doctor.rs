@@ -11,7 +11,7 @@ use crate::fault_injection::settings::binary;
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn small_disk_fills_up_and_shortens_the_history() {
-    let plan = Plan { binary: binary(), nodes: 1, arguments: Vec::new() };
+    let plan = Plan::new(binary(), 1, &[]);
     let mut cluster = Cluster::prepare(&plan).unwrap();
     let data = cluster.nodes()[0].data_directory().to_owned();
     let _mount = Mount::make(Kind::Tmpfs, 64, &data, cluster.directory());

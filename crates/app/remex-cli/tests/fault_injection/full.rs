@@ -4,10 +4,11 @@
 use std::fs::{self, File};
 use std::io::Write;
 use std::path::{Path, PathBuf};
-use std::thread;
 use std::time::{Duration, Instant};
 
-use remex_testkit::cluster::{Cluster, Deadline, Node, Plan, TEST_TIMEOUT, wait_for_log_line};
+use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT, wait_for_log_line};
+use remex_testkit::http::HttpClient;
+use remex_testkit::wait::{self, Deadline};
 
 use crate::fault_injection::disks::{Kind, Mount};
 use crate::fault_injection::run::{self, Context, verify_present};
@@ -52,7 +53,7 @@ impl Ballast {
 }
 
 fn prepare(nodes: usize) -> Cluster {
-    Cluster::prepare(&Plan { binary: binary(), nodes, arguments: Vec::new() }).unwrap()
+    Cluster::prepare(&Plan::new(binary(), nodes, &[])).unwrap()
 }
 
 /// Puts new keys until the disk is full. Returns the number of successful puts.
@@ -66,18 +67,23 @@ fn fill(node: &Node, writer: &mut Writer) -> usize {
 /// It also frees space by itself, so the report can end at any time.
 fn fill_keys(node: &Node, writer: &mut Writer, key: impl Fn(usize) -> usize) -> usize {
     let mut http = client(node.address());
-    let (mut successful_puts, mut deadline) = (0, Deadline::default());
-    while successful_puts < PUTS_MAX {
-        match writer.put(&mut http, key(successful_puts), VALUE_BYTES) {
-            WriteResult::Acknowledged => successful_puts += 1,
-            WriteResult::Refused(507) if is_full(node) && is_full_in_metrics(node) => {
-                return successful_puts;
-            }
-            WriteResult::Refused(507) if deadline.pause() => {}
-            other => panic!("put {successful_puts}: {other:?}\n{}", node.logs().tail()),
+    let mut puts = 0;
+    wait::until("a full disk", || {
+        while try_put(node, writer, &mut http, key(puts)) {
+            puts += 1;
+            assert!(puts < PUTS_MAX, "the disk is not full after {PUTS_MAX} puts");
         }
+        (is_full(node) && is_full_in_metrics(node)).then_some(puts)
+    })
+}
+
+/// Returns whether a put succeeds. The node may only refuse it with status 507.
+fn try_put(node: &Node, writer: &mut Writer, http: &mut HttpClient, key: usize) -> bool {
+    match writer.put(http, key, VALUE_BYTES) {
+        WriteResult::Acknowledged => true,
+        WriteResult::Refused(507) => false,
+        other => panic!("put {key}: {other:?}\n{}", node.logs().tail()),
     }
-    panic!("the disk is not full after {PUTS_MAX} puts");
 }
 
 fn is_full(node: &Node) -> bool {
@@ -91,14 +97,9 @@ fn is_full_in_metrics(node: &Node) -> bool {
 /// Repeats a put until it succeeds. Returns the elapsed time. The node may only refuse puts with status 507.
 fn wait_for_space(node: &Node, writer: &mut Writer) -> Duration {
     let (start_time, mut http) = (Instant::now(), client(node.address()));
-    loop {
-        match writer.put(&mut http, 0, VALUE_BYTES) {
-            WriteResult::Acknowledged => return start_time.elapsed(),
-            WriteResult::Refused(507) if start_time.elapsed() < FREEING_TIME_MAX => {}
-            other => panic!("{other:?} after {:?}\n{}", start_time.elapsed(), node.logs().tail()),
-        }
-        thread::sleep(Duration::from_millis(20));
-    }
+    let put = || Ok(try_put(node, writer, &mut http, 0));
+    Deadline::after(FREEING_TIME_MAX).until("free space", put).unwrap();
+    start_time.elapsed()
 }
 
 fn delete(node: &Node, writer: &mut Writer, deletes: usize) {
@@ -403,17 +404,12 @@ fn fill_until_reported(node: &Node, writer: &mut Writer) -> usize {
 
 /// Puts keys through a node. Repeats a put that is refused because the leader's disk is full.
 fn put_keys(node: &Node, writer: &mut Writer, numbers: std::ops::Range<usize>) {
-    let (start_time, mut http) = (Instant::now(), client(node.address()));
-    for number in numbers {
-        loop {
-            match writer.put(&mut http, number, VALUE_BYTES) {
-                WriteResult::Acknowledged => break,
-                WriteResult::Refused(507) if start_time.elapsed() < TEST_TIMEOUT => {}
-                other => panic!("put {number}: {other:?}\n{}", node.logs().tail()),
-            }
-            thread::sleep(Duration::from_millis(20));
-        }
-    }
+    let (mut http, mut numbers) = (client(node.address()), numbers.peekable());
+    let put_rest = || {
+        while numbers.next_if(|&number| try_put(node, writer, &mut http, number)).is_some() {}
+        Ok(numbers.peek().is_none())
+    };
+    Deadline::after(TEST_TIMEOUT).until("a leader with free space", put_rest).unwrap();
 }
 
 #[test]

@@ -8,7 +8,8 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, Deadline, Logs, Node, Plan, Process};
+use remex_testkit::cluster::{Cluster, Logs, Node, Plan, Process};
+use remex_testkit::wait;
 
 use crate::fault_injection::settings::{binary, number, print};
 
@@ -45,10 +46,10 @@ fn overwrite_with_small_limits() {
     let options = format!("--keys=100 --value-bytes={VALUE_BYTES} --warmup=0s --duration=1s");
     while revision(node) * VALUE_BYTES < (2 * SMALL_MIB_MAX) << 20 {
         overwrite(&cluster, &options);
-        let (used_mib, mut deadline) = (|| size(node.data_directory()) >> 20, Deadline::default());
-        while used_mib() >= SMALL_MIB_MAX {
-            assert!(deadline.pause(), "{} MiB after {} puts", used_mib(), revision(node));
-        }
+        wait::until("free space", || match size(node.data_directory()) >> 20 {
+            ..SMALL_MIB_MAX => Ok(()),
+            used_mib => Err(format!("{used_mib} MiB after {} puts", revision(node))),
+        });
     }
 }
 
@@ -60,8 +61,7 @@ fn overwrite_with_default_limits(minutes: usize) {
 }
 
 fn start(options: &[&str]) -> Cluster {
-    let arguments = options.iter().map(|option| (*option).to_owned()).collect();
-    Cluster::start(&Plan { binary: binary(), nodes: 1, arguments }).unwrap()
+    Cluster::start(&Plan::new(binary(), 1, options)).unwrap()
 }
 
 /// Runs `remex bench put` with these options. Returns the highest disk usage of the node in MiB.

@@ -3,9 +3,11 @@
 use std::path::Path;
 use std::process::ExitStatus;
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT};
+use remex_testkit::http::Reply;
+use remex_testkit::wait;
 
 use crate::fault_injection::settings::{binary, print};
 use crate::fault_injection::writer::{WriteResult, Writer, client, revision};
@@ -37,8 +39,7 @@ const HISTORY_READS: usize = 12;
 
 /// Prepares nodes with [`SMALL_LIMITS`] but does not start them.
 pub(crate) fn prepare(nodes: usize) -> Cluster {
-    let arguments = SMALL_LIMITS.map(str::to_owned).to_vec();
-    Cluster::prepare(&Plan { binary: binary(), nodes, arguments }).unwrap()
+    Cluster::prepare(&Plan::new(binary(), nodes, &SMALL_LIMITS)).unwrap()
 }
 
 pub(crate) fn writers() -> Vec<Writer> {
@@ -50,20 +51,21 @@ pub(crate) const STEPS: usize = 110;
 
 /// Waits until the node is ready or has exited. Returns the exit status in the second case.
 pub(crate) fn wait_ready_or_exit(node: &mut Node) -> Option<ExitStatus> {
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while !node.get("/readyz").is_ok_and(|reply| reply.status == 200) {
-        if let Ok(status) = node.wait_exit(Duration::ZERO) {
-            return Some(status);
+    wait_reply_or_exit(node, "/readyz", |reply| reply.status == 200)
+}
+
+/// Like [`wait_ready_or_exit`], for any response.
+pub(crate) fn wait_reply_or_exit(
+    node: &mut Node,
+    target: &str,
+    is_right: impl Fn(&Reply) -> bool,
+) -> Option<ExitStatus> {
+    wait::until(&format!("the expected response to {target}, or an exit"), || {
+        match node.get(target) {
+            Ok(reply) if is_right(&reply) => Ok(None),
+            _ => node.wait_exit(Duration::ZERO).map(Some),
         }
-        let tail = || node.logs().tail();
-        assert!(
-            Instant::now() < deadline,
-            "the node is neither ready nor has it exited after {TEST_TIMEOUT:?}\n{}",
-            tail()
-        );
-        thread::sleep(Duration::from_millis(3));
-    }
-    None
+    })
 }
 
 /// Lets every writer send this number of writes. A writer stops early if the node does not respond.

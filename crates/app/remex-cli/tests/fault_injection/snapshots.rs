@@ -3,14 +3,13 @@
 //! The node needs the snapshot because it lags too far, or because it rejoins after its disk was lost.
 
 use std::fs;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, wait_for_log_line};
 use remex_testkit::http::Reply;
 
 use crate::fault_injection::run::{
-    Context, in_parallel, load, prepare, verify, wait_ready_or_exit, writers,
+    Context, in_parallel, load, prepare, verify, wait_ready_or_exit, wait_reply_or_exit, writers,
 };
 use crate::fault_injection::settings::{number, print, spread};
 use crate::fault_injection::writer::Writer;
@@ -92,14 +91,7 @@ fn wait_revision(node: &mut Node, revision: u64) {
     let has_it = |reply: &Reply| {
         reply.json().is_ok_and(|status| status["revision"].as_u64() >= Some(revision))
     };
-    let deadline = Instant::now() + TEST_TIMEOUT;
-    while !node.get("/v1/status").is_ok_and(|reply| has_it(&reply)) {
-        if node.wait_exit(Duration::ZERO).is_ok() {
-            return;
-        }
-        assert!(Instant::now() < deadline, "the node has not caught up: {}", node.logs().tail());
-        thread::sleep(Duration::from_millis(10));
-    }
+    wait_reply_or_exit(node, "/v1/status", has_it);
 }
 
 /// Checks that the fetched snapshot is synced before it gets its final name, and that this name is synced.

@@ -10,8 +10,9 @@ use std::os::unix::fs::FileExt;
 use std::path::Path;
 use std::process::Stdio;
 
-use remex_testkit::cluster::{Cluster, Deadline, new_command};
+use remex_testkit::cluster::{Cluster, new_command};
 use remex_testkit::shim::{Plan, Shim, Trace};
+use remex_testkit::wait;
 
 use crate::fault_injection::run::prepare;
 use crate::fault_injection::settings::binary;
@@ -88,9 +89,6 @@ fn audit_file_is_synced_before_its_rotation() {
     node.start().unwrap();
     node.wait_ready().unwrap();
     record(&shim, &cluster, &cluster.directory().join("unused"), "settings history-revisions 1000");
-    let mut deadline = Deadline::default();
-    while !root.join("audit.1").exists() {
-        assert!(deadline.pause(), "the audit file was not rotated");
-    }
+    wait::until("the rotation of the audit file", || root.join("audit.1").exists());
     assert_eq!(Trace::read(&trace).syncs_and_renames(), ["fdatasync /audit", "rename /audit.1"]);
 }

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use remex_testkit::cluster::{Deadline, new_command};
+use remex_testkit::cluster::new_command;
+use remex_testkit::wait;
 
 /// A shell in a session of tmux. Dropping the value ends the session.
 pub(crate) struct Terminal(PathBuf);
@@ -12,7 +13,7 @@ impl Terminal {
     /// Starts a shell that has this home directory, and `remex` in its `PATH`.
     pub(crate) fn start(home: &Path, shell: &str, (columns, lines): (u16, u16)) -> Self {
         let terminal = Self(home.to_owned());
-        let folder = Path::new(env!("CARGO_BIN_EXE_remex")).parent().unwrap();
+        let folder = crate::binary().parent().unwrap();
         let programs = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
         let mut start = terminal.tmux();
         start.env_clear().env("PATH", programs).env("HOME", home).env("LANG", "C.UTF-8");
@@ -42,10 +43,13 @@ impl Terminal {
 
     /// Waits until the text is on the screen.
     pub(crate) fn wait_for(&self, text: &str) {
-        let mut deadline = Deadline::default();
-        while !self.screen().contains(text) {
-            assert!(deadline.pause(), "no {text:?} on the screen:\n{}", self.screen());
-        }
+        wait::until(&format!("{text:?} on the screen"), || self.find(text));
+    }
+
+    /// Returns the position of a text on the screen, or else the whole screen.
+    pub(crate) fn find(&self, text: &str) -> Result<usize, String> {
+        let screen = self.screen();
+        screen.find(text).ok_or(screen)
     }
 
     pub(crate) fn type_line(&self, text: &str) {

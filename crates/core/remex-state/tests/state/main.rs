@@ -20,6 +20,7 @@ mod past;
 mod random;
 mod retries;
 mod scripts;
+mod sessions;
 mod settings;
 mod snapshot;
 mod transactions;

@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use remex::{Effect, ErrorCode, Fatal, MemberRole, OpenError};
 use remex_testkit::cluster::ports::free_address;
+use remex_testkit::wait;
 
-use super::{alone, builder, cluster, leader, text, until, until_voters, write_much};
+use super::{alone, builder, cluster, leader, text, until_voters, write_much};
 
 /// A node uses only one port, so the next port is free for another node.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -161,8 +162,8 @@ async fn e12_h8_node_restored_from_snapshot_has_no_deleted_keys() {
     assert_eq!(back.get("gone").await.unwrap(), None);
     assert_eq!(text(back.get("changed").await.unwrap()).as_deref(), Some("2"));
     // The node publishes its status after it has answered the reads.
-    let has_snapshot = || (back.status().state.log.first_index.get() > 100).then_some(());
-    until("an installed snapshot", has_snapshot).await;
+    let has_snapshot = async || back.status().state.log.first_index.get() > 100;
+    wait::until_async("an installed snapshot", has_snapshot).await;
     let keys = |listing: remex::Listing| listing.entries.len();
     assert_eq!(keys(back.list("").await.unwrap()), keys(stores[0].list("").await.unwrap()));
     for store in stores.into_iter().chain([back]) {
@@ -191,7 +192,7 @@ async fn leader_and_follower_can_leave() {
     let following = stores.remove(1 - leader(&stores).await);
     following.leave().await.unwrap();
     let last = &stores[0];
-    until("alone", || (last.status().cluster.members.len() == 1).then_some(())).await;
+    wait::until_async("alone", async || last.status().cluster.members.len() == 1).await;
     assert_eq!(text(last.get("k").await.unwrap()).as_deref(), Some("2"));
     let error = last.leave().await.unwrap_err();
     assert_eq!(error.code, ErrorCode::WouldLoseQuorum, "{error}");

@@ -1,12 +1,12 @@
 use remex::model::{MetricValue, Series};
 use remex::{Batch, Change, ChangeSet, ChangeStream, ErrorCode, Revision, Store};
 
-use super::{TIMEOUT, alone, builder, cluster, leader, write_much};
+use super::{TEST_TIMEOUT, alone, builder, cluster, leader, write_much};
 
 /// Returns the next revision with its changed keys and their new values. `None` means that the key was
 /// deleted.
 async fn next(changes: &mut ChangeStream) -> (u64, Vec<(String, Option<String>)>) {
-    let next = tokio::time::timeout(TIMEOUT, changes.next()).await.expect("a change in time");
+    let next = tokio::time::timeout(TEST_TIMEOUT, changes.next()).await.expect("a change in time");
     let ChangeSet { revision, changes } = next.expect("the store is open").expect("no error");
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).expect("text was written");
     let pair = |change: &Change| {
@@ -295,7 +295,8 @@ async fn follow(store: Store, last: u64) -> Vec<ChangeSet> {
     let mut changes = store.changes(Revision(0));
     let mut seen: Vec<ChangeSet> = Vec::new();
     while seen.last().is_none_or(|changed| changed.revision.get() < last) {
-        let next = tokio::time::timeout(TIMEOUT, changes.next()).await.expect("a change in time");
+        let next =
+            tokio::time::timeout(TEST_TIMEOUT, changes.next()).await.expect("a change in time");
         seen.push(next.expect("the store is open").expect("no error"));
     }
     seen

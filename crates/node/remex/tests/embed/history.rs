@@ -8,7 +8,7 @@ use remex::{Batch, Key, KeyDifference, KeyRange, Moment, Revision, Store};
 use remex_ops::Call;
 use remex_ops::diff::{self, Comparison};
 
-use super::{TIMEOUT, alone, text};
+use super::{TEST_TIMEOUT, alone, text};
 
 #[tokio::test]
 async fn history_has_changes_with_their_differences_and_times() {
@@ -56,7 +56,7 @@ async fn values(store: &Store, revision: Revision) -> BTreeMap<Key, Vec<u8>> {
 #[tokio::test]
 async fn both_methods_of_a_comparison_find_the_keys_that_differ() {
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::builder(folder.path()).timeout(TIMEOUT).open().await.unwrap();
+    let store = Store::builder(folder.path()).timeout(TEST_TIMEOUT).open().await.unwrap();
     let (mut random, key) = (fastrand::Rng::with_seed(3), |number: usize| format!("k/{number:04}"));
     let mut revisions = vec![store.revision()];
     for round in 0..30 {
@@ -71,7 +71,7 @@ async fn both_methods_of_a_comparison_find_the_keys_that_differ() {
         }
         revisions.push(store.batch(batch).await.unwrap().revision);
     }
-    let call = Call::new(store.service(), Caller::Node, TIMEOUT);
+    let call = Call::new(store.service(), Caller::Node, TEST_TIMEOUT);
     for (from, to, limit) in [(24, 30, 7), (29, 25, 1000), (22, 27, 100), (27, 27, 1)] {
         let (from, to) = (revisions[from], revisions[to]);
         let (old, new) = (values(&store, from).await, values(&store, to).await);

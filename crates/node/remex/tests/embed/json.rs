@@ -1,12 +1,12 @@
 use remex::{Batch, ErrorCode, Patch, Reason};
 
-use super::{TIMEOUT, alone, text};
+use super::{TEST_TIMEOUT, alone, text};
 
 #[tokio::test]
 async fn patch_keeps_lease_and_checks_revision() {
     let folder = tempfile::tempdir().unwrap();
     let store = alone(folder.path()).await;
-    let lease = store.grant_lease(10 * TIMEOUT).await.unwrap();
+    let lease = store.grant_lease(10 * TEST_TIMEOUT).await.unwrap();
     let first = store.batch(Batch::new().put_leased("a", r#"{"z": 1.50}"#, lease)).await.unwrap();
     let patch = || Patch::merge(r#"{"b":[7]}"#).if_revision(first.revision);
     let revision = store.patch("a", patch()).await.unwrap().revision;

@@ -1,8 +1,9 @@
 use std::time::Duration;
 
 use remex::{Batch, Change, ErrorCode};
+use remex_testkit::wait;
 
-use super::{TIMEOUT, alone, cluster, leader, text, until};
+use super::{TEST_TIMEOUT, alone, cluster, leader, text};
 
 /// The shortest possible time to live.
 const TTL: Duration = Duration::from_secs(2);
@@ -52,13 +53,8 @@ async fn watch_distinguishes_expiry_from_delete() {
 }
 
 async fn wait_for_end(store: &remex::Store, key: &str) {
-    tokio::time::timeout(TIMEOUT, async {
-        while store.get(key).await.expect("a read").is_some() {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    })
-    .await
-    .expect("the lease ends");
+    let has_ended = async || store.get(key).await.expect("a read").is_none();
+    wait::until_async("the end of the lease", has_ended).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -69,7 +65,7 @@ async fn owner_learns_that_its_lease_is_lost_without_a_quorum() {
     let kept = stores[leading].keep_lease(TTL).await.unwrap();
     let revoked = stores[leading].keep_lease(TTL).await.unwrap();
     stores[leading].revoke_lease(revoked.id()).await.unwrap();
-    tokio::time::timeout(TIMEOUT, revoked.lost()).await.expect("the renewal fails");
+    tokio::time::timeout(TEST_TIMEOUT, revoked.lost()).await.expect("the renewal fails");
     assert!(revoked.is_lost() && !kept.is_lost());
 
     for (number, store) in stores.iter().enumerate() {
@@ -77,10 +73,10 @@ async fn owner_learns_that_its_lease_is_lost_without_a_quorum() {
             store.close().await.unwrap();
         }
     }
-    tokio::time::timeout(TIMEOUT, kept.lost()).await.expect("no renewal is confirmed");
+    tokio::time::timeout(TEST_TIMEOUT, kept.lost()).await.expect("no renewal is confirmed");
     let store = &stores[leading];
-    until("a lease that continues without a leader", || {
-        store.status().leader().is_none().then_some(())
+    wait::until_async("a lease that continues without a leader", async || {
+        store.status().leader().is_none()
     })
     .await;
     assert!(

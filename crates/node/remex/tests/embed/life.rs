@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use remex::{Batch, ChangeStream, ErrorCode, OpenError, Revision, Store};
 
-use super::{TIMEOUT, alone, builder, cluster, text};
+use super::{TEST_TIMEOUT, alone, builder, cluster, text};
 
 #[tokio::test]
 async fn closed_store_rejects_calls_and_keeps_data() {
@@ -123,7 +123,7 @@ async fn close_continues_if_its_future_is_dropped() {
         ended = store.close() => panic!("the shutdown ended at the first poll: {ended:?}"),
         () = std::future::ready(()) => {}
     }
-    let ended = tokio::time::timeout(TIMEOUT, store.close()).await;
+    let ended = tokio::time::timeout(TEST_TIMEOUT, store.close()).await;
     ended.expect("it ends").unwrap();
 }
 
@@ -236,7 +236,7 @@ async fn calls_to_node_without_cluster_end_at_deadline() {
 
     // If its deadline is long enough, `Store::ready` waits until the node has joined a cluster.
     let inviting = alone(&folder.path().join("other")).await;
-    let patient = store.with_timeout(TIMEOUT);
+    let patient = store.with_timeout(TEST_TIMEOUT);
     let (ready, joined) =
         tokio::join!(patient.ready(), inviting.join(store.peer_address().to_string()));
     ready.unwrap();

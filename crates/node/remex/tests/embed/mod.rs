@@ -16,30 +16,18 @@ mod revert;
 mod settings;
 
 use std::path::Path;
-use std::time::{Duration, Instant};
 
 use remex::{Builder, Entry, Limits, MemberRole, Store};
-
-/// Longest time for one step of a test. It is only reached if the test fails.
-const TIMEOUT: Duration = Duration::from_secs(60);
+use remex_testkit::embedded::shrink;
+use remex_testkit::wait::{self, TEST_TIMEOUT};
 
 /// Returns the settings of a node with a small log and small buffers. A node that misses a few writes then
 /// needs a snapshot.
 fn builder(directory: &Path) -> Builder {
     Store::builder(directory)
-        .limits(Limits {
-            key_chars_max: 128,
-            value_bytes_max: 16 * 1024,
-            request_bytes_max: 64 * 1024,
-            ..Limits::default()
-        })
-        .timeout(TIMEOUT)
-        .config(|config| {
-            config.limits.batch_writes_max = 64;
-            config.segment_bytes = 1024 * 1024;
-            config.log_keep_bytes = 0;
-            config.buffer_bytes = 256 * 1024;
-        })
+        .limits(Limits { key_chars_max: 128, value_bytes_max: 16 * 1024, ..Limits::default() })
+        .timeout(TEST_TIMEOUT)
+        .config(shrink)
 }
 
 async fn alone(directory: &Path) -> Store {
@@ -66,7 +54,7 @@ fn text(entry: Option<Entry>) -> Option<String> {
 
 /// Waits until all nodes know the same leader, and returns its position.
 async fn leader(stores: &[Store]) -> usize {
-    until("a leader that all nodes know", || {
+    wait::until_async("a leader that all nodes know", async || {
         let known: Vec<_> =
             stores.iter().map(|store| store.status().leader().map(str::to_owned)).collect();
         let first = known[0].clone()?;
@@ -79,24 +67,13 @@ async fn leader(stores: &[Store]) -> usize {
 
 /// Waits until a node sees exactly these members, all of them as voters.
 async fn until_voters(store: &Store, names: &[&str]) {
-    until(&format!("voters {names:?}"), || {
+    wait::until_async(&format!("voters {names:?}"), async || {
         let members = store.status().cluster.members;
         let all_vote = members.iter().all(|member| member.role == MemberRole::Voter);
         let seen: Vec<_> = members.iter().map(|member| member.name.as_str()).collect();
-        (seen == names && all_vote).then_some(())
+        seen == names && all_vote
     })
     .await;
-}
-
-async fn until<T>(what: &str, look: impl Fn() -> Option<T>) -> T {
-    let begin = Instant::now();
-    loop {
-        if let Some(found) = look() {
-            return found;
-        }
-        assert!(begin.elapsed() < TIMEOUT, "never {what}");
-        tokio::time::sleep(Duration::from_millis(20)).await;
-    }
 }
 
 /// Writes until the node has deleted the start of its log. That takes longer if the log keeps entries for
@@ -106,6 +83,6 @@ async fn write_much(store: &Store) {
     for number in 0..600 {
         store.put(format!("much/{number:04}"), &value).await.expect("a write");
     }
-    until("a trimmed log", || (store.status().state.log.first_index.get() > 100).then_some(()))
+    wait::until_async("a trimmed log", async || store.status().state.log.first_index.get() > 100)
         .await;
 }

@@ -5,25 +5,25 @@ use std::sync::Arc;
 use remex::tls::{Authority, NodeTls, PeerSecret, Subject, VALIDITY};
 use remex::{Config, Security};
 use remex_model::{Encoder, Incarnation, Member, MemberAction, NodeId};
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::false_reports::{ASK, connect, handshake, receive, send};
 use super::{put, value};
 
-pub(super) fn certificate(cluster: &TestCluster, name: &str) -> Arc<NodeTls> {
+pub(super) fn certificate(cluster: &Cluster, name: &str) -> Arc<NodeTls> {
     let directory = cluster.directory("tls");
     let ca = Authority::open(&directory).or_else(|_| Authority::create(&directory)).expect("a CA");
     let files = ca.issue(&directory, &Subject::node(name, []), VALIDITY).expect("new files");
     NodeTls::load(files).expect("valid files")
 }
 
-fn with_tls(cluster: &TestCluster, name: &'static str) -> Config {
+fn with_tls(cluster: &Cluster, name: &'static str) -> Config {
     let security = Security { tls: Some(certificate(cluster, name)), ..Security::default() };
     Config { security, join: Vec::new(), expect: None, ..cluster.config(name) }
 }
 
 /// Returns the id of the cluster of a node, and the node as a member.
-pub(super) fn identity(cluster: &TestCluster, name: &str) -> (u64, Member) {
+pub(super) fn identity(cluster: &Cluster, name: &str) -> (u64, Member) {
     let node = cluster.node(name).admin().node();
     let remex::NodeInfo { id, incarnation, name, peer_address, client_url, .. } = node;
     let member = Member { id, incarnation, name, peer_address, client_url, promote: true };
@@ -36,7 +36,7 @@ fn request_for(method: u8) -> Vec<u8> {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn stranger_gets_the_same_refusal_from_every_node() {
-    let mut cluster = TestCluster::new(&["n1", "n2"]);
+    let mut cluster = Cluster::new(&["n1", "n2"]);
     cluster.start_with(with_tls(&cluster, "n1")).await;
     let peer_secret = PeerSecret::new(b"0123456789abcdef").ok();
     let security = Security { peer_secret, ..Security::default() };
@@ -58,7 +58,7 @@ async fn stranger_gets_the_same_refusal_from_every_node() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_certificate_is_valid_only_for_its_own_member() {
-    let mut cluster = TestCluster::new(&["n1", "n2"]);
+    let mut cluster = Cluster::new(&["n1", "n2"]);
     let address = cluster.address("n1");
     cluster.start_with(with_tls(&cluster, "n1")).await;
     put(&cluster.service("n1"), "key", "1").await;

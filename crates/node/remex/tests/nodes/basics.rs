@@ -8,40 +8,14 @@ use remex_model::{
     Command, Consistency, Context, ErrorCode, Get, Limits, Outcome, Predicate, ReadOptions,
     Revision, Value,
 };
+use remex_testkit::embedded::Cluster;
 
-use super::{TIMEOUT, config, context, free_addresses, get, put, value, write};
+use super::{config, context, get, put, value, write};
 
-struct Trio {
-    folder: tempfile::TempDir,
-    addresses: Vec<String>,
-}
+const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
-impl Trio {
-    fn new() -> Self {
-        let folder = tempfile::tempdir().expect("a temporary directory");
-        Self { folder, addresses: free_addresses(3) }
-    }
-
-    async fn open(&self, position: usize) -> Node {
-        let config = Config {
-            name: Some(format!("n{}", position + 1)),
-            peer_listen: self.addresses[position].parse().expect("an address"),
-            join: self.addresses.clone(),
-            expect: Some(3),
-            ..config(&self.folder.path().join(format!("n{}", position + 1)))
-        };
-        // The port of a dropped node stays in use until its tasks have ended.
-        let begin = Instant::now();
-        loop {
-            match Node::open(config.clone()).await {
-                Ok(node) => return node,
-                Err(OpenError::Listen { .. }) if begin.elapsed() < TIMEOUT => {
-                    tokio::task::yield_now().await;
-                }
-                Err(error) => panic!("the node does not open: {error}"),
-            }
-        }
-    }
+async fn open(trio: &Cluster, position: usize) -> Node {
+    trio.try_start(trio.default_config(TRIO[position])).await.expect("the node opens")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -70,10 +44,10 @@ async fn single_node_keeps_acknowledged_writes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn three_nodes_create_one_cluster_with_equal_data() {
-    let trio = Trio::new();
-    let first = trio.open(0).await;
-    let second = trio.open(1).await;
-    let third = trio.open(2).await;
+    let trio = Cluster::new(&TRIO);
+    let first = open(&trio, 0).await;
+    let second = open(&trio, 1).await;
+    let third = open(&trio, 2).await;
     let nodes = [first, second, third];
     let services: Vec<_> = nodes.iter().map(Node::service).collect();
     for (position, service) in services.iter().enumerate() {
@@ -92,8 +66,8 @@ async fn three_nodes_create_one_cluster_with_equal_data() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_of_three_nodes_serve_and_third_catches_up() {
-    let trio = Trio::new();
-    let mut nodes = vec![trio.open(0).await, trio.open(1).await, trio.open(2).await];
+    let trio = Cluster::new(&TRIO);
+    let mut nodes = vec![open(&trio, 0).await, open(&trio, 1).await, open(&trio, 2).await];
     put(&nodes[0].service(), "before", "1").await;
     let position = nodes
         .iter()
@@ -103,7 +77,7 @@ async fn two_of_three_nodes_serve_and_third_catches_up() {
     put(&nodes[0].service(), "during", "2").await;
     put(&nodes[1].service(), "during", "3").await;
 
-    let back = trio.open(position).await;
+    let back = open(&trio, position).await;
     assert_eq!(value(&back.service(), "during").await.as_deref(), Some("3"));
     assert_eq!(value(&back.service(), "before").await.as_deref(), Some("1"));
     // A node without a quorum rejects linearizable reads and writes, but still answers stale reads.

@@ -10,7 +10,7 @@ use remex_model::{
     WriteResult,
 };
 
-use super::{TIMEOUT, config, context, write};
+use super::{TEST_TIMEOUT, config, context, write};
 
 /// A node with values of almost 1 MiB under the prefix `k`.
 struct Store {
@@ -82,7 +82,7 @@ impl Store {
 async fn revisions(mut watcher: Box<dyn Watcher>, count: usize) -> Vec<usize> {
     let mut sizes = Vec::new();
     while sizes.iter().sum::<usize>() < count {
-        let next = tokio::time::timeout(TIMEOUT, watcher.next()).await.expect("keys remain");
+        let next = tokio::time::timeout(TEST_TIMEOUT, watcher.next()).await.expect("keys remain");
         sizes.push(next.expect("the watch continues").changes.len());
     }
     sizes

@@ -1,15 +1,15 @@
 use remex::{Config, Fatal, OpenError};
 use remex_model::MemberAction;
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::membership::alone;
-use super::{TIMEOUT, put, value};
+use super::{TEST_TIMEOUT, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
 /// Runs each node alone for a while. The nodes in `written` get data. Returns the clusters of the nodes.
-async fn served_alone(names: &[&'static str], written: &[&str]) -> (TestCluster, Vec<String>) {
-    let mut cluster = TestCluster::new(&TRIO);
+async fn served_alone(names: &[&'static str], written: &[&str]) -> (Cluster, Vec<String>) {
+    let mut cluster = Cluster::new(&TRIO);
     let mut clusters = Vec::new();
     for &name in names {
         cluster.start_with(alone(&cluster, name)).await;
@@ -37,7 +37,7 @@ async fn nodes_with_data_of_two_clusters_refuse_to_serve() {
     let refused = cluster.try_start(cluster.config("n2")).await.unwrap_err();
     assert!(matches!(refused, OpenError::Conflict(_)), "{refused:?}");
     assert_names(&refused.to_string(), &clusters);
-    let fatal = tokio::time::timeout(TIMEOUT, cluster.node("n1").failed()).await.unwrap();
+    let fatal = tokio::time::timeout(TEST_TIMEOUT, cluster.node("n1").failed()).await.unwrap();
     assert!(matches!(fatal, Fatal::Conflict(_)), "{fatal:?}");
     assert_names(&fatal.to_string(), &clusters);
     cluster.kill("n1");
@@ -71,7 +71,7 @@ async fn node_without_writes_joins_conflicting_cluster() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_of_several_members_continues_and_conflicting_node_stops() {
     let (mut cluster, clusters) = served_alone(&["n3"], &["n3"]).await;
-    let without_third = |cluster: &TestCluster, name| {
+    let without_third = |cluster: &Cluster, name| {
         let join = vec![cluster.address("n1"), cluster.address("n2")];
         Config { join, expect: Some(2), ..cluster.config(name) }
     };
@@ -95,7 +95,7 @@ async fn cluster_of_several_members_continues_and_conflicting_node_stops() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn last_member_restarts_alone_with_old_join_list() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     for gone in ["n2", "n3"] {
         cluster.change("n1", MemberAction::Remove(gone.to_owned())).await.unwrap();
         cluster.node(gone).failed().await;

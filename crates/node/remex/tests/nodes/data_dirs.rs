@@ -6,9 +6,9 @@ use std::path::{Path, PathBuf};
 
 use remex::{Config, OpenError, offline};
 use remex_model::{MetricValue, NodeId};
+use remex_testkit::embedded::Cluster;
 use tempfile::TempDir;
 
-use super::cluster::TestCluster;
 use super::put;
 use super::repair::{copy, other, rot, until_equal};
 
@@ -38,7 +38,7 @@ impl Disks {
     }
 
     /// Returns settings with log and snapshots on the fast disk, and the engine on the big disk.
-    fn config(&self, cluster: &TestCluster, name: &'static str) -> Config {
+    fn config(&self, cluster: &Cluster, name: &'static str) -> Config {
         Config {
             log_dir: Some(self.fast(name)),
             engine_dir: Some(self.big.path().join(name)),
@@ -47,8 +47,8 @@ impl Disks {
         }
     }
 
-    async fn founded(&self) -> TestCluster {
-        let mut cluster = TestCluster::new(&TRIO);
+    async fn founded(&self) -> Cluster {
+        let mut cluster = Cluster::new(&TRIO);
         for name in TRIO {
             cluster.start_with(self.config(&cluster, name)).await;
         }
@@ -59,11 +59,11 @@ impl Disks {
     }
 }
 
-fn id(cluster: &TestCluster, name: &str) -> NodeId {
+fn id(cluster: &Cluster, name: &str) -> NodeId {
     cluster.node(name).admin().node().id
 }
 
-fn count(cluster: &TestCluster, name: &str, metric: &str) -> f64 {
+fn count(cluster: &Cluster, name: &str, metric: &str) -> f64 {
     let metrics = cluster.node(name).admin().metrics();
     let metric = metrics.into_iter().find(|found| found.name == metric).expect("the metric exists");
     match metric.series[0].value {

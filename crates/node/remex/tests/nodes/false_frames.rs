@@ -7,9 +7,9 @@ use fastrand::Rng;
 use remex_consensus::{Mark, Message};
 use remex_model::{Encoder, Incarnation, Index, Member, NodeId, Term};
 use remex_replica::{Stamp, Vitals};
+use remex_testkit::embedded::Cluster;
 
 use super::authentication::identity;
-use super::cluster::TestCluster;
 use super::false_reports::{ASK, connect, connect_as, handshake, receive, send};
 use super::{put, value};
 
@@ -133,7 +133,7 @@ impl Fuzzer {
 async fn cluster_keeps_members_and_data_after_false_frames() {
     let seeds = std::env::var("REMEX_FUZZ_SEEDS").map_or(8, |text| text.parse().unwrap());
     let trio = ["n1", "n2", "n3"];
-    let mut cluster = TestCluster::founded(&trio).await;
+    let mut cluster = Cluster::founded(&trio).await;
     let (id, faulty) = identity(&cluster, "n3");
     let [n1, n2, n3] = trio.map(|name| identity(&cluster, name).1.id.get());
     cluster.stop("n3").await;

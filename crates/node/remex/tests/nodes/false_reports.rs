@@ -1,16 +1,15 @@
 //! A program that speaks the peer protocol, but sends false positions.
 
-use std::time::{Duration, Instant};
-
 use remex_consensus::{Mark, Marks};
 use remex_model::{Decoder, Encoder, Index, Member, NodeId, Term};
 use remex_replica::Vitals;
+use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::cluster::TestCluster;
-use super::{TIMEOUT, put, value};
+use super::{put, value};
 
 const REPLICATE: u8 = 0;
 pub(super) const ASK: u8 = 1;
@@ -92,16 +91,12 @@ fn raft_message(kind: Kind, from: NodeId, to: NodeId, term: u64) -> Vec<u8> {
 
 /// Opens a connection for the Raft messages of a stopped member.
 pub(super) async fn connect_as(address: &str, cluster: u64, liar: &Member) -> TcpStream {
-    let begin = Instant::now();
-    loop {
+    // The node may not have noticed yet that the real member has stopped.
+    wait::until_async("an accepted connection", async || {
         let (stream, reply) = connect(address, &handshake(REPLICATE, cluster, liar)).await;
-        if reply[0] == 0 {
-            break stream;
-        }
-        // The node may not have noticed yet that the real member has stopped.
-        assert!(begin.elapsed() < TIMEOUT, "refused: {}", String::from_utf8_lossy(&reply));
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    }
+        (reply[0] == 0).then_some(stream).ok_or_else(|| reply.escape_ascii().to_string())
+    })
+    .await
 }
 
 /// Connects to a node as the member `liar`, and sends false reports until the node has read all of them.
@@ -129,7 +124,7 @@ async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn cluster_restarts_after_false_reports() {
     let trio = ["n1", "n2", "n3"];
-    let mut cluster = TestCluster::founded(&trio).await;
+    let mut cluster = Cluster::founded(&trio).await;
     let leader = cluster.leader().expect("a leader");
     let others: Vec<&'static str> = trio.into_iter().filter(|name| *name != leader).collect();
     let (follower, stopped) = (others[0], others[1]);
@@ -183,22 +178,16 @@ async fn refuse_all(listener: TcpListener, refusals: watch::Sender<usize>) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_a_leader_does_not_believe_that_it_has_lost_entries() {
     let trio = ["n1", "n2", "n3"];
-    let mut cluster = TestCluster::founded(&trio).await;
+    let mut cluster = Cluster::founded(&trio).await;
     let leader = cluster.leader().expect("a leader");
     let others: Vec<&'static str> = trio.into_iter().filter(|name| *name != leader).collect();
     let (follower, stopped) = (others[0], others[1]);
     let ids = [leader, follower].map(|name| cluster.node(name).admin().node().id);
     let address = cluster.address(stopped);
     cluster.kill(stopped);
-    let begin = Instant::now();
-    let listener = loop {
-        match TcpListener::bind(&address).await {
-            Ok(listener) => break listener,
-            // The stopped node closes its port a little later.
-            Err(error) => assert!(begin.elapsed() < TIMEOUT, "{error}"),
-        }
-        tokio::time::sleep(Duration::from_millis(50)).await;
-    };
+    // The stopped node closes its port a little later.
+    let listener =
+        wait::until_async("a free port", async || TcpListener::bind(&address).await).await;
     let (refusals, mut refused) = watch::channel(0);
     let refusing = tokio::spawn(refuse_all(listener, refusals));
     // Each of the two nodes has retried at least once.

@@ -4,20 +4,20 @@ use std::time::Duration;
 
 use remex::{Config, Fatal, Node};
 use remex_model::{MemberAction, MemberRole, MemberView};
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
-use super::{TIMEOUT, put, value};
+use super::{TEST_TIMEOUT, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
 /// Returns the settings for the first start of a cluster, which a majority of the listed nodes can create.
-fn first(cluster: &TestCluster, name: &'static str) -> Config {
+fn first(cluster: &Cluster, name: &'static str) -> Config {
     Config { expect: None, first_start: true, ..cluster.config(name) }
 }
 
 /// Creates a cluster with the first two of three nodes. The third one has never run.
-async fn two_of(order: [&'static str; 3]) -> TestCluster {
-    let mut cluster = TestCluster::new(&TRIO);
+async fn two_of(order: [&'static str; 3]) -> Cluster {
+    let mut cluster = Cluster::new(&TRIO);
     for name in &order[..2] {
         cluster.start_with(first(&cluster, name)).await;
     }
@@ -25,7 +25,7 @@ async fn two_of(order: [&'static str; 3]) -> TestCluster {
     cluster
 }
 
-fn voters(cluster: &TestCluster, by: &str) -> Vec<MemberView> {
+fn voters(cluster: &Cluster, by: &str) -> Vec<MemberView> {
     let members = cluster.view(by).members;
     members.into_iter().filter(|member| member.role == MemberRole::Voter).collect()
 }
@@ -168,7 +168,8 @@ async fn late_node_with_name_of_member_is_refused_with_both_addresses() {
     let cluster = two_of(TRIO).await;
     let namesake = Config { name: Some("n1".to_owned()), ..first(&cluster, "n3") };
     let namesake = cluster.try_start(namesake).await.unwrap();
-    let fatal = tokio::time::timeout(TIMEOUT, namesake.failed()).await.expect("the node fails");
+    let fatal =
+        tokio::time::timeout(TEST_TIMEOUT, namesake.failed()).await.expect("the node fails");
     assert!(
         matches!(&fatal, Fatal::Failed(reason)
             if reason.contains(&cluster.address("n1")) && reason.contains(&cluster.address("n3"))),

@@ -1,33 +1,32 @@
 //! Adding, removing, promoting and demoting members.
 
-use std::time::Instant;
-
 use remex::{Config, OpenError};
 use remex_model::{ErrorCode, MemberAction, MemberRole, NodeRole};
+use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 
-use super::cluster::TestCluster;
-use super::{TIMEOUT, context, put, value};
+use super::{context, put, value};
 
-pub(crate) fn alone(cluster: &TestCluster, name: &'static str) -> Config {
+pub(crate) fn alone(cluster: &Cluster, name: &'static str) -> Config {
     Config { join: Vec::new(), expect: None, ..cluster.config(name) }
 }
 
-pub(crate) fn joining(cluster: &TestCluster, name: &'static str, to: &str) -> Config {
+pub(crate) fn joining(cluster: &Cluster, name: &'static str, to: &str) -> Config {
     Config { join: vec![cluster.address(to)], expect: None, ..cluster.config(name) }
 }
 
-pub(crate) fn waiting(cluster: &TestCluster, name: &'static str) -> Config {
+pub(crate) fn waiting(cluster: &Cluster, name: &'static str) -> Config {
     Config { wait: true, ..alone(cluster, name) }
 }
 
-fn invite(cluster: &TestCluster, name: &str) -> MemberAction {
+fn invite(cluster: &Cluster, name: &str) -> MemberAction {
     let peer_address = cluster.address(name);
     MemberAction::Add { peer_address, name: None, role: MemberRole::Voter, allow_pending: false }
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_join_through_any_member_and_can_be_removed() {
-    let mut cluster = TestCluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     cluster.start_with(alone(&cluster, "n1")).await;
     put(&cluster.service("n1"), "before", "1").await;
     cluster.write_much("n1").await;
@@ -62,7 +61,7 @@ async fn nodes_join_through_any_member_and_can_be_removed() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_without_data_can_be_added_and_nodes_with_data_cannot() {
-    let mut cluster = TestCluster::new(&["n1", "n2", "n3", "n4"]);
+    let mut cluster = Cluster::new(&["n1", "n2", "n3", "n4"]);
     cluster.start_with(alone(&cluster, "n1")).await;
     put(&cluster.service("n1"), "key", "1").await;
     cluster.start_with(waiting(&cluster, "n2")).await;
@@ -91,21 +90,18 @@ async fn nodes_without_data_can_be_added_and_nodes_with_data_cannot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn change_that_would_lose_quorum_is_refused() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let leader = cluster.leader().expect("a leader");
     let others: Vec<_> = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect();
     cluster.kill(others[0]);
     cluster.until(leader, "noticed", |view| view.quorum.reachable == 2).await;
     let action = MemberAction::Remove(others[1].to_owned());
-    let begin = Instant::now();
-    loop {
+    // The leader may not have noticed yet that the second node has stopped.
+    wait::until_async("a refusal because of the quorum", async || {
         let error = cluster.change(leader, action.clone()).await.unwrap_err();
-        // The leader may not have noticed yet that the second node has stopped.
-        if error.code == ErrorCode::WouldLoseQuorum {
-            break;
-        }
-        assert!(begin.elapsed() < TIMEOUT, "{error:?}");
-    }
+        (error.code == ErrorCode::WouldLoseQuorum).then_some(()).ok_or(error)
+    })
+    .await;
     // The stopped member can be removed, because the other two have a quorum.
     cluster.change(leader, MemberAction::Remove(others[0].to_owned())).await.unwrap();
     put(&cluster.service(leader), "key", "1").await;
@@ -115,7 +111,7 @@ async fn change_that_would_lose_quorum_is_refused() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_can_be_transferred_and_members_demoted_and_promoted() {
-    let cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let leader = cluster.leader().expect("a leader");
     let to = ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).expect("another");
     let admin = cluster.node(leader).admin();
@@ -144,7 +140,7 @@ async fn leadership_can_be_transferred_and_members_demoted_and_promoted() {
 /// address and add it again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn first_node_rejoins_without_addresses_after_disk_loss() {
-    let mut cluster = TestCluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     cluster.start_with(alone(&cluster, "n1")).await;
     cluster.start_with(joining(&cluster, "n2", "n1")).await;
     cluster.start_with(joining(&cluster, "n3", "n1")).await;

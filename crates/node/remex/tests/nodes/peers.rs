@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use remex::Config;
 use remex_model::{ErrorCode, MemberAction, MemberRole, MemberView, NodeRole};
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::repair::copy;
 use super::{context, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
-fn followers(cluster: &TestCluster) -> (&'static str, [&'static str; 2]) {
+fn followers(cluster: &Cluster) -> (&'static str, [&'static str; 2]) {
     let leader = cluster.leader().expect("a leader");
     let others: Vec<_> = TRIO.into_iter().filter(|name| *name != leader).collect();
     (leader, [others[0], others[1]])
@@ -19,7 +19,7 @@ fn followers(cluster: &TestCluster) -> (&'static str, [&'static str; 2]) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_removed_while_offline_reports_it_and_starts_no_election() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     let (leader, [away, other]) = followers(&cluster);
     cluster.kill(away);
     cluster.change(other, MemberAction::Remove(away.to_owned())).await.unwrap();
@@ -41,7 +41,7 @@ async fn member_removed_while_offline_reports_it_and_starts_no_election() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_member_can_remove_others_and_itself() {
-    let cluster = TestCluster::founded(&TRIO).await;
+    let cluster = Cluster::founded(&TRIO).await;
     let (leader, [first, second]) = followers(&cluster);
     let gone = cluster.change(first, MemberAction::Remove(first.to_owned())).await.unwrap();
     assert_eq!(gone.name, first);
@@ -58,7 +58,7 @@ async fn any_member_can_remove_others_and_itself() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_restarted_at_new_address_is_found() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     let (leader, [moved, other]) = followers(&cluster);
     cluster.stop(moved).await;
     let anywhere = "127.0.0.1:0".parse().expect("an address");
@@ -84,7 +84,7 @@ async fn member_restarted_at_new_address_is_found() {
 /// membership cannot be corrected. The learner is connected to both voters and tells them the new addresses.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_with_swapped_addresses_reconnect_through_third_member() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     cluster.change("n1", MemberAction::Demote("n3".to_owned())).await.unwrap();
     cluster
         .until("n3", "a learner", |_| cluster.node("n3").admin().status().role == NodeRole::Learner)
@@ -108,7 +108,7 @@ async fn members_with_swapped_addresses_reconnect_through_third_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_node_with_copy_of_disk_is_excluded() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     let (leader, [twice, other]) = followers(&cluster);
     cluster.stop(twice).await;
     let copied = cluster.directory("copy");
@@ -136,7 +136,7 @@ async fn second_node_with_copy_of_disk_is_excluded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn demoted_leader_cannot_become_leader() {
-    let cluster = TestCluster::founded(&TRIO).await;
+    let cluster = Cluster::founded(&TRIO).await;
     let (leader, [other, _]) = followers(&cluster);
     let demoted = cluster.change(leader, MemberAction::Demote(leader.to_owned())).await.unwrap();
     assert_eq!((demoted.name.as_str(), demoted.role), (leader, MemberRole::Learner));
@@ -156,7 +156,7 @@ async fn demoted_leader_cannot_become_leader() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_node_with_name_of_running_member_stops() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     let (leader, [namesake, _]) = followers(&cluster);
     let id = cluster.node(namesake).admin().node().id;
     let peer_listen = super::free_addresses(1)[0].parse().expect("an address");

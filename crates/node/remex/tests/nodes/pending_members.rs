@@ -2,10 +2,10 @@
 
 use remex::{Config, Fatal};
 use remex_model::{ErrorCode, MemberAction, MemberRole, MemberView};
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::membership::{alone, joining, waiting};
-use super::{TIMEOUT, put, value};
+use super::{TEST_TIMEOUT, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -15,8 +15,8 @@ fn pending(name: &str, address: &str, role: MemberRole) -> MemberAction {
 }
 
 /// Starts a cluster. The nodes in `later` do not run yet.
-async fn founded(running: &[&'static str], later: &[&'static str]) -> TestCluster {
-    let mut cluster = TestCluster::new(&[running, later].concat());
+async fn founded(running: &[&'static str], later: &[&'static str]) -> Cluster {
+    let mut cluster = Cluster::new(&[running, later].concat());
     cluster.start_with(alone(&cluster, running[0])).await;
     put(&cluster.service(running[0]), "key", "1").await;
     for &name in &running[1..] {
@@ -26,7 +26,7 @@ async fn founded(running: &[&'static str], later: &[&'static str]) -> TestCluste
     cluster
 }
 
-fn member(cluster: &TestCluster, by: &str, name: &str) -> Option<MemberView> {
+fn member(cluster: &Cluster, by: &str, name: &str) -> Option<MemberView> {
     cluster.view(by).members.into_iter().find(|member| member.name == name)
 }
 
@@ -164,7 +164,7 @@ async fn second_node_with_pending_name_does_not_replace_first() {
     let cluster = founded(&["n1"], &["n2", "twin"]).await;
     cluster.change("n1", pending("n2", &cluster.address("n2"), MemberRole::Voter)).await.unwrap();
     // A new leader treats all members as running for a few seconds.
-    let is_old = |cluster: &TestCluster| cluster.node("n1").admin().status().uptime_ms > 4000;
+    let is_old = |cluster: &Cluster| cluster.node("n1").admin().status().uptime_ms > 4000;
     cluster.until("n1", "a leader that has observed all members", |_| is_old(&cluster)).await;
     let first = joining(&cluster, "n2", "n1");
     let second = Config {
@@ -180,7 +180,8 @@ async fn second_node_with_pending_name_does_not_replace_first() {
             fatal = second.failed() => fatal,
         }
     };
-    let fatal = tokio::time::timeout(TIMEOUT, ended).await.expect("one of the two nodes fails");
+    let fatal =
+        tokio::time::timeout(TEST_TIMEOUT, ended).await.expect("one of the two nodes fails");
     assert!(matches!(&fatal, Fatal::Failed(reason) if reason.contains("n2")), "{fatal:?}");
     cluster.until_voters("n1", &["n1", "n2"]).await;
 }

@@ -2,15 +2,14 @@
 
 use remex::tls::{Authority, NodeTls, PeerSecret, Subject, VALIDITY};
 use remex::{Config, Security};
-
-use super::cluster::TestCluster;
+use remex_testkit::embedded::Cluster;
 
 fn secret(text: &[u8; 16]) -> Security {
     Security { peer_secret: PeerSecret::new(text).ok(), ..Security::default() }
 }
 
 /// Returns the certificate of a node from a CA of its own.
-fn own_ca(cluster: &TestCluster, name: &str) -> Security {
+fn own_ca(cluster: &Cluster, name: &str) -> Security {
     let directory = cluster.directory(&format!("ca-{name}"));
     let ca = Authority::create(&directory).expect("a CA");
     let files = ca.issue(&directory, &Subject::node(name, []), VALIDITY).expect("new files");
@@ -20,7 +19,7 @@ fn own_ca(cluster: &TestCluster, name: &str) -> Security {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn quorum_lost_through_authentication_names_the_cause() {
     for case in 0..4 {
-        let mut cluster = TestCluster::new(&["n1", "n2"]);
+        let mut cluster = Cluster::new(&["n1", "n2"]);
         let (first, second, code, detail) = match case {
             0 => (secret(&[b'a'; 16]), secret(&[b'b'; 16]), "authentication", "different peer"),
             1 => (own_ca(&cluster, "n1"), Security::default(), "authentication", "n1 uses TLS"),

@@ -7,8 +7,8 @@ use remex_model::{
     Command, DeleteStep, ErrorCode, Key, KeyRange, List, ListResponse, Order, Outcome, ReadOptions,
     RequestKey, Revision, Service, Value, Write, WriteResult, Written,
 };
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::{config, context, put, value, write};
 
 /// Number of keys in the test. They do not fit into one atomic delete.
@@ -80,7 +80,7 @@ async fn retried_range_delete_keeps_newer_writes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_node_completes_range_delete_and_keeps_newer_writes() {
-    let mut cluster = TestCluster::founded(&["a", "b", "c"]).await;
+    let mut cluster = Cluster::founded(&["a", "b", "c"]).await;
     let service = cluster.service("a");
     fill(&service, 60).await;
 

@@ -4,10 +4,11 @@ use std::fs;
 use std::path::Path;
 
 use remex::offline;
-use remex_model::MemberRole;
+use remex_model::{MemberRole, MetricValue};
+use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 
-use super::cluster::TestCluster;
-use super::{TIMEOUT, context, put, value};
+use super::{context, put, value};
 
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("the copy works");
@@ -43,19 +44,19 @@ pub(crate) fn rot(folder: &Path) {
     assert!(flipped > 0, "nothing to damage in {}", folder.display());
 }
 
-pub(crate) async fn until_equal(cluster: &TestCluster, name: &str, key: &str, expected: &str) {
+pub(crate) async fn until_equal(cluster: &Cluster, name: &str, key: &str, expected: &str) {
     let found = value(&cluster.service(name), key).await;
     assert_eq!(found.as_deref(), Some(expected));
 }
 
-pub(crate) fn other(cluster: &TestCluster) -> &'static str {
+pub(crate) fn other(cluster: &Cluster) -> &'static str {
     let leader = cluster.leader().expect("a leader");
     ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).expect("another")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lagging_follower_gets_snapshot() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let behind = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     cluster.kill(behind);
@@ -83,7 +84,7 @@ async fn lagging_follower_gets_snapshot() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_disk_rejoins_under_new_id() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let wiped = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     cluster.write_much(leader).await;
@@ -100,7 +101,7 @@ async fn node_without_disk_rejoins_under_new_id() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_old_copy_of_disk_rejoins_under_new_id() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let rolled_back = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     let directory = cluster.directory(rolled_back);
@@ -117,18 +118,15 @@ async fn node_with_old_copy_of_disk_rejoins_under_new_id() {
     copy(&copied, &directory);
     cluster.start(rolled_back).await;
     // The node notices the old data, and rejoins under a new node id.
-    let begin = std::time::Instant::now();
-    while cluster.node(rolled_back).admin().node().id == old {
-        assert!(begin.elapsed() < TIMEOUT, "an old disk was not noticed");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    wait::until_async("a new id", async || cluster.node(rolled_back).admin().node().id != old)
+        .await;
     cluster.until_voters(leader, &["n1", "n2", "n3"]).await;
     until_equal(&cluster, rolled_back, "key", "19").await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let damaged = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     cluster.write_much(leader).await;
@@ -137,19 +135,7 @@ async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
     rot(&cluster.directory(damaged).join("engine").join("tables"));
     put(&cluster.service(leader), "meanwhile", "1").await;
     cluster.start(damaged).await;
-    let begin = std::time::Instant::now();
-    loop {
-        let metrics = cluster.node(damaged).admin().metrics();
-        let repairs = metrics.iter().find(|metric| metric.name == "remex_repairs_total").unwrap();
-        let one = |series: &&remex_model::Series| {
-            series.value == remex_model::MetricValue::Number(1.0) && series.labels[0].1 == "engine"
-        };
-        if repairs.series.iter().any(|series| one(&series)) {
-            break;
-        }
-        assert!(begin.elapsed() < TIMEOUT, "the damage was not noticed");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+    assert_eq!(until_repairing(&cluster, damaged, "engine").await, MetricValue::Number(1.0));
     until_equal(&cluster, damaged, "meanwhile", "1").await;
     until_equal(&cluster, damaged, "much/0000", &"v".repeat(15_000)).await;
     assert_eq!(cluster.node(damaged).admin().node().id, id, "its log still contains its votes");
@@ -157,7 +143,7 @@ async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_damaged_log_rejoins_under_new_id() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let damaged = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     for number in 0..50 {
@@ -174,7 +160,7 @@ async fn node_with_damaged_log_rejoins_under_new_id() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damage_in_single_node_cluster_is_an_error_with_position() {
-    let mut cluster = TestCluster::new(&["n1"]);
+    let mut cluster = Cluster::new(&["n1"]);
     let config = remex::Config { join: Vec::new(), expect: None, ..cluster.config("n1") };
     cluster.start_with(config.clone()).await;
     for number in 0..50 {
@@ -188,12 +174,9 @@ async fn damage_in_single_node_cluster_is_an_error_with_position() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restored_snapshot_creates_cluster_that_nodes_can_join() {
-    let mut cluster = TestCluster::new(&["n1", "n2"]);
-    let alone = |cluster: &TestCluster| remex::Config {
-        join: vec![],
-        expect: None,
-        ..cluster.config("n1")
-    };
+    let mut cluster = Cluster::new(&["n1", "n2"]);
+    let alone =
+        |cluster: &Cluster| remex::Config { join: vec![], expect: None, ..cluster.config("n1") };
     cluster.start_with(alone(&cluster)).await;
     put(&cluster.service("n1"), "key", "1").await;
     let revision = put(&cluster.service("n1"), "key", "2").await;
@@ -230,7 +213,7 @@ async fn restored_snapshot_creates_cluster_that_nodes_can_join() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn survivor_of_lost_quorum_is_recovered_as_new_cluster() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let revision = put(&cluster.service("n2"), "key", "1").await;
     until_equal(&cluster, "n3", "key", "1").await;
     let old = cluster.view("n3").id;
@@ -254,26 +237,20 @@ async fn survivor_of_lost_quorum_is_recovered_as_new_cluster() {
 }
 
 /// Waits until the metric `remex_repairs_total` shows a repair with this cause.
-async fn until_repairing(cluster: &TestCluster, name: &str, cause: &str) {
-    let begin = std::time::Instant::now();
-    loop {
-        let metrics = cluster.node(name).admin().metrics();
-        let repairs = metrics.iter().find(|metric| metric.name == "remex_repairs_total");
-        let repairs = repairs.expect("the metric is there");
-        let begun = repairs.series.iter().any(|series| {
-            series.labels[0].1 == cause && series.value != remex_model::MetricValue::Number(0.0)
-        });
-        if begun {
-            return;
-        }
-        assert!(begin.elapsed() < TIMEOUT, "{name} never noticed: {repairs:?}");
-        tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-    }
+async fn until_repairing(cluster: &Cluster, name: &str, cause: &str) -> MetricValue {
+    wait::until_async(&format!("a repair of the {cause} of {name}"), async || {
+        let mut metrics = cluster.node(name).admin().metrics().into_iter();
+        let repairs = metrics.find(|metric| metric.name == "remex_repairs_total");
+        let mut series = repairs.expect("the metric is there").series.into_iter();
+        let count = series.find(|series| series.labels[0].1 == cause)?.value;
+        (count != MetricValue::Number(0.0)).then_some(count)
+    })
+    .await
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_damaged_engine_and_log_rejoins_under_new_id() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let damaged = other(&cluster);
     let leader = cluster.leader().expect("a leader");
     cluster.write_much(leader).await;
@@ -291,7 +268,7 @@ async fn node_with_damaged_engine_and_log_rejoins_under_new_id() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn two_damaged_nodes_of_three_keep_their_ids() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     for number in 0..50 {
         put(&cluster.service("n1"), "key", &number.to_string()).await;
     }
@@ -324,7 +301,7 @@ async fn two_damaged_nodes_of_three_keep_their_ids() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recovery_uses_snapshot_that_was_being_installed() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     cluster.write_much("n1").await;
     until_equal(&cluster, "n3", "much/0599", &"v".repeat(15_000)).await;
     let mut source = cluster.node("n1").admin().snapshot(&context()).await.unwrap();

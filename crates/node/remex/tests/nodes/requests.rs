@@ -8,15 +8,16 @@ use remex_model::{
     ClusterVersion, Command, Context, Effect, Error, ErrorCode, Get, Limits, MemberAction,
     MemberRole, NodeRole, Outcome, Predicate, ReadOptions, Value,
 };
+use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 
-use super::cluster::TestCluster;
 use super::membership::{alone, joining, waiting};
-use super::{TIMEOUT, context, put, value, write};
+use super::{TEST_TIMEOUT, context, put, value, write};
 
 /// The leader has lost its quorum, but does not notice it for minutes because of a long election timeout.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn forwarded_request_fails_after_forward_timeout() {
-    let mut cluster = TestCluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     let slow = |config| Config { election_timeout_ms: 600_000, ..config };
     let hasty = |config| Config { forward_timeout_ms: Some(500), ..slow(config) };
     cluster.start_with(slow(alone(&cluster, "n1"))).await;
@@ -43,24 +44,18 @@ async fn forwarded_request_fails_after_forward_timeout() {
     given_up(write(&learner, command).await.unwrap_err(), Effect::Unknown);
     let get = Get { key: "key".into(), options: ReadOptions::default() };
     given_up(learner.get(&context(), get).await.unwrap_err(), Effect::None);
-    assert!(begin.elapsed() < TIMEOUT, "the requests waited until their own deadlines");
+    assert!(begin.elapsed() < TEST_TIMEOUT, "the requests waited until their own deadlines");
 
     cluster.start_with(slow(joining(&cluster, "n2", "n1"))).await;
-    let begin = Instant::now();
-    loop {
-        let command = Command::put("key".into(), Value::raw("2"));
-        match write(&learner, command).await {
-            Ok(_) => break,
-            Err(error) => assert!(begin.elapsed() < TIMEOUT, "{error:?}"),
-        }
-    }
+    let command = Command::put("key".into(), Value::raw("2"));
+    wait::until_async("a write", async || write(&learner, command.clone()).await).await;
     assert_eq!(value(&cluster.service("n1"), "key").await.as_deref(), Some("2"));
 }
 
 /// The leader has lost its quorum, but does not notice it for minutes because of a long election timeout.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leader_rejects_request_that_waits_too_long_for_earlier_ones() {
-    let mut cluster = TestCluster::new(&["n1", "n2"]);
+    let mut cluster = Cluster::new(&["n1", "n2"]);
     let config = |config| Config {
         election_timeout_ms: 600_000,
         limits: Limits { value_bytes_max: Limits::VALUE_BYTES_CEILING, ..Limits::default() },
@@ -87,7 +82,7 @@ async fn leader_rejects_request_that_waits_too_long_for_earlier_ones() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn waiting_node_rejects_requests_with_command_to_add_it() {
-    let mut cluster = TestCluster::new(&["n1", "n2", "n3"]);
+    let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     cluster.start_with(waiting(&cluster, "n2")).await;
     let service = cluster.service("n2");
     let command = Command::put("key".into(), Value::raw("1"));
@@ -120,7 +115,7 @@ async fn waiting_node_rejects_requests_with_command_to_add_it() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_that_needs_newer_cluster_version_raises_it() {
-    let cluster = TestCluster::at_first_version(&["n1", "n2", "n3"]).await;
+    let cluster = Cluster::at_first_version(&["n1", "n2", "n3"]).await;
     let leader = cluster.leader().unwrap();
     let follower = ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).unwrap();
     let service = cluster.service(follower);

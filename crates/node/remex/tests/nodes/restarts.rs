@@ -2,15 +2,15 @@
 
 use remex::{Config, Security};
 use remex_model::{Consistency, Get, ReadOptions};
+use remex_testkit::embedded::Cluster;
 
 use super::authentication::certificate;
-use super::cluster::TestCluster;
 use super::{context, put};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
 /// Starts nodes, and checks that they accept a write.
-async fn start_all(cluster: &mut TestCluster, names: &[&'static str], has_tls: bool) {
+async fn start_all(cluster: &mut Cluster, names: &[&'static str], has_tls: bool) {
     for name in names {
         let security =
             Security { tls: has_tls.then(|| certificate(cluster, name)), ..Security::default() };
@@ -24,7 +24,7 @@ async fn start_all(cluster: &mut TestCluster, names: &[&'static str], has_tls: b
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_find_each_other_after_all_addresses_have_changed() {
     for has_tls in [false, true] {
-        let mut cluster = TestCluster::new(&TRIO);
+        let mut cluster = Cluster::new(&TRIO);
         start_all(&mut cluster, &TRIO, has_tls).await;
         TRIO.iter().for_each(|name| cluster.kill(name));
         cluster.swap_addresses("n1", "n2");
@@ -39,7 +39,7 @@ async fn nodes_find_each_other_after_all_addresses_have_changed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn first_stale_read_after_crash_has_last_acknowledged_write() {
     for names in [&TRIO[..1], &TRIO] {
-        let mut cluster = TestCluster::founded(names).await;
+        let mut cluster = Cluster::founded(names).await;
         let revision = put(&cluster.service("n1"), "last", "1").await;
         names.iter().for_each(|name| cluster.kill(name));
         // Of three nodes, this one has no quorum.
@@ -53,7 +53,7 @@ async fn first_stale_read_after_crash_has_last_acknowledged_write() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn first_stale_read_after_power_failure_waits_for_leader() {
-    let mut cluster = TestCluster::founded(&TRIO).await;
+    let mut cluster = Cluster::founded(&TRIO).await;
     let name = TRIO.into_iter().find(|name| cluster.leader() != Some(name)).unwrap();
     put(&cluster.service(name), "last", "1").await;
     cluster.kill(name);

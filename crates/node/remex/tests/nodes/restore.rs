@@ -8,14 +8,14 @@ use remex::{OpenError, offline};
 use remex_model::{
     Command, Context, Effect, Error, ErrorCode, Get, KeyRange, ReadOptions, Revision, Value, Watch,
 };
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
 use super::membership::alone;
 use super::{context, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
-async fn save(cluster: &TestCluster, name: &str, file: &str) -> PathBuf {
+async fn save(cluster: &Cluster, name: &str, file: &str) -> PathBuf {
     let path = cluster.directory(file);
     let mut source = cluster.node(name).admin().snapshot(&context()).await.expect("a snapshot");
     std::io::copy(&mut source.read, &mut File::create(&path).expect("the file is written"))
@@ -24,27 +24,27 @@ async fn save(cluster: &TestCluster, name: &str, file: &str) -> PathBuf {
 }
 
 /// Replaces the data of a stopped node by a snapshot. Returns the revision of the new cluster.
-fn restore(cluster: &TestCluster, name: &str, file: &Path) -> Revision {
+fn restore(cluster: &Cluster, name: &str, file: &Path) -> Revision {
     fs::remove_dir_all(cluster.directory(name)).ok();
     offline::restore(file, &cluster.directory(name), Some(name.to_owned()))
         .expect("a restore")
         .revision
 }
 
-async fn value_at(cluster: &TestCluster, name: &str, at: Revision) -> Result<Value, Error> {
+async fn value_at(cluster: &Cluster, name: &str, at: Revision) -> Result<Value, Error> {
     let get = Get { key: "key".into(), options: ReadOptions { at: Some(at), min_revision: None } };
     Ok(cluster.service(name).get(&context(), get).await?.record.expect("the key exists").value)
 }
 
 /// Returns the first revision that a watch reports after this position.
-async fn next_after(cluster: &TestCluster, name: &str, after: Revision) -> Result<Revision, Error> {
+async fn next_after(cluster: &Cluster, name: &str, after: Revision) -> Result<Revision, Error> {
     let watch = Watch { ranges: vec![KeyRange::all()], from: Some(after.next()) };
     Ok(cluster.service(name).watch(&context(), watch).await?.next().await?.revision)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lost_revisions_are_compacted_on_every_node_of_every_generation() {
-    let mut cluster = TestCluster::new(&TRIO);
+    let mut cluster = Cluster::new(&TRIO);
     cluster.start_with(alone(&cluster, "n1")).await;
     let old = put(&cluster.service("n1"), "key", "old").await;
     let saved = put(&cluster.service("n1"), "key", "saved").await;
@@ -100,7 +100,7 @@ async fn lost_revisions_are_compacted_on_every_node_of_every_generation() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_restored_from_one_snapshot_accept_no_write_until_the_others_are_empty() {
-    let mut cluster = TestCluster::new(&TRIO);
+    let mut cluster = Cluster::new(&TRIO);
     cluster.start_with(alone(&cluster, "n1")).await;
     put(&cluster.service("n1"), "key", "saved").await;
     let file = save(&cluster, "n1", "backup").await;

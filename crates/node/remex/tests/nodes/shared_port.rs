@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use remex::{Config, PeerPort};
+use remex_testkit::embedded::Cluster;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::cluster::TestCluster;
 use super::{put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
@@ -20,7 +20,7 @@ struct Shared {
 }
 
 impl Shared {
-    async fn start(&mut self, cluster: &mut TestCluster, name: &'static str) {
+    async fn start(&mut self, cluster: &mut Cluster, name: &'static str) {
         cluster.start_with(Config { single_port: true, ..cluster.config(name) }).await;
         let address = cluster.address(name);
         let peer_port = cluster.node(name).peer_port();
@@ -37,7 +37,7 @@ impl Shared {
         self.ports.insert(name, tasks);
     }
 
-    async fn stop(&mut self, cluster: &mut TestCluster, name: &str) {
+    async fn stop(&mut self, cluster: &mut Cluster, name: &str) {
         self.ports.remove(name).expect("it runs").shutdown().await;
         cluster.stop(name).await;
     }
@@ -57,7 +57,7 @@ async fn transfer_leadership(stream: TcpStream, peer_port: PeerPort) {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn nodes_with_shared_ports_create_cluster_and_restart() {
-    let (mut cluster, mut shared) = (TestCluster::new(&TRIO), Shared::default());
+    let (mut cluster, mut shared) = (Cluster::new(&TRIO), Shared::default());
     for name in TRIO {
         shared.start(&mut cluster, name).await;
     }

@@ -7,9 +7,9 @@ use remex_model::{
     Command, ErrorCode, KeyRange, Outcome, Revision, RevisionChanges, Service, Value, Watch,
     Watcher, Write,
 };
+use remex_testkit::embedded::Cluster;
 
-use super::cluster::TestCluster;
-use super::{TIMEOUT, config, context, put, write};
+use super::{TEST_TIMEOUT, config, context, put, write};
 
 async fn watch(
     service: &Arc<dyn Service>,
@@ -21,7 +21,7 @@ async fn watch(
 }
 
 async fn next(watcher: &mut Box<dyn Watcher>) -> Arc<RevisionChanges> {
-    let next = tokio::time::timeout(TIMEOUT, watcher.next()).await.expect("a change in time");
+    let next = tokio::time::timeout(TEST_TIMEOUT, watcher.next()).await.expect("a change in time");
     next.expect("the watch continues")
 }
 
@@ -72,7 +72,7 @@ fn of_ranges(all: &[Arc<RevisionChanges>], ranges: &[KeyRange]) -> Vec<RevisionC
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watchers_see_every_change_once_despite_leader_crash() {
-    let mut cluster = TestCluster::founded(&["n1", "n2", "n3"]).await;
+    let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let leader = cluster.leader().expect("a leader");
     let alive: Vec<_> = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect();
     let ranges = [

@@ -13,11 +13,12 @@ use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::*;
 use remex_model::{Command, Context, Outcome, Write};
+use remex_testkit::wait::soon;
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes, soon};
+use crate::cluster::{Cluster, TIMEOUT, bytes};
 
 /// A published test vector of bcrypt. Its low cost keeps the tests fast.
 const PASSWORD: &str = "U*U";

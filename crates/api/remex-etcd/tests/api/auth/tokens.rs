@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use remex_model::auth::{Name, RuleChange, Rules, Secret, TokenHash};
+use remex_testkit::wait::Deadline;
 
 use super::*;
 
@@ -25,16 +26,11 @@ async fn add_token(cluster: &Cluster, token: &str, ttl_ms: u64) {
 }
 
 async fn wait_for_renewal(cluster: &Cluster, token: &str, ttl_ms: u64) {
-    let is_renewed = || {
+    let is_renewed = async || {
         let token = Arc::clone(&rules(cluster).tokens[&TokenHash::of(token.as_bytes())]);
         token.expires_ms > token.created_ms + ttl_ms
     };
-    soon(async {
-        while !is_renewed() {
-            tokio::time::sleep(Duration::from_millis(10)).await;
-        }
-    })
-    .await;
+    Deadline::after(TIMEOUT).until_async("a renewal", is_renewed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

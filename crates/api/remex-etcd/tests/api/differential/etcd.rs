@@ -1,11 +1,10 @@
 //! [`Etcd`]: a process of the real etcd.
 
-use std::time::{Duration, Instant};
-
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{RangeRequest, method};
 use remex_testkit::cluster::{Logs, Process, ports};
+use remex_testkit::wait::Deadline;
 
 use crate::cluster::{TIMEOUT, bytes};
 
@@ -39,14 +38,11 @@ impl Etcd {
         ];
         let logs = Logs::new(directory.path(), "etcd");
         let process = Process::start(&program, &arguments, &logs).unwrap();
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
-            match connect(&address.to_string()).await {
-                Ok(client) => return Self { client, _process: process, _directory: directory },
-                Err(error) => assert!(Instant::now() < deadline, "{error}\n{}", logs.tail()),
-            }
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
+        let ready = async || {
+            connect(&address.to_string()).await.map_err(|error| format!("{error}\n{}", logs.tail()))
+        };
+        let client = Deadline::after(TIMEOUT).until_async("etcd", ready).await;
+        Self { client, _process: process, _directory: directory }
     }
 }
 

@@ -1,7 +1,5 @@
 //! [`Server`]: sends requests to etcd or to Remex, and removes what may differ from the responses.
 
-use std::time::Duration;
-
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{
@@ -9,9 +7,10 @@ use remex_etcd::proto::{
     LeaseGrantRequest, LeaseLeasesResponse, LeaseResponse, LeaseTimeToLiveResponse, PutRequest,
     PutResponse, RangeResponse, ResponseHeader, TxnRequest, TxnResponse, method,
 };
+use remex_testkit::wait::Deadline;
 
 use super::programs::{EXPIRING_LEASE, Request};
-use crate::cluster::{bytes, soon};
+use crate::cluster::{TIMEOUT, bytes};
 
 pub(super) struct Server(pub(super) Client);
 
@@ -83,12 +82,8 @@ impl Server {
     async fn expire(&self, puts: &TxnRequest) -> Result<TxnResponse, Status> {
         self.0.call(method::LEASE_GRANT, &LeaseGrantRequest { id: EXPIRING_LEASE, ttl: 2 }).await?;
         let response = self.0.call(method::TXN, puts).await?;
-        let ended = async {
-            while self.leases().await.leases.iter().any(|lease| lease.id == EXPIRING_LEASE) {
-                tokio::time::sleep(Duration::from_millis(50)).await;
-            }
-        };
-        soon(ended).await;
+        let ended = async || self.leases().await.leases.iter().all(|it| it.id != EXPIRING_LEASE);
+        Deadline::after(TIMEOUT).until_async("the end of the lease", ended).await;
         Ok(response)
     }
 }

@@ -4,10 +4,11 @@ use remex_etcd::client::{Receiver, Sender};
 use remex_etcd::proto::{
     Empty, Event, WatchCreateRequest, WatchRequest, WatchResponse, event_type, method,
 };
+use remex_testkit::wait::soon;
 
 use super::server::{Server, keep_revision};
 use super::{Stop, compare};
-use crate::cluster::{TIMEOUT, soon};
+use crate::cluster::TIMEOUT;
 
 #[derive(Default)]
 pub(super) struct Watches {

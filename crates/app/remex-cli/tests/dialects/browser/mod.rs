@@ -99,7 +99,7 @@ fn assert_untouched(node: &AllDialects) {
 #[ignore = "needs chromium"]
 fn page_of_another_site_cannot_read_or_write() {
     let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "secret", "\"hidden\"");
     // The malicious page comes first from a site on the internet, then from another server on this machine.
     for host in ["evil.test", "localhost"] {
@@ -117,7 +117,7 @@ fn page_of_another_site_cannot_read_or_write() {
 #[ignore = "needs chromium"]
 fn page_with_dns_rebinding_cannot_read_or_write() {
     let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "secret", "\"hidden\"");
     let report = visit(&mut sandbox, &node, "evil.test", "/own");
     assert_eq!(report.matches("403 ").count(), requests(&node).len(), "{report}");
@@ -129,7 +129,7 @@ fn page_with_dns_rebinding_cannot_read_or_write() {
 #[ignore = "needs chromium"]
 fn page_of_the_node_can_read_and_write() {
     let mut sandbox = Sandbox::new();
-    let node = AllDialects::start(&mut sandbox);
+    let node = AllDialects::start();
     node.write("native", "secret", "\"hidden\"");
     let report = visit(&mut sandbox, &node, "localhost", "/own");
     assert!(!report.contains("403 ") && report.contains("hidden"), "{report}");

@@ -5,10 +5,11 @@ use std::net::SocketAddr;
 use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::cluster::ports::free_address;
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::json;
 
 use super::{Site, open_with};
-use crate::dialects::{Sandbox, eventually, own_ip, send_with};
+use crate::dialects::{Sandbox, own_ip, send_with};
 
 #[test]
 #[ignore = "needs chromium and a network interface"]
@@ -20,7 +21,7 @@ fn users_stop_image_form_fetch_and_dns_rebinding() {
         "serve --listen 0.0.0.0:{port} --peer-listen {peer} --dialect tailfeather --allow-get-writes tailfeather"
     );
     sandbox.start("node", &line.split(' ').collect::<Vec<_>>());
-    eventually("a node that is ready", || {
+    wait::until("a node that is ready", || {
         HttpClient::new(local, TEST_TIMEOUT).get("/readyz").ok().filter(|it| it.status == 200)
     });
     let requests = [

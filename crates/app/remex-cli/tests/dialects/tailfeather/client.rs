@@ -3,7 +3,8 @@
 
 use remex_client::{Code, Outcome};
 use remex_dialects::TailFeatherClient;
-use remex_testkit::cluster::{Deadline, ports};
+use remex_testkit::cluster::ports;
+use remex_testkit::wait;
 use serde_json::json;
 
 use super::{sorted, value};
@@ -50,10 +51,7 @@ fn t23_client_follows_a_change_of_leader() {
         let leader = cluster.wait_leader().unwrap();
         cluster.node(leader).kill().unwrap();
         // On a busy machine, an election can take longer than all retries of the client.
-        let mut deadline = Deadline::default();
-        while let Err(error) = client.set("k", &2).await {
-            assert!(deadline.pause(), "{error}");
-        }
+        wait::until_async("a write", async || client.set("k", &2).await).await;
         assert_eq!(client.get("k").await.unwrap(), Some(json!(2)));
     });
 }

@@ -1,12 +1,11 @@
 //! Requests that only the leader can serve, sent to a follower or to a node without a leader.
 
-use std::path::PathBuf;
-
 use remex_testkit::cluster::{Cluster, Plan};
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, raw, read, set, sorted, value};
-use crate::dialects::{binary, cluster, eventually, send, send_with};
+use crate::dialects::{binary, cluster, send, send_with};
 
 #[test]
 fn t17_follower_redirects_writes_with_path_and_query() {
@@ -48,8 +47,7 @@ fn t17_follower_redirects_writes_with_path_and_query() {
 #[test]
 fn t19_follower_without_the_url_of_the_leader_forwards_writes() {
     let arguments = ["--dialect", "tailfeather", "--advertise", "http://127.0.0.1:9"];
-    let arguments = arguments.map(str::to_owned).to_vec();
-    let plan = Plan { binary: PathBuf::from(binary()), nodes: 3, arguments };
+    let plan = Plan::new(binary(), 3, &arguments);
     let cluster = Cluster::start(&plan).unwrap();
     let (leader, others) = sorted(&cluster);
     for (number, &other) in others.iter().enumerate() {
@@ -82,7 +80,7 @@ fn t18_write_without_a_leader_has_status_412() {
     assert_eq!(set(leader, "k", "1").status, 202);
     cluster.node(0).kill().unwrap();
     cluster.node(1).kill().unwrap();
-    let reply = eventually("a node that knows no leader", || {
+    let reply = wait::until("a node that knows no leader", || {
         Some(set(last, "k", "2")).filter(|reply| reply.status == 412)
     });
     assert_eq!(error(&reply, 412), "No current leader, try again later");
@@ -95,7 +93,7 @@ fn t18_write_without_a_leader_has_status_412() {
     let state = read(last, "k").json().unwrap();
     assert_ne!((&state["State"], &state["Value"]), (&json!("Leader"), &Value::Null));
     cluster.node(0).start().unwrap();
-    eventually("a leader again", || {
+    wait::until("a leader again", || {
         let reply = set(last, "k", "3");
         match reply.status {
             202 => Some(reply),

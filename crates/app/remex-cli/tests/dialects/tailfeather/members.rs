@@ -5,10 +5,11 @@ use std::net::{SocketAddr, TcpListener};
 
 use remex_testkit::cluster::{TEST_TIMEOUT, ports};
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, read, set, sorted, value};
-use crate::dialects::{Sandbox, cluster, eventually, send};
+use crate::dialects::{Sandbox, cluster, send};
 
 fn flock(node: SocketAddr) -> Value {
     let reply = send(node, "GET", "/tailfeather/admin/flock", "");
@@ -55,7 +56,7 @@ fn t20_documented_requests_create_a_cluster_of_three_nodes() {
         let invite = format!("/tailfeather/admin/fly-with-us?url=http://{node}&name={name}");
         let reply = send(one, "GET", &invite, "");
         assert_eq!((reply.status, reply.body.len()), (202, 0), "{}", reply.text());
-        let reply = eventually("the value on the new node", || {
+        let reply = wait::until("the value on the new node", || {
             Some(read(*node, "ravendb")).filter(|reply| reply.status == 200)
         });
         let body = reply.json().unwrap();
@@ -107,12 +108,12 @@ fn t20_node_can_be_invited_before_it_runs() {
             &later.to_string(),
         ],
     );
-    eventually("the value on the late node", || {
+    wait::until("the value on the late node", || {
         let reply =
             HttpClient::new(later, TEST_TIMEOUT).get("/tailfeather/key-val/read?key=k").ok()?;
         (reply.status == 200).then_some(reply)
     });
-    eventually("the vote of the late node", || {
+    wait::until("the vote of the late node", || {
         let reply = send(one, "GET", "/tailfeather/admin/flock", "");
         (names(&reply.json().unwrap(), "AllVotingNodes") == ["Later", "n1"]).then_some(reply)
     });

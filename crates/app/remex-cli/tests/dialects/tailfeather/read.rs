@@ -2,10 +2,11 @@
 
 use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::http::HttpClient;
+use remex_testkit::wait;
 use serde_json::json;
 
 use super::{error, read, set, sorted, value};
-use crate::dialects::{cluster, eventually, send};
+use crate::dialects::{cluster, send};
 
 #[test]
 fn t10_read_returns_the_value_and_the_state_of_the_node() {
@@ -15,7 +16,7 @@ fn t10_read_returns_the_value_and_the_state_of_the_node() {
     let want = "{\n  \"State\": \"Leader\",\n  \"Key\": \"ravendb\",\n  \"Value\": {\n    \"Url\": \"http://x\",\n    \"List\": []\n  }\n}\n";
     assert_eq!(read(leader, "ravendb").text(), want);
     for other in others {
-        let reply = eventually("the write on a follower", || {
+        let reply = wait::until("the write on a follower", || {
             Some(read(other, "ravendb")).filter(|reply| reply.status == 200)
         });
         assert_eq!(reply.text(), want.replace("Leader", "Follower"));

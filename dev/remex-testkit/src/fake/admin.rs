@@ -1,7 +1,8 @@
-//! A fake cluster of three members. Membership changes take effect at once.
+//! The `Admin` of the fake node, with three members. Membership changes take effect at once.
 
 use std::io::{self, Cursor};
 
+use remex_model::auth::Users;
 use remex_model::backup::{BackupAdmin, Backups};
 use remex_model::{
     Admin, ClusterId, ClusterView, Context, DiskUsage, EngineUsage, Error, ErrorCode, HealthCheck,
@@ -9,21 +10,24 @@ use remex_model::{
     NodeId, NodeInfo, NodeRole, NodeStatus, QuorumView, ResultFuture, SnapshotSource, Term,
 };
 
-use crate::fake::Fake;
+use super::Fake;
 
 /// State of the fake cluster.
 #[derive(Debug)]
-pub(crate) struct Cluster {
-    pub(crate) role: NodeRole,
-    pub(crate) members: Vec<MemberView>,
+pub struct Cluster {
+    /// The role of the fake node.
+    pub role: NodeRole,
+    /// The leader that it knows.
+    pub leader: Option<NodeId>,
+    /// Its check of liveness, which also counts for readiness.
+    pub check: HealthCheck,
     /// Error of the next membership change, transfer or snapshot.
-    pub(crate) failure: Option<Error>,
-    /// The requested membership changes, each with its parameter `force`.
-    pub(crate) steps: Vec<(MemberAction, bool)>,
+    pub failure: Option<Error>,
     /// Content of a snapshot.
-    pub(crate) snapshot: Vec<u8>,
-    pub(crate) metrics: Vec<Metric>,
-    pub(crate) backups: Backups,
+    pub snapshot: Vec<u8>,
+    pub(super) backups: Backups,
+    members: Vec<MemberView>,
+    metrics: Vec<Metric>,
 }
 
 impl Default for Cluster {
@@ -36,7 +40,8 @@ impl Default for Cluster {
                 member(3, MemberRole::Learner, None),
             ],
             failure: None,
-            steps: Vec::new(),
+            leader: Some(NodeId(2)),
+            check: HealthCheck { name: "leader", ok: true, detail: "n2 leads".to_owned() },
             snapshot: b"RMXSNAP: all there is".to_vec(),
             metrics: vec![Metric::gauge("remex_term", "The node's term.", 7.0)],
             backups: Backups::default(),
@@ -76,7 +81,6 @@ impl Cluster {
     }
 
     fn change(&mut self, request: MemberRequest) -> Result<MemberView, Error> {
-        self.steps.push((request.action.clone(), request.force));
         self.fail()?;
         let (named, role) = match request.action {
             MemberAction::Add { peer_address, name, .. } => {
@@ -106,6 +110,14 @@ impl Admin for Fake {
         Some(self)
     }
 
+    fn users(&self) -> Option<&dyn Users> {
+        self.state().only_caller.map(|_| self as _)
+    }
+
+    fn leader(&self) -> Option<NodeId> {
+        self.state().cluster.leader
+    }
+
     fn node(&self) -> NodeInfo {
         NodeInfo {
             id: NodeId(1),
@@ -120,15 +132,15 @@ impl Admin for Fake {
     }
 
     fn status(&self) -> NodeStatus {
-        let state = self.state();
+        let state = self.state_for_call();
         NodeStatus {
             role: state.cluster.role,
             term: Term(7),
-            leader: state.leader,
+            leader: state.cluster.leader,
             commit_index: Index(12),
             applied_index: Index(11),
-            revision: state.revision,
-            oldest_revision: state.oldest,
+            revision: state.store.revision,
+            oldest_revision: state.store.oldest,
             uptime_ms: 61_000,
             pending: 0,
             log: LogUsage { first_index: Index(1), last_index: Index(12), disk_bytes: 67_108_864 },
@@ -138,15 +150,15 @@ impl Admin for Fake {
     }
 
     fn cluster(&self) -> ClusterView {
-        let state = self.state();
+        let state = self.state_for_call();
         let mut members = state.cluster.members.clone();
         for member in &mut members {
-            member.leader = state.leader == Some(member.id);
+            member.leader = state.cluster.leader == Some(member.id);
         }
         ClusterView {
             id: Some(ClusterId(0xc1)),
             term: Term(7),
-            leader: state.leader,
+            leader: state.cluster.leader,
             version: remex_model::ClusterVersion::FIRST,
             changing: false,
             quorum: QuorumView { voters: 2, reachable: 2, needed: 2 },
@@ -156,15 +168,15 @@ impl Admin for Fake {
 
     fn readiness(&self) -> Vec<HealthCheck> {
         let disk = HealthCheck { name: "disk", ok: true, detail: "9 GiB free".to_owned() };
-        vec![self.state().check.clone(), disk]
+        vec![self.state_for_call().cluster.check.clone(), disk]
     }
 
     fn liveness(&self) -> Vec<HealthCheck> {
-        vec![self.state().check.clone()]
+        vec![self.state_for_call().cluster.check.clone()]
     }
 
     fn metrics(&self) -> Vec<Metric> {
-        self.state().cluster.metrics.clone()
+        self.state_for_call().cluster.metrics.clone()
     }
 
     fn change_members<'a>(
@@ -173,8 +185,7 @@ impl Admin for Fake {
         request: MemberRequest,
     ) -> ResultFuture<'a, MemberView> {
         Box::pin(async move {
-            self.state().begin(context);
-            self.released().await;
+            self.begin(context).await;
             self.state().cluster.change(request)
         })
     }
@@ -185,21 +196,19 @@ impl Admin for Fake {
         to: Option<String>,
     ) -> ResultFuture<'a, (NodeId, Term)> {
         Box::pin(async move {
-            self.state().begin(context);
-            self.released().await;
+            self.begin(context).await;
             let mut state = self.state();
             state.cluster.fail()?;
             let position = state.cluster.position(to.as_deref().unwrap_or("n1"))?;
             let leader = state.cluster.members[position].id;
-            state.leader = Some(leader);
+            state.cluster.leader = Some(leader);
             Ok((leader, Term(8)))
         })
     }
 
     fn snapshot<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, SnapshotSource> {
         Box::pin(async move {
-            self.state().begin(context);
-            self.released().await;
+            self.begin(context).await;
             let mut state = self.state();
             state.cluster.fail()?;
             let bytes = state.cluster.snapshot.clone();
@@ -207,7 +216,7 @@ impl Admin for Fake {
             Ok(SnapshotSource {
                 cluster_id: ClusterId(0xc1),
                 index: Index(11),
-                revision: state.revision,
+                revision: state.store.revision,
                 bytes: bytes.len() as u64,
                 sha256: [0xab; 32],
                 read,

@@ -1,4 +1,4 @@
-//! The backups of the fake store. No job ever starts, and only the directory `/read-only` is unusable.
+//! The backups of the fake node. No job ever starts, and only the directory `/read-only` is unusable.
 
 use std::future::ready;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use remex_model::backup::{
 };
 use remex_model::{ClusterId, Context, Error, ErrorCode, RequestKey, ResultFuture, new_lease_id};
 
-use crate::fake::Fake;
+use super::Fake;
 
 impl Fake {
     fn change_backups(&self, cluster: u64, change: BackupChange) -> Result<(), Error> {

@@ -21,6 +21,8 @@ struct Amounts {
     /// Requests that Remex and etcd must answer in the same way.
     operations: &'static str,
     frame_seeds: &'static str,
+    /// Clusters whose nodes are killed and paused under clients of etcd's API.
+    etcd_fault_runs: &'static str,
 }
 
 const FULL: Amounts = Amounts {
@@ -29,6 +31,7 @@ const FULL: Amounts = Amounts {
     minutes: "10",
     operations: FUZZER_OPERATIONS,
     frame_seeds: "200",
+    etcd_fault_runs: "60",
 };
 
 const SHORT: Amounts = Amounts {
@@ -37,6 +40,7 @@ const SHORT: Amounts = Amounts {
     minutes: "1",
     operations: "2000",
     frame_seeds: "10",
+    etcd_fault_runs: "2",
 };
 
 type Step = fn(&Amounts) -> anyhow::Result<()>;
@@ -48,6 +52,11 @@ const STEPS: &[(&str, Step)] = &[
     ("crash", |it| crash(it.crash_options)),
     ("overwrites", |it| {
         crash(&["overwrites::", "--minutes", it.minutes, "--binary", &release_program()?])
+    }),
+    ("etcd-faults", |it| {
+        let seed = first_seed()?;
+        let variables = [("REMEX_FAULTS_SEED", &*seed), ("REMEX_FAULTS_RUNS", it.etcd_fault_runs)];
+        test("etcd's API under faults", &["etcd_faults::"], &variables)
     }),
     ("acceptance", |it| {
         acceptance(&["--timed", "--seed", &first_seed()?, "--operations", it.operations])

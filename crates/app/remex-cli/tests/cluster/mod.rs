@@ -20,6 +20,7 @@ pub(crate) mod doctor;
 mod documents;
 mod dry_run;
 mod edit_and_run;
+mod etcd_faults;
 mod events;
 mod exact_values;
 mod export;

@@ -9,6 +9,7 @@
 //! - `transport`: the two encodings, and the memory of requests, responses and streams.
 //! - [`client`]: a client for etcd and Remex, which the import and the benchmark use.
 //! - [`import`]: moves the data of etcd into Remex.
+//! - [`export`]: writes a snapshot as a database of etcd.
 //!
 //! Invariants:
 //! - This crate stores nothing. Keys, leases, users and members are those of the native API.
@@ -19,9 +20,11 @@ mod api;
 pub mod client;
 mod context;
 mod convert;
+pub mod export;
 mod frame;
 pub mod import;
 pub mod proto;
+mod rpc_metrics;
 mod services;
 mod space;
 mod status;

@@ -5,14 +5,27 @@
 use std::sync::Weak;
 use std::time::Duration;
 
-use remex_model::{Alarm, AlarmKind, Caller, Consistency, MaintenanceWrite};
+use remex_model::{Alarm, AlarmKind, Caller, Consistency, DiskUsage, MaintenanceWrite};
 
 use crate::api::{Api, catch_up};
 
 const LOG_TARGET: &str = "remex_etcd::services::maintenance::space";
 
+/// etcd's default for `--quota-backend-bytes`.
+pub(crate) const ETCD_QUOTA_BYTES: u64 = 2 << 30;
+
 /// Interval at which a member compares its keys with its quota.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Returns the quota that tools see. Without one, the disk is the limit. Tools divide by it, so it is never 0.
+pub(crate) fn limit_bytes(api: &Api) -> u64 {
+    let of_disk = || {
+        // A starting node has not measured its disk yet, and must not look full.
+        let disk = Some(api.admin().status().disk).filter(|disk| *disk != DiskUsage::default());
+        api.admin().stored_bytes().saturating_add(disk.map_or(ETCD_QUOTA_BYTES, |it| it.free_bytes))
+    };
+    api.options.quota_bytes.unwrap_or_else(of_disk).max(1)
+}
 
 /// Returns whether the keys fit into the quota with this many more bytes.
 pub(crate) fn fits(api: &Api, bytes: usize) -> bool {

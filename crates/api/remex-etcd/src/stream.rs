@@ -16,6 +16,7 @@ use serde_json::value::RawValue;
 
 use crate::frame::{self, Encode, Encoded, Encoding, PREFIX_BYTES};
 use crate::proto::Message;
+use crate::rpc_metrics::RpcMetrics;
 use crate::status::{Code, Status};
 
 /// Maximum size of a request without values. It allows two keys of the maximum length in Base64.
@@ -34,11 +35,12 @@ pub(crate) struct Requests {
     encoding: Encoding,
     buffer: BytesMut,
     has_ended: bool,
+    metrics: Arc<RpcMetrics>,
 }
 
 impl Requests {
-    pub(crate) fn new(body: RequestBody, encoding: Encoding) -> Self {
-        Self { body, encoding, buffer: BytesMut::new(), has_ended: false }
+    pub(crate) fn new(body: RequestBody, encoding: Encoding, metrics: Arc<RpcMetrics>) -> Self {
+        Self { body, encoding, buffer: BytesMut::new(), has_ended: false, metrics }
     }
 
     /// Returns the next message, or `None` after the client has closed its direction. The client then still reads the
@@ -46,6 +48,7 @@ impl Requests {
     pub(crate) async fn next<M: Message>(&mut self) -> Result<Option<M>, Status> {
         loop {
             if let Some(bytes) = self.take()? {
+                self.metrics.received_bytes.add(bytes.len());
                 return Encoded { encoding: self.encoding, bytes }.decode().map(Some);
             }
             if self.has_ended {
@@ -164,7 +167,7 @@ impl Responses {
     }
 
     /// Waits until a message can be sent. Returns the memory of a long message.
-    async fn prepare(&self, grpc_bytes: usize) -> Option<Reservation> {
+    pub(crate) async fn prepare(&self, grpc_bytes: usize) -> Option<Reservation> {
         poll_fn(|context| {
             let mut unsent = self.unsent();
             if unsent.bytes < UNSENT_BYTES_MAX {
@@ -180,7 +183,8 @@ impl Responses {
         if bytes > UNSENT_BYTES_MAX { Some(Box::pin(self.reserve(bytes)).await) } else { None }
     }
 
-    fn push(&self, message: &dyn Encode, memory: Option<Reservation>) {
+    /// Sends a message with the result of [`Responses::prepare`].
+    pub(crate) fn push(&self, message: &dyn Encode, memory: Option<Reservation>) {
         let mut unsent = self.unsent();
         let mut part = Vec::new();
         match self.encoding {

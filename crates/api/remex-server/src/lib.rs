@@ -46,7 +46,7 @@ pub use limits::memory::Reservation;
 pub use limits::part_memory::PartMemory;
 pub use limits::streams::{Stream, UNREAD_BYTES_MAX};
 pub use listener::{Listener, serve};
-pub use protocol::{Conventions, Handler, Protocol, RewriteError};
+pub use protocol::{Conventions, Handler, MetricSource, Protocol, RewriteError};
 pub use protocols::Protocols;
 pub use request::access::is_addressed_to;
 pub use request::body::{discard, read};

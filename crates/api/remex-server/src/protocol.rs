@@ -9,7 +9,7 @@ use axum::Router;
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
-use remex_model::{Error, ErrorCode, Limits};
+use remex_model::{Error, ErrorCode, Limits, Metric};
 use remex_ops::Call;
 
 use crate::class::Class;
@@ -54,6 +54,12 @@ pub trait Protocol: fmt::Debug + Send + Sync + 'static {
     fn unescaped(&self) -> Option<&'static [u8]> {
         None
     }
+}
+
+/// The metrics that a protocol [adds](crate::Server::add_metrics) to those of the server.
+pub trait MetricSource: Send + Sync {
+    /// Returns the current values.
+    fn metrics(&self) -> Vec<Metric>;
 }
 
 /// Changes the error response to one request.

@@ -1,7 +1,7 @@
 //! [`Server`]: the state that all requests share.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 use axum::response::Response;
@@ -18,6 +18,7 @@ use crate::limits::activity::{Activity, Admission};
 use crate::limits::memory::{RequestMemory, Reservation};
 use crate::limits::streams::{Stream, Streams};
 use crate::node_headers::NodeHeaders;
+use crate::protocol::MetricSource;
 use crate::request::incoming::Connection;
 use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
@@ -39,6 +40,7 @@ pub struct Server {
     pub(crate) memory: Arc<RequestMemory>,
     pub(crate) request_ids: RequestIds,
     pub(crate) node_headers: NodeHeaders,
+    metric_sources: Mutex<Vec<Weak<dyn MetricSource>>>,
     snapshots: Arc<Semaphore>,
     is_draining: AtomicBool,
     drain: Notify,
@@ -66,6 +68,7 @@ impl Server {
             snapshots: Arc::new(Semaphore::new(options.snapshots_max)),
             options,
             request_ids: RequestIds::new(),
+            metric_sources: Mutex::default(),
             is_draining: AtomicBool::new(false),
             drain: Notify::new(),
         })
@@ -86,11 +89,18 @@ impl Server {
         self.node_headers.name()
     }
 
-    /// Returns the metrics of requests, connections, streams and memory.
+    /// Returns the metrics of requests, connections, streams and memory, and those of the protocols.
     pub fn metrics(&self) -> Vec<Metric> {
         let mut metrics = self.traffic.metrics();
         metrics.extend([self.streams.metric(), self.memory.metric()]);
+        let sources = self.metric_sources.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        metrics.extend(sources.iter().filter_map(Weak::upgrade).flat_map(|it| it.metrics()));
         metrics
+    }
+
+    /// Adds metrics for as long as their source exists.
+    pub fn add_metrics(&self, source: Weak<impl MetricSource + 'static>) {
+        self.metric_sources.lock().unwrap_or_else(PoisonError::into_inner).push(source);
     }
 
     /// Returns a call that belongs to no request. It has the timeout of a request.

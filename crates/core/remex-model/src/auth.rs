@@ -38,7 +38,8 @@ pub trait Users: Send + Sync {
         context: &'a Context<'a>,
         password: Secret,
     ) -> ResultFuture<'a, PasswordHash>;
-    /// Hashes a new password of an API that has no minimum length. By default, the minimum still applies.
+    /// Hashes a new password of etcd's API, which has no minimum length. A node uses bcrypt, so that etcd can check the
+    /// password too. The default is [`Users::hash_password`].
     fn hash_short_password<'a>(
         &'a self,
         context: &'a Context<'a>,

@@ -13,6 +13,8 @@
 pub mod auth;
 pub mod backup;
 mod deprecated;
+#[doc(hidden)]
+pub mod expendable;
 mod ports;
 mod reads;
 mod reason;
@@ -23,6 +25,8 @@ pub use ports::admin::{
     Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
     MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus,
 };
+#[doc(hidden)]
+pub use ports::container;
 pub use ports::forecast::Forecast;
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::problem::ClusterProblem;

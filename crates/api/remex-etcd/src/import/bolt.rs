@@ -16,14 +16,14 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-const MAGIC: u32 = 0xED0C_DAED;
-const VERSION: u32 = 2;
-const HEADER_BYTES: usize = 16;
-const ELEMENT_BYTES: usize = 16;
+pub(crate) const MAGIC: u32 = 0xED0C_DAED;
+pub(crate) const VERSION: u32 = 2;
+pub(crate) const HEADER_BYTES: usize = 16;
+pub(crate) const ELEMENT_BYTES: usize = 16;
 const BUCKET_BYTES: usize = 16;
 const META_BYTES: usize = HEADER_BYTES + 64;
-const BRANCH: u16 = 1;
-const LEAF: u16 = 2;
+pub(crate) const BRANCH: u16 = 1;
+pub(crate) const LEAF: u16 = 2;
 
 /// Maximum size of a page with its further pages. A leaf with large values has at most four of them.
 const PAGE_BYTES_MAX: u64 = 256 << 20;
@@ -32,19 +32,19 @@ const PAGE_BYTES_MAX: u64 = 256 << 20;
 const PENDING_PAGES_MAX: usize = 1 << 20;
 
 /// Number of bytes that [`is_start`] needs.
-pub(super) const START_BYTES: usize = HEADER_BYTES + 4;
+pub(crate) const START_BYTES: usize = HEADER_BYTES + 4;
 
 /// Returns whether a file with this start is a database.
-pub(super) fn is_start(start: &[u8]) -> bool {
+pub(crate) fn is_start(start: &[u8]) -> bool {
     field(start, HEADER_BYTES).is_ok_and(|magic| u32::from_le_bytes(magic) == MAGIC)
 }
 
-pub(super) fn damaged(reason: impl Into<String>) -> io::Error {
+pub(crate) fn damaged(reason: impl Into<String>) -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, reason.into())
 }
 
 /// Decodes the value of an entry, which etcd stores as protobuf.
-pub(super) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> io::Result<M> {
+pub(crate) fn decode<M: prost::Message + Default>(bytes: &[u8]) -> io::Result<M> {
     M::decode(bytes).map_err(|error| damaged(format!("an entry is invalid: {error}")))
 }
 
@@ -61,18 +61,18 @@ fn number(bytes: &[u8], at: usize) -> io::Result<u64> {
     field(bytes, at).map(u64::from_le_bytes)
 }
 
-pub(super) fn checksum(bytes: &[u8]) -> u64 {
+pub(crate) fn checksum(bytes: &[u8]) -> u64 {
     let add = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3);
     bytes.iter().fold(0xcbf2_9ce4_8422_2325, add)
 }
 
 /// One key of a bucket.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Entry<'a> {
-    pub(super) key: &'a [u8],
-    pub(super) value: &'a [u8],
+pub(crate) struct Entry<'a> {
+    pub(crate) key: &'a [u8],
+    pub(crate) value: &'a [u8],
     /// Position of the value in the file.
-    pub(super) offset: u64,
+    pub(crate) offset: u64,
 }
 
 type Visit<'a> = &'a mut dyn FnMut(Entry<'_>) -> io::Result<()>;
@@ -105,14 +105,14 @@ impl Meta {
 }
 
 #[derive(Debug)]
-pub(super) struct Database<'a> {
+pub(crate) struct Database<'a> {
     file: &'a File,
     meta: Meta,
 }
 
 impl<'a> Database<'a> {
     /// Opens the database in the first `bytes` of a file.
-    pub(super) fn open(file: &'a File, bytes: u64) -> io::Result<Self> {
+    pub(crate) fn open(file: &'a File, bytes: u64) -> io::Result<Self> {
         // With one damaged header, the other one may describe an older state.
         let first = Meta::read(file, 0);
         let both = first.and_then(|first| Some((first, Meta::read(file, first.page_bytes)?)));
@@ -126,7 +126,7 @@ impl<'a> Database<'a> {
     }
 
     /// Visits the entries of a bucket in order. Returns false if the bucket does not exist.
-    pub(super) fn visit(&self, bucket: &str, visit: Visit<'_>) -> io::Result<bool> {
+    pub(crate) fn visit(&self, bucket: &str, visit: Visit<'_>) -> io::Result<bool> {
         let mut root = None;
         self.walk(self.meta.root, &mut |entry| {
             if entry.key != bucket.as_bytes() || root.is_some() {

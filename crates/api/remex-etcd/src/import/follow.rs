@@ -15,7 +15,9 @@ use super::link::{Link, RETRY_PAUSE, RETRY_TIME, in_time};
 use super::target::Target;
 use super::{Error, Progress, download};
 use crate::client::Receiver;
-use crate::proto::method::{LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, WATCH};
+use crate::proto::method::{
+    AUTH_STATUS, LEASE_LEASES, LEASE_TIME_TO_LIVE, RANGE, ROLE_LIST, USER_LIST, WATCH,
+};
 use crate::proto::{
     Empty, KeyValue, LeaseTimeToLiveRequest, RangeRequest, WatchCreateRequest, WatchRequest,
     WatchResponse, event_type,
@@ -102,7 +104,7 @@ impl Follower<'_> {
 
     /// Reads the users and roles again unless they are unchanged. Only a snapshot has the password hashes.
     async fn refresh_accounts(&mut self) -> Result<(), Error> {
-        if self.accounts.is_current(&mut self.source).await.map_err(Error::Source)? {
+        if has_accounts(self.accounts, &mut self.source).await.map_err(Error::Source)? {
             return Ok(());
         }
         let mut download = Box::pin(download(&mut self.source, self.progress));
@@ -241,5 +243,20 @@ impl Follower<'_> {
         let leases: Result<Vec<_>, Status> =
             requests.buffer_unordered(CONCURRENT_REQUESTS).try_collect().await;
         self.target.add_leases(&leases.map_err(Error::Source)?).await
+    }
+}
+
+/// Returns whether it is certain that etcd still has these accounts.
+async fn has_accounts(accounts: &Accounts, source: &mut Link) -> Result<bool, Status> {
+    match source.call_once(AUTH_STATUS, &Empty {}).await {
+        Ok(now) => {
+            Ok(now.enabled == accounts.is_enabled && Some(now.auth_revision) == accounts.revision)
+        }
+        // etcd 3.4 does not report the revision.
+        Err(status) if status.code() == Code::Unimplemented => Ok(accounts.users.is_empty()
+            && accounts.roles.is_empty()
+            && source.call_once(USER_LIST, &Empty {}).await?.users.is_empty()
+            && source.call_once(ROLE_LIST, &Empty {}).await?.roles.is_empty()),
+        Err(status) => Err(status),
     }
 }

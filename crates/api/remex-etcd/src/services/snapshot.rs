@@ -1,13 +1,18 @@
-//! `Maintenance.Snapshot`: a snapshot in the format of Remex, with the [`padding`] and the hash that `etcdctl` expects.
+//! `Maintenance.Snapshot`: the store as a [database of etcd](crate::export).
 
-use std::io::{self, Read};
+use std::fs::File;
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::FileExt;
+use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_model::{Consistency, Error, ErrorCode, padding};
-use sha2::{Digest, Sha256};
+use remex_model::padding::HASH_BYTES;
+use remex_model::{Consistency, Error, ErrorCode, SnapshotSource};
+use tokio::sync::oneshot;
 
-use crate::api::CLUSTER_VERSION;
+use crate::api::{Api, CLUSTER_VERSION};
 use crate::context::Context;
+use crate::export::{Export, Exported, NOT_IN_ETCD};
 use crate::proto::{Empty, SnapshotResponse};
 use crate::status::{Code, Status};
 use crate::stream::{Requests, Responses};
@@ -17,6 +22,9 @@ const READ_BYTES: u64 = 256 * 1024;
 
 /// Size of a message, as in etcd.
 const BLOB_BYTES: usize = 32 * 1024;
+
+/// An export ends when the node can spare less disk space than this. It writes less between two checks.
+const SPARE_BYTES: u64 = 16 << 20;
 
 pub(crate) async fn snapshot(
     context: &Context,
@@ -33,39 +41,69 @@ pub(crate) async fn snapshot(
     let request = context.call.context_until(deadline).with(consistency);
     let late = || Error::new(ErrorCode::Timeout, "the node did not create the snapshot in time");
     let source = remex_ops::within(deadline, context.admin().snapshot(&request), late).await?;
-    let message = |remaining_bytes, blob| SnapshotResponse {
-        header: context.header(source.revision),
-        remaining_bytes,
-        blob,
-        version: CLUSTER_VERSION.to_owned(),
-    };
-    let padding = padding::after(source.bytes);
-    let mut remaining_bytes = source.bytes + padding.len() as u64;
-    let input = source.read.take(source.bytes).chain(io::Cursor::new(padding));
-    let mut state = (input, Sha256::new());
-    while remaining_bytes > 0 {
-        let reading = tokio::task::spawn_blocking(move || {
-            read_chunk(&mut state.0, &mut state.1).map(|chunk| (chunk, state))
-        });
-        let chunk;
-        (chunk, state) =
-            reading.await.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
-                Status::new(Code::Internal, format!("cannot read the snapshot: {error}"))
-            })?;
+    let (api, (client, _connected)) = (Arc::clone(&context.api), oneshot::channel());
+    let (file, exported) = in_thread(move || export(&api, source, &client)).await?;
+    let Exported { revision, keys, bytes, warnings } = exported;
+    tracing::info!(%revision, keys, bytes, "sending a snapshot that etcd and Remex can restore; {NOT_IN_ETCD}");
+    for warning in warnings {
+        tracing::warn!(%revision, "this snapshot would work differently in etcd: {warning}");
+    }
+    let (file, database_bytes, mut sent) = (Arc::new(file), bytes - HASH_BYTES, 0);
+    while sent < bytes {
+        // The hash has its own message, and does not count as remaining.
+        let end = if sent < database_bytes { database_bytes.min(sent + READ_BYTES) } else { bytes };
+        let file = Arc::clone(&file);
+        let chunk = in_thread(move || read(&file, sent, end)).await?;
         for blob in chunk.chunks(BLOB_BYTES) {
-            remaining_bytes -= blob.len() as u64;
-            responses.send(&message(remaining_bytes, chunk.slice_ref(blob))).await;
+            sent += blob.len() as u64;
+            let message = SnapshotResponse {
+                header: context.header(revision),
+                remaining_bytes: database_bytes.saturating_sub(sent),
+                blob: chunk.slice_ref(blob),
+                version: CLUSTER_VERSION.to_owned(),
+            };
+            responses.send(&message).await;
         }
     }
-    responses.send(&message(0, Bytes::copy_from_slice(&state.1.finalize()))).await;
     Ok(())
 }
 
-fn read_chunk(input: &mut impl Read, hash: &mut Sha256) -> io::Result<Bytes> {
-    let mut chunk = Vec::new();
-    if input.take(READ_BYTES).read_to_end(&mut chunk)? == 0 {
-        return Err(io::ErrorKind::UnexpectedEof.into());
-    }
-    hash.update(&chunk);
+/// Writes the database to a file without a name. Stops when `client` is closed.
+fn export(
+    api: &Api,
+    source: SnapshotSource,
+    client: &oneshot::Sender<()>,
+) -> io::Result<(File, Exported)> {
+    let node = api.admin().unpacker().ok_or(ErrorKind::Unsupported)?;
+    let (scratch_dir, spare_bytes) =
+        (&node.scratch_dir(source.bytes)?, SPARE_BYTES.min(source.bytes));
+    let check = &|| match client.is_closed() {
+        true => Err(ErrorKind::ConnectionAborted.into()),
+        false => node.scratch_dir(spare_bytes).map(drop),
+    };
+    let file = tempfile::tempfile_in(scratch_dir)?;
+    let export =
+        Export { scratch_dir, has_rest: true, quota_bytes: api.options.quota_bytes, check };
+    let exported = export.write(&file, |container| node.unpack(source, container))?;
+    Ok((file, exported))
+}
+
+fn read(file: &File, start: u64, end: u64) -> io::Result<Bytes> {
+    let mut chunk = vec![0; usize::try_from(end - start).map_err(io::Error::other)?];
+    file.read_exact_at(&mut chunk, start)?;
     Ok(chunk.into())
+}
+
+async fn in_thread<T: Send + 'static>(
+    work: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> Result<T, Status> {
+    let result = tokio::task::spawn_blocking(work).await.unwrap_or_else(|error| Err(error.into()));
+    result.map_err(|error| match error.kind() {
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => Status::fixed(
+            Code::ResourceExhausted,
+            "the disk of this member has no space to convert the snapshot; free disk space, or run \
+             `remex snapshot save` and `remex snapshot convert` on another machine",
+        ),
+        _ => Status::new(Code::Internal, format!("cannot create the snapshot: {error}")),
+    })
 }

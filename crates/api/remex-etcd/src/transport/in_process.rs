@@ -21,7 +21,7 @@ pub(crate) struct InProcess(Arc<Api>);
 impl InProcess {
     pub(crate) fn new(service: Arc<dyn Service>, admin: Arc<dyn Admin>) -> Self {
         let server = Server::new(Config::new(service, admin));
-        Self(Arc::new(Api::new(server, Options::default())))
+        Self(Arc::new(Api::new(server, Options::default(), RPCS.len())))
     }
 
     pub(crate) async fn call<Q: Message, R: Message>(

@@ -5,6 +5,8 @@
 //! - `in_process`: calls without a connection.
 //! - `table`: the function and the properties of each RPC.
 //! - `unary`, `streaming`: run a function with bounded memory.
+//! - `metrics`: the series of the calls.
+//! - `size`: the limit for a message.
 //! - `parts`: sends a long response of a unary RPC.
 //!
 //! A request reserves memory when its length is known, and a response when its size is known
@@ -14,7 +16,9 @@ mod gateway;
 mod grpc;
 mod grpc_response;
 mod in_process;
+mod metrics;
 mod parts;
+mod size;
 mod streaming;
 mod table;
 mod unary;
@@ -26,7 +30,7 @@ use remex_model::{AlarmKind, Limits};
 use remex_server::{Class, Protocol, Server};
 
 pub(crate) use self::in_process::InProcess;
-use self::table::Rpc;
+use self::table::{RPCS, Rpc};
 use crate::api::{Api, Options};
 use crate::context::Context;
 use crate::space;
@@ -34,7 +38,8 @@ use crate::status::Status;
 
 /// Returns the protocols that serve etcd's API on a listener of `server`.
 pub fn protocols(server: &Arc<Server>, options: Options) -> Vec<Arc<dyn Protocol>> {
-    let api = Arc::new(Api::new(Arc::clone(server), options));
+    let api = Arc::new(Api::new(Arc::clone(server), options, RPCS.len()));
+    server.add_metrics(Arc::downgrade(&api));
     if api.options.quota_bytes.is_some() {
         tokio::spawn(space::watch_quota(Arc::downgrade(&api)));
     }
@@ -59,6 +64,9 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     }
     if needs_leader && context.admin().leader().is_none() {
         return Err(Status::NO_LEADER);
+    }
+    if rpc.changes_data {
+        context.confirm_voter().await?;
     }
     if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
         if !rpc.is_public {

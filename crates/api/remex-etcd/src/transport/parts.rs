@@ -1,6 +1,7 @@
 //! [`PartsBody`]: a single message that is produced while the client reads it.
 
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{self, Poll, ready};
 
 use bytes::Bytes;
@@ -9,6 +10,7 @@ use http_body::Frame;
 
 use super::grpc_response::trailers;
 use crate::frame::Encoding;
+use crate::rpc_metrics::RpcMetrics;
 use crate::status::Status;
 
 /// After an error, the message stays incomplete. gRPC then sends the status, and the gateway aborts the response.
@@ -16,6 +18,7 @@ pub(super) struct PartsBody {
     /// `None` after the end.
     pub(super) parts: Option<BoxStream<'static, Result<Bytes, Status>>>,
     pub(super) encoding: Encoding,
+    pub(super) metrics: Arc<RpcMetrics>,
 }
 
 impl http_body::Body for PartsBody {
@@ -28,7 +31,10 @@ impl http_body::Body for PartsBody {
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let Some(parts) = &mut self.parts else { return Poll::Ready(None) };
         let error = match ready!(parts.as_mut().poll_next(context)) {
-            Some(Ok(part)) => return Poll::Ready(Some(Ok(Frame::data(part)))),
+            Some(Ok(part)) => {
+                self.metrics.sent_bytes.add(part.len());
+                return Poll::Ready(Some(Ok(Frame::data(part))));
+            }
             Some(Err(error)) => Some(error),
             None => None,
         };

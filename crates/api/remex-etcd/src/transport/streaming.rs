@@ -15,6 +15,7 @@ use remex_server::{RequestBody, Stream};
 use super::admit;
 use super::table::{Rpc, Streaming};
 use crate::context::Context;
+use crate::rpc_metrics::RpcMetrics;
 use crate::status::Status;
 use crate::stream::{Requests, Responses};
 
@@ -35,6 +36,7 @@ pub(super) struct Running {
     /// Bytes that were taken from `responses`, but not sent.
     next: Option<Bytes>,
     end: End,
+    metrics: Arc<RpcMetrics>,
 }
 
 impl fmt::Debug for Running {
@@ -51,9 +53,10 @@ pub(super) async fn open(
 ) -> Result<Stream, Status> {
     let opened = async {
         admit(context, rpc, needs_leader).await?;
-        Ok(context.api.server.open_stream_on(&context.connection, &context.call)?)
+        let stream = context.api.server.open_stream_on(&context.connection, &context.call);
+        stream.map_err(|error| Status::resumable(&error))
     };
-    opened.await.map_err(|status| context.explain(status))
+    opened.await.or_else(|status| context.conclude(Err(status)))
 }
 
 impl Running {
@@ -68,17 +71,27 @@ impl Running {
         let encoding = context.encoding;
         let responses = Arc::new(Responses::new(server, connection, encoding));
         let shared = Arc::clone(&responses);
+        let metrics = Arc::clone(&context.api.rpc_metrics);
+        let requests = Requests::new(body, encoding, Arc::clone(&metrics));
         let function = async move {
             let result = tokio::select! {
                 biased;
                 never = context.hold_login() => match never {},
-                result = function(&context, Requests::new(body, encoding), &shared) => result,
+                result = function(&context, requests, &shared) => result,
+                status = context.client_timed_out() => Err(status),
                 () = context.api.server.drained() => Err(Status::STOPPED),
                 () = leader_lost(&context, needs_leader) => Err(Status::NO_LEADER),
             };
-            result.map_err(|status| context.explain(status))
+            context.conclude(result)
         };
-        Self { function: Some(Box::pin(function)), result: None, responses, next: None, end }
+        Self {
+            function: Some(Box::pin(function)),
+            result: None,
+            responses,
+            next: None,
+            end,
+            metrics,
+        }
     }
 
     /// Waits for the first message.
@@ -117,6 +130,7 @@ impl http_body::Body for Running {
         context: &mut task::Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
         task::ready!(self.poll_next(context));
+        self.metrics.sent_bytes.add(self.next.as_ref().map_or(0, Bytes::len));
         let end = self.end;
         let frame = self.next.take().map(Frame::data).or_else(|| self.result.take().and_then(end));
         Poll::Ready(frame.map(Ok))

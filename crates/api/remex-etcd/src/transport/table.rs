@@ -3,6 +3,7 @@
 use futures_util::future::BoxFuture;
 use remex_server::Class;
 
+use super::size;
 use crate::context::Context;
 use crate::frame::{Encode, Encoded, Reply};
 use crate::proto::method::{self, Method};
@@ -38,6 +39,9 @@ pub(super) struct Rpc {
     pub(super) is_health_check: bool,
     /// Whether the alarm `CORRUPT` refuses the request.
     pub(super) changes_data: bool,
+    pub(super) streams_requests: bool,
+    /// Whether other clients decide how long the call takes. Its duration would raise the alert for slow requests.
+    pub(super) waits_for_clients: bool,
 }
 
 impl Rpc {
@@ -55,7 +59,13 @@ impl Rpc {
             has_values: false,
             is_health_check: false,
             changes_data: false,
+            streams_requests: false,
+            waits_for_clients: false,
         }
+    }
+
+    pub(super) fn position(&self) -> usize {
+        RPCS.element_offset(self).expect("every RPC is a row of the table")
     }
 
     const fn label(self, label: &'static str) -> Self {
@@ -78,6 +88,14 @@ impl Rpc {
         Self { changes_data: true, ..self }
     }
 
+    const fn bidirectional(self) -> Self {
+        Self { streams_requests: true, ..self }
+    }
+
+    const fn waiting(self) -> Self {
+        Self { waits_for_clients: true, ..self }
+    }
+
     const fn health_check(self) -> Self {
         Self { is_health_check: true, ..self.label("health").public().on_learner() }
     }
@@ -98,7 +116,7 @@ macro_rules! unary {
             &method::$method,
             Function::Unary(|context, request| {
                 Box::pin(async move {
-                    let response = $function(context, request.decode()?).await?;
+                    let response = $function(context, size::decode(context, request)?).await?;
                     Ok(typed(&method::$method, response))
                 })
             }),
@@ -125,14 +143,15 @@ pub(super) static RPCS: &[Rpc] = &[
     )
     .label("keys")
     .on_learner(),
+    stream!(RANGE_STREAM, kv::range_stream).label("keys").on_learner(),
     unary!(PUT, kv::put).label("key").with_values().changing_data(),
     unary!(DELETE_RANGE, kv::delete_range).label("keys").changing_data(),
     unary!(TXN, kv::txn).label("txn").with_values().changing_data(),
     unary!(COMPACT, kv::compact).label("keys").changing_data(),
-    stream!(WATCH, watch::watch).label("watch").public(),
+    stream!(WATCH, watch::watch).bidirectional().label("watch").public(),
     unary!(LEASE_GRANT, lease::grant).changing_data(),
     unary!(LEASE_REVOKE, lease::revoke).changing_data(),
-    stream!(LEASE_KEEP_ALIVE, lease::keep_alive),
+    stream!(LEASE_KEEP_ALIVE, lease::keep_alive).bidirectional(),
     unary!(LEASE_TIME_TO_LIVE, lease::time_to_live),
     unary!(LEASE_LEASES, lease::leases),
     unary!(MEMBER_ADD, cluster::add).label("cluster"),
@@ -165,9 +184,9 @@ pub(super) static RPCS: &[Rpc] = &[
     unary!(ROLE_DELETE, auth::role_delete),
     unary!(ROLE_GRANT_PERMISSION, auth::role_grant_permission),
     unary!(ROLE_REVOKE_PERMISSION, auth::role_revoke_permission),
-    unary!(LOCK, lock::lock).label("lock"),
+    unary!(LOCK, lock::lock).waiting().label("lock"),
     unary!(UNLOCK, lock::unlock).label("lock"),
-    unary!(CAMPAIGN, election::campaign).label("lock"),
+    unary!(CAMPAIGN, election::campaign).waiting().label("lock"),
     unary!(PROCLAIM, election::proclaim).label("lock").with_values(),
     unary!(LEADER, election::leader).label("lock"),
     stream!(OBSERVE, election::observe).label("lock"),

@@ -2,6 +2,7 @@
 
 use prost::Message;
 use remex_etcd::client::Client;
+use remex_etcd::import::EtcdSnapshot;
 use remex_etcd::proto::method::{IMPORT, LEASE_TIME_TO_LIVE, PREPARE_IMPORT, PUT, RANGE, SNAPSHOT};
 use remex_etcd::proto::{
     Empty, ImportRequest, KeyValue, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
@@ -124,10 +125,14 @@ async fn keys_are_deleted_only_on_request_and_within_the_limits() {
 }
 
 #[tokio::test]
-async fn snapshot_has_the_padding_and_hash_of_etcd_and_can_be_verified() {
+async fn snapshot_is_a_database_of_etcd_that_remex_verifies() {
     let cluster = Cluster::start(1).await;
     for number in 0..40_u8 {
         cluster.put(&format!("key{number}"), vec![number; 10_000]).await;
+    }
+    for length in [0, 63, 64, 127, 128] {
+        cluster.put(&format!("short{length}"), vec![1; length]).await;
+        cluster.put("key0", vec![2; length]).await;
     }
     let (sender, mut parts) = cluster.client(0).await.open(SNAPSHOT).await.unwrap();
     sender.send_last(&Empty {}).unwrap();
@@ -146,7 +151,9 @@ async fn snapshot_has_the_padding_and_hash_of_etcd_and_can_be_verified() {
         std::fs::write(&saved, file).unwrap();
         remex::offline::verify(saved.path()).ok().map(|summary| summary.header.revision.get())
     };
-    assert_eq!(verify(&file), Some(41));
+    assert_eq!(verify(&file), Some(51));
+    assert!(file.len() < 550_000, "long values are stored once, but the file has {}", file.len());
+    assert_eq!(EtcdSnapshot::read(saved.reopen().unwrap()).unwrap().keys(), 45);
     assert_eq!(verify(&file[..file.len() - 1]), None);
     *file.last_mut().unwrap() ^= 1;
     assert_eq!(verify(&file), None);

@@ -11,6 +11,7 @@ mod lock;
 mod long_range;
 mod maintenance;
 mod members;
+mod metrics;
 mod range;
 mod space;
 mod transport;

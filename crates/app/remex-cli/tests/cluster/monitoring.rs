@@ -12,7 +12,7 @@ use crate::cluster::{expect_success, get, plan, put, run, run_on, start};
 fn documented_metrics() -> BTreeMap<String, (String, String)> {
     let text = include_str!("../../../../../docs/reference/metrics.md");
     let rows = text.lines().filter(|line| {
-        ["| `remex_", "| `process_", "| `etcd_"].iter().any(|it| line.starts_with(it))
+        ["| `remex_", "| `process_", "| `etcd_", "| `grpc_"].iter().any(|it| line.starts_with(it))
     });
     rows.map(|row| {
         let cells: Vec<&str> = row.split('|').map(|cell| cell.trim().trim_matches('`')).collect();

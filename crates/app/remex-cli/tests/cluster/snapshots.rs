@@ -266,3 +266,36 @@ fn recovered_survivor_starts_new_cluster_that_others_join() {
     cluster.wait_ready().unwrap();
     assert_eq!(get(&cluster.nodes()[2], "color"), "green");
 }
+
+#[test]
+fn converted_snapshot_restores_the_same_rows() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    for length in [1, 63, 64, 128, 15_000] {
+        let value = "v".repeat(length);
+        put(node, "changed", &value);
+        expect_success(run_on(node, &["put", &format!("leased/{length}"), &value, "--ttl", "1h"]));
+    }
+    let [plain, both, again, only] = ["plain", "both", "again", "only"]
+        .map(|name| cluster.directory().join(name).display().to_string());
+    expect_success(run_on(node, &["snapshot", "save", &plain]));
+    expect_success(run(&["snapshot", "convert", &plain, "--to", "etcd", &both]));
+    expect_success(run(&["snapshot", "convert", &both, "--to", "etcd", &again]));
+    let restore = |file: &str| {
+        let folder = tempfile::tempdir().unwrap();
+        remex::offline::test_restore(Path::new(file), folder.path(), None).unwrap()
+    };
+    assert_eq!([restore(&both), restore(&again)], [restore(&plain), restore(&plain)]);
+
+    expect_success(run(&["snapshot", "convert", &both, "--to", "etcd", &only, "--etcd-only"]));
+    let refused = run(&["snapshot", "verify", &only]);
+    assert!(refused.stderr.contains(" import --from etcd-snapshot "), "{refused:?}");
+
+    let (mut damaged, earlier) = (fs::read(&both).unwrap(), fs::read(&only).unwrap());
+    let value = damaged.windows(1_000).rposition(|it| it == [b'v'; 1_000]).unwrap();
+    damaged[value] = b'w';
+    fs::write(&both, damaged).unwrap();
+    assert_eq!(run(&["snapshot", "verify", &both]).code, Some(8));
+    assert_eq!(run(&["snapshot", "convert", &both, "--to", "etcd", &only]).code, Some(8));
+    assert!(fs::read(&only).unwrap() == earlier, "a failed conversion has replaced the file");
+}

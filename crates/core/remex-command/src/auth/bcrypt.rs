@@ -1,4 +1,4 @@
-//! Password hashes that come from etcd, which uses bcrypt.
+//! Password hashes that etcd can check, which uses bcrypt.
 //!
 //! The fields of [`PasswordHash`] are frozen. Its 32 bytes have room for the 23 bytes of bcrypt, the cost, and a mark that
 //! an output of Argon2id has with a probability of 2^-64.
@@ -57,6 +57,12 @@ impl PasswordHash {
         let (&cost, output) = self.hash.strip_suffix(MARK)?.split_last()?;
         COSTS.contains(&cost).then_some(BcryptHash { cost, output: output.try_into().ok()? })
     }
+
+    /// The inverse of [`PasswordHash::from_bcrypt`].
+    pub fn to_bcrypt(&self) -> Option<String> {
+        let BcryptHash { cost, output } = self.as_bcrypt()?;
+        Some(format!("$2a${cost:02}${}{}", BASE64.encode(self.salt), BASE64.encode(output)))
+    }
 }
 
 fn parse(text: &[u8]) -> Option<PasswordHash> {
@@ -87,6 +93,8 @@ mod tests {
         let costs = heads.map(|head| cost(format!("{head}{digits}")));
         assert_eq!(costs, [Some(5), Some(14), None, None, None, None, None]);
         assert!((0..digits.len()).all(|end| cost(format!("$2a$05${}", &digits[..end])).is_none()));
+        let text = format!("$2a$05${digits}");
+        assert_eq!(PasswordHash::from_bcrypt(text.as_bytes()).unwrap().to_bcrypt(), Some(text));
         assert!(PasswordHash::default().as_bcrypt().is_none());
     }
 }

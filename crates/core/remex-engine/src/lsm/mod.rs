@@ -50,6 +50,7 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError, RwLock};
+use std::time::{Duration, Instant};
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -135,6 +136,7 @@ pub struct LsmEngine {
     compacting: Mutex<()>,
     /// Locked while a sorted run is written.
     ingesting: Mutex<()>,
+    commit_observer: OnceLock<Box<dyn Fn(Duration) + Send + Sync>>,
 }
 
 impl LsmEngine {
@@ -192,7 +194,13 @@ impl LsmEngine {
             failed_writes,
             compacting,
             ingesting,
+            commit_observer: OnceLock::new(),
         })
+    }
+
+    /// Reports for each later sorted run how long it took to make it durable after its last row. Only the first call counts.
+    pub fn observe_commits(&self, observer: impl Fn(Duration) + Send + Sync + 'static) {
+        self.commit_observer.get_or_init(|| Box::new(observer));
     }
 
     /// Like [`Engine::maintain`], for one of several engines that get the same writes. `position` is the number of this
@@ -244,7 +252,11 @@ impl LsmEngine {
             // this row, the last table of each level would never be merged.
             run.ingestion.write(END, &[][..]).map_err(convert_error)?;
             let mut publisher = self.views.publisher();
+            let begun = Instant::now();
             run.ingestion.finish().map_err(convert_error)?;
+            if let Some(observer) = self.commit_observer.get() {
+                observer(begun.elapsed());
+            }
             let view = self.views.current().next(&self.tree, ViewGaps::default());
             run.gap_changes.apply(&self.views.current(), &view);
             publisher.publish(Arc::clone(&view));

@@ -1,6 +1,7 @@
 //! The traits through which every API reaches a node.
 
 pub(crate) mod admin;
+pub mod container;
 pub(crate) mod forecast;
 pub(crate) mod metric;
 pub mod monitor;

@@ -1,4 +1,4 @@
-//! The padding of a snapshot for `etcdctl snapshot save`, which accepts only whole blocks that are followed by a hash.
+//! The padding of the snapshots that release 0.3 sends to `etcdctl`, which accepts only whole blocks and a hash.
 //!
 //! ```text
 //! the snapshot

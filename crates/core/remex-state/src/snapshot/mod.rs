@@ -22,14 +22,16 @@ mod export;
 mod format;
 mod import;
 mod reader;
+mod unpack;
 mod writer;
 
 use remex_model::{ClusterId, Index, Membership, Revision, Term};
 
 pub use error::{Damage, SnapshotError};
-pub use export::export;
+pub use export::{export, export_with};
 pub use import::import;
-pub use reader::Reader;
+pub use reader::{OmittedValues, Reader};
+pub use unpack::unpack;
 
 /// The version of the format.
 const VERSION: u32 = 1;

@@ -1,5 +1,6 @@
 //! Reads and verifies a snapshot.
 
+use std::fmt::Debug;
 use std::io::{self, ErrorKind, Read};
 
 use bytes::{Buf, Bytes, BytesMut};
@@ -12,13 +13,20 @@ use super::format::{
 };
 use super::{Damage, Header, SnapshotError, Summary, VERSION};
 
+/// The values that [`unpack`](super::unpack()) has left to a container.
+pub trait OmittedValues: Debug + Send + Sync {
+    /// Returns the bytes that the next row lacks at its end. `row` is its number.
+    fn read(&mut self, row: u64) -> io::Result<Option<Vec<u8>>>;
+}
+
 /// Reads a snapshot from any input. It needs memory for one chunk (1 MiB) and one row. It allocates
 /// memory only for verified data, not for the lengths that the input claims.
 #[derive(Debug)]
 pub struct Reader<R> {
     input: R,
     header: Header,
-    salt: u64,
+    pub(super) salt: u64,
+    omitted: Option<Box<dyn OmittedValues>>,
     /// Offset after the last verified part of the snapshot.
     offset: u64,
     /// Offset of the last part of the snapshot that was read.
@@ -60,6 +68,7 @@ impl<R: Read> Reader<R> {
             input,
             header,
             salt,
+            omitted: None,
             offset,
             part_offset: offset,
             parts: 0,
@@ -68,6 +77,11 @@ impl<R: Read> Reader<R> {
             check: RowCheck::default(),
             ended: false,
         })
+    }
+
+    /// Completes the rows with their values. The checksums of the input do not cover these values.
+    pub fn with_values(self, values: impl OmittedValues + 'static) -> Self {
+        Self { omitted: Some(Box::new(values)), ..self }
     }
 
     /// Returns the header of the snapshot.
@@ -87,7 +101,12 @@ impl<R: Read> Reader<R> {
     /// Returns an error if the input is damaged, incomplete or cannot be read.
     pub fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, SnapshotError> {
         loop {
-            if let Some((key, value)) = take_row(&mut self.rows) {
+            if let Some((key, mut value)) = take_row(&mut self.rows) {
+                if let Some(omitted) = &mut self.omitted
+                    && let Some(end) = omitted.read(self.totals.rows)?
+                {
+                    value = [&value[..], &end].concat().into();
+                }
                 self.totals.rows += 1;
                 let checked = self.check.row(&self.header, &key, &value);
                 checked.map_err(|damage| damaged(self.part_offset, damage))?;

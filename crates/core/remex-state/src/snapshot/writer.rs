@@ -8,7 +8,7 @@ use super::{Header, SnapshotError, Summary};
 /// Writes a snapshot row by row.
 #[derive(Debug)]
 pub(super) struct Writer<W> {
-    out: W,
+    pub(super) out: W,
     header: Header,
     salt: u64,
     /// Encoded rows that are not written yet, at most one chunk.

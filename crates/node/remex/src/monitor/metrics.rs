@@ -11,7 +11,7 @@ use remex_engine::Engine;
 use remex_model::backup::{BackupAdmin, Backups, Job};
 use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
-use super::{Monitor, refusals};
+use super::{Monitor, etcd_metrics, refusals};
 use crate::peers::protocol::handshake::COMMIT;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
@@ -71,6 +71,7 @@ pub(crate) fn collect(monitor: &Monitor) -> Vec<Metric> {
     }
     push_backups(&monitor.backups.known(), node_context.requests.clock.now(), &mut metrics);
     metrics.push(refusals::metric(monitor));
+    metrics.extend(etcd_metrics::collect(node_context, &snapshot));
     process(node_context, &mut metrics);
     metrics
 }
@@ -181,13 +182,6 @@ fn push_gauges(
     let gauges = [
         ("remex_has_leader", "1 if this node knows a leader.", has_leader),
         ("remex_is_leader", "1 if this node is the leader.", is_leader),
-        ("etcd_server_has_leader", "remex_has_leader under the name in etcd.", has_leader),
-        ("etcd_server_is_leader", "remex_is_leader under the name in etcd.", is_leader),
-        (
-            "etcd_mvcc_db_total_size_in_bytes",
-            "Size of the engine and its buffer.",
-            engine_bytes + buffer,
-        ),
         ("remex_term", "The current term.", leadership.term.get()),
         ("remex_commit_index", "Last entry known to be committed.", snapshot.commit.get()),
         ("remex_applied_index", "Last entry that was applied.", snapshot.applied.get()),
@@ -332,7 +326,7 @@ fn labelled(
 }
 
 #[expect(clippy::cast_precision_loss, reason = "beyond 2^53 the last digits do not matter")]
-fn number(value: u64) -> f64 {
+pub(super) fn number(value: u64) -> f64 {
     value as f64
 }
 

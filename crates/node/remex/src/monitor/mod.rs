@@ -14,6 +14,7 @@
 mod backups;
 mod checks;
 pub(crate) mod collector;
+mod etcd_metrics;
 mod fetch;
 mod findings;
 mod local;

@@ -136,6 +136,8 @@ impl Generation {
             Arc::clone(measurements),
             Arc::clone(status),
         ));
+        let measured = Arc::clone(measurements);
+        parts.engine.observe_commits(move |took| measured.disk.engine_commit.record(took));
         let (background, jobs, rewrites) = BackgroundThreads::start(
             Compactor::new(cluster.local_member.id, &parts, status, &inbox),
             parts.storage,

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
+use remex_engine::Engine;
 use remex_model::{KeyRange, NodeId, Revision};
 
 use crate::disk::data_directory::Directory;
@@ -42,6 +43,15 @@ impl NodeContext {
 
     pub(crate) fn is_learner(&self) -> bool {
         self.status.is_learner(self.id())
+    }
+
+    /// See [`remex_model::Admin::stored_bytes`].
+    pub(crate) fn stored_bytes(&self) -> u64 {
+        if let Some((live, history)) = self.requests.maintenance.load().sizes() {
+            return live + history;
+        }
+        let engine_bytes = self.requests.replica().map_or(0, |replica| replica.engine.disk_bytes());
+        engine_bytes + self.status.read(|values| values.buffer_bytes)
     }
 
     /// Returns a watcher for these ranges that starts with a revision.

@@ -19,6 +19,9 @@ const QUEUES: usize = 64;
 /// bcrypt reads this many bytes of a password and its final zero.
 const BCRYPT_KEY_BYTES_MAX: usize = 72;
 
+/// The default of etcd.
+const BCRYPT_COST: u32 = 10;
+
 #[derive(Debug)]
 pub(crate) struct Passwords {
     /// One thread checks and hashes passwords, so that other requests keep the remaining processors.
@@ -92,8 +95,24 @@ fn is_equal<const N: usize>(a: &[u8; N], b: &[u8; N]) -> bool {
     a.iter().zip(b).fold(0, |bits, (a, b)| bits | (a ^ b)) == 0
 }
 
+/// Hashes a new password with a salt.
+pub(super) type Hasher = fn(&Secret, [u8; 16]) -> Result<PasswordHash, Error>;
+
+pub(super) fn strongest_hash(password: &Secret, salt: [u8; 16]) -> Result<PasswordHash, Error> {
+    Ok(PasswordHash { salt, hash: argon2id(password, &salt)? })
+}
+
+/// Uses bcrypt, which etcd can check, unless it would ignore the end of the password.
+pub(super) fn portable_hash(password: &Secret, salt: [u8; 16]) -> Result<PasswordHash, Error> {
+    if password.0.len() > BCRYPT_KEY_BYTES_MAX {
+        return strongest_hash(password, salt);
+    }
+    let parts = bcrypt::hash_with_salt(&password.0, BCRYPT_COST, salt).expect("the cost is valid");
+    PasswordHash::from_bcrypt(parts.to_string().as_bytes())
+}
+
 /// Hashes a password with the parameters that OWASP recommends. They are part of the data format.
-pub(super) fn argon2id(password: &Secret, salt: &[u8]) -> Result<[u8; 32], Error> {
+fn argon2id(password: &Secret, salt: &[u8]) -> Result<[u8; 32], Error> {
     let params = Params::new(19 * 1024, 2, 1, None).expect("the parameters are valid");
     let mut hash = [0; 32];
     Argon2::new(Algorithm::Argon2id, Version::V0x13, params)

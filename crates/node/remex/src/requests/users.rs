@@ -10,7 +10,7 @@ use tokio::sync::Semaphore;
 
 use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
-use crate::requests::passwords::argon2id;
+use crate::requests::passwords::{Hasher, portable_hash, strongest_hash};
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::node_users";
@@ -25,15 +25,14 @@ impl NodeContext {
         context: &Context<'_>,
         password: Secret,
         bytes_min: usize,
+        hasher: Hasher,
     ) -> Result<PasswordHash, Error> {
         if !(bytes_min..=PASSWORD_BYTES_MAX).contains(&password.0.len()) {
             let detail = format!("a password must have {bytes_min} to {PASSWORD_BYTES_MAX} bytes");
             return Err(Error::new(ErrorCode::BadRequest, detail).hint("choose another password"));
         }
         let (salt, thread) = (random_bytes()?, &self.requests.passwords.thread);
-        let hash =
-            self.run_on_thread(context, thread, move || argon2id(&password, &salt)).await??;
-        Ok(PasswordHash { salt, hash })
+        self.run_on_thread(context, thread, move || hasher(&password, salt)).await?
     }
 
     /// Runs blocking work once `threads` has a free permit.
@@ -99,7 +98,7 @@ impl Users for NodeContext {
         context: &'a Context<'a>,
         password: Secret,
     ) -> ResultFuture<'a, PasswordHash> {
-        Box::pin(self.hash(context, password, PASSWORD_BYTES_MIN))
+        Box::pin(self.hash(context, password, PASSWORD_BYTES_MIN, strongest_hash))
     }
 
     fn hash_short_password<'a>(
@@ -107,7 +106,7 @@ impl Users for NodeContext {
         context: &'a Context<'a>,
         password: Secret,
     ) -> ResultFuture<'a, PasswordHash> {
-        Box::pin(self.hash(context, password, 0))
+        Box::pin(self.hash(context, password, 0, portable_hash))
     }
 
     fn check_password<'a>(

@@ -40,7 +40,7 @@ pub(super) fn with_range(
 }
 
 /// Returns one permission for each range, sorted by key.
-pub(super) fn describe(permissions: &[Permission]) -> Vec<proto::Permission> {
+pub(crate) fn describe(permissions: &[Permission]) -> Vec<proto::Permission> {
     let mut described = Vec::<proto::Permission>::new();
     for Permission { verb, range } in permissions {
         let (key, range_end) = bounds(range);

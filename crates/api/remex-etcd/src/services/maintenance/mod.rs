@@ -15,6 +15,7 @@ use crate::proto::{
     DowngradeInfo, DowngradeRequest, DowngradeResponse, Empty, HeaderResponse, MoveLeaderRequest,
     StatusResponse, downgrade_action,
 };
+use crate::space;
 use crate::status::Status;
 
 pub(crate) use alarm::alarm;
@@ -27,10 +28,8 @@ pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusR
     let node = context.admin().status();
     let no_leader = node.leader.is_none().then(|| Status::NO_LEADER.message().to_owned());
     let alarms = alarm::raised(context).into_iter().map(alarm::to_text);
-    // Tools divide by the size and by the quota, so neither is 0. Without a quota, the disk is the limit.
+    // Tools divide by the size.
     let size = context.admin().stored_bytes().max(1);
-    let quota =
-        context.api.options.quota_bytes.unwrap_or(size.saturating_add(node.disk.free_bytes));
     Ok(StatusResponse {
         header: context.header(node.revision),
         version: VERSION.to_owned(),
@@ -43,7 +42,7 @@ pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusR
         db_size_in_use: signed(size),
         is_learner: node.role == NodeRole::Learner,
         storage_version: CLUSTER_VERSION.to_owned(),
-        db_size_quota: signed(quota),
+        db_size_quota: signed(space::limit_bytes(&context.api)),
         downgrade_info: Some(DowngradeInfo::default()),
     })
 }

@@ -2,11 +2,11 @@
 
 mod replace;
 mod snapshot_dir;
+mod snapshot_file;
 
-pub(crate) use self::replace::{
-    check_space, import_engine, open_snapshot, replace_engine, unpadded_bytes,
-};
+pub(crate) use self::replace::{check_space, import_engine, replace_engine};
 pub(crate) use self::snapshot_dir::{SnapshotDir, pending_in};
+pub(crate) use self::snapshot_file::{has_hash, open_snapshot};
 
 use std::fs::File;
 use std::io::{self, BufReader};

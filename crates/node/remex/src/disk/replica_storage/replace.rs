@@ -2,33 +2,17 @@
 
 use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
-use remex_model::{Membership, padding};
+use remex_model::Membership;
 use remex_replica::InstallSpace;
 use remex_state::snapshot;
 
 use super::capacity;
 use crate::disk::data_directory::Directory;
-use crate::disk::file_ops::{folder_bytes, open_file, remove_folder};
-
-pub(crate) type FileReader = snapshot::Reader<io::BufReader<io::Take<File>>>;
-
-pub(crate) fn open_snapshot(path: &Path) -> Result<FileReader, snapshot::SnapshotError> {
-    let file = open_file(path)?;
-    let bytes = unpadded_bytes(&file)?.unwrap_or(u64::MAX);
-    snapshot::Reader::new(io::BufReader::new(file.take(bytes)))
-}
-
-/// Returns the length of the snapshot in a file that has a [`padding`].
-pub(crate) fn unpadded_bytes(file: &File) -> io::Result<Option<u64>> {
-    let (bytes, mut end) = (file.metadata()?.len(), [0; padding::END_BYTES]);
-    let Some(offset) = bytes.checked_sub(end.len() as u64) else { return Ok(None) };
-    file.read_exact_at(&mut end, offset)?;
-    Ok(padding::snapshot_bytes(bytes, &end))
-}
+use crate::disk::file_ops::{folder_bytes, remove_folder};
 
 /// Creates a directory with an engine that contains the data of a snapshot.
 pub(crate) fn import_engine(
@@ -95,7 +79,7 @@ mod tests {
     use remex_state::{Options, State};
 
     use super::*;
-    use crate::disk::replica_storage::{NodeStorage, SnapshotDir};
+    use crate::disk::replica_storage::{NodeStorage, SnapshotDir, open_snapshot};
     use crate::shared::samples;
 
     const CLUSTER: ClusterId = ClusterId(9);

@@ -7,7 +7,10 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use remex_replica::Capacity;
+use remex_model::SnapshotSource;
+use remex_model::container::{Container, Outline, Unpacker};
+use remex_replica::{Capacity, snapshot_bytes_max};
+use remex_state::snapshot::{self, Reader, SnapshotError};
 
 use super::capacity;
 use crate::OpenError;
@@ -112,6 +115,21 @@ impl SnapshotDir {
 
     fn sync(&self) -> io::Result<()> {
         File::open(&self.folder)?.sync_all()
+    }
+}
+
+impl Unpacker for SnapshotDir {
+    fn unpack(&self, source: SnapshotSource, container: &mut dyn Container) -> io::Result<Outline> {
+        let unpacked = Reader::new(source.read).and_then(|it| snapshot::unpack(it, container));
+        unpacked.map_err(|error| match error {
+            SnapshotError::Io(error) => error,
+            other => io::Error::other(other),
+        })
+    }
+
+    fn scratch_dir(&self, bytes: u64) -> io::Result<PathBuf> {
+        snapshot_bytes_max(self.capacity()?, bytes).ok_or(io::ErrorKind::StorageFull)?;
+        Ok(self.folder.clone())
     }
 }
 

@@ -88,6 +88,7 @@ fn take_frames(connection: &mut PeerConnection) -> Result<Vec<Input>, String> {
         frame::take(&mut connection.buffer, frame::PAYLOAD_BYTES_MAX).map_err(|e| e.to_string())?
     {
         heard = true;
+        peer.measurements.received_bytes.add_bytes(frame::HEADER_BYTES + payload.len());
         if payload.first() == Some(&VITALS_TAG) {
             let vitals = Vitals::decode(payload)
                 .map_err(|error| format!("cannot decode a status message of the peer: {error}"))?;

@@ -121,6 +121,9 @@ impl Cluster {
         }
         if !frames.is_empty() {
             peer.sender.send(&frames);
+            if !self.is_alive(peer) {
+                peer.measurements.undelivered.add();
+            }
         }
     }
 }

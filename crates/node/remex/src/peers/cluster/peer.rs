@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use remex_model::{Member, NodeId, SupportedVersions};
 use remex_replica::Vitals;
@@ -13,6 +13,7 @@ use super::sender::PeerSender;
 use super::{Obstacle, Report};
 use crate::config::timeouts::ALIVE;
 use crate::peers::protocol::handshake::Handshake;
+use crate::shared::measurements::PeerMeasurements;
 use crate::unpoisoned::lock;
 
 /// A member, or a node that may be a member (see [`Peer::is_provisional`]).
@@ -41,6 +42,7 @@ pub(crate) struct Peer {
     /// The last round trip time in microseconds, plus one. 0 means that no round trip was measured yet.
     round_trip_us: AtomicU64,
     pub(crate) sender: PeerSender,
+    pub(crate) measurements: PeerMeasurements,
 }
 
 /// Description of a peer. It comes from the membership, and from the peer itself once it has connected.
@@ -99,6 +101,7 @@ impl Peer {
             has_connected: Notify::new(),
             round_trip_us: AtomicU64::new(0),
             sender: PeerSender::default(),
+            measurements: PeerMeasurements::default(),
         }
     }
 
@@ -244,6 +247,7 @@ impl Peer {
         self.round_trip_us.load(Ordering::Relaxed).checked_sub(1)
     }
     pub(crate) fn set_round_trip_us(&self, round_trip_us: u64) {
+        self.measurements.round_trips.record(Duration::from_micros(round_trip_us));
         self.round_trip_us.store(round_trip_us.saturating_add(1), Ordering::Relaxed);
     }
 }

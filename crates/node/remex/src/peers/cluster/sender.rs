@@ -13,6 +13,7 @@ use remex_tls::Encryptor;
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 
+use crate::shared::measurements::Count;
 use crate::unpoisoned::lock;
 
 /// Maximum size of the queue for one peer. Further messages are dropped, as by a broken connection. The
@@ -32,6 +33,8 @@ pub(crate) struct PeerSender {
     state: Mutex<SendState>,
     queued: Notify,
     failures: AtomicU64,
+    /// Size of the sent frames before encryption.
+    pub(crate) sent_bytes: Count,
 }
 
 impl PeerSender {
@@ -47,6 +50,7 @@ impl PeerSender {
             // The peer closes the silent connection.
             return self.record_failure();
         };
+        self.sent_bytes.add_bytes(frames.len());
         let mut frames = records.as_deref().unwrap_or(frames);
         if state.queue.is_empty() {
             while !frames.is_empty() {

@@ -142,6 +142,7 @@ impl TimedWriter {
 
     fn record(&mut self, took: Duration) {
         self.measurements.log_sync.record(took);
+        self.measurements.disk.log_sync.record(took);
         self.measurements.traffic.record_sync(took);
         self.average = (self.average * 15 + took) / 16;
         let is_slow =

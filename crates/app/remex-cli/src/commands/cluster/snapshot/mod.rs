@@ -1,5 +1,6 @@
 //! `remex snapshot`: the whole store as a file.
 
+mod convert;
 pub(super) mod restore;
 mod save;
 pub(super) mod verify;
@@ -32,6 +33,7 @@ enum Command {
     Save(save::Save),
     Verify(verify::Verify),
     Restore(restore::Restore),
+    Convert(convert::Convert),
 }
 
 impl Snapshot {
@@ -40,6 +42,7 @@ impl Snapshot {
             Command::Save(save) => save.run(globals).await,
             Command::Verify(verify) => verify.run(globals),
             Command::Restore(restore) => restore.run(globals),
+            Command::Convert(convert) => convert.run(globals).await,
         }
     }
 }

@@ -111,7 +111,7 @@ impl Save {
             Format::Json => output::json(&serde_json::json!({
                 "file": file, "bytes": saved.bytes, "revision": revision, "sha256": sha256,
             })),
-            Format::Value | Format::Table | Format::Ndjson => {
+            Format::Value | Format::Table | Format::Ndjson | Format::Yaml => {
                 output::line(&format!("{sha256}  {file}"))
             }
         }
@@ -120,14 +120,18 @@ impl Save {
 
 /// Refuses a device or a pipe, because the rename would replace it by a regular file.
 fn check_replaceable(file: &str, globals: &Globals) -> Result<(), Failure> {
-    let path = Path::new(file);
-    // `/dev/stdout` is a link, which can lead to a regular file.
-    let is_in_dev = directory_of(path) == Path::new("/dev");
-    if file != "-" && path.metadata().is_ok_and(|it| !it.is_dir() && (is_in_dev || !it.is_file())) {
+    if file != "-" && is_special(Path::new(file)) {
         let hint = format!("to write to standard output: {}", globals.suggest("snapshot save -"));
         return Err(Failure::usage(format!("{file} is not a regular file")).hint(hint));
     }
     Ok(())
+}
+
+/// Returns whether a path is a device or a pipe.
+pub(super) fn is_special(path: &Path) -> bool {
+    // `/dev/stdout` is a link, which can lead to a regular file.
+    let is_in_dev = directory_of(path) == Path::new("/dev");
+    path.metadata().is_ok_and(|it| !it.is_dir() && (is_in_dev || !it.is_file()))
 }
 
 /// Returns the path of the new file.
@@ -150,28 +154,39 @@ async fn save(
     globals: &Globals,
 ) -> Result<SavedSnapshot, Failure> {
     let (failed, directory) = (|error| not_written(path, &error), directory_of(path));
-    // The temporary file is in the same directory as the snapshot, because a file cannot be renamed to another disk.
-    // The file is deleted after any error, also after Ctrl-C.
-    let temporary =
-        tempfile::Builder::new().prefix(".remex-").suffix(".part").tempfile_in(directory);
-    let (file, temporary) = temporary.map_err(failed)?.into_parts();
+    let (file, temporary) = temporary_file(directory).map_err(failed)?;
     let mut file = tokio::fs::File::from_std(file);
     let saved = receive(snapshot, &mut file, globals).await?;
     finish(&file.into_std().await, temporary, path, directory).map_err(failed)?;
     Ok(saved)
 }
 
-fn not_written(path: &Path, error: &io::Error) -> Failure {
+/// Creates a file that is deleted after any error, also after Ctrl-C. It must be in the directory of its final name, because
+/// a file cannot be renamed to another disk.
+pub(super) fn temporary_file(directory: &Path) -> io::Result<(File, TempPath)> {
+    Ok(tempfile::Builder::new()
+        .prefix(".remex-")
+        .suffix(".part")
+        .tempfile_in(directory)?
+        .into_parts())
+}
+
+pub(super) fn not_written(path: &Path, error: &io::Error) -> Failure {
     Failure::new(Exit::Failure, format!("cannot write {}: {error}", path.display()))
         .hint("name a file in a directory that is writable and has enough disk space")
 }
 
-fn directory_of(file: &Path) -> &Path {
+pub(super) fn directory_of(file: &Path) -> &Path {
     file.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
 /// Syncs the file, renames it, and syncs the directory.
-fn finish(file: &File, temporary: TempPath, path: &Path, directory: &Path) -> io::Result<()> {
+pub(super) fn finish(
+    file: &File,
+    temporary: TempPath,
+    path: &Path,
+    directory: &Path,
+) -> io::Result<()> {
     file.sync_all()?;
     temporary.persist(path).map_err(|error| error.error)?;
     File::open(directory)?.sync_all()

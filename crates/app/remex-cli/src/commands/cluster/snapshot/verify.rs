@@ -1,10 +1,12 @@
 //! `remex snapshot verify`: checks a snapshot.
 
+use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use remex::offline;
+use remex_etcd::export;
 use remex_etcd::import::EtcdSnapshot;
 use remex_input::text;
 
@@ -16,7 +18,8 @@ use crate::terminal::shell;
 /// Check the whole file for damage
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Reads the whole file and checks all checksums. No server is needed.
+Reads the whole file and checks all checksums. No server is needed. For a file of
+`etcdctl snapshot save`, warnings name what would not work after a restore in etcd.
 
 Exit code 8 if the file is damaged, incomplete or not a snapshot.
 Output formats: table (default), json.
@@ -36,6 +39,8 @@ impl Verify {
         let format = output::choose(option, &[Format::Table, Format::Json])?;
         check_file(&self.file)?;
         let summary = summary(&self.file)?;
+        let warnings = File::open(&self.file).ok().and_then(|it| export::stored_warnings(&it));
+        warn(&warnings.unwrap_or_default());
         let header = &summary.header;
         let members = header.membership.members();
         let members: Vec<&str> = members.map(|(member, _)| member.name.as_str()).collect();
@@ -65,11 +70,19 @@ impl Verify {
 
 /// Reads a whole snapshot, and checks its checksums.
 pub(super) fn summary(file: &Path) -> Result<offline::Summary, Failure> {
-    offline::verify(file).map_err(|error| {
-        let message = format!("{} is not a valid snapshot: {error}", file.display());
-        Failure::new(Exit::CheckFailed, message)
-            .hint("save another snapshot: remex snapshot save FILE")
-    })
+    offline::verify(file).map_err(|error| invalid(file, &error))
+}
+
+pub(super) fn invalid(file: &Path, error: &offline::SnapshotError) -> Failure {
+    let message = format!("{} is not a valid snapshot: {error}", file.display());
+    Failure::new(Exit::CheckFailed, message).hint("save another snapshot: remex snapshot save FILE")
+}
+
+/// Prints what cannot go back to etcd.
+pub(super) fn warn(warnings: &[String]) {
+    for warning in warnings {
+        output::note_line(&format!("warning: {warning}"));
+    }
 }
 
 /// Checks that a file can be read, and has no other known format than that of a snapshot.
@@ -79,9 +92,15 @@ pub(crate) fn check_file(file: &Path) -> Result<(), Failure> {
     let (message, remedy) = if let Some(encoding) = text::marked_encoding(&start) {
         let message = format!("{name} is {encoding} text, not a snapshot");
         (message, "save without an editor or the > of PowerShell: remex snapshot save FILE".into())
-    } else if EtcdSnapshot::is_start(&start) {
+    } else if EtcdSnapshot::is_start(&start)
+        && let Ok(database) = File::open(file)
+        && !export::has_snapshot(&database)
+    {
         let command = format!("remex import --from etcd-snapshot {}", shell::quoted(&name));
-        let message = format!("{name} is a snapshot of etcd, not of Remex");
+        let message = match export::stored_warnings(&database) {
+            Some(_) => format!("{name} comes from Remex, but etcd has changed it since"),
+            None => format!("{name} is a snapshot of etcd, not of Remex"),
+        };
         (message, format!("to create a data directory from it: {command} --data-dir DIR"))
     } else {
         return Ok(());
@@ -95,9 +114,7 @@ pub(crate) fn read_start(file: &Path, hint: &str) -> Result<Vec<u8>, Failure> {
     let (mut start, bytes) = (Vec::new(), EtcdSnapshot::START_BYTES as u64);
     let opened = match std::fs::metadata(file) {
         Ok(found) if !found.is_file() => Err(io::Error::other("a snapshot must be a regular file")),
-        Ok(_) => {
-            std::fs::File::open(file).and_then(|file| file.take(bytes).read_to_end(&mut start))
-        }
+        Ok(_) => File::open(file).and_then(|file| file.take(bytes).read_to_end(&mut start)),
         Err(error) => Err(error),
     };
     opened.map_err(|error| {

@@ -84,7 +84,7 @@ class Cluster:
         self.nodes.append(Node(f"{self._prefix}{number}", f"{host}:{port}", f"{host}:{port + 1}", data))
         return self.nodes[-1]
 
-    def start_node(self, node: Node, state: str = "new") -> None:
+    def start_node(self, node: Node, state: str = "new", options: Sequence[str] = ()) -> None:
         node.process = start(
             f"{self.store.name}-{node.client_url.rpartition(':')[2]}",
             self.store.program,
@@ -96,6 +96,7 @@ class Cluster:
             f"--listen-peer-urls={node.peer_url}",
             *self._protect(),
             *self._options,
+            *options,
         )
 
     def restore(self, snapshot: Path) -> None:
@@ -115,8 +116,11 @@ class Cluster:
                 node.data,
             )
         else:
-            run(tools.ETCD_3_5 / "etcdutl", "snapshot", "restore", snapshot, *self._identify(node))
+            self.restore_for_etcd(node, snapshot)
         self.__enter__()
+
+    def restore_for_etcd(self, node: Node, snapshot: Path, *options: str) -> None:
+        run(tools.ETCD_3_5 / "etcdutl", "snapshot", "restore", snapshot, *self._identify(node), *options)
 
     def etcdctl(self, *arguments: str | Path, node: Node | None = None) -> str:
         """Runs etcdctl against one node, or else against all running nodes."""

@@ -63,7 +63,7 @@ impl<S: Storage, R> Replica<S, R> {
             self.carry_out_all(effects, host)?;
         }
         if !self.is_blocked() {
-            self.lease_clock.advance(self.now);
+            self.advance_lease_clock();
         }
         Ok(())
     }

@@ -38,7 +38,11 @@ impl LeaseClock {
         Self { time: now, last_turn: now, is_slow_until: Duration::ZERO }
     }
 
-    pub(crate) fn advance(&mut self, now: Duration) {
+    fn skip_to(&mut self, now: Duration) {
+        self.last_turn = now;
+    }
+
+    fn advance(&mut self, now: Duration) {
         let passed = now.saturating_sub(std::mem::replace(&mut self.last_turn, now));
         if passed > STALL && self.time >= self.is_slow_until {
             self.is_slow_until = self.time + STALL_INTERVAL;
@@ -49,6 +53,15 @@ impl LeaseClock {
 }
 
 impl<S: Storage, R> Replica<S, R> {
+    /// Lets the time of leases pass once an entry of the current term is applied. Until then, a new leader cannot commit a
+    /// renewal, for example because its followers must first install a snapshot.
+    pub(crate) fn advance_lease_clock(&mut self) {
+        match self.core.applied_mark().term < self.core.leadership().term {
+            true => self.lease_clock.skip_to(self.now),
+            false => self.lease_clock.advance(self.now),
+        }
+    }
+
     /// Returns the time for the batches of this turn.
     pub(crate) fn batch_time(&mut self, host: &mut impl Host<S, R>) -> BatchTime {
         let time = self.clock.read(self.wall_ms, self.millis(self.now, host));
@@ -112,6 +125,14 @@ mod tests {
     fn stall_does_not_count_for_leases() {
         assert_eq!(counted_ms(&[50, 200, 15_000, 50]), 300);
         assert_eq!(counted_ms(&[15_000, 250, 250, 250, 250, 15_000]), 1000);
+    }
+
+    #[test]
+    fn skipped_time_does_not_count_for_leases() {
+        let mut clock = LeaseClock::new(Duration::ZERO);
+        clock.skip_to(Duration::from_secs(9));
+        clock.advance(Duration::from_millis(9_050));
+        assert_eq!(clock.time.as_millis(), 50);
     }
 
     #[test]

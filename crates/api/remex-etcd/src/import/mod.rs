@@ -1,18 +1,19 @@
-//! Moves the data of etcd into Remex ([guide](../../../../../docs/how-to/move-from-etcd.md)).
+//! Moves the data of etcd into Remex ([guide](../../../../../docs/how-to/import-from-etcd.md)).
 //!
 //! Every import begins with a snapshot of etcd, because only a snapshot has the keys, the leases and the password hashes at
 //! one revision. The import from a running etcd then follows its changes.
 //!
-//! - `bolt`, `snapshot`, `accounts`: read a file of etcd.
+//! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` reads a whole data directory, with its log.
 //! - `link`: the connections. `target`, `users`: the writes to Remex. `follow`: the changes after the snapshot.
 //!
 //! Missing: the history before the snapshot.
 
-mod accounts;
-mod bolt;
+pub(crate) mod accounts;
+pub(crate) mod bolt;
 mod follow;
 mod link;
-mod snapshot;
+mod member;
+pub(crate) mod snapshot;
 mod target;
 mod users;
 
@@ -22,6 +23,7 @@ use self::accounts::Accounts;
 use self::follow::Follower;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
+pub use self::member::EtcdMember;
 pub use self::snapshot::EtcdSnapshot;
 use self::target::Target;
 pub use self::users::ImportedAccounts;
@@ -158,9 +160,18 @@ impl Importer {
     ///
     /// # Errors
     /// Fails if Remex is unavailable.
-    pub async fn finish(self) -> Result<Summary, Error> {
+    pub async fn finish(mut self) -> Result<Summary, Error> {
+        let revision = self.summary.etcd_revision;
+        self.target.skip_to(revision + REVISION_MARGIN, revision).await?;
+        self.finish_without_gap().await
+    }
+
+    /// Like [`Importer::finish`], but skips no revisions. etcd must never have used a later one.
+    ///
+    /// # Errors
+    /// Fails if Remex is unavailable.
+    pub async fn finish_without_gap(self) -> Result<Summary, Error> {
         let Self { mut target, mut summary, accounts, replace } = self;
-        target.skip_to(summary.etcd_revision + REVISION_MARGIN, summary.etcd_revision).await?;
         summary.accounts = Box::pin(users::import(&accounts, &mut target, replace)).await?;
         target.release_leases().await?;
         if accounts.is_enabled {

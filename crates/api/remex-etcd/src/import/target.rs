@@ -66,7 +66,7 @@ impl Target {
         replace: bool,
         progress: &dyn Fn(Progress),
     ) -> Result<(), Error> {
-        if let Some((&id, _)) = snapshot.leases.first_key_value().filter(|(id, _)| **id <= 0) {
+        if let Some(id) = snapshot.find_negative_lease() {
             return Err(Error::NegativeLease(id));
         }
         let request = PrepareImportRequest { replace, ..snapshot.needs() };

@@ -20,7 +20,7 @@ use crate::proto::{
 use crate::status::{Code, Status};
 
 /// The role that allows everything. It is built into Remex.
-const ROOT: &str = "root";
+pub(super) const ROOT: &str = "root";
 
 /// What has happened to the users and roles of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

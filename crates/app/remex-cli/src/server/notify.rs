@@ -34,7 +34,7 @@ impl Notifier {
         let mut updates = JoinSet::new();
         if std::env::var_os("NOTIFY_SOCKET").is_some() {
             let text = status(&*admin);
-            send(&[NotifyState::Ready, NotifyState::Status(&text)]);
+            send_ready(&text);
             updates.spawn(send_updates(admin, text));
         }
         Self { updates }
@@ -47,6 +47,11 @@ impl Notifier {
             send(&[NotifyState::Stopping, NotifyState::Status("stopping")]);
         }
     }
+}
+
+/// Reports that the node has started, and what it does or waits for.
+pub(super) fn send_ready(status: &str) {
+    send(&[NotifyState::Ready, NotifyState::Status(&status.replace(['\n', '\r'], " "))]);
 }
 
 async fn send_updates(admin: Arc<dyn Admin>, mut sent: String) {

@@ -4,9 +4,13 @@
 //! The identity file determines the cluster of a data directory. A restore or a recovery deletes this file
 //! first and writes it last, so a node never starts with incomplete data.
 
+#[doc(hidden)]
+pub mod adoption;
 mod backup;
 mod contact;
 mod foreign;
+mod member;
+mod reader;
 mod recover;
 mod revisions;
 mod survivor;
@@ -16,9 +20,9 @@ use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
-use remex_log::{FileDisk, Log, LogError};
+use remex_log::{FileDisk, HardState, Log, LogError, Position};
+use remex_model::container::{Container, Outline};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term, padding};
-use remex_replica::empty_log;
 use remex_state::snapshot::Damage;
 pub use remex_state::snapshot::{SnapshotError, Summary, is_snapshot};
 use remex_state::{Options, State};
@@ -28,6 +32,10 @@ use sha2::{Digest, Sha256};
 pub use self::backup::{Coverage, TestedRestore, restore_at, test_restore};
 pub use self::contact::{RespondingMember, contact_members};
 pub use self::foreign::foreign_files;
+#[doc(hidden)]
+pub use self::member::{last_membership, rename};
+#[doc(hidden)]
+pub use self::reader::SnapshotReader;
 pub use self::recover::recover;
 use self::revisions::skip_used_revisions;
 pub use self::survivor::{Survivor, inspect};
@@ -78,14 +86,22 @@ pub fn node_name(data_dir: &Path) -> Option<String> {
 /// # Errors
 /// Returns an error if the file cannot be read, is damaged or is incomplete. The error contains the position.
 pub fn verify(path: &Path) -> Result<Summary, SnapshotError> {
+    verify_hash(path)?;
     let summary = replica_storage::open_snapshot(path)?.verify()?;
-    verify_hash(path).map(|()| summary)
+    Ok(Summary { bytes: path.metadata()?.len(), ..summary })
+}
+
+/// Passes the contents of a snapshot file to a container, and verifies them.
+#[doc(hidden)]
+pub fn unpack(path: &Path, container: &mut dyn Container) -> Result<Outline, SnapshotError> {
+    verify_hash(path)?;
+    remex_state::snapshot::unpack(replica_storage::open_snapshot(path)?, container)
 }
 
 /// Verifies the SHA-256 at the end of a file that `etcdctl` has saved.
 fn verify_hash(path: &Path) -> Result<(), SnapshotError> {
     let mut file = open_file(path)?;
-    if replica_storage::unpadded_bytes(&file)?.is_none() {
+    if !replica_storage::has_hash(&file)? {
         return Ok(());
     }
     let offset = file.metadata()?.len().saturating_sub(padding::HASH_BYTES);
@@ -232,28 +248,33 @@ fn create_cluster(
     let identity = Identity { has_log: true, ..Identity::new(name.clone(), phase)? };
     // The addresses are unknown until the node starts. The node then stores them in the membership.
     let member = identity.member(String::new(), String::new());
-    let reader = replica_storage::open_snapshot(snapshot)?;
-    let membership = Membership::initial([member]);
-    let bytes = snapshot.metadata().map_err(SnapshotError::from)?.len();
-    replica_storage::replace_engine(directory, (reader, bytes), Some(membership))?;
-    let path = directory.engine();
-    let engine = LsmEngine::open(&path, LsmOptions::default()).map_err(SnapshotError::from)?;
-    let mut state =
-        State::open(engine.into(), Options::default(), None).map_err(SnapshotError::State)?;
+    let mut state = install_state(directory, snapshot, Membership::initial([member]))?;
     prepare(&mut state)?;
-    let (index, term, revision) = (state.applied(), state.applied_term(), state.revision());
-    begin_log(directory, cluster, identity.id, index, term)?;
+    let (index, revision) = (state.applied(), state.revision());
+    begin_log(directory, cluster, identity.id, &state, Term(0))?;
     directory.write_identity(&identity)?;
     Ok(NewCluster { cluster, node: identity.id, name, revision, index })
 }
 
-/// Creates an empty log that continues after this entry.
+/// Creates the engine from a snapshot, with another membership.
+fn install_state(
+    directory: &Directory,
+    snapshot: &Path,
+    membership: Membership,
+) -> Result<State<LsmEngine>, SnapshotError> {
+    let (reader, bytes) = (replica_storage::open_snapshot(snapshot)?, snapshot.metadata()?.len());
+    replica_storage::replace_engine(directory, (reader, bytes), Some(membership))?;
+    let engine = LsmEngine::open(&directory.engine(), LsmOptions::default())?;
+    State::open(engine.into(), Options::default(), None).map_err(SnapshotError::State)
+}
+
+/// Creates an empty log that continues after the state.
 fn begin_log(
     directory: &Directory,
     cluster: ClusterId,
     node: NodeId,
-    index: Index,
-    term: Term,
+    state: &State<LsmEngine>,
+    term_min: Term,
 ) -> Result<(), OpenError> {
     let path = directory.log();
     let at = |source| OpenError::DataDir { path: path.clone(), source };
@@ -266,7 +287,10 @@ fn begin_log(
     };
     let (mut log, _) = Log::open(disk, options)
         .map_err(|error| failed(&error, matches!(error, remex_log::OpenError::Full { .. })))?;
-    empty_log(&mut log, index, term)
+    let last = Position { index: state.applied().get(), term: state.applied_term().get() };
+    let hard_state = HardState { term: last.term.max(term_min.get()), vote: 0, commit: last.index };
+    log.start_after(Some(hard_state), last)
+        .and_then(|()| log.sync())
         .map_err(|error| failed(&error, matches!(error, LogError::Full(_))))
 }
 

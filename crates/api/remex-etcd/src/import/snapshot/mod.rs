@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek};
+use std::ops::Bound;
 use std::os::unix::fs::FileExt;
 
 use bytes::Bytes;
@@ -27,11 +28,11 @@ const BLOCK_BYTES: u64 = 512;
 const HASH_BYTES: u64 = 32;
 
 #[derive(Clone, Message)]
-struct StoredLease {
+pub(crate) struct StoredLease {
     #[prost(int64, tag = 1)]
-    id: i64,
+    pub(crate) id: i64,
     #[prost(int64, tag = 2)]
-    ttl: i64,
+    pub(crate) ttl: i64,
 }
 
 /// Where the newest `KeyValue` of a key is in the file.
@@ -40,6 +41,7 @@ struct Place {
     offset: u64,
     bytes: usize,
     value_bytes: usize,
+    lease: i64,
 }
 
 /// A checked snapshot or database file of etcd 3. The names of its keys are in memory, and the values stay in the file.
@@ -47,7 +49,11 @@ struct Place {
 pub struct EtcdSnapshot {
     file: File,
     places: BTreeMap<Box<[u8]>, Place>,
+    /// The keys that come from the log. Their places have no position in the file.
+    inserted: BTreeMap<Bytes, KeyValue>,
     pub(super) revision: i64,
+    /// The first revision that etcd can read, or -1 before its first compaction.
+    pub(super) compacted: i64,
     /// The time to live of each lease, in seconds.
     pub(super) leases: BTreeMap<i64, i64>,
     pub(super) accounts: Accounts,
@@ -81,10 +87,10 @@ impl EtcdSnapshot {
         if !has_keys {
             return Err(damaged("it is the database of another program"));
         }
-        // A compaction may have removed the last revisions, if they only deleted keys.
+        let mut compacted = -1;
         database.visit("meta", &mut |entry| {
             if matches!(entry.key, b"scheduledCompactRev" | b"finishedCompactRev") {
-                revision = revision.max(revision_of(entry.value)?);
+                compacted = compacted.max(revision_of(entry.value)?);
             }
             Ok(())
         })?;
@@ -95,7 +101,19 @@ impl EtcdSnapshot {
             Ok(())
         })?;
         let accounts = Accounts::read(&database)?;
-        Ok(Self { file, places, revision: revision.max(1), leases, accounts })
+        // A compaction may have removed the last revisions, if they only deleted keys.
+        let revision = revision.max(compacted).max(1);
+        Ok(Self { file, places, inserted: BTreeMap::new(), revision, compacted, leases, accounts })
+    }
+
+    /// Returns the revision of the store.
+    pub fn revision(&self) -> i64 {
+        self.revision
+    }
+
+    /// Returns the id of a lease that Remex cannot keep.
+    pub fn find_negative_lease(&self) -> Option<i64> {
+        self.leases.keys().next().copied().filter(|id| *id <= 0)
     }
 
     /// Returns the number of keys.
@@ -118,7 +136,21 @@ impl EtcdSnapshot {
 
     /// Reads the keys in order.
     pub(super) fn records(&self) -> impl Iterator<Item = io::Result<KeyValue>> {
-        self.places.iter().map(|(key, place)| {
+        self.range(&[], None)
+    }
+
+    /// Reads the keys from `start` on that are before `end`.
+    pub(super) fn range(
+        &self,
+        start: &[u8],
+        end: Option<Vec<u8>>,
+    ) -> impl Iterator<Item = io::Result<KeyValue>> {
+        let places = self.places.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+        let is_inside = move |key: &[u8]| end.as_deref().is_none_or(|end| key < end);
+        places.take_while(move |(key, _)| is_inside(key)).map(|(key, place)| {
+            if let Some(kv) = self.inserted.get(&key[..]) {
+                return Ok(kv.clone());
+            }
             let mut bytes = vec![0; place.bytes];
             self.file.read_exact_at(&mut bytes, place.offset)?;
             let found = KeyValue::decode(Bytes::from(bytes)).ok().filter(|kv| kv.key == key[..]);
@@ -129,6 +161,25 @@ impl EtcdSnapshot {
             }
             Ok(kv)
         })
+    }
+
+    /// Returns the keys that have a lease, each after its id.
+    pub(super) fn leased_keys(&self) -> impl Iterator<Item = (i64, Bytes)> {
+        let leased = self.places.iter().filter(|(_, place)| self.leases.contains_key(&place.lease));
+        leased.map(|(key, place)| (place.lease, Bytes::copy_from_slice(key)))
+    }
+
+    /// Adds or replaces a key in memory.
+    pub(super) fn insert(&mut self, kv: KeyValue) {
+        let place = Place { offset: 0, bytes: 0, value_bytes: kv.value.len(), lease: kv.lease };
+        self.places.insert(kv.key[..].into(), place);
+        self.inserted.insert(kv.key.clone(), kv);
+    }
+
+    /// Removes a key in memory.
+    pub(super) fn remove(&mut self, key: &[u8]) {
+        self.places.remove(key);
+        self.inserted.remove(key);
     }
 }
 
@@ -151,7 +202,7 @@ fn note_change(
         return Err(damaged(format!("the key of the revision {revision} is invalid")));
     }
     let (offset, bytes, value_bytes) = (entry.offset, entry.value.len(), kv.value.len());
-    places.insert(kv.key[..].into(), Place { offset, bytes, value_bytes });
+    places.insert(kv.key[..].into(), Place { offset, bytes, value_bytes, lease: kv.lease });
     Ok(())
 }
 
@@ -191,4 +242,4 @@ fn check_hash(mut file: &File) -> io::Result<u64> {
 }
 
 #[cfg(test)]
-mod tests;
+pub(super) mod tests;

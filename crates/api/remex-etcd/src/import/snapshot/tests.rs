@@ -32,7 +32,7 @@ fn record(key: &'static str, mod_revision: i64, lease: i64) -> KeyValue {
 }
 
 /// Returns a database whose bucket `key` is a branch with these children. The pages 4 and 5 are leaves.
-fn database(children: [u64; 2]) -> Vec<u8> {
+pub(crate) fn database(children: [u64; 2]) -> Vec<u8> {
     let put = |key, number, lease| (revision(number), record(key, number, lease).encode_to_vec());
     let deleted = KeyValue { key: "b".into(), ..KeyValue::default() }.encode_to_vec();
     let meta = |id: u64| {
@@ -66,7 +66,7 @@ fn with_hash(database: &[u8]) -> Vec<u8> {
     [database, &Sha256::digest(database)[..]].concat()
 }
 
-fn read(bytes: &[u8]) -> io::Result<EtcdSnapshot> {
+pub(crate) fn read(bytes: &[u8]) -> io::Result<EtcdSnapshot> {
     let mut file = tempfile::tempfile()?;
     file.write_all(bytes)?;
     EtcdSnapshot::read(file)

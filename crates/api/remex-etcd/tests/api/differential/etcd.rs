@@ -14,7 +14,7 @@ const INSTALL: &str = "etcd is not in PATH; .ci/install-tools shows how to insta
 pub(super) struct Etcd {
     pub(super) client: Client,
     _process: Process,
-    _directory: tempfile::TempDir,
+    directory: tempfile::TempDir,
 }
 
 impl Etcd {
@@ -42,7 +42,12 @@ impl Etcd {
             connect(&address.to_string()).await.map_err(|error| format!("{error}\n{}", logs.tail()))
         };
         let client = Deadline::after(TIMEOUT).until_async("etcd", ready).await;
-        Self { client, _process: process, _directory: directory }
+        Self { client, _process: process, directory }
+    }
+
+    /// Returns the parent of the data directory `data`.
+    pub(super) fn path(&self) -> &std::path::Path {
+        self.directory.path()
     }
 }
 

@@ -5,6 +5,7 @@
 
 mod etcd;
 mod programs;
+mod replay;
 mod server;
 mod watches;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Weak;
 
-use remex_model::{ClusterId, Error, ErrorCode, NodeId};
+use remex_model::{ClusterId, Error, ErrorCode, NodeId, VotingRole};
 
 use crate::membership::changes::incoming::{
     handle_join, handle_leader_request, handle_leave_for_repair,
@@ -51,6 +51,7 @@ async fn dispatch(
         PeerRequest::Lead { request, ttl_ms } => {
             handle_leader_request(local, from, request, ttl_ms).await?
         }
+        PeerRequest::Adopt => confirm_adoption(local, from)?,
         PeerRequest::Ca(request) => parts.certificates.handle_forwarded(from, request)?,
         PeerRequest::Report { since } => report(parts, from, since)?,
         PeerRequest::LeaveForRepair => handle_leave_for_repair(local, from)?,
@@ -62,6 +63,22 @@ async fn dispatch(
         PeerRequest::TakeId { cluster, id } => handle_reserved_id(local, from, cluster, id)?,
         PeerRequest::Replaces { cluster, old } => parts.replacement.report(from, cluster, old),
     })
+}
+
+/// Tells a node whether it belongs to the cluster that an adoption has created. Learners need not have taken part.
+fn confirm_adoption(local: &LocalNode, from: &Handshake) -> Result<PeerResponse, Error> {
+    let membership = local.require_replica()?.cluster.membership();
+    match membership.get(from.node.id).filter(|(member, _)| !member.is_pending()) {
+        Some((it, role))
+            if it.incarnation == from.node.incarnation || role == VotingRole::Learner =>
+        {
+            Ok(PeerResponse::Adopted(it.incarnation))
+        }
+        _ if membership.is_empty() => {
+            Err(Error::new(ErrorCode::NotReady, "this node has no data yet"))
+        }
+        _ => Err(Error::new(ErrorCode::Conflict, format!("{from} is not a member"))),
+    }
 }
 
 fn report(parts: &MembershipParts, from: &Handshake, since: u64) -> Result<PeerResponse, Error> {

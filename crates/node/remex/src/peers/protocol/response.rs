@@ -8,12 +8,14 @@
 //!           | 6 error, u8 code, bytes detail, u8 has a hint, bytes hint, u8 unknown effect,
 //!             u8 retry, u64 pause ms
 //!           | 7 report, bytes
+//!           | 8 offer, u64 last term, u64 last index, u64 applied, u64 term | 9 adopted, u64 incarnation
 //!           | 20 join token, bytes | 21 certificate, bytes
 //! ```
 
 use bytes::Bytes;
 use remex_model::{
-    ClusterId, DecodeError, Decoder, Encoder, Error, Member, MemberRole, NodeId, Term,
+    ClusterId, DecodeError, Decoder, Encoder, Error, Incarnation, Index, Member, MemberRole,
+    NodeId, Term,
 };
 use remex_tls::JoinToken;
 
@@ -21,6 +23,18 @@ use super::ca_request::decode_token;
 use super::error::{decode_error, encode_error};
 use super::request::{decode_role, encode_role};
 use crate::disk::identity::Phase;
+
+/// How far the data of a member of another store has advanced.
+// Exhaustive: only the program `remex` uses it, through a hidden module.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Offer {
+    /// The last entry of its log.
+    pub last: (Term, Index),
+    /// The last entry that it has applied.
+    pub applied: Index,
+    /// The highest term that it has seen.
+    pub term: Term,
+}
 
 /// The response to a [`PeerRequest`](super::request::PeerRequest).
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -40,6 +54,10 @@ pub(crate) enum PeerResponse {
     Address { address: String },
     /// The encoded report of a member.
     Report(Bytes),
+    /// The node waits for an adoption with this data.
+    Offer(Offer),
+    /// The adoption is complete, and the cluster lists the sender of the request with this incarnation.
+    Adopted(Incarnation),
     /// A new join token.
     JoinToken(JoinToken),
     /// The certificate of a new node, in the format DER.
@@ -81,6 +99,16 @@ impl PeerResponse {
                 encoder.u8(7);
                 encoder.bytes(report);
             }
+            Self::Offer(Offer { last, applied, term }) => {
+                encoder.u8(8);
+                for number in [last.0.get(), last.1.get(), applied.get(), term.get()] {
+                    encoder.u64(number);
+                }
+            }
+            Self::Adopted(incarnation) => {
+                encoder.u8(9);
+                encoder.u64(incarnation.get());
+            }
             Self::JoinToken(token) => {
                 encoder.u8(20);
                 encoder.bytes(token.reveal().as_bytes());
@@ -117,6 +145,12 @@ impl PeerResponse {
             5 => Self::Address { address: decoder.text("address")? },
             6 => Self::Error(decode_error(&mut decoder)?),
             7 => Self::Report(decoder.bytes("report")?),
+            8 => Self::Offer(Offer {
+                last: (Term(decoder.u64("last term")?), Index(decoder.u64("last index")?)),
+                applied: Index(decoder.u64("applied")?),
+                term: Term(decoder.u64("term")?),
+            }),
+            9 => Self::Adopted(Incarnation(decoder.u64("incarnation")?)),
             20 => Self::JoinToken(decode_token(&mut decoder)?),
             21 => Self::Certificate(decoder.bytes("certificate")?.to_vec()),
             other => return Err(DecodeError::unknown("reply", other)),
@@ -139,6 +173,12 @@ mod tests {
         let mut replies = vec![
             PeerResponse::Description { member: member(1), phase: Phase::Fresh, pristine: true },
             PeerResponse::Accepted,
+            PeerResponse::Offer(Offer {
+                last: (Term(1), Index(4)),
+                applied: Index(3),
+                term: Term(2),
+            }),
+            PeerResponse::Adopted(Incarnation(6)),
             PeerResponse::Report("report".into()),
             PeerResponse::Joined { cluster: ClusterId(7) },
             PeerResponse::MembershipChanged { member: member(1), role: MemberRole::Learner },

@@ -9,7 +9,8 @@ use axum::Router;
 use remex_ops::lock::QueueReader;
 use remex_ops::patch::PatchQueues;
 use remex_server::{Protocols, Server};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, UnixListener};
+use tokio::sync::Semaphore;
 
 use crate::config::ServerConfig;
 use crate::mount::adapter::Adapter;
@@ -37,16 +38,37 @@ impl From<TcpListener> for Listener {
 /// A [`Listener`] with the settings that only [`serve_with`] has.
 #[derive(Debug)]
 pub struct Port {
-    listener: Listener,
+    socket: Socket,
     /// See [`remex_server::Listener::is_plain`].
     pub is_plain: bool,
+    /// See [`remex_server::Listener::is_mixed`].
+    pub is_mixed: bool,
     /// See [`remex_server::Listener::public_paths`].
     pub public_paths: Option<&'static [&'static str]>,
+    /// See [`remex_server::Listener::open_path`].
+    pub open_path: Option<&'static str>,
+}
+
+#[derive(Debug)]
+enum Socket {
+    Tcp(Listener),
+    Unix(UnixListener),
+}
+
+impl Port {
+    /// Serves the protocols of the client port on a Unix socket.
+    pub fn unix(socket: UnixListener) -> Self {
+        Self::new(Socket::Unix(socket))
+    }
+
+    fn new(socket: Socket) -> Self {
+        Self { socket, is_plain: false, is_mixed: false, public_paths: None, open_path: None }
+    }
 }
 
 impl<L: Into<Listener>> From<L> for Port {
     fn from(listener: L) -> Self {
-        Self { listener: listener.into(), is_plain: false, public_paths: None }
+        Self::new(Socket::Tcp(listener.into()))
     }
 }
 
@@ -87,20 +109,22 @@ pub async fn serve_with(
     let native = Native::new(NativeState { versions, ..native_state(&server, &config) });
     let client_port = client_port(native, &state, &config);
     let client_port = protocols.into_iter().fold(client_port, Protocols::and);
-    let mount = |Listener { socket, protocol }| match protocol {
-        Some(protocol) => {
+    let mount = |socket| match socket {
+        Socket::Unix(socket) => remex_server::Listener::unix(socket, client_port.clone()),
+        Socket::Tcp(Listener { socket, protocol: Some(protocol) }) => {
             let adapter = Adapter::on_own_port(protocol, &state);
             remex_server::Listener::new(socket, Protocols::new(Arc::new(adapter)))
         }
-        None => {
+        Socket::Tcp(Listener { socket, protocol: None }) => {
             let mut listener = remex_server::Listener::new(socket, client_port.clone());
             listener.non_http.clone_from(&config.non_http);
             listener
         }
     };
-    let listeners = ports.into_iter().map(|Port { listener, is_plain, public_paths }| {
-        let mut listener = mount(listener);
-        (listener.is_plain, listener.public_paths) = (is_plain, public_paths);
+    let listeners = ports.into_iter().map(|port| {
+        let mut listener = mount(port.socket);
+        (listener.is_plain, listener.is_mixed) = (port.is_plain, port.is_mixed);
+        (listener.public_paths, listener.open_path) = (port.public_paths, port.open_path);
         listener
     });
     let listeners: Vec<_> = listeners.collect();
@@ -165,6 +189,7 @@ fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
         logs: config.logs.clone(),
         change_timeout: Duration::from_millis(config.options.change_timeout_ms),
         watches: Arc::default(),
+        undos: Semaphore::new(NativeState::UNDOS_MAX),
         lock_queues: QueueReader::default(),
         patches: PatchQueues::default(),
         versions: BTreeMap::new(),

@@ -48,8 +48,12 @@ pub(crate) struct Dispatch {
     pub(crate) protocols: Protocols,
     /// See [`Listener::is_plain`](crate::Listener::is_plain).
     pub(crate) is_plain: bool,
+    /// See [`Listener::is_mixed`](crate::Listener::is_mixed).
+    pub(crate) is_mixed: bool,
     /// See [`Listener::public_paths`](crate::Listener::public_paths).
     pub(crate) public_paths: Option<&'static [&'static str]>,
+    /// See [`Listener::open_path`](crate::Listener::open_path).
+    pub(crate) open_path: Option<&'static str>,
     routes: Router,
 }
 
@@ -66,7 +70,15 @@ struct Plan {
 
 impl Dispatch {
     pub(crate) fn new(server: Arc<Server>, protocols: Protocols) -> Self {
-        Self { routes: protocols.routes(), server, protocols, is_plain: false, public_paths: None }
+        Self {
+            routes: protocols.routes(),
+            server,
+            protocols,
+            is_plain: false,
+            is_mixed: false,
+            public_paths: None,
+            open_path: None,
+        }
     }
 
     /// Checks a request, runs its handler, and completes the response.
@@ -93,7 +105,8 @@ impl Dispatch {
             connection.keep_open();
         }
         let exchange = Exchange::new(&self.server, mounted, arrival, &head);
-        let class = Class { is_public: class.is_public || self.public_paths.is_some(), ..class };
+        let is_open = self.public_paths.is_some() || self.open_path == Some(head.uri.path());
+        let class = Class { is_public: class.is_public || is_open, ..class };
         let reserved = self.check_path(&head).and_then(|()| self.reserve_head(&class, &head));
         let (head_memory, checked) = match reserved {
             Ok(memory) => (memory, exchange.check(&self.server, mounted, client, &head, &class)),

@@ -9,7 +9,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use hyper_util::server::graceful::GracefulShutdown;
-use tokio::net::{TcpListener, TcpStream};
+use tokio::net::{TcpListener, TcpStream, UnixListener};
 use tokio::time::Instant;
 
 use crate::connection::{Acceptor, NonHttpProtocol};
@@ -19,6 +19,7 @@ use crate::limits::connections::OpenConnections;
 use crate::log_target::LISTENER;
 use crate::protocols::Protocols;
 use crate::server::Server;
+use crate::transport::socket::Socket;
 
 /// Pause after a failed accept, for example without a free file descriptor.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -29,20 +30,41 @@ const BACKLOG: i32 = 4096;
 /// A listening socket and its protocols.
 #[derive(Debug)]
 pub struct Listener {
-    socket: TcpListener,
+    socket: Socket,
     protocols: Protocols,
     /// Accepts the connections that are not HTTP.
     pub non_http: Option<Arc<dyn NonHttpProtocol>>,
     /// Whether the socket has no TLS, although the server has certificates.
     pub is_plain: bool,
+    /// Whether a socket with TLS also accepts clients without it.
+    pub is_mixed: bool,
     /// If set, the socket serves only these paths and those below them, and needs no credentials.
     pub public_paths: Option<&'static [&'static str]>,
+    /// A path that needs no credentials on a socket that serves all paths.
+    pub open_path: Option<&'static str>,
 }
 
 impl Listener {
     /// Creates a listener that accepts only HTTP.
     pub fn new(socket: TcpListener, protocols: Protocols) -> Self {
-        Self { socket, protocols, non_http: None, is_plain: false, public_paths: None }
+        Self::with(Socket::Tcp(socket), protocols)
+    }
+
+    /// Creates a listener for a Unix socket.
+    pub fn unix(socket: UnixListener, protocols: Protocols) -> Self {
+        Self::with(Socket::Unix(socket), protocols)
+    }
+
+    fn with(socket: Socket, protocols: Protocols) -> Self {
+        Self {
+            socket,
+            protocols,
+            non_http: None,
+            is_plain: false,
+            is_mixed: false,
+            public_paths: None,
+            open_path: None,
+        }
     }
 }
 
@@ -57,7 +79,7 @@ pub async fn serve(
     listeners: impl IntoIterator<Item = Listener>,
     shutdown: impl Future<Output = ()>,
 ) {
-    let mut sockets: Vec<Socket> =
+    let mut sockets: Vec<OpenSocket> =
         listeners.into_iter().map(|listener| open(listener, &server)).collect();
     let graceful = GracefulShutdown::new();
     let mut connections = OpenConnections::new(server.options.connections_max);
@@ -98,21 +120,24 @@ pub async fn serve(
 }
 
 /// A listening socket with the handler of its connections.
-type Socket = (TcpListener, Arc<Acceptor>);
+type OpenSocket = (Socket, Arc<Acceptor>);
 
-fn open(listener: Listener, server: &Arc<Server>) -> Socket {
-    let Listener { socket, protocols, non_http, is_plain, public_paths } = listener;
+fn open(listener: Listener, server: &Arc<Server>) -> OpenSocket {
+    let Listener { socket, protocols, non_http, is_plain, is_mixed, public_paths, open_path } =
+        listener;
     if let Err(error) = rustix::net::listen(&socket, BACKLOG) {
         tracing::warn!(target: LISTENER, %error, "cannot raise the limit of waiting TCP connections; clients may be refused when many connect at once");
     }
     let mut dispatch = Dispatch::new(Arc::clone(server), protocols);
-    (dispatch.is_plain, dispatch.public_paths) = (is_plain, public_paths);
+    (dispatch.is_plain, dispatch.is_mixed, dispatch.public_paths) =
+        (is_plain, is_mixed, public_paths);
+    dispatch.open_path = open_path;
     (socket, Arc::new(Acceptor::new(dispatch, non_http)))
 }
 
 /// Returns the next connection to any of the sockets. The pause after an error continues if the call is cancelled.
 async fn accept(
-    sockets: &mut [Socket],
+    sockets: &mut [OpenSocket],
     paused_until: &mut Option<Instant>,
 ) -> (TcpStream, IpAddr, Arc<Acceptor>) {
     loop {
@@ -133,15 +158,7 @@ async fn accept(
         // The next call checks the listeners in another order, so that a busy listener does not block the others.
         sockets.rotate_left(position + 1);
         match accepted {
-            Ok((stream, peer)) => {
-                if let Err(error) = stream.set_nodelay(true) {
-                    tracing::debug!(target: LISTENER, %error, %peer, "cannot set TCP_NODELAY, so small responses may be delayed");
-                }
-                if let Err(error) = remex_tls::set_keepalive(&stream) {
-                    tracing::debug!(target: LISTENER, %error, %peer, "cannot turn on TCP keepalive, so streams may stay open after the client is gone");
-                }
-                return (stream, peer.ip().to_canonical(), acceptor);
-            }
+            Ok((stream, address)) => return (stream, address, acceptor),
             Err(error) if is_closed_by_client(&error) => {
                 tracing::debug!(target: LISTENER, %error, "client closed its connection before it was accepted");
             }

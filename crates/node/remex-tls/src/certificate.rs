@@ -2,8 +2,10 @@
 
 use std::net::IpAddr;
 use std::path::Path;
+use std::sync::Arc;
 use std::time::Duration;
 
+use rustls::RootCertStore;
 use rustls::client::verify_server_name;
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
@@ -112,6 +114,12 @@ impl Certificate {
             der: der.to_vec(),
         })
     }
+}
+
+pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trusted.iter().cloned());
+    Arc::new(roots)
 }
 
 pub(crate) fn parse_x509(der: &[u8]) -> Result<X509Certificate<'_>, Error> {

@@ -8,9 +8,10 @@ use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use tokio::net::TcpStream;
 
+use crate::certificate::roots;
 use crate::client_files::{Certificates, ClientFiles, system_authorities};
 use crate::files::Chain;
-use crate::verifier::{client_builder, roots};
+use crate::verifier::client_builder;
 use crate::{Error, Stream, validation};
 
 /// The CAs that a client trusts, and its own certificate. The default trusts the CAs of the operating system.

@@ -7,8 +7,9 @@ use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
 
 use crate::certificate::parse_x509;
+use crate::certificate::roots;
 use crate::files::Chain;
-use crate::verifier::{client_builder, roots};
+use crate::verifier::client_builder;
 use crate::{Error, failed, pem, validation};
 
 /// The files with the public CAs on Debian, Red Hat, and macOS or Alpine.

@@ -5,7 +5,7 @@ use std::io;
 
 use rustls::pki_types::CertificateDer;
 
-use crate::certificate::is_valid_for;
+use crate::certificate::{is_valid_for, parse_x509};
 use crate::{Kind, Subject};
 
 /// Who may use a port with [foreign certificates](crate::NodeTls::load_foreign). By default, everyone with a certificate of
@@ -29,14 +29,22 @@ impl ForeignRules {
     /// Checks a certificate of a trusted CA, and returns its owner.
     pub(crate) fn admit(&self, der: &CertificateDer<'_>, subject: Subject) -> io::Result<Subject> {
         let Self { allowed_names: names, allowed_hosts: hosts, .. } = self;
-        if !(names.is_empty() || names.contains(&subject.name))
-            || !(hosts.is_empty() || hosts.iter().any(|host| is_valid_for(der, host)))
+        let certificate = parse_x509(der).map_err(io::Error::other)?;
+        // Go uses the last of several common names, and compares a host with a wildcard as plain text.
+        let name = certificate.subject().iter_common_name().last();
+        let name = name.and_then(|name| name.as_str().ok()).unwrap_or_default().to_owned();
+        let has_host = |host: &String| {
+            is_valid_for(der, host.trim_matches(['[', ']']))
+                || subject.hosts.iter().any(|own| own.eq_ignore_ascii_case(host))
+        };
+        if !(names.is_empty() || names.contains(&name))
+            || !(hosts.is_empty() || hosts.iter().any(has_host))
         {
-            let name = subject.name;
             return Err(io::Error::other(format!(
                 "the certificate of {name:?} has none of the allowed names"
             )));
         }
-        Ok(Subject { kind: if self.names_users { Kind::Client } else { Kind::Node }, ..subject })
+        let kind = if self.names_users { Kind::Client } else { Kind::Node };
+        Ok(Subject { kind, name, ..subject })
     }
 }

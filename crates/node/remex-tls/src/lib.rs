@@ -16,6 +16,8 @@ mod client;
 mod client_files;
 mod files;
 mod foreign;
+mod foreign_files;
+mod foreign_trust;
 mod join_token;
 mod keepalive;
 mod node;

@@ -20,7 +20,7 @@ use crate::rules::Rules;
 use crate::verifier::{self, NodeVerifier, client_builder};
 use crate::{
     Authority, Certificate, ClientTls, Error, Files, ForeignRules, Kind, Stream, Subject, failed,
-    pem, validation,
+    foreign_files, pem, validation,
 };
 
 /// Interval of the check whether the certificate of an open connection has expired.
@@ -100,6 +100,16 @@ impl NodeTls {
     /// Returns whether the files were read with [`NodeTls::load_foreign`].
     pub fn is_foreign(&self) -> bool {
         self.rules.foreign().is_some()
+    }
+
+    /// Checks that other nodes can verify a foreign certificate, and warns if they would refuse it.
+    ///
+    /// # Errors
+    /// Fails if its signature or its CA needs an unsupported algorithm.
+    #[doc(hidden)]
+    pub fn check_as_peer(&self) -> Result<(), Error> {
+        let loaded = self.current();
+        foreign_files::check_as_peer(&loaded.chain, &loaded.trusted, &self.files)
     }
 
     /// Returns the name of this node in its certificate. A shared or foreign certificate names no node.
@@ -295,7 +305,13 @@ impl Loaded {
         let Certificate { subject, expires_s, .. } =
             Certificate::parse(&chain[0]).map_err(failed(&cert))?;
         rules.check_own(&files.cert, &chain[0], &subject)?;
-        let key = validation::certified_key(chain.clone(), &files.cert, &files.key)?;
+        let key = match foreign {
+            Some(_) => foreign_files::certified_key(&chain, files)?,
+            None => validation::certified_key(chain.clone(), &files.cert, &files.key)?,
+        };
+        if foreign.is_some_and(|rules| !rules.accepts_anyone) {
+            foreign_files::check_trusted(&trusted, files)?;
+        }
         if foreign.is_none() {
             validation::verify(&chain, &trusted, Kind::Node, UnixTime::now())
                 .map_err(|error| error.context(format!("cannot use {cert} with {cacert}")))?;
@@ -304,10 +320,7 @@ impl Loaded {
             }
         }
         let nodes = NodeVerifier::with(&trusted, rules.clone());
-        let clients =
-            WebPkiClientVerifier::builder_with_provider(Arc::clone(&nodes.roots), provider());
-        let optional = clients.clone().allow_unauthenticated().build().map_err(failed(&cacert))?;
-        let verifier = clients.build().map_err(failed(&cacert))?;
+        let [optional, verifier] = nodes.for_clients().map_err(failed(&cacert))?;
         let key = Arc::new(SingleCertAndKey::from(key));
         let to_client_ports = client_builder()
             .with_root_certificates(Arc::clone(&nodes.roots))

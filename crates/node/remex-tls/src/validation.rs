@@ -13,11 +13,10 @@ use x509_parser::public_key::PublicKey;
 use x509_parser::time::ASN1Time;
 use x509_parser::x509::X509Version;
 
-use crate::certificate::{CLOCK_TOLERANCE, now_s, parse_x509};
+use crate::certificate::{CLOCK_TOLERANCE, now_s, parse_x509, roots};
 use crate::files::Chain;
 use crate::pem::SUPPORTED_KEYS;
 use crate::provider::provider;
-use crate::verifier::roots;
 use crate::{Error, Kind, failed, pem};
 
 /// Verifies a chain of at least one certificate as the other end of a connection will do at `time`.
@@ -60,17 +59,21 @@ pub(crate) fn certified_key(chain: Chain, cert: &Path, key: &Path) -> Result<Cer
     let der = pem::read_key(key)?;
     check_supported(&chain[0]).map_err(failed(format!("cannot use {}", cert.display())))?;
     let certified = CertifiedKey::new(chain, pem::load_key(der, key)?);
-    let (cert, key) = (cert.display(), key.display());
     match certified.keys_match() {
         Ok(()) => Ok(certified),
         Err(rustls::Error::InvalidCertificate(reason)) => {
-            Err(explain(&reason).context(format!("cannot use {cert}")))
+            Err(explain(&reason).context(format!("cannot use {}", cert.display())))
         }
-        Err(_) => Err(Error::new(format!(
-            "the key in {key} does not belong to the certificate in {cert}; use the key with which \
-             the certificate was created"
-        ))),
+        Err(_) => Err(key_mismatch(cert, key)),
     }
+}
+
+pub(crate) fn key_mismatch(cert: &Path, key: &Path) -> Error {
+    let (cert, key) = (cert.display(), key.display());
+    Error::new(format!(
+        "the key in {key} does not belong to the certificate in {cert}; use the key with which \
+         the certificate was created"
+    ))
 }
 
 /// Checks the version, the key and the signature of a certificate that is not a trusted CA.

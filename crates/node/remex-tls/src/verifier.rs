@@ -9,13 +9,16 @@ use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, Server
 use rustls::client::{WantsClientCert, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{self, WebPkiSupportedAlgorithms};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::ParsedCertificate;
+use rustls::server::danger::ClientCertVerifier;
+use rustls::server::{ParsedCertificate, VerifierBuilderError, WebPkiClientVerifier};
 use rustls::{
     CertificateError, ClientConfig, ConfigBuilder, DigitallySignedStruct, RootCertStore,
     SignatureScheme,
 };
 use tokio::net::TcpStream;
 
+use crate::certificate::roots;
+use crate::foreign_trust::{ForeignTrust, Purpose};
 use crate::provider::provider;
 use crate::rules::Rules;
 use crate::{Certificate, Kind, Stream};
@@ -26,12 +29,7 @@ pub(crate) struct NodeVerifier {
     pub(crate) roots: Arc<RootCertStore>,
     algorithms: WebPkiSupportedAlgorithms,
     rules: Rules,
-}
-
-pub(crate) fn roots(trusted: &[CertificateDer<'static>]) -> Arc<RootCertStore> {
-    let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(trusted.iter().cloned());
-    Arc::new(roots)
+    foreign: Option<ForeignTrust>,
 }
 
 pub(crate) fn client_builder() -> ConfigBuilder<ClientConfig, rustls::WantsVerifier> {
@@ -51,7 +49,20 @@ impl NodeVerifier {
 
     pub(crate) fn with(trusted: &[CertificateDer<'static>], rules: Rules) -> Arc<Self> {
         let algorithms = provider().signature_verification_algorithms;
-        Arc::new(Self { roots: roots(trusted), algorithms, rules })
+        let foreign = rules.foreign().map(|_| ForeignTrust::new(trusted));
+        Arc::new(Self { roots: roots(trusted), algorithms, rules, foreign })
+    }
+
+    /// Returns two verifiers for clients of the same CAs. Only the second one requires a certificate.
+    pub(crate) fn for_clients(
+        &self,
+    ) -> Result<[Arc<dyn ClientCertVerifier>; 2], VerifierBuilderError> {
+        if let Some(foreign) = &self.foreign {
+            return Ok([Arc::new(foreign.optional()), Arc::new(foreign.clone())]);
+        }
+        let clients =
+            WebPkiClientVerifier::builder_with_provider(Arc::clone(&self.roots), provider());
+        Ok([clients.clone().allow_unauthenticated().build()?, clients.build()?])
     }
 
     pub(crate) fn builder(self: Arc<Self>) -> ConfigBuilder<ClientConfig, WantsClientCert> {
@@ -65,6 +76,9 @@ impl NodeVerifier {
     ) -> Result<(), rustls::Error> {
         if self.rules.foreign().is_some_and(|rules| rules.accepts_anyone) {
             return Ok(());
+        }
+        if let Some(foreign) = &self.foreign {
+            return foreign.verify(certificate, intermediates, Purpose::Server, UnixTime::now());
         }
         let (parsed, now) = (ParsedCertificate::try_from(certificate)?, UnixTime::now());
         let all = self.algorithms.all;
@@ -96,7 +110,12 @@ impl ServerCertVerifier for NodeVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+        match &self.foreign {
+            Some(foreign) => foreign.verify_tls12_signature(message, certificate, signature),
+            None => {
+                crypto::verify_tls12_signature(message, certificate, signature, &self.algorithms)
+            }
+        }
     }
 
     fn verify_tls13_signature(
@@ -105,7 +124,12 @@ impl ServerCertVerifier for NodeVerifier {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+        match &self.foreign {
+            Some(foreign) => foreign.verify_tls13_signature(message, certificate, signature),
+            None => {
+                crypto::verify_tls13_signature(message, certificate, signature, &self.algorithms)
+            }
+        }
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -41,6 +41,7 @@ impl ServerTls {
     pub(crate) async fn accept(
         &self,
         socket: TcpStream,
+        is_mixed: bool,
         conventions: &dyn Conventions,
     ) -> io::Result<(Stream, Option<Verified>)> {
         let mut first = [0];
@@ -49,7 +50,7 @@ impl ServerTls {
             let requires_certificate = self.clients == TlsClients::WithCertificate;
             return self.certificates.accept_client(socket, requires_certificate).await;
         }
-        if self.clients == TlsClients::AlsoPlain {
+        if is_mixed || self.clients == TlsClients::AlsoPlain {
             return Ok((socket.into(), None));
         }
         refuse_plain(socket, conventions).await?;

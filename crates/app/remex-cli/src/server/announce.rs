@@ -110,13 +110,17 @@ pub(super) struct Addresses {
 }
 
 impl Addresses {
-    /// Reads the addresses of the listeners. The first listener is the client port.
-    pub(super) fn of(listeners: &[Listener], client_port_dialects: &[Dialect]) -> io::Result<Self> {
-        let client = listeners[0].socket.local_addr()?;
+    /// Reads the addresses of the listeners. `client` counts if none of them is the client port.
+    pub(super) fn of(
+        listeners: &[Listener],
+        mut client: SocketAddr,
+        client_port_dialects: &[Dialect],
+    ) -> io::Result<Self> {
         let mut dialects = Vec::new();
         for Listener { socket, protocol } in listeners {
-            if let Some(protocol) = protocol {
-                dialects.push((*protocol, socket.local_addr()?));
+            match protocol {
+                Some(protocol) => dialects.push((*protocol, socket.local_addr()?)),
+                None => client = socket.local_addr()?,
             }
         }
         dialects.extend(client_port_dialects.iter().map(|dialect| (dialect.protocol(), client)));

@@ -1,48 +1,112 @@
 //! Finds what would stop the start of a node, without starting it, and without changing a file.
 
-use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::Path;
 
-use remex::{Config, Node};
+use remex::{Config, Node, Security};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
-use tokio::net::TcpSocket;
 
+use super::adopt::Adoption;
+use super::etcd::{EtcdSettings, member, sockets};
 use super::settings::{Layers, Server, with_placeholders};
 use super::writable::check_writable;
 use super::{bind, foreign_files, not_opened, secure};
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 
-/// Returns the problems, and logs the warnings that the node would log.
-pub(crate) fn problems(layers: &Layers) -> Vec<Failure> {
+/// The result of a check.
+#[derive(Debug, Default)]
+pub(crate) struct Findings {
+    /// Each of them stops the start.
+    pub(crate) problems: Vec<Failure>,
+    /// What the start would do with the data directory.
+    pub(crate) data: Vec<String>,
+}
+
+/// Checks the settings of a node, and logs the warnings that it would log.
+pub(crate) fn run(
+    layers: &Layers,
+    etcd: Option<EtcdSettings>,
+    adoption: Option<&Adoption>,
+) -> Findings {
     layers.warnings().iter().for_each(|warning| tracing::warn!("{warning}"));
-    let invalid: Vec<Failure> = layers.invalid().collect();
-    if !invalid.is_empty() {
-        return invalid;
+    let mut findings = Findings { problems: layers.invalid().collect(), data: Vec::new() };
+    if !findings.problems.is_empty() {
+        return findings;
     }
-    let server = match Server::from_layers(layers) {
-        Ok(server) => server,
-        Err(failure) => return vec![failure],
-    };
-    let node = &server.node;
+    match Server::from_layers(layers) {
+        Ok(mut server) => {
+            if let Some(etcd) = etcd {
+                server.add_etcd(etcd);
+            }
+            findings.problems = problems(layers, &server, adoption, &mut findings.data);
+        }
+        Err(failure) => findings.problems.push(failure),
+    }
+    findings
+}
+
+fn problems(
+    layers: &Layers,
+    server: &Server,
+    adoption: Option<&Adoption>,
+    data: &mut Vec<String>,
+) -> Vec<Failure> {
+    let mut node = server.node.clone();
     let folders = [&node.log_dir, &node.engine_dir, &node.snapshot_dir].into_iter().flatten();
     let mut results: Vec<_> =
         folders.chain([&node.data_dir]).map(|it| check_writable(it)).collect();
     let has_folders = results.iter().all(Result::is_ok);
-    results.push(foreign_files::check(node, &layers.files()));
+    results.push(foreign_files::check_server(server, layers));
     results.extend(server.audit_file.iter().map(|file| check_audit_file(file, &node.data_dir)));
-    results.extend(check_ports(&server));
-    results.push(secure::inspect(&server).and_then(|security| {
-        let Some(security) = security.filter(|_| has_folders) else { return Ok(()) };
-        let config = Config { security, ..node.clone() };
-        let mut options = server.security.options.clone();
-        secure::list_addresses(&server, &config, &mut options);
-        secure::warn_if_open(&server, &config, &options);
-        Node::check(&with_placeholders(config, &server.join_urls), &options).map_err(not_opened)
+    results.extend(check_ports(server));
+    if let Some(etcd) = &server.etcd {
+        results.extend(sockets::check(etcd));
+        results.push(describe_data(adoption, &node).map(|lines| data.extend(lines)));
+        // Another name than the stored one is no error.
+        node.name = None;
+    }
+    results.push(secure::inspect(server).and_then(|security| {
+        security.filter(|_| has_folders).map_or(Ok(()), |it| check_node(server, &node, it))
     }));
     results.into_iter().filter_map(Result::err).collect()
+}
+
+fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), Failure> {
+    let mut config = Config { security, ..node.clone() };
+    let mut options = server.security.options.clone();
+    if let Some(etcd) = &server.etcd {
+        // New certificates must not be written to the data directory.
+        let scratch =
+            etcd.signs_certificates().then(tempfile::tempdir).transpose().map_err(|error| {
+                Failure::new(Exit::Failure, format!("cannot create a temporary directory: {error}"))
+                    .remedy("set TMPDIR to a writable directory")
+            })?;
+        if let Some(scratch) = &scratch {
+            config.data_dir = scratch.path().to_owned();
+        }
+        etcd.configure(&mut config, &mut options)?;
+        config.data_dir.clone_from(&node.data_dir);
+    }
+    secure::list_addresses(server, &config, &mut options);
+    secure::warn_if_open(server, &config, &options);
+    Node::check(&with_placeholders(config, &server.join_urls), &options).map_err(not_opened)
+}
+
+fn describe_data(adoption: Option<&Adoption>, node: &Config) -> Result<Vec<String>, Failure> {
+    let directory = node.data_dir.display();
+    let mut lines = match (adoption, remex::offline::node_name(&node.data_dir)) {
+        (Some(adoption), _) => adoption.check(node)?,
+        (None, Some(name)) => vec![format!("{directory} has the data of the Remex node {name}")],
+        (None, None) => {
+            vec![format!("{directory} has no data of etcd or Remex, so the node starts empty")]
+        }
+    };
+    let before = member::replaced_name(node)?;
+    lines
+        .extend(before.map(|before| format!("the start renames {before} to {}", node.node_name())));
+    Ok(lines)
 }
 
 fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
@@ -65,8 +129,11 @@ fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
 
 /// Binds each address without listening on it. The ports of a running node are in use until its restart.
 fn check_ports(server: &Server) -> Vec<Result<(), Failure>> {
-    let mut ports = vec![(server.listen, "clients".to_owned(), "--listen".to_owned())];
-    if !server.node.single_port {
+    let mut ports = Vec::new();
+    if server.etcd.is_none() {
+        ports.push((server.listen, "clients".to_owned(), "--listen".to_owned()));
+    }
+    if server.etcd.is_none() && !server.node.single_port {
         ports.push((server.node.peer_listen, "other nodes".to_owned(), "--peer-listen".to_owned()));
     }
     ports.extend(server.dialects.iter().map(|(dialect, address)| {
@@ -74,11 +141,7 @@ fn check_ports(server: &Server) -> Vec<Result<(), Failure>> {
     }));
     let is_running = is_running(&server.node.data_dir);
     let check = |(address, clients, option): (SocketAddr, String, String)| {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() };
-        match socket.and_then(|it| it.set_reuseaddr(true).and_then(|()| it.bind(address))) {
-            Err(error) if error.kind() == ErrorKind::AddrInUse && is_running => Ok(()),
-            result => result.map_err(|error| bind::failure(&error, address, &clients, &option)),
-        }
+        bind::check(address, &clients, &option, is_running)
     };
     ports.into_iter().map(check).collect()
 }

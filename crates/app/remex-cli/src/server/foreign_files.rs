@@ -8,16 +8,27 @@ use std::path::Path;
 
 use remex::{Config, offline};
 
+use super::adopt::refuse_unrequested;
+use super::settings::{Layers, Server};
 use crate::terminal::exit::{Exit, Failure};
-use crate::terminal::shell;
 
 /// Maximum number of file names in the error message.
 const NAMES_MAX: usize = 3;
+
+/// Like [`check`]. With the command line of etcd, only the data of etcd is refused, because programs such as k3s keep their
+/// own files in its directory.
+pub(super) fn check_server(server: &Server, layers: &Layers) -> Result<(), Failure> {
+    match server.etcd {
+        Some(_) => refuse_unrequested(&server.node.data_dir),
+        None => check(&server.node, &layers.files()),
+    }
+}
 
 /// Returns an error if the data directory contains files of other programs and no data of a node. The files in
 /// `settings` and the output of this process are allowed.
 pub(crate) fn check(node: &Config, settings: &[&str]) -> Result<(), Failure> {
     let data_dir = &node.data_dir;
+    refuse_unrequested(data_dir)?;
     // If the directory cannot be read, the node reports the error when it opens the directory.
     let mut names = offline::foreign_files(data_dir).unwrap_or_default();
     names.retain(|name| {
@@ -26,9 +37,6 @@ pub(crate) fn check(node: &Config, settings: &[&str]) -> Result<(), Failure> {
     });
     if names.is_empty() {
         return Ok(());
-    }
-    if names.iter().any(|name| name == "member") {
-        check_etcd(data_dir, &node.node_name())?;
     }
     let shown = names.iter().take(NAMES_MAX).map(|name| name.display().to_string());
     let mut shown: Vec<String> = shown.collect();
@@ -43,24 +51,6 @@ pub(crate) fn check(node: &Config, settings: &[&str]) -> Result<(), Failure> {
     let example = data_dir.join("remex-data");
     let remedy = format!("use a new or empty data directory, such as {}", example.display());
     Err(Failure::new(Exit::Protected, message).remedy(remedy))
-}
-
-/// Returns an error if the directory has the files of etcd.
-fn check_etcd(data_dir: &Path, name: &str) -> Result<(), Failure> {
-    let database = data_dir.join("member/snap/db");
-    if !database.exists() && !data_dir.join("member/wal").exists() {
-        return Ok(());
-    }
-    let message = format!(
-        "the directory {} contains the data of etcd, which has another format; nothing was changed",
-        data_dir.display()
-    );
-    Err(Failure::new(Exit::Protected, message).remedy(format!(
-        "stop etcd, copy its data to a new directory, and use that as --data-dir: remex import \
-         --from etcd-snapshot {} --data-dir NEW --name {}",
-        shell::quoted(&database.display().to_string()),
-        shell::quoted(name)
-    )))
 }
 
 /// Returns whether `file` is `path` or a file below `path`.

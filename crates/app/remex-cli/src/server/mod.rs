@@ -2,11 +2,14 @@
 //!
 //! `remex serve` and `remex as` call [`run()`]. This module imports no command.
 
+pub(crate) mod adopt;
 mod announce;
 mod audit_file;
 mod bind;
 pub(crate) mod check;
+pub(crate) mod conversion;
 pub(crate) mod etcd;
+mod exit_codes;
 pub(crate) mod foreign_files;
 mod join;
 pub(crate) mod logs;
@@ -18,4 +21,5 @@ pub(crate) mod settings;
 pub(crate) mod subject;
 pub(crate) mod writable;
 
-pub(crate) use run::{RunOptions, failed, not_opened, read, run};
+pub(crate) use exit_codes::{failed, not_opened};
+pub(crate) use run::{RunOptions, read, run};

@@ -1,5 +1,6 @@
 //! Starts a node and its HTTP server, and stops both.
 
+use std::fs::File;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::pin::Pin;
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{future, io};
 
-use remex::{Config, Fatal, Node, OpenError, SecurityOptions, offline};
+use remex::{Config, Fatal, Node, SecurityOptions, offline};
 use remex_dialects::{IMITATED_STORES, OptionNames};
 use remex_http::{Listener, NonHttpProtocol, Options, Port, ServerConfig, ServerTls};
 use tokio::runtime::Builder;
@@ -15,9 +16,12 @@ use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
+use super::adopt::Adoption;
 use super::announce::{Addresses, announce, client_url};
 use super::bind::bind;
-use super::etcd::{EtcdSettings, Sockets};
+use super::etcd::sockets::Sockets;
+use super::etcd::{EtcdSettings, member};
+use super::exit_codes::{failed, not_opened};
 use super::logs::{LogFormat, Logs};
 use super::notify::Notifier;
 use super::peers::{PeerConnections, look_up_peer};
@@ -60,6 +64,7 @@ pub(crate) struct RunOptions {
     /// A task that runs while the node serves requests. If the task fails, the node stops.
     pub(crate) background: Option<Background>,
     pub(crate) etcd: Option<EtcdSettings>,
+    pub(crate) adoption: Option<Adoption>,
 }
 
 type Background = Pin<Box<dyn Future<Output = Result<(), Failure>> + Send>>;
@@ -69,7 +74,9 @@ pub(crate) fn run(flags: Flags, mut options: RunOptions, globals: &Globals) -> R
     let (layers, mut server) = read(flags, options.config.as_deref())
         .inspect_err(|_| options.notes.iter().for_each(|line| output::note(line)))
         .map_err(|failure| failure.translated(options.option_names))?;
-    server.etcd = options.etcd.take();
+    if let Some(etcd) = options.etcd.take() {
+        server.add_etcd(etcd);
+    }
     server.security.options.option_names = options.option_names;
     let color = output::is_colored(globals.color);
     let (logs, log_queue) =
@@ -101,9 +108,7 @@ fn run_server(
     for warning in layers.warnings() {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
-    let mut files = layers.files();
-    files.extend(server.etcd.iter().flat_map(|etcd| &etcd.files).map(String::as_str));
-    foreign_files::check(&server.node, &files)
+    foreign_files::check_server(server, layers)
         .map_err(|failure| logged(failure.translated(option_names), format))?;
     runtime::raise_open_files_limit();
     runtime::disable_huge_pages();
@@ -146,12 +151,18 @@ async fn serve(
     quiet: bool,
 ) -> Result<(), Failure> {
     let mut stop = Stop::listen(options.input)?;
+    let _etcd_lock = tokio::select! {
+        lock = Box::pin(adopt(options.adoption, server)) => lock?,
+        () = stop.requested() => return Ok(()),
+    };
     // The ports are opened before the node, because a port in use is the most frequent mistake.
     let listeners = listen(server).await?;
-    let addresses = Addresses::of(&listeners, &server.client_port_dialects).map_err(|error| {
-        Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
-    })?;
-    let sockets = Sockets::open(server.etcd.as_ref()).await?;
+    let mut sockets = Sockets::open(server.etcd.as_ref()).await?;
+    let client = sockets.first_address.unwrap_or(server.listen);
+    let addresses =
+        Addresses::of(&listeners, client, &server.client_port_dialects).map_err(|error| {
+            Failure::new(Exit::Failure, format!("cannot read the address of an open port: {error}"))
+        })?;
     let is_member = offline::is_member(&server.node.data_dir);
     let (node, config, security) = tokio::select! {
         opened = Box::pin(open(server, addresses.client)) => opened?,
@@ -210,6 +221,14 @@ async fn serve(
     }
 }
 
+/// Takes over the data of etcd, if the node has any. Returns the lock on its database.
+async fn adopt(adoption: Option<Adoption>, server: &Server) -> Result<Option<File>, Failure> {
+    match adoption {
+        Some(adoption) => adoption.run(server).await,
+        None => Ok(None),
+    }
+}
+
 /// Starts the node, and returns it with its settings. `client` is the address of the open port for clients.
 async fn open(
     server: &Server,
@@ -224,6 +243,7 @@ async fn open(
     let mut security = server.security.options.clone();
     if let Some(etcd) = &server.etcd {
         etcd.configure(&mut config, &mut security)?;
+        member::update(etcd, &mut config)?;
     }
     if config.single_port {
         config.peer_listen = client;
@@ -231,7 +251,8 @@ async fn open(
     secure::list_addresses(server, &config, &mut security);
     let (mut resolved, tls) = (config.clone(), config.security.tls.as_ref().map(|it| it.client()));
     join::resolve(&mut resolved, &server.join_urls, tls.clone()).await;
-    let space = server.etcd.as_ref().map(|etcd| etcd.space).unwrap_or_default();
+    let mut space = server.etcd.as_ref().map(|etcd| etcd.space).unwrap_or_default();
+    space.expendable = Some(&remex_kube::EXPENDABLE_KEYS);
     let mut node = Node::open_with_space(resolved, &security, space).await.map_err(not_opened)?;
     node.set_object_storage(crate::s3::open);
     secure::warn_if_open(server, &config, &security);
@@ -259,25 +280,6 @@ async fn finish(node: Node, mut http: JoinHandle<io::Result<()>>) -> Result<(), 
     node.shutdown().await
 }
 
-/// Selects the exit code for a node that did not start.
-pub(crate) fn not_opened(error: OpenError) -> Failure {
-    let exit = match error {
-        OpenError::Removed(_) | OpenError::Conflict(_) => Exit::Protected,
-        OpenError::Config(_) => Exit::Usage,
-        _ => Exit::Failure,
-    };
-    Failure::new(exit, error)
-}
-
-/// Selects the exit code for a node that stopped because of an error.
-pub(crate) fn failed(fatal: Fatal) -> Failure {
-    let exit = match fatal {
-        Fatal::Removed(_) | Fatal::Conflict(_) => Exit::Protected,
-        Fatal::Failed(_) => Exit::Failure,
-    };
-    Failure::new(exit, fatal)
-}
-
 fn http_config(node: &Node, config: &Config, logs: Arc<Logs>, server: &Server) -> ServerConfig {
     let peers = || Arc::new(PeerConnections(node.peer_port())) as Arc<dyn NonHttpProtocol>;
     ServerConfig {
@@ -302,9 +304,12 @@ fn http_config(node: &Node, config: &Config, logs: Arc<Logs>, server: &Server) -
     }
 }
 
-/// Opens the client port, and then the ports for the APIs of other stores (dialects).
+/// Opens the client port, and then the ports for the APIs of other stores (dialects). The URLs of etcd are [`Sockets`].
 async fn listen(server: &Server) -> Result<Vec<Listener>, Failure> {
-    let mut listeners = vec![bind(server.listen, "clients", "--listen").await?.into()];
+    let mut listeners = Vec::new();
+    if server.etcd.is_none() {
+        listeners.push(bind(server.listen, "clients", "--listen").await?.into());
+    }
     for &(dialect, address) in &server.dialects {
         let (clients, option) =
             (format!("clients of {dialect}"), format!("--dialect {dialect}=ADDR"));

@@ -18,12 +18,12 @@ use serde_json::{Value, json};
 use crate::dialects::as_commands::addresses;
 use crate::dialects::{Sandbox, binary, send};
 
-fn start(sandbox: &mut Sandbox, name: &str, line: &str) -> usize {
+pub(super) fn start(sandbox: &mut Sandbox, name: &str, line: &str) -> usize {
     let line = format!("as etcd --name {name} {line}");
     sandbox.start(name, &line.split_whitespace().collect::<Vec<_>>())
 }
 
-fn wait_for_log(sandbox: &mut Sandbox, node: usize, text: &str) {
+pub(super) fn wait_for_log(sandbox: &mut Sandbox, node: usize, text: &str) {
     wait::until(text, || {
         let log = sandbox.stderr(node);
         assert_eq!(sandbox.process(node).exit_status().unwrap(), None, "{log}");
@@ -31,21 +31,21 @@ fn wait_for_log(sandbox: &mut Sandbox, node: usize, text: &str) {
     });
 }
 
-fn wait_until_healthy(sandbox: &mut Sandbox, node: usize, address: SocketAddr) {
+pub(super) fn wait_until_healthy(sandbox: &mut Sandbox, node: usize, address: SocketAddr) {
     sandbox.until(node, address, ("GET", "/health", ""), |reply| reply.status == 200);
 }
 
-fn plain_urls([client, peer]: [SocketAddr; 2]) -> String {
+pub(super) fn plain_urls([client, peer]: [SocketAddr; 2]) -> String {
     format!("--listen-client-urls http://{client} --listen-peer-urls=http://{peer}")
 }
 
-fn gateway(address: SocketAddr, action: &str, body: &Value) -> Value {
+pub(super) fn gateway(address: SocketAddr, action: &str, body: &Value) -> Value {
     let path = format!("/v3/cluster/member/{action}");
     send(address, "POST", &path, &body.to_string()).json().unwrap()
 }
 
 /// Writes a CA, and returns a function that writes certificates like those of kubeadm.
-fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + use<> {
+pub(super) fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + use<> {
     let directory = directory.to_owned();
     let write = move |file: String, label: &str, der: &[u8]| {
         let text = base64::engine::general_purpose::STANDARD.encode(der);
@@ -70,7 +70,7 @@ fn authority(directory: &Path, name: &str) -> impl Fn(&str, &str) + use<> {
 }
 
 /// Lists the members over gRPC, as a client that trusts `ca` and has the certificate `user`.
-fn list(
+pub(super) fn list(
     path: &Path,
     address: SocketAddr,
     ca: &str,
@@ -110,6 +110,17 @@ fn data_directory_of_etcd_is_refused_and_unchanged() {
         let import = "remex import --from etcd-snapshot old/member/snap/db --data-dir NEW";
         assert!(ended.code == Some(9) && ended.stderr.contains(import), "{ended:?}");
         assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
+    }
+}
+
+#[test]
+fn metrics_need_no_user() {
+    let (sandbox, [client, peer]) = (&mut Sandbox::new(), addresses());
+    let node = start(sandbox, "one", &plain_urls([client, peer]));
+    wait_until_healthy(sandbox, node, client);
+    assert_eq!(sandbox.run(&["auth", "enable", "-e", &client.to_string()]).code, Some(0));
+    for (target, status) in [("/metrics", 200), ("/v1/kv", 401), ("/v1/cluster", 401)] {
+        assert_eq!(send(client, "GET", target, "").status, status, "{target}");
     }
 }
 

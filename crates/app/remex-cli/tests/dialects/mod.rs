@@ -6,9 +6,11 @@
 
 mod access;
 mod across;
+mod adopt;
 mod advice;
 mod as_commands;
 mod as_etcd;
+mod as_etcd_configuration;
 mod as_hraftd;
 mod as_options;
 mod as_raft;

@@ -8,6 +8,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 
+mod foreign;
 mod own_ca;
 mod shared;
 

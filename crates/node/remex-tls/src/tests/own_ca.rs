@@ -103,7 +103,7 @@ fn new_node_refuses_certificate_that_its_token_does_not_verify() {
 
 /// Runs a script with two functions. `ca SUBJECT` creates `ca.crt` for `ca.key`, and `node KEY` creates the files of
 /// `n1`. Further arguments go to `openssl req`.
-fn shell(directory: &Path, script: &str) {
+pub(super) fn shell(directory: &Path, script: &str) {
     let functions = r#"
         ec() { openssl ecparam -genkey -name "$1" -out ca.key; }
         ca() { openssl req -x509 -key ca.key -out ca.crt -utf8 -multivalue-rdn -subj "$@"; }

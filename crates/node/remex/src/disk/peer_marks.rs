@@ -8,6 +8,7 @@
 
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -36,7 +37,11 @@ pub(crate) struct PeerMarks {
 impl PeerMarks {
     /// Reads the file `members`. The result is empty if the file is missing or damaged.
     pub(crate) fn read(directory: &Directory) -> Self {
-        let bytes = read_file(&directory.path().join("members")).unwrap_or_default();
+        Self::read_unlocked(directory.path())
+    }
+
+    pub(crate) fn read_unlocked(data_dir: &Path) -> Self {
+        let bytes = read_file(&data_dir.join("members")).unwrap_or_default();
         Self::decode(&bytes).unwrap_or_default()
     }
 

@@ -92,7 +92,7 @@ impl Sources {
         }
         let problems = match Layers::read(self.flags, file.as_deref()) {
             Ok(layers) => {
-                let problems = check::problems(&layers);
+                let problems = check::run(&layers, None, None).problems;
                 problems.iter().map(|it| shown::redacted(&layers, &it.message)).collect()
             }
             Err(failure) => vec![failure.message],

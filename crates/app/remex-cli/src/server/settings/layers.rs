@@ -22,7 +22,8 @@ use crate::terminal::exit::{Exit, Failure};
 pub(crate) const JOIN_TOKEN_VARIABLE: &str = "REMEX_JOIN_TOKEN";
 
 /// Environment variables that are not settings of a server.
-const OTHER_VARIABLES: [&str; 7] = [
+const OTHER_VARIABLES: [&str; 8] = [
+    "REMEX_ADOPT",
     "REMEX_CONFIG",
     "REMEX_CONTEXT",
     "REMEX_ENDPOINTS",

@@ -11,7 +11,7 @@ use remex_model::{Limits, SettingId};
 use super::layers::Layers;
 use super::security::SecuritySettings;
 use super::{definitions as setting, ports};
-use crate::server::etcd::EtcdSettings;
+use crate::server::etcd::{ClientAddress, EtcdSettings};
 use crate::server::logs::{LogFilter, LogFormat};
 use crate::terminal::exit::Failure;
 
@@ -98,6 +98,19 @@ impl Server {
             etcd: None,
         };
         layers.invalid().next().map_or(Ok(server), Err)
+    }
+
+    /// Adds the settings of `remex as etcd`. The options of `remex serve` can replace its first addresses.
+    pub(crate) fn add_etcd(&mut self, mut etcd: EtcdSettings) {
+        self.node.name.clone_from(&etcd.name);
+        self.advertise = self.advertise.take().or(etcd.advertised_socket.take());
+        if let Some(first) = etcd.clients.iter_mut().find(|url| url.address.tcp().is_some()) {
+            first.address = ClientAddress::Tcp(self.listen);
+        }
+        if let Some(first) = etcd.peers.first_mut() {
+            first.address = self.node.peer_listen;
+        }
+        self.etcd = Some(etcd);
     }
 }
 

@@ -6,14 +6,26 @@ use remex_dialects::GoFlagKind;
 use remex_input::text::{self, explain_syntax};
 use yaml_rust2::Yaml;
 
-use super::given::Given;
+use super::given::{CLIENT_NAMES, DISCOVERY_SECTION, Given};
+use super::table::Support;
 use super::{table, yaml};
 
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
 
-/// The sections of the file, each with the prefix of its options.
-const SECTIONS: [(&str, &str); 2] =
-    [("client-transport-security", ""), ("peer-transport-security", "peer-")];
+const SECTIONS: [&str; 2] = ["client-transport-security", "peer-transport-security"];
+
+/// The keys of the two sections, with the option for each section. Outside of the sections, etcd ignores these options.
+const SECTION_KEYS: [(&str, [&str; 2]); 9] = [
+    ("cert-file", ["cert-file", "peer-cert-file"]),
+    ("key-file", ["key-file", "peer-key-file"]),
+    ("client-cert-file", ["client-cert-file", "peer-client-cert-file"]),
+    ("client-key-file", ["client-key-file", "peer-client-key-file"]),
+    ("client-cert-auth", ["client-cert-auth", "peer-client-cert-auth"]),
+    ("trusted-ca-file", ["trusted-ca-file", "peer-trusted-ca-file"]),
+    ("auto-tls", ["auto-tls", "peer-auto-tls"]),
+    ("allowed-cn", [CLIENT_NAMES, "peer-cert-allowed-cn"]),
+    ("allowed-hostname", ["client-cert-allowed-hostname", "peer-cert-allowed-hostname"]),
+];
 
 /// Reads the file. As in etcd, an unknown key is no error, and letter case does not matter.
 pub(super) fn read(path: &Path) -> Result<Given, String> {
@@ -27,30 +39,16 @@ fn parse(text: &str) -> Result<Given, String> {
         .map_err(|error| format!("{error}{}", explain_syntax(text, error.marker().line())))?;
     let (mut given, mut unknown) = (Given::default(), Vec::new());
     for (key, value) in entries(&document)? {
-        let Some((section, prefix)) = SECTIONS.into_iter().find(|(name, _)| *name == key) else {
-            if value.is_hash() && table::find(&key).is_none() && key.contains("secur") {
-                given.remarks.push(describe_ignored(&key));
-            } else if !set(&mut given, &key, value)? {
-                unknown.push(key);
-            }
-            continue;
-        };
-        for (key, value) in entries(value).map_err(|why| format!("{section}: {why}"))? {
-            let name = match (prefix, key.starts_with("allowed-")) {
-                ("", true) => format!("client-cert-{key}"),
-                (_, true) => format!("{prefix}cert-{key}"),
-                (_, false) => format!("{prefix}{key}"),
-            };
-            let is_off = matches!(&*scalar(value).unwrap_or_default(), "" | "false");
-            if !set(&mut given, &name, value)? && !is_off {
-                // etcd has this key only in the file, and restricts the clients with it.
-                if key == "allowed-cn" {
-                    return Err(format!(
-                        "Remex does not support {key} in {section}; use allowed-hostname"
-                    ));
-                }
-                given.remarks.push(describe_ignored(&format!("{key} in {section}")));
-            }
+        if let Some(side) = SECTIONS.iter().position(|section| *section == key) {
+            read_section(&mut given, side, value).map_err(|why| format!("{key}: {why}"))?;
+        } else if key == DISCOVERY_SECTION {
+            given
+                .values
+                .extend(uses_discovery(value).then(|| (DISCOVERY_SECTION, "true".to_owned())));
+        } else if is_misplaced(&key, value) {
+            given.remarks.extend(is_set(value).then(|| describe_ignored(&key)));
+        } else if matches!(&*key, "version" | "check") || !set(&mut given, &key, value)? {
+            unknown.push(key);
         }
     }
     if !unknown.is_empty() {
@@ -60,16 +58,53 @@ fn parse(text: &str) -> Result<Given, String> {
     Ok(given)
 }
 
+/// Reads the section at the position `side` of [`SECTIONS`].
+fn read_section(given: &mut Given, side: usize, section: &Yaml) -> Result<(), String> {
+    for (key, value) in entries(section)?.into_iter().filter(|(_, value)| is_set(value)) {
+        match SECTION_KEYS.iter().find(|(known, _)| *known == key).map(|(_, names)| names[side]) {
+            Some(CLIENT_NAMES) => {
+                let names = scalar(value).ok_or("the value of allowed-cn is no list")?;
+                given.values.insert(CLIENT_NAMES, names);
+            }
+            Some(name) => _ = set(given, name, value)?,
+            // Remex never does this verification.
+            None if key == "skip-client-san-verification" => {}
+            None => given.remarks.push(describe_ignored(&format!("{key} in {}", SECTIONS[side]))),
+        }
+    }
+    Ok(())
+}
+
+/// Returns whether a key outside of the sections is meant to protect the node, although etcd does not read it there.
+fn is_misplaced(key: &str, value: &Yaml) -> bool {
+    SECTION_KEYS.iter().any(|(_, names)| names.contains(&key))
+        || key.ends_with("crl-file")
+        || value.is_hash() && key.contains("secur")
+}
+
+/// Generated files have the section for discovery also without a token and endpoints.
+fn uses_discovery(section: &Yaml) -> bool {
+    let Ok(entries) = entries(section) else { return is_set(section) };
+    entries.iter().any(|(key, value)| match value {
+        Yaml::Hash(_) => uses_discovery(value),
+        _ => (key.ends_with("token") || key.ends_with("endpoints")) && is_set(value),
+    })
+}
+
+fn is_set(value: &Yaml) -> bool {
+    !value.is_null() && !matches!(scalar(value).as_deref(), Some("" | "false"))
+}
+
 /// Returns the warning for an unknown key that was meant to protect the node.
 fn describe_ignored(key: &str) -> String {
-    format!("the key {key} is unknown and protects nothing; etcd ignores it too")
+    format!("the key {key} is unknown in this place and protects nothing; etcd ignores it too")
 }
 
 fn entries(yaml: &Yaml) -> Result<Vec<(String, &Yaml)>, String> {
     let entries = match yaml {
         Yaml::Null => Some(Vec::new()),
         Yaml::Hash(map) => {
-            map.iter().map(|(key, value)| Some((key.as_str()?.to_lowercase(), value))).collect()
+            map.iter().map(|(key, value)| Some((scalar(key)?.to_lowercase(), value))).collect()
         }
         _ => None,
     };
@@ -84,6 +119,7 @@ fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
     let is_numeric = row.kind != GoFlagKind::Text || !unit.is_empty();
     let text = match (value, value.as_f64()) {
         (Yaml::Null, _) => return Ok(true),
+        (Yaml::Hash(_), _) if row.support == Support::Ignored => return Ok(true),
         (Yaml::Integer(number), _) => format!("{number}{unit}"),
         (_, Some(number)) if is_numeric => format!("{number}{unit}"),
         _ => scalar(value)
@@ -91,8 +127,8 @@ fn set(given: &mut Given, name: &str, value: &Yaml) -> Result<bool, String> {
     };
     // The parser of etcd follows YAML 1.1, which has more words for a switch.
     let text = match &*text.to_lowercase() {
-        "yes" | "on" if row.kind == GoFlagKind::Switch => "true",
-        "no" | "off" if row.kind == GoFlagKind::Switch => "false",
+        "y" | "yes" | "on" if row.kind == GoFlagKind::Switch => "true",
+        "n" | "no" | "off" if row.kind == GoFlagKind::Switch => "false",
         _ => &text,
     };
     given.set(name, row, text).map(|()| true)
@@ -150,6 +186,13 @@ mod tests {
             ("name: 1e3", "name", Some("1e3")),
             ("snapshot-count: 1000\nsnapshot-count: 5000", "snapshot-count", Some("5000")),
             ("client-transport-security: {Trusted-CA-File: a}", "trusted-ca-file", Some("a")),
+            ("client-transport-security: {allowed-cn: [a, b]}", CLIENT_NAMES, Some("a,b")),
+            ("name: a\nclient-transport-security: {name: b}", "name", Some("a")),
+            ("version: 3.5\n1: a\ncors: {}\nwal-dir: NULL", "wal-dir", None),
+            ("max-txn-ops: 1_000", "max-txn-ops", Some("1000")),
+            ("max-txn-ops: 010", "max-txn-ops", Some("8")),
+            ("discovery-config: {client: {endpoints: [a]}}", DISCOVERY_SECTION, Some("true")),
+            ("discovery-config: {token: '', client: {dial-timeout: 2}}", DISCOVERY_SECTION, None),
             (twice, "peer-auto-tls", None),
             (merged, "peer-cert-file", Some("a")),
             (merged, "peer-key-file", Some("b")),
@@ -163,6 +206,8 @@ mod tests {
         for text in [
             "peer-transport-security: {peer-client-cert-auth: true}",
             "client-transport-security: {ca-file: ca.crt}",
+            "trusted-ca-file: ca.crt",
+            "peer-transport-security: {crl-file: a}",
             "client_transport_security: {client-cert-auth: true}",
         ] {
             let Given { values, remarks } = parse(text).unwrap();
@@ -178,7 +223,7 @@ mod tests {
             "name: {a: b}",
             "max-txn-ops: many",
             "max-txn-ops: 1.5",
-            "client-transport-security: {allowed-cn: [a]}",
+            "client-transport-security: {allowed-cn: {a: b}}",
             &format!("a:\n{}", "- ".repeat(100)),
             &format!("a: &a {}\nb: [{}]", "a".repeat(10_000), "*a, ".repeat(500)),
         ] {

@@ -4,6 +4,12 @@ use std::collections::BTreeMap;
 
 use super::table::{self, Row, Support};
 
+/// The common names that clients may have. Only the configuration file has this value.
+pub(super) const CLIENT_NAMES: &str = "client-cert-allowed-cn";
+
+/// The section of the configuration file for discovery. It has a value if it turns discovery on.
+pub(super) const DISCOVERY_SECTION: &str = "discovery-config";
+
 /// The options that have a value.
 #[derive(Debug, Default)]
 pub(super) struct Given {
@@ -18,34 +24,37 @@ impl Given {
         Ok(())
     }
 
-    /// Fails for a refused option, and adds one note for all ignored options.
-    pub(super) fn check_support(&mut self) -> Result<(), String> {
-        let mut ignored = Vec::new();
-        for (name, value) in self.values.iter().filter(|(_, value)| !value.is_empty()) {
-            let name = match table::find(name) {
-                Some(_) => (*name).to_owned(),
-                None => format!("experimental-{name}"),
-            };
-            let Some((_, Row { support, text, .. })) = table::find(&name) else { continue };
-            match support {
-                Support::Refused if !matches!(&**value, "false" | "off") => {
-                    return Err(format!("Remex does not support --{name}. {text}"));
-                }
-                Support::Ignored => ignored.push(format!("--{name}")),
-                Support::Same | Support::Differs | Support::Refused => {}
-            }
-        }
-        if !ignored.is_empty() {
-            let names = ignored.join(", ");
-            self.remarks
-                .push(format!("Remex ignores {names}; to see why, run: remex as etcd --help"));
-        }
-        Ok(())
+    /// Returns the given options with this kind of support, as `--name`.
+    pub(super) fn options(&self, support: Support) -> impl Iterator<Item = (String, &'static Row)> {
+        self.values.iter().filter_map(move |(name, value)| {
+            let names = [(*name).to_owned(), format!("experimental-{name}")];
+            let (row, name) = names.iter().find_map(|name| Some((table::find(name)?.1, name)))?;
+            let is_off = support == Support::Refused && matches!(&**value, "false" | "off");
+            (row.support == support && !value.is_empty() && !is_off)
+                .then(|| (format!("--{name}"), row))
+        })
+    }
+
+    /// Returns an error message for each refused option.
+    pub(super) fn refusals(&self) -> impl Iterator<Item = String> {
+        let refused = self.options(Support::Refused);
+        refused.map(|(name, row)| format!("Remex does not support {name}. {}", row.text))
+    }
+
+    /// Returns one note for all ignored options.
+    pub(super) fn describe_ignored(&self) -> Option<String> {
+        let names: Vec<String> = self.options(Support::Ignored).map(|(name, _)| name).collect();
+        (!names.is_empty()).then(|| {
+            format!("Remex ignores {}; to see why, run: remex as etcd --help", names.join(", "))
+        })
     }
 
     /// Returns the value of an option, unless it is empty.
     pub(super) fn get(&self, name: &str) -> Option<&str> {
-        debug_assert!(table::find(name).is_some(), "the table has the option {name}");
+        debug_assert!(
+            table::find(name).is_some() || [CLIENT_NAMES, DISCOVERY_SECTION].contains(&name),
+            "the table has the option {name}"
+        );
         self.values.get(name).map(String::as_str).filter(|value| !value.is_empty())
     }
 

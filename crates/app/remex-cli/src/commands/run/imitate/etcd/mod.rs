@@ -1,8 +1,10 @@
 //! `remex as etcd`, which also runs if the program is called `etcd`.
 //!
 //! [`table`] lists the options. [`given`] and [`config_file`] read their values, and [`plan`] converts them to the settings of
-//! a node, with [`urls`] and [`tls`].
+//! a node, with [`urls`], [`cluster`] and [`tls`]. [`check`] reports on them instead of starting the node.
 
+mod check;
+mod cluster;
 mod config_file;
 mod given;
 mod plan;
@@ -15,14 +17,13 @@ mod yaml;
 use remex_dialects::OptionNames;
 
 use self::given::Given;
-use super::machine::ThisMachine;
 use super::serve_options::{self, ServeOptions};
 use crate::options::Globals;
-use crate::server::settings::{self, Flags};
+use crate::server::settings::Flags;
 use crate::server::{self, RunOptions};
 use crate::stop::Input;
 use crate::terminal::exit::Failure;
-use crate::terminal::output;
+use crate::terminal::{help, output};
 
 /// The options of a node that joins an existing cluster.
 const JOINING: &str = "an empty --data-dir (and --wal-dir), --initial-cluster-state existing, and \
@@ -61,7 +62,9 @@ const OPTION_NAMES: OptionNames = OptionNames::new(&[
 pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> {
     let has_option = |name: &str| table::find(name).is_some();
     if super::asks_for_help(&words) {
-        return output::write((table::help() + &serve_options::help(has_option)).as_bytes());
+        return output::write(
+            help::fitted(&(table::help() + &serve_options::help(has_option))).as_bytes(),
+        );
     }
     let (words, options) = ServeOptions::take(words, has_option)?;
     let variables = std::env::vars_os()
@@ -72,9 +75,15 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
     if given.is_on("version") {
         return output::write(version().as_bytes());
     }
-    let (mut plan, etcd) = plan::of(&given).map_err(Failure::usage)?;
-    let is_list = |name: &str| settings::find(name).is_some_and(|setting| setting.is_list());
-    plan.add_options(&options.flags.0, is_list, &ThisMachine);
+    if given.is_on("check") {
+        return check::run(given, &options, globals);
+    }
+    if let Some(refusal) = given.refusals().next() {
+        return Err(Failure::usage(refusal));
+    }
+    let (mut plan, etcd, adoption) =
+        plan::with_options(&given, &options.flags).map_err(Failure::usage)?;
+    plan.remarks.extend(given.describe_ignored());
     let run = RunOptions {
         config: options.config,
         input: if options.exit_with_parent { Input::EndStops } else { Input::Ignored },
@@ -84,6 +93,7 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
         greeting: Some(String::new()),
         background: None,
         etcd: Some(etcd),
+        adoption,
     };
     server::run(Flags(plan.settings), run, globals).map_err(|failure| {
         let words = failure.message.split([' ', ',', ';']);

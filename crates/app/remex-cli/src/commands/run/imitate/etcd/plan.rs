@@ -3,16 +3,20 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use remex::{SpaceOptions, offline};
+use remex::{Config, SpaceOptions, offline};
 use remex_dialects::Plan;
 use remex_input::time::duration;
 use remex_model::SettingId;
 use remex_tls::Subject;
 
+use super::cluster;
 use super::given::Given;
 use super::tls::{self, Side};
-use super::urls::{Url, resolve_all};
+use super::urls::{self, Url, resolve_all, resolve_clients};
+use crate::commands::run::imitate::machine::ThisMachine;
+use crate::server::adopt::{self, Adoption};
 use crate::server::etcd::EtcdSettings;
+use crate::server::settings::{self, Flags};
 
 /// The quota that etcd uses for the value 0.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
@@ -20,34 +24,71 @@ const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
 /// In the mode `revision`, a pause of the writes for this time drops older revisions.
 const REVISION_MODE_AGE: Duration = Duration::from_secs(5);
 
+/// The limit of the membership for the name of a member.
+const NAME_BYTES_MAX: usize = 255;
+
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-pub(super) fn of(given: &Given) -> Result<(Plan, EtcdSettings), String> {
+/// The settings of `remex serve`, the additional ones, and the directory of etcd that the node takes over.
+type Planned = (Plan, EtcdSettings, Option<Adoption>);
+
+/// Returns the settings for the options of etcd, and for those of `remex serve` that follow them.
+pub(super) fn with_options(given: &Given, flags: &Flags) -> Result<Planned, String> {
+    let (mut plan, mut etcd, adoption) = of(given)?;
+    let advertised = plan.setting("peer-advertise").map(str::to_owned);
+    let is_list = |name: &str| settings::find(name).is_some_and(|setting| setting.is_list());
+    plan.add_options(&flags.0, is_list, &ThisMachine);
+    etcd.keeps_peer_address &= plan.setting("peer-advertise") == advertised.as_deref();
+    Ok((plan, etcd, adoption))
+}
+
+fn of(given: &Given) -> Result<Planned, String> {
     let mut plan = Plan { remarks: given.remarks.clone(), ..Plan::default() };
-    let name = given.get("name").unwrap_or("default");
-    let data_dir = given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned);
-    let is_member = offline::is_member(Path::new(&data_dir));
-    plan.set("name", name).set("data-dir", &data_dir);
-    if let Some(directory) = given.get("wal-dir") {
-        let [wal, data] = [directory, &data_dir].map(|path| resolve_links(Path::new(path)));
-        if wal != data && wal.starts_with(data) {
-            plan.remarks.push(format!(
-                "--wal-dir has no effect inside the data directory, where the log has the folder {data_dir}/log"
-            ));
-        } else {
-            plan.set("log-dir", directory);
-        }
+    let name = given.get("name").unwrap_or("default").trim_end_matches('\r');
+    if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
+        return Err(format!(
+            "--name has more than {NAME_BYTES_MAX} bytes or a control character; choose another name"
+        ));
     }
-    let files = tls::files(given).chain(given.get("config-file")).map(str::to_owned).collect();
-    let mut etcd = EtcdSettings { api: api(given)?, files, ..EtcdSettings::default() };
+    let mut etcd = EtcdSettings { api: api(given)?, ..EtcdSettings::default() };
+    let data_dir = given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned);
+    let adoption = directories(given, Path::new(&data_dir), &mut plan);
+    etcd.is_adopted = adoption.is_some();
+    let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
+    etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
     clients(given, &mut plan, &mut etcd)?;
     let listening = peers(given, &mut plan, &mut etcd)?;
-    cluster(given, name, &listening, is_member, &mut plan)?;
+    cluster::plan(given, name, &listening, is_member, &mut plan)?;
+    etcd.keeps_peer_address =
+        given.get("initial-advertise-peer-urls").is_none() && listening.port != 0;
     limits(given, &mut plan);
     etcd.space = auto_compaction(given, &mut plan)?;
     etcd.space.quota_bytes = etcd.api.quota_bytes;
     log(given, &mut plan);
-    Ok((plan, etcd))
+    Ok((plan, etcd, adoption))
+}
+
+/// Chooses the directories for data and log. Beside the data of etcd, the node has its own folders.
+fn directories(given: &Given, data_dir: &Path, plan: &mut Plan) -> Option<Adoption> {
+    let wal_dir = given.get("wal-dir").map(Path::new);
+    let adoption = Adoption::find(data_dir, wal_dir, given.is_on("adopt"));
+    let own = |directory: &Path| match adoption {
+        Some(_) => directory.join(adopt::FOLDER).display().to_string(),
+        None => directory.display().to_string(),
+    };
+    plan.set("data-dir", own(data_dir));
+    if let Some(wal_dir) = wal_dir {
+        let [wal, data] = [wal_dir, data_dir].map(resolve_links);
+        if wal != data && wal.starts_with(data) {
+            plan.remarks.push(format!(
+                "--wal-dir has no effect inside the data directory, where the log has the folder {}/log",
+                own(data_dir)
+            ));
+        } else {
+            plan.set("log-dir", own(wal_dir));
+        }
+    }
+    adoption
 }
 
 /// Returns the absolute path without symbolic links, even if its end does not exist yet.
@@ -59,18 +100,30 @@ fn resolve_links(path: &Path) -> PathBuf {
 }
 
 fn clients(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<(), String> {
-    let mut urls = Url::list(given, "listen-client-urls", Some("http://localhost:2379"))?;
-    urls.extend(Url::list(given, "listen-client-http-urls", None)?);
-    etcd.clients = resolve_all(&urls)?;
-    etcd.monitoring = resolve_all(&Url::list(given, "listen-metrics-urls", None)?)?;
+    let mut listening: Vec<&str> = given.list("listen-client-urls").collect();
+    if listening.is_empty() {
+        listening.push("http://localhost:2379");
+    }
+    let resolve = |option| resolve_clients(option, given.list(option));
+    etcd.clients = resolve_clients("listen-client-urls", listening.iter().copied())?;
+    etcd.clients.extend(resolve("listen-client-http-urls")?);
+    etcd.monitoring = resolve("listen-metrics-urls")?;
     let encrypted = etcd.monitoring.iter().filter(|url| !url.is_plain);
-    let all: Vec<_> = etcd.clients.iter().chain(encrypted).copied().collect();
+    let all: Vec<_> = etcd.clients.iter().chain(encrypted).cloned().collect();
     etcd.client_tls = tls::of(given, Side::Client, &all, &mut plan.remarks)?;
-    plan.set("listen", etcd.clients[0].address.to_string());
+    // With only Unix sockets, the setting opens no port, and must not overlap with another address.
+    let first = etcd.clients.iter().find_map(|url| url.address.tcp());
+    plan.set("listen", first.map_or_else(|| "127.0.0.1:0".to_owned(), |it| it.to_string()));
 
-    let urls = [Url::list(given, "advertise-client-urls", None)?, urls].concat();
-    if urls[0].port != 0 {
-        plan.set("advertise", urls[0].reachable().to_string());
+    let texts = given.list("advertise-client-urls").chain(listening);
+    let texts: Vec<&str> = texts.chain(given.list("listen-client-http-urls")).collect();
+    let (sockets, others): (Vec<&str>, Vec<&str>) =
+        texts.iter().partition(|text| urls::socket(text).is_some());
+    let urls = others.iter().map(|text| Url::parse("advertise-client-urls", text));
+    let urls: Vec<Url> = urls.collect::<Result<_, _>>()?;
+    match urls.first().filter(|url| url.port != 0 && others.first() == texts.first()) {
+        Some(url) => _ = plan.set("advertise", url.reachable().to_string()),
+        None => etcd.advertised_socket = sockets.first().map(|url| (*url).to_owned()),
     }
     let hosts = urls.iter().map(|url| url.reachable().bare_host().to_owned());
     let hosts = hosts.chain(given.list("host-whitelist").map(str::to_owned));
@@ -95,70 +148,6 @@ fn peers(given: &Given, plan: &mut Plan, etcd: &mut EtcdSettings) -> Result<Url,
     Ok(urls.swap_remove(0))
 }
 
-/// Decides whether the node creates a cluster or joins one, and which address it announces.
-fn cluster(
-    given: &Given,
-    name: &str,
-    listening: &Url,
-    is_member: bool,
-    plan: &mut Plan,
-) -> Result<(), String> {
-    let mut members: Vec<(&str, Url)> = Vec::new();
-    for entry in given.list("initial-cluster") {
-        // `etcdctl member add` prints no name for a member that has not started.
-        let (member, url) = entry.split_once('=').ok_or_else(|| {
-            format!("--initial-cluster has the entry {entry}; write it as NAME=URL")
-        })?;
-        members.push((member, Url::parse("initial-cluster", url)?));
-    }
-    let listed: Vec<&Url> = members.iter().filter(|it| it.0 == name).map(|it| &it.1).collect();
-    let advertised = Url::list(given, "initial-advertise-peer-urls", None)?;
-    let own = advertised.first().or(listed.first().copied()).unwrap_or(listening);
-    let is_existing = match given.get("initial-cluster-state") {
-        None | Some("new") => false,
-        Some("existing") => true,
-        Some(other) => {
-            return Err(format!("--initial-cluster-state is {other}; use new or existing"));
-        }
-    };
-    let is_own =
-        |url: &&Url| *url == own || url.resolve().is_some_and(|it| Some(it) == own.resolve());
-    if !is_member && !members.is_empty() && !listed.iter().any(is_own) {
-        return Err(format!(
-            "--initial-cluster has no entry {name}={own}; add it, or correct --name or \
-             --initial-advertise-peer-urls"
-        ));
-    }
-    if !is_member && members.iter().any(|(_, url)| url.is_plain != listening.is_plain) {
-        return Err(format!(
-            "--initial-cluster has another scheme than {listening}; all members must use \
-             http://, or all https://"
-        ));
-    }
-    if own.port != 0 {
-        plan.set("peer-advertise", own.reachable().authority());
-    }
-    let is_first = |position: usize, member: &str| {
-        member.is_empty() || members[..position].iter().all(|(other, _)| *other != member)
-    };
-    let others = members.iter().enumerate().filter(|(at, it)| it.0 != name && is_first(*at, it.0));
-    let mut join: Vec<String> = others.map(|(_, (_, url))| url.authority()).collect();
-    if join.is_empty() {
-        return match is_existing && !is_member {
-            true => Err("--initial-cluster-state is existing, but --initial-cluster has no other \
-                member; use the variables that `etcdctl member add` has printed"
-                .to_owned()),
-            false => Ok(()),
-        };
-    }
-    join.push(own.reachable().authority());
-    plan.set("join", join.join(","));
-    if !is_existing && !is_member {
-        plan.switch_on("first-start");
-    }
-    Ok(())
-}
-
 fn limits(given: &Given, plan: &mut Plan) {
     let within = |setting: SettingId, value: u64| {
         value.clamp(*setting.range().start(), *setting.range().end()).to_string()
@@ -173,6 +162,10 @@ fn limits(given: &Given, plan: &mut Plan) {
     }
     if let Some(count) = given.number("max-txn-ops").filter(|count| *count > 0) {
         plan.set("max-txn-ops", within(SettingId::TRANSACTION_OPERATIONS, count));
+    }
+    let heartbeat_ms = given.number("heartbeat-interval").unwrap_or_default();
+    if heartbeat_ms >= Config::new("").peer_timeout_ms {
+        plan.set("peer-timeout", format!("{}ms", heartbeat_ms.saturating_mul(3)));
     }
     for (option, setting) in
         [("heartbeat-interval", "heartbeat"), ("election-timeout", "election-timeout")]
@@ -209,6 +202,7 @@ fn api(given: &Given) -> Result<remex_etcd::Options, String> {
         api.learners_max = usize::try_from(count).unwrap_or(usize::MAX);
     }
     api.checks_new_members = given.get("strict-reconfig-check") != Some("false");
+    api.has_public_members = true;
     Ok(api)
 }
 
@@ -237,7 +231,14 @@ fn auto_compaction(given: &Given, plan: &mut Plan) -> Result<SpaceOptions, Strin
 
 fn log(given: &Given, plan: &mut Plan) {
     if let Some(level) = given.get("log-level") {
-        plan.set("log-level", if matches!(level, "panic" | "fatal") { "error" } else { level });
+        plan.set(
+            "log-level",
+            match &*level.to_lowercase() {
+                "dpanic" | "panic" | "fatal" => "error",
+                "warning" => "warn",
+                _ => level,
+            },
+        );
     }
     if let Some(format) = given.get("log-format") {
         plan.set("log-format", if format == "console" { "text" } else { format });
@@ -251,14 +252,16 @@ mod tests {
     fn read(line: &str, variables: &[(&str, &str)]) -> Result<(Plan, EtcdSettings), String> {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         let variables = variables.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
-        of(&Given::read(&words, variables)?)
+        let mut given = Given::read(&words, variables)?;
+        given.refusals().next().map_or(Ok(()), Err)?;
+        given.remarks.extend(given.describe_ignored());
+        of(&given).map(|(plan, etcd, _)| (plan, etcd))
     }
 
     #[test]
     fn defaults_are_those_of_etcd() {
         let (plan, etcd) = read("", &[]).unwrap();
         for (name, value) in [
-            ("name", "default"),
             ("data-dir", "default.etcd"),
             ("listen", "127.0.0.1:2379"),
             ("advertise", "http://localhost:2379"),
@@ -267,7 +270,10 @@ mod tests {
         ] {
             assert_eq!(plan.setting(name), Some(value));
         }
-        assert_eq!((etcd.api, plan.remarks), (remex_etcd::Options::default(), Vec::new()));
+        assert_eq!(etcd.name.as_deref(), Some("default"));
+        let mut api = remex_etcd::Options::default();
+        api.has_public_members = true;
+        assert_eq!((etcd.api, plan.remarks), (api, Vec::new()));
     }
 
     #[test]
@@ -304,6 +310,52 @@ mod tests {
     }
 
     #[test]
+    fn unusual_values_of_etcd_are_accepted() {
+        for (line, setting, value) in [
+            ("--log-level FATAL", "log-level", Some("error")),
+            ("--log-level dpanic", "log-level", Some("error")),
+            ("--heartbeat-interval 6000", "peer-timeout", Some("18000ms")),
+            ("--name a --initial-cluster default=http://localhost:2380", "join", None),
+        ] {
+            assert_eq!(read(line, &[]).unwrap().0.setting(setting), value, "{line}");
+        }
+    }
+
+    #[test]
+    fn wildcard_replaces_single_addresses_with_its_port() {
+        let clients = |urls| read(&format!("--listen-client-urls {urls}"), &[]).unwrap().1.clients;
+        assert_eq!(clients("http://[::1]:1,http://0.0.0.0:1"), clients("http://[::]:1"));
+    }
+
+    #[test]
+    fn sockets_have_the_paths_that_etcd_gives_them() {
+        for (url, path, is_plain) in [
+            ("unix://etcd.socket:2379", "etcd.socket:2379", true),
+            ("unix://data/etcd.sock", "data/etcd.sock", true),
+            ("unixs:///data/localhost:2379", "/data/localhost:2379", false),
+        ] {
+            let (_, etcd) = read(&format!("--listen-client-urls {url} --auto-tls"), &[]).unwrap();
+            let [socket] = &etcd.clients[..] else { panic!("{etcd:?}") };
+            assert_eq!((&*socket.address.to_string(), socket.is_plain), (path, is_plain));
+            assert_eq!(etcd.advertised_socket.as_deref(), Some(url));
+        }
+    }
+
+    #[test]
+    fn file_replaces_all_variables_except_that_for_adoption() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let path = file.path().to_str().unwrap();
+        std::fs::write(path, "name: a").unwrap();
+        for adopt in ["ETCD_ADOPT", "REMEX_ADOPT"] {
+            let variables =
+                [("ETCD_MAX_TXN_OPS", "many"), (adopt, "1"), ("ETCD_CONFIG_FILE", path)];
+            let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
+            let given = Given::read(&["--check".to_owned()], variables.into_iter()).unwrap();
+            assert!(given.is_on("adopt") && given.is_on("check"), "{given:?}");
+        }
+    }
+
+    #[test]
     fn auto_compaction_has_two_modes() {
         for (mode, retention, seconds, revisions) in [
             ("periodic", "5m", Some(300), 0),
@@ -327,6 +379,8 @@ mod tests {
             ("--nmae a", "flag provided but not defined: -nmae"),
             ("--client-cert-auth false", "'false' is not a valid flag"),
             ("--force-new-cluster", "remex cluster recover"),
+            ("--discovery-srv example.test", "--discovery-srv for a new member"),
+            ("--listen-peer-urls unix://peer:1", "only over TCP"),
             ("--peer-crl-file a", "no revocation lists"),
             ("--listen-client-urls localhost:1", "expected http://HOST:PORT"),
             ("--initial-cluster a=http://localhost:1", "no entry default="),

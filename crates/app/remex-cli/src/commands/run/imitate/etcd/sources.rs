@@ -7,6 +7,9 @@ use remex_dialects::parse_go_flags;
 use super::given::Given;
 use super::{config_file, table};
 
+/// The variables that count beside a configuration file.
+const VARIABLES_BESIDE_FILE: [&str; 3] = ["ETCD_CONFIG_FILE", "ETCD_ADOPT", "REMEX_ADOPT"];
+
 impl Given {
     pub(super) fn read(
         words: &[String],
@@ -20,34 +23,34 @@ impl Given {
             ));
         }
         let mut given = Self { values, remarks: Vec::new() };
-        given.add_variables(variables)?;
         if given.is_on("version") {
             return Ok(given);
         }
-        if let Some(path) = given.get("config-file").map(str::to_owned) {
-            let has_others = given.values.len() > 1;
-            given = config_file::read(Path::new(&path))?;
-            if has_others {
-                given
-                    .remarks
-                    .push(format!("{path} replaces all other options and variables of etcd"));
-            }
-            given.values.insert("config-file", path);
+        let (first, others): (Vec<_>, Vec<_>) =
+            variables.partition(|(name, _)| VARIABLES_BESIDE_FILE.contains(&name.as_str()));
+        given.add_variables(first)?;
+        let Some(path) = given.get("config-file").map(str::to_owned) else {
+            return given.add_variables(others).map(|()| given);
+        };
+        let mut file = config_file::read(Path::new(&path))?;
+        let kept = ["config-file", "adopt", "check"];
+        file.values.extend(kept.into_iter().filter_map(|name| given.values.remove_entry(name)));
+        if !given.values.is_empty() || others.iter().any(|(name, _)| name.starts_with("ETCD_")) {
+            file.remarks.push(format!("{path} replaces all other options and variables of etcd"));
         }
-        given.check_support()?;
-        Ok(given)
+        Ok(file)
     }
 
-    fn add_variables(
-        &mut self,
-        variables: impl Iterator<Item = (String, String)>,
-    ) -> Result<(), String> {
+    fn add_variables(&mut self, variables: Vec<(String, String)>) -> Result<(), String> {
         let mut ignored = Vec::new();
-        for (variable, value) in variables.filter(|(_, value)| !value.is_empty()) {
-            let Some(name) = variable.strip_prefix("ETCD_") else { continue };
+        for (variable, value) in variables.into_iter().filter(|(_, value)| !value.is_empty()) {
+            let own = (variable == "REMEX_ADOPT").then_some("ADOPT");
+            let Some(name) = variable.strip_prefix("ETCD_").or(own) else { continue };
             // Container images use `ETCD_VERSION` for the number of their version.
             match table::find(&name.to_lowercase().replace('_', "-")) {
-                Some((name, row)) if name != "version" && !self.values.contains_key(name) => {
+                Some((name, row))
+                    if !matches!(name, "version" | "check") && !self.values.contains_key(name) =>
+                {
                     let value = remex_input::variable::unquoted(&value);
                     self.set(name, row, value).map_err(|why| format!("{variable}: {why}"))?;
                 }

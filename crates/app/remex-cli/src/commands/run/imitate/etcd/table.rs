@@ -2,10 +2,12 @@
 
 use remex_dialects::GoFlagKind::{self, Int, Switch, Text, Uint};
 
-use self::Support::{Differs, Ignored, Refused, Same};
+use self::Support::{Added, Differs, Ignored, Refused, Same};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Support {
+    /// An option of Remex that etcd does not have.
+    Added,
     Same,
     Differs,
     /// Accepted with a note.
@@ -31,21 +33,24 @@ const fn row(support: Support, kind: GoFlagKind, names: &'static str, text: &'st
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    row(Same, Text, "name", "Name of the member. The default is `default`."),
-    row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory of etcd is refused, and must be imported."),
+    row(Added, Switch, "check", "Reports what will differ from etcd and what would stop the start, and exits. Changes nothing, so etcd may be running."),
+    row(Added, Switch, "adopt", "Takes over the data of etcd in the data directory, and leaves its files untouched. Also `ETCD_ADOPT` or `REMEX_ADOPT`."),
+    row(Differs, Text, "name", "Name of the member, with at most 255 bytes. The default is `default`. A restart can change it, but not to the name of another member. Without the option, a member keeps its name."),
+    row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory with data of etcd needs `--adopt`. Files of other programs stay untouched."),
     row(Differs, Text, "wal-dir", "Separate directory for the log. Inside the data directory, it has no effect."),
-    row(Same, Text, "config-file", "YAML file that replaces all other options of etcd and their variables."),
+    row(Differs, Text, "config-file", "YAML file that replaces all other options of etcd and their variables. Unlike in etcd, an empty file is refused."),
     row(Same, Switch, "version", "Prints the version of etcd that Remex imitates."),
-    row(Same, Text, "listen-client-urls", "URLs for clients. The default is `http://localhost:2379`. Unix sockets are refused."),
+    row(Same, Text, "listen-client-urls", "URLs for clients: `http://`, `https://`, or a socket as `unix://` or `unixs://`. The default is `http://localhost:2379`."),
     row(Differs, Text, "listen-client-http-urls", "More URLs for clients. They also serve gRPC."),
-    row(Differs, Text, "advertise-client-urls", "The list of members has only the first URL. The default is the first URL for clients."),
-    row(Differs, Text, "listen-peer-urls", "URLs for other members, all with the same scheme. The default is `http://localhost:2380`. The members of etcd cannot connect."),
-    row(Differs, Text, "initial-advertise-peer-urls", "Other members use only the first URL. A new URL takes effect at the next start."),
+    row(Differs, Text, "advertise-client-urls", "The list of members has only the first URL, with `localhost` in place of `0.0.0.0`. The default is the first URL for clients."),
+    row(Differs, Text, "listen-peer-urls", "URLs for other members, all with `http://` or all with `https://`. The default is `http://localhost:2380`. The members of etcd cannot connect."),
+    row(Differs, Text, "initial-advertise-peer-urls", "Other members use only the first URL. Unlike in etcd, a new URL takes effect at the next start. The stored URL stays if the option is missing, or unchanged since `--adopt`."),
     row(Same, Text, "listen-metrics-urls", "URLs with only `/metrics`, `/health`, `/livez` and `/readyz`, which need no user."),
-    row(Same, Text, "initial-cluster", "Members as `NAME=URL`. A majority of them creates the cluster, and the others can start later."),
+    row(Differs, Text, "initial-cluster", "Members as `NAME=URL`, all with the same scheme. A majority of them creates the cluster. At a restart, the node also searches there for moved members and for a second cluster."),
     row(Differs, Text, "initial-cluster-state", "`new` or `existing`. With `existing`, a node also joins without `etcdctl member add`."),
+    row(Differs, Text, "discovery discovery-srv discovery-token discovery-endpoints", "Ignored if the member has data, as in etcd. Refused for a new member, like `discovery-config` in the file: list the members in `--initial-cluster`."),
     row(Differs, Switch, "strict-reconfig-check", "With `false`, members can be added while others do not run. A change that would lose the quorum is always refused."),
-    row(Same, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1."),
+    row(Differs, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1. Only the member that receives `etcdctl member add` checks it, and a restart does not."),
     row(Differs, Uint, "heartbeat-interval election-timeout", "In milliseconds. The defaults are 100 and 750."),
     row(Differs, Int, "quota-backend-bytes", "Size of the current keys and values at which the alarm `NOSPACE` is raised. 0 means 2 GiB. Without the option, there is no quota."),
     row(Differs, Uint, "max-request-bytes", "Limit of a new cluster, up to the maximum of Remex. Values have their own limit. `remex settings` changes it later."),
@@ -53,18 +58,18 @@ const ROWS: &[Row] = &[
     row(Differs, Text, "auto-compaction-mode auto-compaction-retention", "The member drops its history after this time, or beyond this number of revisions. Give all members the same values. Without them, the history is limited in age and size."),
     row(Differs, Text, "watch-progress-notify-interval experimental-watch-progress-notify-interval", "The default is `5s`, and the minimum `100ms`."),
     row(Differs, Text, "auth-token", "`simple`, or `jwt` with its options. Only `ttl` counts, because all members accept the tokens of Remex."),
-    row(Same, Uint, "auth-token-ttl", "Seconds after which an unused token expires. The default is 300."),
-    row(Same, Text, "cert-file key-file peer-cert-file peer-key-file", "Certificate and key for `https://` URLs. The node reloads the files when they change."),
-    row(Same, Text, "trusted-ca-file", "Clients need a certificate of these CAs."),
+    row(Differs, Uint, "auth-token-ttl", "Seconds after which an unused token expires, or up to a quarter later. The default is 300. Tokens survive a restart."),
+    row(Differs, Text, "cert-file key-file peer-cert-file peer-key-file", "Certificate and key for URLs with TLS, reloaded every second. A key of type ECDSA P-521, or RSA outside of 2048 to 4096 bits, is refused at the start."),
+    row(Differs, Text, "trusted-ca-file", "Clients need a certificate of these CAs. Its chain must not use ECDSA with P-521 or SHA-512, RSA below 2048 bits, or SHA-1. The file is reloaded, and a connection ends when its certificate expires."),
     row(Differs, Switch, "client-cert-auth", "The common name of a client is its user. Needs `--trusted-ca-file`."),
     row(Differs, Text, "peer-trusted-ca-file", "Members need a certificate of these CAs. Its hosts are not compared with their addresses. Required with `--peer-cert-file`."),
     row(Differs, Switch, "peer-client-cert-auth", "Needs `--peer-trusted-ca-file`, which has the same effect."),
     row(Same, Text, "peer-cert-allowed-cn", "Members need a certificate with one of these common names."),
     row(Same, Text, "client-cert-allowed-hostname peer-cert-allowed-hostname", "The other end needs a certificate for one of these hosts."),
-    row(Differs, Switch, "auto-tls peer-auto-tls", "Encrypts without verifying anyone. The certificates are in `tls/self-signed` in the data directory."),
+    row(Differs, Switch, "auto-tls peer-auto-tls", "Encrypts without verifying anyone. The node creates its own certificates in the folder `tls/self-signed`, and does not use those of etcd."),
     row(Same, Text, "tls-min-version", "`TLS1.2` or `TLS1.3`."),
     row(Differs, Text, "host-whitelist", "More host names that requests over loopback may use. `*` has no effect."),
-    row(Same, Text, "log-level", "`debug`, `info`, `warn`, `error`, `panic` or `fatal`."),
+    row(Differs, Text, "log-level", "`debug`, `info`, `warn` or `error`. The levels `dpanic`, `panic` and `fatal` mean `error`."),
     row(Differs, Text, "log-format", "`json` or `console`, which is the default. The fields are those of Remex."),
 
     row(Ignored, Switch, "unsafe-no-fsync", "Remex always syncs its log."),
@@ -75,13 +80,13 @@ const ROWS: &[Row] = &[
     row(Ignored, Switch, "experimental-initial-corrupt-check experimental-compact-hash-check-enabled", "Remex always verifies the checksums of its data."),
     row(Ignored, Text, "corrupt-check-time experimental-corrupt-check-time compact-hash-check-time experimental-compact-hash-check-time", "The members always compare hashes of their states, which they exchange every second."),
     row(Ignored, Text, "feature-gates", "Remex has none of these switches."),
-    row(Ignored, Switch, "pre-vote initial-election-tick-advance experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address", "These options tune the implementation of etcd."),
+    row(Ignored, Switch, "pre-vote initial-election-tick-advance experimental-enable-lease-checkpoint experimental-enable-lease-checkpoint-persist experimental-txn-mode-write-with-shared-buffer experimental-stop-grpc-service-on-defrag memory-mlock experimental-memory-mlock socket-reuse-port socket-reuse-address experimental-set-member-localaddr", "These options tune the implementation of etcd."),
     row(Ignored, Text, "grpc-keepalive-min-time grpc-keepalive-interval grpc-keepalive-timeout max-concurrent-streams raft-read-timeout raft-write-timeout downgrade-check-time experimental-downgrade-check-time warning-apply-duration experimental-warning-apply-duration warning-unary-request-duration experimental-warning-unary-request-duration experimental-wait-cluster-ready-timeout", "Remex has its own timeouts and limits for connections."),
     row(Ignored, Switch, "enable-grpc-gateway", "The gateway always runs, with the same permissions as gRPC."),
     row(Ignored, Switch, "enable-v2", "Remex has only version 3 of the API."),
     row(Ignored, Text, "v2-deprecation experimental-enable-v2v3 proxy-failure-wait proxy-refresh-interval proxy-dial-timeout proxy-write-timeout proxy-read-timeout", "These options belong to version 2 of the API."),
     row(Ignored, Text, "cors", "Web pages of other origins never get access."),
-    row(Ignored, Text, "bcrypt-cost", "Remex has its own hash for passwords."),
+    row(Ignored, Text, "bcrypt-cost", "The cost is always 10."),
     row(Ignored, Text, "cipher-suites tls-max-version", "Remex offers TLS 1.3, and TLS 1.2 with ECDHE and AES-GCM or ChaCha20."),
     row(Ignored, Text, "client-cert-file client-key-file", "The node never connects to its own client port."),
     row(Ignored, Text, "self-signed-cert-validity", "These certificates are valid for ten years."),
@@ -91,7 +96,6 @@ const ROWS: &[Row] = &[
     row(Ignored, Text, "discovery-fallback discovery-proxy discovery-srv-name discovery-dial-timeout discovery-request-timeout discovery-keepalive-time discovery-keepalive-timeout discovery-cert discovery-key discovery-cacert discovery-user discovery-password", "Remex has no discovery."),
     row(Ignored, Switch, "discovery-insecure-transport discovery-insecure-skip-tls-verify", "Remex has no discovery."),
 
-    row(Refused, Text, "discovery discovery-srv discovery-token discovery-endpoints", "List the members in `--initial-cluster`."),
     row(Refused, Switch, "force-new-cluster", "To continue with the data of one member, see `remex cluster recover --help`."),
     row(Refused, Text, "client-crl-file peer-crl-file", "Remex reads no revocation lists. Replace the CA, or use certificates that expire soon."),
     row(Refused, Text, "peer-client-cert-file peer-client-key-file", "Use `--peer-cert-file` with a certificate for servers and clients."),
@@ -120,7 +124,7 @@ pub(super) fn help() -> String {
 impl Row {
     fn meaning(&self) -> String {
         match self.support {
-            Same | Differs => self.text.to_owned(),
+            Added | Same | Differs => self.text.to_owned(),
             Ignored => format!("Ignored. {}", self.text),
             Refused => format!("Refused. {}", self.text),
         }
@@ -136,6 +140,7 @@ mod tests {
         let rows = ROWS.iter().map(|row| {
             let names: Vec<_> = row.names.split(' ').map(|name| format!("`--{name}`")).collect();
             let support = match row.support {
+                Added => "added",
                 Same => "same",
                 Differs => "differs",
                 Ignored | Refused => "absent",

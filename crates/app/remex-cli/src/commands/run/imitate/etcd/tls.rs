@@ -1,10 +1,11 @@
 //! Converts the options of etcd for TLS.
 
+use std::fmt::Display;
 use std::path::PathBuf;
 
 use remex_tls::ForeignRules;
 
-use super::given::Given;
+use super::given::{CLIENT_NAMES, Given};
 use crate::server::etcd::{ListenUrl, PortTls};
 
 /// The options that name a file for TLS, without the prefix `peer-`.
@@ -16,22 +17,16 @@ pub(super) enum Side {
     Peer,
 }
 
-/// Returns the files that the options for TLS name.
-pub(super) fn files(given: &Given) -> impl Iterator<Item = &str> {
-    let options = FILES.into_iter().flat_map(|name| [name.to_owned(), format!("peer-{name}")]);
-    options.filter_map(|option| given.get(&option))
-}
-
 /// Returns the TLS of one side, if one of its URLs needs it. As in etcd, the scheme of a URL decides.
 pub(super) fn of(
     given: &Given,
     side: Side,
-    urls: &[ListenUrl],
+    urls: &[ListenUrl<impl Display>],
     remarks: &mut Vec<String>,
 ) -> Result<Option<PortTls>, String> {
-    let (prefix, hosts) = match side {
-        Side::Client => ("", "client-cert-allowed-hostname"),
-        Side::Peer => ("peer-", "peer-cert-allowed-hostname"),
+    let (prefix, names, hosts) = match side {
+        Side::Client => ("", CLIENT_NAMES, "client-cert-allowed-hostname"),
+        Side::Peer => ("peer-", "peer-cert-allowed-cn", "peer-cert-allowed-hostname"),
     };
     let [cert, key, trusted] =
         FILES.map(|name| given.get(&format!("{prefix}{name}")).map(PathBuf::from));
@@ -41,7 +36,7 @@ pub(super) fn of(
         && (cert.is_some() || is_auto || authenticates)
     {
         remarks.push(format!(
-            "http://{} has no TLS, and accepts everyone without a certificate",
+            "{} accepts everyone without TLS and without a certificate",
             url.address
         ));
     }
@@ -53,16 +48,14 @@ pub(super) fn of(
         (None, None) if is_auto => None,
         _ => {
             return Err(format!(
-                "an https:// URL needs --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
+                "a URL with TLS needs --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
             ));
         }
     };
     let mut rules = ForeignRules::default();
     rules.names_users = side == Side::Client && authenticates;
     rules.allowed_hosts = given.list(hosts).map(str::to_owned).collect();
-    if side == Side::Peer {
-        rules.allowed_names = given.list("peer-cert-allowed-cn").map(str::to_owned).collect();
-    }
+    rules.allowed_names = given.list(names).map(str::to_owned).collect();
     rules.requires_tls13 = match given.get("tls-min-version") {
         None | Some("TLS1.2") => false,
         Some("TLS1.3") => true,
@@ -79,6 +72,12 @@ pub(super) fn of(
         return Err(
             "no CA has signed the certificates of --peer-auto-tls; use --peer-cert-file and \
             --peer-key-file, or leave --peer-trusted-ca-file out"
+                .to_owned(),
+        );
+    }
+    if identity.is_none() && trusted.is_some() {
+        remarks.push(
+            "clients need a certificate of --trusted-ca-file, which etcd ignores with --auto-tls"
                 .to_owned(),
         );
     }

@@ -1,12 +1,14 @@
 //! The URLs in the options of etcd.
 
 use std::fmt;
-use std::net::{IpAddr, SocketAddr, ToSocketAddrs};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 
 use remex_input::address::{Address, Scheme};
+use rustix::net::sockopt;
+use tokio::net::TcpSocket;
 
 use super::given::Given;
-use crate::server::etcd::ListenUrl;
+use crate::server::etcd::{ClientAddress, ListenUrl};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Url {
@@ -18,6 +20,11 @@ pub(super) struct Url {
 impl Url {
     pub(super) fn parse(option: &str, text: &str) -> Result<Self, String> {
         let invalid = |why: &str| format!("--{option} has the invalid URL {text}: {why}");
+        if socket(text).is_some() {
+            return Err(invalid(
+                "members connect only over TCP; use a URL such as http://localhost:2380",
+            ));
+        }
         // Go reads a missing host as all addresses.
         let complete = text.replacen("://:", "://0.0.0.0:", 1);
         let Address { scheme, host, port } =
@@ -67,17 +74,71 @@ impl fmt::Display for Url {
     }
 }
 
-/// Returns the addresses to listen on, each of them once.
+/// Reads `unix://PATH` or `unixs://PATH`. The path can be relative, and a port is a part of the file name.
+pub(super) fn socket(text: &str) -> Option<ListenUrl<ClientAddress>> {
+    let (scheme, rest) = text.split_once(':')?;
+    let is_plain = scheme.eq_ignore_ascii_case("unix");
+    let path = rest.strip_prefix("//").unwrap_or(rest);
+    let is_socket = (is_plain || scheme.eq_ignore_ascii_case("unixs")) && !path.is_empty();
+    is_socket.then(|| ListenUrl { address: ClientAddress::Unix(path.into()), is_plain })
+}
+
+/// Returns the addresses on which the node listens for the URLs of an option for clients.
+pub(super) fn resolve_clients<'a>(
+    option: &str,
+    texts: impl Iterator<Item = &'a str>,
+) -> Result<Vec<ListenUrl<ClientAddress>>, String> {
+    let (mut sockets, mut urls) = (Vec::new(), Vec::new());
+    for text in texts {
+        match socket(text) {
+            Some(socket) => sockets.push(socket),
+            None => urls.push(Url::parse(option, text)?),
+        }
+    }
+    let tcp = |ListenUrl { address, is_plain }| ListenUrl {
+        address: ClientAddress::Tcp(address),
+        is_plain,
+    };
+    Ok(resolve_all(&urls)?.into_iter().map(tcp).chain(sockets).collect())
+}
+
+/// Returns the addresses to listen on, each of them once. As in Go, `0.0.0.0` and `[::]` both stand for IPv4 and IPv6.
 pub(super) fn resolve_all(urls: &[Url]) -> Result<Vec<ListenUrl>, String> {
     let mut resolved = Vec::new();
     for url in urls {
-        let address = url.resolve().ok_or_else(|| {
+        let mut address = url.resolve().ok_or_else(|| {
             format!("cannot listen on {url}, because the host is unknown; use an IP address")
         })?;
-        let url = ListenUrl { address, is_plain: url.is_plain };
-        if !resolved.contains(&url) {
-            resolved.push(url);
+        let ips = if address.ip().is_unspecified() { wildcard_ips() } else { vec![address.ip()] };
+        for ip in ips {
+            address.set_ip(ip);
+            let url = ListenUrl { address, is_plain: url.is_plain };
+            if !resolved.contains(&url) {
+                resolved.push(url);
+            }
         }
     }
-    Ok(resolved)
+    let is_covered = |url: &&ListenUrl| resolved.iter().any(|other| covers(other, url));
+    Ok(resolved.iter().filter(|url| !is_covered(url)).copied().collect())
+}
+
+/// Returns whether a wildcard already serves a single address, which then cannot have its own socket.
+fn covers(wildcard: &ListenUrl, single: &ListenUrl) -> bool {
+    wildcard.address.ip().is_unspecified()
+        && !single.address.ip().is_unspecified()
+        && (wildcard.address.port(), wildcard.is_plain) == (single.address.port(), single.is_plain)
+}
+
+/// Returns the addresses that together accept all connections. The system decides whether `[::]` includes IPv4.
+fn wildcard_ips() -> Vec<IpAddr> {
+    let (v4, v6) = (Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into());
+    let excludes_ipv4 = TcpSocket::new_v6().and_then(|socket| {
+        socket.bind(SocketAddr::new(v6, 0))?;
+        Ok(sockopt::ipv6_v6only(&socket)?)
+    });
+    match excludes_ipv4 {
+        Ok(false) => vec![v6],
+        Ok(true) => vec![v4, v6],
+        Err(_has_no_ipv6) => vec![v4],
+    }
 }

@@ -20,6 +20,16 @@ pub(super) fn load(text: &str) -> Result<Yaml, ScanError> {
     Ok(loader.read_value(0)?.unwrap_or(Yaml::Null))
 }
 
+/// Reads a value without quotes. Unlike the library, etcd has the integers of YAML 1.1, such as `1_000` and the octal `010`.
+fn parse_plain(text: &str) -> Yaml {
+    let digits = text.replace('_', "");
+    match i64::from_str_radix(&digits, if digits.starts_with('0') { 8 } else { 10 }) {
+        Ok(number) if !text.starts_with('_') => Yaml::Integer(number),
+        _ if matches!(text, "Null" | "NULL") => Yaml::Null,
+        _ => Yaml::from_str(text),
+    }
+}
+
 struct Loader<'a> {
     parser: Parser<std::str::Chars<'a>>,
     /// The values that aliases can refer to, with their sizes in bytes.
@@ -52,7 +62,7 @@ impl Loader<'_> {
                 self.bytes += text.len();
                 let is_text =
                     style != TScalarStyle::Plain || tag.is_some_and(|it| it.suffix == "str");
-                (if is_text { Yaml::String(text) } else { Yaml::from_str(&text) }, anchor)
+                (if is_text { Yaml::String(text) } else { parse_plain(&text) }, anchor)
             }
             Event::SequenceStart(anchor, _) => {
                 let items = std::iter::from_fn(|| self.read_value(depth + 1).transpose());

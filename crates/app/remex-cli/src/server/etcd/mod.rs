@@ -1,25 +1,24 @@
 //! What a node with the command line of etcd has in addition to the settings of `remex serve`: several addresses, and separate
 //! certificates for clients and for other nodes.
 
+pub(super) mod member;
+pub(super) mod sockets;
+mod unix_socket;
+
+use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use remex::{ClientPort, Config, Node, PeerPort, SecurityOptions, SpaceOptions};
-use remex_http::{Port, ServerTls, TlsClients};
+use remex::{ClientPort, Config, SecurityOptions, SpaceOptions};
+use remex_http::{ServerTls, TlsClients};
 use remex_model::Admin;
 use remex_tls::{Files, ForeignRules, NodeTls};
-use tokio::net::TcpListener;
-use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::bind::bind;
 use super::subject::with_host_name;
 use crate::terminal::exit::Failure;
-
-/// The paths of a port in `--listen-metrics-urls`.
-const MONITORING_PATHS: &[&str] = &["/metrics", "/health", "/livez", "/readyz"];
 
 /// Pause between two checks whether the node is ready, and after a connection could not be accepted.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -28,24 +27,54 @@ const PAUSE: Duration = Duration::from_millis(50);
 #[derive(Debug, Default)]
 pub(crate) struct EtcdSettings {
     pub(crate) api: remex_etcd::Options,
-    /// The first one is also the setting `listen`.
-    pub(crate) clients: Vec<ListenUrl>,
+    /// Whether the node continues with the data of a member of etcd.
+    pub(crate) is_adopted: bool,
+    /// Replaces the setting `name`, which allows fewer characters. `None` keeps the stored name.
+    pub(crate) name: Option<String>,
+    /// The URL of a Unix socket, which the setting `advertise` does not allow.
+    pub(crate) advertised_socket: Option<String>,
+    /// Whether the setting `peer-advertise` is only a default, so that a stored address has precedence.
+    pub(crate) keeps_peer_address: bool,
+    /// The first address for TCP is also the setting `listen`.
+    pub(crate) clients: Vec<ListenUrl<ClientAddress>>,
     /// The first one is also the setting `peer-listen`.
     pub(crate) peers: Vec<ListenUrl>,
-    pub(crate) monitoring: Vec<ListenUrl>,
+    pub(crate) monitoring: Vec<ListenUrl<ClientAddress>>,
     pub(crate) client_tls: Option<PortTls>,
     pub(crate) peer_tls: Option<PortTls>,
     /// The hosts in a certificate that the node signs itself.
     pub(crate) hosts: Vec<String>,
     pub(crate) space: SpaceOptions,
-    /// The files that the options name. They may be in the data directory.
-    pub(crate) files: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ListenUrl {
-    pub(crate) address: SocketAddr,
+pub(crate) struct ListenUrl<A = SocketAddr> {
+    pub(crate) address: A,
     pub(crate) is_plain: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum ClientAddress {
+    Tcp(SocketAddr),
+    Unix(PathBuf),
+}
+
+impl ClientAddress {
+    pub(crate) fn tcp(&self) -> Option<SocketAddr> {
+        match self {
+            Self::Tcp(address) => Some(*address),
+            Self::Unix(_) => None,
+        }
+    }
+}
+
+impl fmt::Display for ClientAddress {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Tcp(address) => address.fmt(formatter),
+            Self::Unix(path) => path.display().fmt(formatter),
+        }
+    }
 }
 
 /// TLS for clients, or for other nodes.
@@ -59,6 +88,11 @@ pub(crate) struct PortTls {
 }
 
 impl EtcdSettings {
+    /// Returns whether [`EtcdSettings::configure`] can write certificates to the data directory.
+    pub(super) fn signs_certificates(&self) -> bool {
+        self.client_tls.iter().chain(&self.peer_tls).any(|tls| tls.identity.is_none())
+    }
+
     /// Reads the certificates, and completes the settings of the node.
     pub(super) fn configure(
         &self,
@@ -75,6 +109,9 @@ impl EtcdSettings {
             tls.as_ref().map(|tls| self.load(tls, port, config)).transpose()
         };
         let (clients, peers) = (load(&self.client_tls, "client")?, load(&self.peer_tls, "peer")?);
+        if let Some(tls) = peers.as_ref().filter(|tls| !tls.accepts_anyone()) {
+            tls.check_as_peer().map_err(Failure::usage)?;
+        }
         let is_mixed = self.clients.iter().any(|url| url.is_plain);
         let verifies = clients.as_ref().is_some_and(|tls| !tls.accepts_anyone());
         security.requires_client_cert = Some(verifies && !is_mixed);
@@ -88,9 +125,8 @@ impl EtcdSettings {
     }
 
     fn load(&self, tls: &PortTls, port: &str, config: &Config) -> Result<Arc<NodeTls>, Failure> {
-        let failed = |error| {
-            Failure::usage(error).remedy(format!("check the certificate files of the {port} port"))
-        };
+        let failed =
+            |error| Failure::usage(format!("the certificates of the {port} port: {error}"));
         let mut files = Files::of_node(&config.data_dir.join("tls/self-signed"), port);
         match tls.identity.clone() {
             Some(identity) => (files.cert, files.key) = identity,
@@ -118,60 +154,12 @@ impl EtcdSettings {
     /// Lists the addresses of the URLs in the options of the node.
     pub(super) fn list_addresses(&self, config: &Config, security: &mut SecurityOptions) {
         let peers = self.peers.iter().filter(|_| config.security.peer_secret.is_none());
-        let plain = self.clients.iter().chain(peers).filter(|url| url.is_plain);
-        security.plain_addresses = plain.map(|url| url.address).collect();
-        security.client_addresses = self.clients.iter().map(|url| url.address).collect();
-    }
-}
-
-/// The open sockets besides those of `listen` and `peer-listen`.
-#[derive(Debug, Default)]
-pub(super) struct Sockets {
-    is_first_plain: bool,
-    ports: Vec<Port>,
-    peers: Vec<TcpListener>,
-}
-
-impl Sockets {
-    pub(super) async fn open(settings: Option<&EtcdSettings>) -> Result<Self, Failure> {
-        let mut sockets = Self::default();
-        let Some(EtcdSettings { clients, peers, monitoring, .. }) = settings else {
-            return Ok(sockets);
-        };
-        sockets.is_first_plain = clients.first().is_some_and(|url| url.is_plain);
-        let clients = clients.iter().skip(1).map(|url| (url, "--listen-client-urls", None));
-        let monitoring =
-            monitoring.iter().map(|url| (url, "--listen-metrics-urls", Some(MONITORING_PATHS)));
-        for (url, option, paths) in clients.chain(monitoring) {
-            let mut port = Port::from(bind(url.address, "clients", option).await?);
-            (port.is_plain, port.public_paths) = (url.is_plain, paths);
-            sockets.ports.push(port);
-        }
-        for url in peers.iter().skip(1) {
-            sockets.peers.push(bind(url.address, "other nodes", "--listen-peer-urls").await?);
-        }
-        Ok(sockets)
-    }
-
-    /// Adds the sockets for clients to `ports`, which begin with that of `listen`. Returns the tasks that accept other nodes.
-    pub(super) fn attach(self, ports: &mut Vec<Port>, node: &Node) -> JoinSet<()> {
-        if let Some(first) = ports.first_mut() {
-            first.is_plain = self.is_first_plain;
-        }
-        ports.extend(self.ports);
-        self.peers.into_iter().map(|socket| accept_peers(socket, node.peer_port())).collect()
-    }
-}
-
-async fn accept_peers(socket: TcpListener, port: PeerPort) {
-    loop {
-        match socket.accept().await {
-            Ok((stream, _)) => port.accept(stream),
-            Err(error) => {
-                tracing::debug!(%error, "cannot accept the connection of another node");
-                sleep(PAUSE).await;
-            }
-        }
+        let clients =
+            self.clients.iter().filter(|url| url.is_plain).filter_map(|url| url.address.tcp());
+        let peers = peers.filter(|url| url.is_plain).map(|url| url.address);
+        security.plain_addresses = clients.chain(peers).collect();
+        security.client_addresses =
+            self.clients.iter().filter_map(|url| url.address.tcp()).collect();
     }
 }
 

@@ -1,0 +1,24 @@
+//! The exit codes for the errors of a node.
+
+use remex::{Fatal, OpenError};
+
+use crate::terminal::exit::{Exit, Failure};
+
+/// Selects the exit code for a node that did not start.
+pub(crate) fn not_opened(error: OpenError) -> Failure {
+    let exit = match error {
+        OpenError::Removed(_) | OpenError::Conflict(_) => Exit::Protected,
+        OpenError::Config(_) => Exit::Usage,
+        _ => Exit::Failure,
+    };
+    Failure::new(exit, error)
+}
+
+/// Selects the exit code for a node that stopped because of an error.
+pub(crate) fn failed(fatal: Fatal) -> Failure {
+    let exit = match fatal {
+        Fatal::Removed(_) | Fatal::Conflict(_) => Exit::Protected,
+        Fatal::Failed(_) => Exit::Failure,
+    };
+    Failure::new(exit, fatal)
+}

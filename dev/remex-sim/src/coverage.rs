@@ -211,6 +211,8 @@ coverage! {
     delete_steps_after_end,
     /// Keys that a range delete kept, because they were written after its start.
     keys_newer_than_delete,
+    /// Keys that a queued delete kept, because they were written after its start.
+    keys_newer_than_queued_delete,
     /// Updates and guarded commands that were refused.
     outdated_writes,
     /// Requests that were refused because their session had ended.

@@ -113,6 +113,8 @@ planted_bugs! {
     ErasuresLost,
     /// Planted bug: a range delete also removes the keys that were written after its start.
     DeleteTakesNewKeys,
+    /// Planted bug: a snapshot lacks the queue of large deletes.
+    DeletesLeftOut,
 }
 
 impl PlantedBug {

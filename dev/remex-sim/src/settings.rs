@@ -68,7 +68,11 @@ settings! {
         users: bool = leases && seed % 3 == 1,
         /// The kinds that these clients send in addition to writes and changes of the rules.
         user_ops: Vec<OpKind> = OpKind::ALL.iter().copied()
-            .filter(|kind| users && (*kind == OpKind::Writes || rng.chance(5_000))).collect(),
+            .filter(|kind| users && match kind {
+                OpKind::Writes => true,
+                OpKind::QueueDelete | OpKind::ContinueDelete => seed.is_multiple_of(7),
+                _ => rng.chance(5_000),
+            }).collect(),
         watchers: usize = rng.pick(&[0, 1, 2, 4]),
         watch: watch::Options = watch::Options {
             queue_bytes_max: rng.pick(&[1_000, 16 << 20]),

@@ -44,6 +44,7 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
     ("former-leader-ends-backup", 25),
     ("erasures-lost", 31),
     ("delete-takes-new-keys", 13),
+    ("deletes-left-out", 112),
 ];
 
 /// Bugs that prove one invariant, which must therefore be the one that fails.
@@ -54,6 +55,7 @@ const PROVEN_INVARIANTS: &[(PlantedBug, &str)] = &[
     (PlantedBug::FormerLeaderEndsBackup, "backups"),
     (PlantedBug::ErasuresLost, "forget"),
     (PlantedBug::DeleteTakesNewKeys, "delete_steps"),
+    (PlantedBug::DeletesLeftOut, "queued_deletes"),
 ];
 
 fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {

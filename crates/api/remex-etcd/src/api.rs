@@ -1,7 +1,8 @@
 //! [`Api`]: the state that all requests of etcd clients share.
 
-use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, Instant};
 
 use remex_model::{Admin, ClusterId, Consistency, Error, Get, ReadOptions, Revision};
 use remex_ops::Call;
@@ -12,12 +13,16 @@ use remex_server::Server;
 
 use crate::convert;
 use crate::proto::ResponseHeader;
+use crate::rpc_metrics::RpcMetrics;
 
 /// The version of etcd that Remex reports. Clients select features by it.
 pub const VERSION: &str = "3.6.5";
 
 /// The version that etcd reports for the whole cluster and for its storage. It has no patch level.
 pub(crate) const CLUSTER_VERSION: &str = "3.6.0";
+
+/// Shortest time between two log lines about requests that are too large.
+const LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The settings of a node that only etcd clients notice.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,6 +42,8 @@ pub struct Options {
     pub learners_max: usize,
     /// Whether `MemberAdd` refuses a change while members are unreachable or have not started.
     pub checks_new_members: bool,
+    /// Whether `MemberList` shows all members to a caller without credentials. `etcdctl --cluster` of 3.5.1 sends none.
+    pub has_public_members: bool,
 }
 
 impl Default for Options {
@@ -50,6 +57,7 @@ impl Default for Options {
             has_peer_tls: false,
             learners_max: 1,
             checks_new_members: true,
+            has_public_members: false,
         }
     }
 }
@@ -60,26 +68,51 @@ pub(crate) struct Api {
     pub(crate) server: Arc<Server>,
     pub(crate) options: Options,
     pub(crate) pacing: Pacing,
+    pub(crate) rpc_metrics: Arc<RpcMetrics>,
     pub(crate) logins: Arc<SlidingLogins>,
     pub(crate) lock_queues: QueueReader,
+    /// Whether the node has found itself in the membership since its start.
+    pub(crate) knows_role: AtomicBool,
     /// Empty until the node has created or joined a cluster.
     cluster_id: OnceLock<ClusterId>,
+    large_request_logged_at: Mutex<Option<Instant>>,
 }
 
 impl Api {
-    pub(crate) fn new(server: Arc<Server>, options: Options) -> Self {
+    pub(crate) fn new(server: Arc<Server>, options: Options, rpcs: usize) -> Self {
         Self {
             logins: SlidingLogins::new(options.token_ttl),
             server,
             options,
             pacing: Pacing::default(),
+            rpc_metrics: RpcMetrics::new(rpcs),
             lock_queues: QueueReader::default(),
+            knows_role: AtomicBool::default(),
             cluster_id: OnceLock::new(),
+            large_request_logged_at: Mutex::default(),
         }
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {
         self.server.admin()
+    }
+
+    /// Names the limits in the log, because the client gets only the text of etcd.
+    pub(crate) fn log_large_request(&self, call: &Call) {
+        let mut logged_at =
+            self.large_request_logged_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if logged_at.is_some_and(|at| at.elapsed() < LOG_INTERVAL) {
+            return;
+        }
+        *logged_at = Some(Instant::now());
+        let limits = call.service().limits();
+        tracing::info!(
+            client = call.context().address.map(tracing::field::display),
+            max_request_bytes = limits.request_bytes_max,
+            max_value_bytes = limits.value_bytes_max,
+            "refused a request of an etcd client that is too large or replaces too much data; \
+             `remex settings` changes the limits"
+        );
     }
 
     /// Returns the header of a response that describes the store at this revision.

@@ -1,6 +1,7 @@
 //! [`Context`]: what the function of an RPC knows about its request.
 
 use std::convert::Infallible;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -12,11 +13,9 @@ use remex_server::{Connection, Reservation, Stream};
 use crate::api::{Api, catch_up};
 use crate::frame::Encoding;
 use crate::proto::ResponseHeader;
+use crate::rpc_metrics::Started;
 use crate::space;
-use crate::status::Status;
-
-/// The size of the largest request that etcd accepts by default.
-const ETCD_REQUEST_BYTES: usize = 1536 * 1024;
+use crate::status::{Code, Status};
 
 /// One request, or one stream.
 #[derive(Debug)]
@@ -28,6 +27,15 @@ pub(crate) struct Context {
     pub(crate) encoding: Encoding,
     /// The memory of a request that has a single response.
     memory: Mutex<Option<Reservation>>,
+    started: Option<Started>,
+}
+
+impl Drop for Context {
+    fn drop(&mut self) {
+        if let Some(started) = &self.started {
+            self.api.rpc_metrics.end(started, &self.call);
+        }
+    }
 }
 
 impl Context {
@@ -37,7 +45,22 @@ impl Context {
         connection: Connection,
         encoding: Encoding,
     ) -> Self {
-        Self { api, call, connection, encoding, memory: Mutex::new(None) }
+        Self { api, call, connection, encoding, memory: Mutex::new(None), started: None }
+    }
+
+    /// Makes the call end in the metrics when this context is dropped.
+    pub(crate) fn counted(mut self, started: Started) -> Self {
+        self.started = Some(started);
+        self
+    }
+
+    /// Returns the result of the call as the client gets it, and keeps its code for the metrics.
+    pub(crate) fn conclude<T>(&self, result: Result<T, Status>) -> Result<T, Status> {
+        let result = result.map_err(|status| self.explain(status));
+        if let Some(started) = &self.started {
+            started.code.get_or_init(|| result.as_ref().err().map_or(Code::Ok, Status::code));
+        }
+        result
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {
@@ -69,6 +92,15 @@ impl Context {
         self.api.logins.hold(&self.call, self.admin().users()).await
     }
 
+    /// Waits until the timeout of the client has passed, or forever if it has none.
+    pub(crate) async fn client_timed_out(&self) -> Status {
+        match self.call.client_deadline() {
+            Some(deadline) => tokio::time::sleep_until(deadline.into()).await,
+            None => std::future::pending().await,
+        }
+        Status::DEADLINE_EXCEEDED
+    }
+
     /// Refuses the request on a learner, as etcd does. Clients then use another member.
     pub(crate) fn check_voter(&self) -> Result<(), Status> {
         if !self.admin().is_learner() {
@@ -77,6 +109,20 @@ impl Context {
         let status = Status::NOT_FOR_LEARNER;
         self.call.service().record_refusal(RefusalCause::Learner, status.message());
         Err(status)
+    }
+
+    /// Like [`Context::check_voter`], for a request that would wait until a starting node has its data. Such a node does not
+    /// know yet whether it is a learner.
+    pub(crate) async fn confirm_voter(&self) -> Result<(), Status> {
+        if !self.api.knows_role.load(Ordering::Relaxed) {
+            self.check_voter()?;
+            let (cluster, own) = (self.admin().cluster(), self.admin().id());
+            if cluster.quorum.voters == 0 || cluster.members.iter().all(|member| member.id != own) {
+                Box::pin(self.catch_up(Consistency::Linearizable)).await?;
+            }
+            self.api.knows_role.store(true, Ordering::Relaxed);
+        }
+        self.check_voter()
     }
 
     /// Returns the oldest revision that etcd clients may read or watch, as far as this node has applied the log: the revision
@@ -172,19 +218,19 @@ impl Context {
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Completes an error whose text depends on the caller or on the limits of the cluster. The transport does this for
-    /// the errors that the function of an RPC returns.
+    /// Completes an error whose text depends on the caller or its timeout. The transport does this for the errors that the function of an RPC returns.
     pub(crate) fn explain(&self, status: Status) -> Status {
-        let limits = || self.call.service().limits();
+        if status.code() == Code::Unavailable
+            && self.call.client_deadline().is_some_and(|deadline| deadline <= Instant::now())
+        {
+            return Status::DEADLINE_EXCEEDED;
+        }
         match (status.cause(), self.call.context().caller) {
             (Some(ErrorCode::Unauthenticated), Caller::Anonymous) => Status::USER_EMPTY,
             (Some(ErrorCode::Unauthenticated), Caller::Certificate(_)) => Status::PERMISSION_DENIED,
-            // With lower limits than those of etcd, the text also names the command that raises them.
-            (Some(ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge), _)
-                if limits().value_bytes_max.min(limits().request_bytes_max)
-                    >= ETCD_REQUEST_BYTES =>
-            {
-                Status::REQUEST_TOO_LARGE
+            (Some(ErrorCode::ValueTooLarge | ErrorCode::RequestTooLarge), _) => {
+                self.api.log_large_request(&self.call);
+                status
             }
             _ => status,
         }

@@ -1,4 +1,6 @@
 //! [`Status`]: the error of an RPC, with the codes and the texts of etcd.
+//!
+//! Clients compare these texts, so nothing is ever added to one. An error that etcd does not have gets the text of Remex.
 #![warn(clippy::wildcard_enum_match_arm)]
 
 use std::borrow::Cow;
@@ -31,7 +33,7 @@ pub enum Code {
 }
 
 impl Code {
-    const ALL: [Self; 17] = [
+    pub(crate) const ALL: [Self; 17] = [
         Self::Ok,
         Self::Canceled,
         Self::Unknown,
@@ -167,6 +169,10 @@ etcd_errors! {
 }
 
 impl Status {
+    /// The timeout of the client has passed.
+    pub(crate) const DEADLINE_EXCEEDED: Self =
+        Self::fixed(Code::DeadlineExceeded, "context deadline exceeded");
+
     /// Creates an error that etcd has no fixed text for.
     pub fn new(code: Code, message: impl Into<String>) -> Self {
         Self { code, message: message.into().into(), origin: Origin::Rpc }
@@ -230,12 +236,6 @@ impl Status {
         let is_resumable = status.code == Code::Unavailable && status != Self::NO_LEADER;
         if is_resumable { status } else { Self::described(Code::Unavailable, error) }
     }
-
-    /// Appends the explanation of Remex to the text of etcd.
-    pub(crate) fn with_detail(self, error: &Error) -> Self {
-        let detail = Self::described(self.code, error).message;
-        Self::new(self.code, format!("{}: {detail}", self.message))
-    }
 }
 
 impl From<Error> for Status {
@@ -260,7 +260,7 @@ impl From<Error> for Status {
             E::MemberExists => Self::PEER_URLS_EXIST,
             E::WouldLoseQuorum => Self::NOT_ENOUGH_STARTED,
             E::ChangeInProgress => Self::UNHEALTHY,
-            E::ValueTooLarge | E::RequestTooLarge => Self::REQUEST_TOO_LARGE.with_detail(&error),
+            E::ValueTooLarge | E::RequestTooLarge => Self::REQUEST_TOO_LARGE,
             E::Overloaded | E::RateLimited => Self::TOO_MANY_REQUESTS,
             E::NoSpace => Self::NO_SPACE,
             E::NoLeader => Self::NO_LEADER,

@@ -28,7 +28,7 @@ use crate::log_target::CONNECTION;
 use crate::request::credentials::Client;
 use crate::server::Server;
 use crate::traffic::Counted;
-use crate::transport::batched::Batched;
+use crate::transport::batched::{Batched, YIELDS};
 use crate::transport::client_stream::ClientStream;
 use crate::transport::request_lines::RequestLines;
 
@@ -47,6 +47,12 @@ const FIRST_PAUSE: Duration = Duration::from_millis(10);
 /// Maximum number of concurrent requests on an HTTP/2 connection. A gRPC client sends all requests and watches of its program
 /// over one connection.
 const REQUESTS_MAX: u32 = 4096;
+
+/// Time between the checks of an idle connection after its `GOAWAY`. A request that was already on its way is still served.
+const CLOSE_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time for sending `GOAWAY` on a connection whose place a new client needs.
+const EVICTION_TIME: Duration = Duration::from_millis(20);
 
 /// A protocol other than HTTP on the same port.
 pub trait NonHttpProtocol: fmt::Debug + Send + Sync + 'static {
@@ -96,8 +102,8 @@ impl Acceptor {
         }
     }
 
-    /// Serves a connection until the client closes it, it is idle for too long, or `watcher` ends it during a
-    /// shutdown.
+    /// Serves a connection until the client closes it, it is idle for too long, or the server ends it. A shutdown waits until
+    /// `watcher` is dropped.
     pub(crate) fn serve(
         self: Arc<Self>,
         stream: TcpStream,
@@ -105,16 +111,19 @@ impl Acceptor {
         watcher: Watcher,
     ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
         // An `async fn` would be compiled as part of the crate that calls it, which may not be optimized.
-        Box::pin(async move { self.serve_stream(stream, activity, watcher).await })
+        Box::pin(async move {
+            self.serve_stream(stream, activity).await;
+            drop(watcher);
+        })
     }
 
-    async fn serve_stream(&self, stream: TcpStream, activity: Arc<Activity>, watcher: Watcher) {
+    async fn serve_stream(&self, stream: TcpStream, activity: Arc<Activity>) {
         let dispatch = Arc::clone(&self.dispatch);
         let _open = Counted::new(&self.dispatch.server.traffic.connections);
-        // If the socket has no address, the client has already closed the connection.
+        // A socket without an address is closed, or is a Unix socket, which no browser can reach.
         let over_loopback =
             stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
-        let address = stream.peer_addr().ok();
+        let address = stream.peer_addr().ok().map(|it| (it.ip().to_canonical(), it.port()).into());
         let opening = timeout(self.head_timeout, open(stream, &dispatch, self.non_http.as_deref()));
         let Ok(Some((stream, certificate))) = Box::pin(opening).await else {
             tracing::debug!(target: CONNECTION, "closed a client connection before its first request");
@@ -131,7 +140,9 @@ impl Acceptor {
             Arc::clone(&dispatch).respond(request, &request_activity, &client)
         });
         let connection = self.builder.serve_connection(client_stream, service);
-        let mut connection = pin!(watcher.watch(connection));
+        let mut connection = pin!(connection);
+        let (mut drained, mut is_draining) = (pin!(self.dispatch.server.drained()), false);
+        let (mut evicted, mut is_closing) = (pin!(activity.eviction.notified()), false);
         let has_certificate = certificate.is_some();
         let mut distrusted = pin!(Verified::distrusted(certificate));
         let mut next_check = pin!(tokio::time::sleep(self.head_timeout));
@@ -148,15 +159,45 @@ impl Acceptor {
                     tracing::debug!(target: CONNECTION, "closed the connection of a client whose certificate is no longer trusted");
                     return;
                 }
+                () = &mut drained, if !is_draining => {
+                    is_draining = true;
+                    connection.as_mut().graceful_shutdown();
+                }
+                () = &mut evicted => {
+                    connection.as_mut().graceful_shutdown();
+                    return send_goaway(connection).await;
+                }
                 () = &mut next_check => {
                     if activity.was_idle() {
-                        tracing::debug!(target: CONNECTION, "closed an idle client connection");
-                        return;
+                        // A client that has stopped reading a response would not read `GOAWAY` either.
+                        if is_closing || activity.is_blocked() || activity.has_stream() {
+                            tracing::debug!(target: CONNECTION, "closed an idle client connection");
+                            return;
+                        }
+                        is_closing = true;
+                        connection.as_mut().graceful_shutdown();
                     }
-                    next_check.as_mut().reset(tokio::time::Instant::now() + self.idle_timeout);
+                    let is_unused = is_closing && activity.idle_since().is_some();
+                    let pause = if is_unused { CLOSE_PAUSE } else { self.idle_timeout };
+                    next_check.as_mut().reset(tokio::time::Instant::now() + pause);
                 }
             }
         }
+    }
+}
+
+/// Runs a closing connection briefly. The time counts only after the turns for which [`Batched`] delays a write.
+async fn send_goaway(connection: impl Future) {
+    let limit = async {
+        for _ in 0..=YIELDS {
+            tokio::task::yield_now().await;
+        }
+        tokio::time::sleep(EVICTION_TIME).await;
+    };
+    tokio::select! {
+        biased;
+        _ = connection => {}
+        () = limit => {}
     }
 }
 
@@ -180,7 +221,7 @@ async fn open(
         return Some((socket.into(), None));
     };
     let accepted = tokio::select! {
-        accepted = tls.accept(socket, dispatch.protocols.default_conventions()) => accepted,
+        accepted = tls.accept(socket, dispatch.is_mixed, dispatch.protocols.default_conventions()) => accepted,
         () = server.drained() => return None,
     };
     accepted.inspect_err(|error| tracing::debug!(target: CONNECTION, %error, "TLS handshake with a client failed")).ok()

@@ -6,7 +6,7 @@ use crate::auth::RuleChange;
 use crate::backup::BackupWrite;
 use crate::{
     Action, AdminWrite, ClusterVersion, Condition, DeleteStep, Error, Failure, Footprint, Guard,
-    Import, Key, Limits, MaintenanceWrite, Replacement, Revision, SettingChange, Touch,
+    Import, Key, KeyRange, Limits, MaintenanceWrite, Replacement, Revision, SettingChange, Touch,
     Transaction, TransactionResult, Value, Write, WriteResult,
 };
 
@@ -26,6 +26,13 @@ pub enum Op {
         step: Box<DeleteStep>,
         /// A delete for each key.
         writes: Vec<Write>,
+    },
+    /// Queues the delete of all keys that a range has now. Its encoding has no idempotency key.
+    QueueDelete(Box<KeyRange>),
+    /// Deletes the next keys of the oldest queued delete. Its encoding has no idempotency key.
+    ContinueDelete {
+        /// The step ends after this number of keys, including those that it keeps.
+        keys_max: u32,
     },
     /// Applies the branch that the comparisons select.
     Transaction(Box<Transaction>),
@@ -80,6 +87,8 @@ pub enum Applied {
     Written(Vec<WriteResult>),
     /// The number of keys that the steps of a range delete or of a revoke have deleted so far.
     Deleted(u64),
+    /// The delete was queued with this number.
+    DeleteQueued(u64),
     /// A branch of the transaction was applied.
     Transaction(TransactionResult),
     /// The number of settings that were changed.
@@ -149,6 +158,7 @@ impl Op {
             Self::DeleteStep { step, writes } => {
                 Footprint::of_writes(writes).after(&[], Some(step))
             }
+            Self::QueueDelete(range) => Touch::range(Action::DeleteInSteps, range).into(),
             Self::Transaction(transaction) => Footprint::of_transaction(transaction),
             Self::Update { put: None, .. } => Footprint::default(),
             Self::Update { put: Some(put), .. } => {
@@ -158,7 +168,9 @@ impl Op {
             Self::Settings(changes) => Footprint::of_settings(changes),
             Self::Auth(change) => Touch::new(Action::ChangeRules(change)).into(),
             Self::Admin(write) => Touch::new(Action::Admin(write)).into(),
-            Self::Maintenance(_) | Self::Backup(_) => Touch::new(Action::Manage).into(),
+            Self::Maintenance(_) | Self::Backup(_) | Self::ContinueDelete { .. } => {
+                Touch::new(Action::Manage).into()
+            }
             Self::Import(import) => Touch::new(Action::Import).plus(import.data_bytes()).into(),
             Self::Forget(key) => Touch::key(Action::Manage, key).into(),
             Self::Irregular(it) => it.op.footprint().after(&it.conditions, it.step.as_ref()),
@@ -172,6 +184,7 @@ impl Op {
                 newest(conditions, Condition::since).max(newest(writes, Write::since))
             }
             Self::DeleteStep { writes, .. } => newest(writes, Write::since),
+            Self::QueueDelete(_) | Self::ContinueDelete { .. } => ClusterVersion::QUEUED_DELETES,
             Self::Transaction(_) | Self::Admin(_) => ClusterVersion::LEASES,
             Self::Settings(changes) => newest(changes, |it| ClusterVersion(it.setting.since())),
             Self::Auth(change) => change.cluster_version(),
@@ -187,6 +200,9 @@ impl Op {
         match self {
             Self::Writes { conditions, writes } => limits.admit_batch(conditions, writes),
             Self::DeleteStep { writes, .. } => limits.admit_batch(&[], writes),
+            Self::QueueDelete(_) | Self::ContinueDelete { .. } => {
+                limits.admit_footprint(self.footprint(), 1)
+            }
             Self::Transaction(transaction) => limits.admit_transaction(transaction),
             Self::Update { .. } => limits.admit_footprint(self.footprint(), 1),
             Self::Guarded { guard, writes } => limits.admit_guarded(guard, writes),

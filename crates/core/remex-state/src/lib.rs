@@ -70,6 +70,7 @@ pub use read::{
 };
 pub use state::State;
 pub use tables::backups::BackupsView;
+pub use tables::deletes::QueuedDelete;
 pub use tables::forgotten::ForgottenView;
 pub use tables::leases::LeaseTime;
 pub use tables::maintenance::MaintenanceView;

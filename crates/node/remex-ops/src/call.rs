@@ -113,6 +113,11 @@ impl Call {
         self.deadline.get()
     }
 
+    /// Returns the end of the client's own timeout, if it has one.
+    pub fn client_deadline(&self) -> Option<Instant> {
+        self.deadline.client
+    }
+
     /// Returns the end of a step that begins now and has its own time limit, such as a wait. It is not later than
     /// the client's deadline.
     pub fn deadline_in(&self, limit: Duration) -> Instant {
@@ -162,7 +167,8 @@ impl Call {
     }
 
     /// Returns the parts of a range to which the caller has access.
-    pub(crate) async fn permitted(
+    #[doc(hidden)]
+    pub async fn permitted(
         &self,
         verb: Verb,
         range: KeyRange,
@@ -267,9 +273,7 @@ impl Call {
         let context = Context { wants_previous, ..self.context() };
         let write = self.service.write(&context, command);
         if has_steps {
-            let start = now();
-            let end = self.deadline.after(start, RANGE_DELETE_MAX);
-            return within(end, write, || late_range_delete(end - start)).await;
+            return self.wait_for_steps(write).await;
         }
         within(
             context.deadline,
@@ -277,6 +281,23 @@ impl Call {
             || if is_read { self.late_read() } else { self.late_write() },
         )
         .await
+    }
+
+    /// Executes [`ExtendedCommand::queued_delete`].
+    pub(crate) async fn queue_delete(&self, range: KeyRange) -> Result<Written, Error> {
+        self.check_writable()?;
+        let context = self.context();
+        let write = self.service.write_extended(&context, ExtendedCommand::queued_delete(range));
+        Self::written(self.wait_for_steps(write).await?)
+    }
+
+    async fn wait_for_steps(
+        &self,
+        write: impl Future<Output = Result<Outcome, Error>>,
+    ) -> Result<Outcome, Error> {
+        let start = now();
+        let end = self.deadline.after(start, RANGE_DELETE_MAX);
+        within(end, write, || late_range_delete(end - start)).await
     }
 
     /// Executes a transaction without writes.

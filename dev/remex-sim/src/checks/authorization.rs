@@ -101,6 +101,7 @@ impl Authorization {
 fn needs(op: &Op) -> Option<Vec<(Verb, KeyRange)>> {
     let mut needs = match op {
         Op::Forget(key) => return Some(vec![(Verb::Admin, KeyRange::single(key))]),
+        Op::QueueDelete(range) => return Some(vec![(Verb::Write, KeyRange::clone(range))]),
         Op::Settings(changes) => {
             return Some(
                 changes

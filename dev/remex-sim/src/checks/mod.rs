@@ -28,6 +28,7 @@ mod lost_disks;
 mod memberships;
 mod monotonic_progress;
 mod promises_are_synced;
+mod queued_deletes;
 mod quorum_durability;
 mod quotas;
 mod replay;
@@ -68,6 +69,7 @@ use self::imports::Imports;
 use self::leases::Leases;
 use self::log_matching::LogMatching;
 use self::monotonic_progress::MonotonicProgress;
+use self::queued_deletes::QueuedDeletes;
 use self::quotas::Quotas;
 use self::replay::Replay;
 use self::state_machine_safety::StateMachineSafety;
@@ -103,6 +105,7 @@ pub(crate) struct Checks {
     imports: Imports,
     erasures: Erasures,
     delete_steps: DeleteSteps,
+    pub(crate) queued_deletes: QueuedDeletes,
     /// The applied and the flushed entry of each node when its tables were last checked.
     checked_tables: BTreeMap<NodeId, (Index, Index)>,
     /// The proposals that a planted bug has altered, by the request id of the altered copy.
@@ -336,8 +339,15 @@ impl Checks {
         }
         let (op, replay) = (&command.proposal.op, &mut self.replay);
         coverage.ops[OpKind::of(op) as usize] += u64::from(command.executed().is_some());
-        if let Op::DeleteStep { step, writes } = op {
-            return self.delete_steps.applied(command, step, writes, replay, coverage);
+        match op {
+            Op::DeleteStep { step, writes } => {
+                return self.delete_steps.applied(command, step, writes, replay, coverage);
+            }
+            Op::QueueDelete(range) => return self.queued_deletes.queued(command, range, replay),
+            Op::ContinueDelete { keys_max } => {
+                return self.queued_deletes.continued(command, *keys_max, replay, coverage);
+            }
+            _ => {}
         }
         self.exactly_once.check(command, coverage)?;
         self.compaction_marks.applied(command, coverage)?;
@@ -385,6 +395,7 @@ impl Checks {
         self.quotas.check(node, state)?;
         self.imports.check(node, state)?;
         self.backups.check(node, state)?;
+        self.queued_deletes.check(node, state)?;
         self.erasures.check(node, state)
     }
 

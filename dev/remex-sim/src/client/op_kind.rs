@@ -5,7 +5,9 @@
 
 #![warn(clippy::wildcard_enum_match_arm)]
 
-use remex_command::{Base, Condition, Guard, Irregular, Op, Predicate, Replacement, Value, Write};
+use remex_command::{
+    Base, Condition, Guard, Irregular, KeyRange, Op, Predicate, Replacement, Value, Write,
+};
 
 use super::transaction::KEYS;
 use super::{Client, administration, users};
@@ -27,6 +29,8 @@ listed_enum! {
         Forget,
         Backup,
         Irregular,
+        QueueDelete,
+        ContinueDelete,
     }
 }
 
@@ -46,6 +50,8 @@ impl OpKind {
             Op::Forget(_) => Self::Forget,
             Op::Backup(_) => Self::Backup,
             Op::Irregular(_) => Self::Irregular,
+            Op::QueueDelete(_) => Self::QueueDelete,
+            Op::ContinueDelete { .. } => Self::ContinueDelete,
         }
     }
 }
@@ -60,6 +66,8 @@ impl Client {
                 Op::Writes { conditions, writes: vec![self.put_or_delete()] }
             }
             OpKind::DeleteStep => self.deletion.next_step(rng, checks.replay.revision()),
+            OpKind::QueueDelete => Op::QueueDelete(Box::new(KeyRange::prefix("txn/"))),
+            OpKind::ContinueDelete => Op::ContinueDelete { keys_max: rng.pick(&[1, 1, 2, 1000]) },
             OpKind::Transaction => Op::Transaction(self.transaction(1, env)),
             OpKind::Update => self.update(env),
             OpKind::Guarded => self.guarded(env),

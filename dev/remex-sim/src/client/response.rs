@@ -127,7 +127,10 @@ impl Client {
 fn is_checked_in_log(operation: &Operation, receipt: &Receipt) -> bool {
     let ClientRequest::Write(proposal) = &operation.request else { return false };
     match (&proposal.op, rejection(receipt)) {
-        (Op::Maintenance(_) | Op::Backup(_), _) => true,
+        (
+            Op::Maintenance(_) | Op::Backup(_) | Op::QueueDelete(_) | Op::ContinueDelete { .. },
+            _,
+        ) => true,
         // Another client has changed the same name first.
         (Op::Auth(_) | Op::Admin(_), Some(ErrorCode::Conflict | ErrorCode::NotFound)) => true,
         (_, Some(ErrorCode::Denied | ErrorCode::Unauthenticated | ErrorCode::QuotaExceeded)) => {

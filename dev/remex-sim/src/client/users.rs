@@ -24,6 +24,7 @@ impl Client {
             0..2 => OpKind::Auth,
             2..4 => OpKind::Writes,
             4..7 if self.deletion.is_running() => OpKind::DeleteStep,
+            7 if env.checks.queued_deletes.has_unfinished() => OpKind::ContinueDelete,
             _ => self.rng.pick(kinds),
         };
         let op = self.generate_op(kind, env);

@@ -35,6 +35,7 @@ const SESSIONS_TABLE: &[u8] = &[7];
 const SETTINGS_TABLE: &[u8] = &[8];
 const QUOTAS_TABLE: &[u8] = &[11];
 const MAINTENANCE_TABLE: &[u8] = &[13];
+const DELETES_TABLE: &[u8] = &[15];
 
 /// Size of a block that is written to the wrong position.
 const BLOCK_BYTES: usize = 4096;
@@ -277,6 +278,7 @@ impl Storage for SimulatedStorage {
             }
             Some(PlantedBug::SessionsLeftOut) => remove_table(&engine, SESSIONS_TABLE)?,
             Some(PlantedBug::CompactionMarkLeftOut) => remove_table(&engine, MAINTENANCE_TABLE)?,
+            Some(PlantedBug::DeletesLeftOut) => remove_table(&engine, DELETES_TABLE)?,
             Some(PlantedBug::SettingsLeftOut) => remove_table(&engine, SETTINGS_TABLE)?,
             // The number of quotas follows the version of the row. Without a quota, no read shows the counters.
             Some(PlantedBug::QuotasLeftOut)

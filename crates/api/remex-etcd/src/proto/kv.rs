@@ -40,6 +40,10 @@ message! { RangeResponse
     4 count: int64,
 }
 
+message! { RangeStreamResponse
+    1 range_response: (one RangeResponse),
+}
+
 message! { PutRequest
     1 key: bytes,
     2 value: bytes,

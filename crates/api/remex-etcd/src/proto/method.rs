@@ -38,6 +38,7 @@ macro_rules! methods {
 
 methods! {
     RANGE: RangeRequest => RangeResponse, "/etcdserverpb.KV/Range" ["kv/range"];
+    RANGE_STREAM: RangeRequest => RangeStreamResponse, "/etcdserverpb.KV/RangeStream" [];
     PUT: PutRequest => PutResponse, "/etcdserverpb.KV/Put" ["kv/put"];
     DELETE_RANGE: DeleteRangeRequest => DeleteRangeResponse, "/etcdserverpb.KV/DeleteRange" ["kv/deleterange"];
     TXN: TxnRequest => TxnResponse, "/etcdserverpb.KV/Txn" ["kv/txn"];

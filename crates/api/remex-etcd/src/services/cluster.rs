@@ -10,6 +10,7 @@ use remex_model::auth::Need;
 use remex_model::{
     Caller, Consistency, ErrorCode, MemberAction, MemberRole, MemberView, NodeId, majority,
 };
+use tokio::time::timeout;
 
 use crate::context::Context;
 use crate::proto::{
@@ -22,8 +23,8 @@ use crate::status::Status;
 const START_WAIT: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// While users are enabled, a caller without credentials sees only this node, as in `/v1/node`. Patroni up to 4.1.0 lists the
-/// members before it logs in.
+/// While users are enabled, a caller without credentials sees only this node by default, as in `/v1/node`. Patroni up to 4.1.0
+/// lists the members before it logs in.
 pub(crate) async fn list(
     context: &Context,
     request: MemberListRequest,
@@ -37,7 +38,8 @@ pub(crate) async fn list(
         }
     }
     let mut cluster = context.admin().cluster();
-    cluster.members.retain(|member| !is_stranger || member.id == context.admin().id());
+    let sees_all = !is_stranger || context.api.options.has_public_members;
+    cluster.members.retain(|member| sees_all || member.id == context.admin().id());
     // A node that has not joined yet must not make clients drop their other endpoints.
     cluster.id.ok_or(Status::NO_LEADER)?;
     Ok(response(context, cluster.members))
@@ -109,13 +111,15 @@ pub(crate) async fn promote(
     if !is_learner(&learner) {
         return Err(Status::NOT_A_LEARNER);
     }
-    // Only the leader knows the lag. Through another node, the promotion waits until the learner has caught up.
-    let lags = learner.lag.zip(learner.match_index).is_some_and(|(lag, has)| lag > has.get() / 9);
-    let takes_entries = || context.admin().takes_entries(learner.id);
-    if learner.pending || lags || !holds_soon(context, takes_entries).await {
+    if learner.pending {
         return Err(Status::LEARNER_NOT_READY);
     }
-    members.push(change(context, MemberAction::Promote(learner.id.to_string())).await?);
+    let promoted = context.admin().promote_if_ready(&context.call.context(), learner.id).await;
+    members.push(promoted.map_err(|error| match error.code {
+        ErrorCode::Conflict | ErrorCode::WouldLoseQuorum => Status::LEARNER_NOT_READY,
+        _ => error.into(),
+    })?);
+    wait_for_change(context).await;
     Ok(response(context, members))
 }
 
@@ -129,10 +133,18 @@ async fn members_before_change(context: &Context) -> Result<Vec<MemberView>, Sta
 async fn change(context: &Context, action: MemberAction) -> Result<MemberView, Status> {
     let member = context.admin().change_members(&context.call.context(), action.into()).await?;
     if member.id != context.admin().id() {
-        // The change is committed, even if this node cannot confirm that it has applied it.
-        context.catch_up(Consistency::Linearizable).await.ok();
+        wait_for_change(context).await;
     }
     Ok(member)
+}
+
+/// Lets this node apply a committed change. The client must learn of its success even if that takes too long.
+async fn wait_for_change(context: &Context) {
+    timeout(half_the_time(context), context.catch_up(Consistency::Linearizable)).await.ok();
+}
+
+fn half_the_time(context: &Context) -> Duration {
+    context.call.deadline().saturating_duration_since(Instant::now()) / 2
 }
 
 fn take(members: &mut Vec<MemberView>, id: u64) -> Result<MemberView, Status> {
@@ -179,7 +191,7 @@ fn has_lost_voter(context: &Context, members: &[MemberView]) -> bool {
 /// Waits for a condition for at most [`START_WAIT`], and leaves half of the request's time for the response.
 async fn holds_soon(context: &Context, holds: impl Fn() -> bool) -> bool {
     let start = Instant::now();
-    let limit = START_WAIT.min(context.call.deadline().saturating_duration_since(start) / 2);
+    let limit = START_WAIT.min(half_the_time(context));
     while !holds() {
         if start.elapsed() >= limit {
             return false;

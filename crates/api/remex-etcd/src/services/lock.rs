@@ -28,7 +28,7 @@ pub(crate) async fn unlock(
     request: UnlockRequest,
 ) -> Result<HeaderResponse, Status> {
     if request.key.is_empty() {
-        return Err(Status::EMPTY_KEY);
+        return Err(Status::new(Code::Unknown, Status::EMPTY_KEY.message()));
     }
     let written =
         context.call.write_all(vec![Write::Delete { key: Key::new(request.key) }]).await?;
@@ -60,9 +60,7 @@ pub(super) async fn acquire(
     };
     match acquired {
         Ok(Acquisition::Granted { key, revision }) => Ok((key, revision)),
-        Ok(Acquisition::Held { .. }) => {
-            Err(Status::fixed(Code::DeadlineExceeded, "context deadline exceeded"))
-        }
+        Ok(Acquisition::Held { .. }) => Err(Status::DEADLINE_EXCEEDED),
         Ok(Acquisition::KeyLost { .. }) => {
             Err(Status::fixed(Code::Unknown, "mutex: session is expired"))
         }

@@ -88,13 +88,19 @@ impl Protocol for Gateway {
         if head.method != Method::POST {
             return other_method("POST");
         }
+        let context = context.counted(self.api.rpc_metrics.start(rpc.position()));
         let needs_leader =
             head.headers.get("grpc-metadata-hasleader").is_some_and(|value| value == "true");
         Box::pin(async move {
             let result = match rpc.function {
                 Function::Unary(function) => {
-                    let result = unary::run(&context, (rpc, function), body, needs_leader).await;
-                    result.map_err(|status| context.explain(status))
+                    // Unlike a client of gRPC, this one does not cancel its request at the deadline.
+                    let result = tokio::select! {
+                        biased;
+                        result = unary::run(&context, (rpc, function), body, needs_leader) => result,
+                        status = context.client_timed_out() => Err(status),
+                    };
+                    context.conclude(result)
                 }
                 // The status of the response reports an error that precedes the first message.
                 Function::Streaming(function) => {
@@ -119,8 +125,9 @@ impl Conventions for Gateway {
         grpc::token(headers).or_else(|| Some(headers.get("grpc-metadata-token")?.as_bytes()))
     }
 
-    fn timeout(&self, _headers: &HeaderMap) -> Result<Option<Duration>, Error> {
-        Ok(None)
+    fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error> {
+        // The gateway of etcd takes 0 as no timeout.
+        Ok(grpc::timeout(headers)?.filter(|timeout| !timeout.is_zero()))
     }
 
     fn refuse(&self, error: Error) -> Response {

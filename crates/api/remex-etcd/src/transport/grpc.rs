@@ -62,17 +62,19 @@ impl Protocol for Grpc {
 
     fn fast_path(&self, head: Parts, body: RequestBody, call: Call) -> Handler {
         let Some(&rpc) = self.rpcs.get(head.uri.path()) else {
-            let message = format!("unknown method {}", head.uri.path());
+            let message = describe_unknown(head.uri.path());
             return Box::pin(ready(failure(&Status::new(Code::Unimplemented, message))));
         };
         let needs_leader = head.headers.get(HAS_LEADER).is_some_and(|value| value == "true");
         let context =
-            Context::new(Arc::clone(&self.api), call, body.connection(), Encoding::Protobuf);
+            Context::new(Arc::clone(&self.api), call, body.connection(), Encoding::Protobuf)
+                .counted(self.api.rpc_metrics.start(rpc.position()));
         match rpc.function {
             Function::Unary(function) => Box::pin(async move {
-                match unary::run(&context, (rpc, function), body, needs_leader).await {
+                let result = unary::run(&context, (rpc, function), body, needs_leader).await;
+                match context.conclude(result) {
                     Ok(body) => response(body),
-                    Err(status) => failure(&context.explain(status)),
+                    Err(status) => failure(&status),
                 }
             }),
             Function::Streaming(function) => Box::pin(async move {
@@ -96,11 +98,7 @@ impl Conventions for Grpc {
     }
 
     fn timeout(&self, headers: &HeaderMap) -> Result<Option<Duration>, Error> {
-        let Some(value) = headers.get(GRPC_TIMEOUT) else { return Ok(None) };
-        let timeout = parse_timeout(value.as_bytes());
-        timeout
-            .map(Some)
-            .ok_or_else(|| Error::new(ErrorCode::BadRequest, "the header grpc-timeout is invalid"))
+        timeout(headers)
     }
 
     fn refuse(&self, error: Error) -> Response {
@@ -125,11 +123,35 @@ pub(super) fn token(headers: &HeaderMap) -> Option<&[u8]> {
 
 /// Returns the status for a refusal of the server. It has the reason, because no client expects a certain text.
 pub(super) fn refusal(error: Error) -> Status {
-    if error.code == ErrorCode::Denied {
-        Status::PERMISSION_DENIED.with_detail(&error)
-    } else {
-        error.into()
+    match error.code {
+        ErrorCode::Denied => Status::described(Code::PermissionDenied, &error),
+        // The request may be a watch that resumes on a node without free connections.
+        ErrorCode::Overloaded => Status::resumable(&error),
+        _ => error.into(),
     }
+}
+
+/// Returns the text of Go's gRPC library for a path without an RPC.
+fn describe_unknown(path: &str) -> String {
+    fn split(path: &str) -> Option<(&str, &str)> {
+        path.strip_prefix('/')?.rsplit_once('/')
+    }
+    let Some((service, method)) = split(path) else {
+        return format!("malformed method name: {path:?}");
+    };
+    match RPCS.iter().filter_map(|rpc| split(rpc.path)).any(|(known, _)| known == service) {
+        true => format!("unknown method {method} for service {service}"),
+        false => format!("unknown service {service}"),
+    }
+}
+
+/// Returns the time for which the client waits.
+pub(super) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Error> {
+    let Some(text) = headers.get(GRPC_TIMEOUT).map(HeaderValue::as_bytes) else { return Ok(None) };
+    parse_timeout(text).map(Some).ok_or_else(|| {
+        let detail = format!("invalid grpc-timeout: {}", String::from_utf8_lossy(text));
+        Error::new(ErrorCode::BadRequest, detail)
+    })
 }
 
 /// Parses digits that a unit follows.

@@ -1,13 +1,16 @@
 //! Runs an RPC that has one request and one response.
 
+use std::sync::Arc;
 use std::time::Instant;
 
 use axum::body::{Body, HttpBody};
 use bytes::{Bytes, BytesMut};
+use remex_model::ErrorCode;
 use remex_server::RequestBody;
 use tokio::time::timeout_at;
 
 use super::parts::PartsBody;
+use super::size::{ETCD_MESSAGE_BYTES, message_limit};
 use super::table::{Rpc, Unary};
 use super::{admit, grpc_response};
 use crate::context::Context;
@@ -20,9 +23,6 @@ const RESERVED_BYTES_MIN: usize = 4 * 1024;
 
 /// Longer responses of a connection are sent one after another.
 const LONG_RESPONSE_BYTES: usize = 256 * 1024;
-
-/// etcd reads requests of this size. If the cluster has a lower limit, the store refuses them and names the setting.
-const ETCD_MESSAGE_BYTES: usize = 2 * 1024 * 1024;
 
 /// Returns the body of the response. It keeps its memory reserved until it is sent.
 pub(super) async fn run(
@@ -47,8 +47,16 @@ pub(super) async fn run(
         }
     };
     drop(body);
+    let metrics = &context.api.rpc_metrics;
+    metrics.received_bytes.add(bytes.len());
     let request = Encoded { encoding, bytes };
-    let reply = context.repeat(&context.call, || function(context, request.clone())).await?;
+    let reply = context.repeat(&context.call, || function(context, request.clone())).await;
+    let reply = reply.map_err(|status| {
+        // etcd has no limit for keys, so it names only the size of such a request.
+        let is_too_large = status.cause() == Some(ErrorCode::KeyTooLong)
+            && request.bytes.len() > context.call.service().limits().request_bytes_max;
+        if is_too_large { Status::REQUEST_TOO_LARGE } else { status }
+    })?;
     let bytes = match &reply {
         Reply::Whole(response) => encoding.bytes(response.grpc_bytes()),
         Reply::Parts { memory_bytes, .. } => *memory_bytes,
@@ -62,7 +70,8 @@ pub(super) async fn run(
     let response = match reply {
         Reply::Whole(response) => response,
         Reply::Parts { parts, .. } => {
-            let body = Body::new(PartsBody { parts: Some(parts), encoding });
+            let body =
+                Body::new(PartsBody { parts: Some(parts), encoding, metrics: Arc::clone(metrics) });
             return Ok(match memory {
                 Some(memory) => memory.hold_body(body, bytes),
                 None => body,
@@ -81,6 +90,7 @@ pub(super) async fn run(
         true => Box::pin(context.connection.in_turn(encode)).await,
         false => encode(),
     };
+    metrics.sent_bytes.add(message.len());
     let message = match memory {
         Some(memory) => memory.hold(message),
         None => message,
@@ -99,7 +109,9 @@ async fn read(
     encoding: Encoding,
 ) -> Result<Bytes, Status> {
     let message_bytes_max = match rpc.has_values {
-        true => context.call.service().limits().request_bytes_max.max(ETCD_MESSAGE_BYTES),
+        // The exact size of JSON in protobuf is known only after `decode`.
+        true if encoding == Encoding::Json => message_limit(context).max(ETCD_MESSAGE_BYTES),
+        true => message_limit(context),
         false if rpc.is_health_check => RESERVED_BYTES_MIN,
         false => SHORT_REQUEST_BYTES_MAX,
     };

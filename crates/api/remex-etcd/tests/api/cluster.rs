@@ -47,14 +47,16 @@ impl Cluster {
     }
 
     pub(crate) async fn start_with(size: usize, change: impl Fn(&mut Settings)) -> Self {
-        let nodes = embedded::Cluster::new(&NAMES[..size]);
+        let nodes = embedded::Cluster::new(&NAMES);
+        let peers = NAMES.map(|name| nodes.default_config(name).peer_listen.to_string());
         let settings = NAMES[..size].iter().map(|name| {
             let address = free_address().expect("a free port");
             let mut node = nodes.default_config(name);
             (node.client_url, node.segment_bytes) = (format!("http://{address}"), 16 * 1024 * 1024);
-            if size == 1 {
-                (node.join, node.expect) = (Vec::new(), None);
-            }
+            (node.join, node.expect) = match size {
+                1 => (Vec::new(), None),
+                _ => (peers[..size].to_vec(), Some(size)),
+            };
             let mut settings = Settings {
                 node,
                 http: remex_http::Options::default(),
@@ -72,6 +74,15 @@ impl Cluster {
             cluster.wait_until_ready(number).await;
         }
         cluster
+    }
+
+    /// Adds the settings of a node that joins through the first one. Returns its peer URL. [`Self::restart`] starts it.
+    pub(crate) fn plan_node(&mut self) -> String {
+        let mut node = self.nodes.default_config(NAMES[self.settings.len()]);
+        (node.join, node.expect) = (vec![self.node(0).peer_address().to_string()], None);
+        let (address, peer_listen) = (free_address().expect("a free port"), node.peer_listen);
+        self.settings.push((address, Settings { node, ..self.settings[0].1.clone() }));
+        format!("http://{peer_listen}")
     }
 
     /// Starts a node that does not run.

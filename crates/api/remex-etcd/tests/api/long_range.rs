@@ -1,11 +1,11 @@
 //! Ranges that are read while they are sent.
 
 use futures_util::future::join_all;
-use remex_etcd::Status;
 use remex_etcd::client::{Client, Receiver};
 use remex_etcd::proto::{
     DeleteRangeRequest, Json, RangeRequest, RangeResponse, method, sort_order, sort_target,
 };
+use remex_etcd::{Code, Status};
 use remex_testkit::wait::{Deadline, soon};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -124,4 +124,52 @@ async fn range_that_fits_into_memory_needs_no_history() {
     let mut slow = begin(&client).await;
     cluster.put("k023", "changed").await;
     assert_eq!(soon(slow.next()).await.unwrap().unwrap().kvs[23].value.len(), MIB / 4);
+}
+
+/// Joins the messages of `RangeStream`. `between` runs after each of them.
+async fn read_stream(
+    client: &Client,
+    request: &RangeRequest,
+    between: impl AsyncFn(),
+) -> Result<RangeResponse, Status> {
+    let (sender, mut receiver) = client.open(method::RANGE_STREAM).await?;
+    sender.send_last(request)?;
+    let mut whole = RangeResponse::default();
+    while let Some(message) = soon(receiver.next()).await? {
+        assert_eq!((whole.header, whole.more, whole.count), (None, false, 0), "before the end");
+        let part = message.range_response.unwrap();
+        assert!(part.kvs.iter().map(|kv| kv.value.len()).sum::<usize>() <= MIB);
+        whole = RangeResponse { kvs: [whole.kvs, part.kvs].concat(), ..part };
+        between().await;
+    }
+    Ok(whole)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn range_stream_has_the_result_of_range_despite_later_writes() {
+    let cluster = filled(40, u64::MAX).await;
+    let client = cluster.client(0).await;
+    let write = async || cluster.put("k039", "changed").await;
+    for request in [
+        all(),
+        RangeRequest { limit: 7, sort_order: sort_order::ASCEND, ..all() },
+        RangeRequest { limit: 1, ..all() },
+        RangeRequest { revision: 9, ..all() },
+        RangeRequest { revision: 9_999, ..all() },
+        RangeRequest { keys_only: true, ..all() },
+        RangeRequest { count_only: true, ..all() },
+        RangeRequest { key: bytes("absent"), ..RangeRequest::default() },
+        RangeRequest::default(),
+    ] {
+        let expected = client.call(method::RANGE, &request).await;
+        assert!(read_stream(&client, &request, &write).await == expected, "{request:?}");
+    }
+    for request in [
+        RangeRequest { sort_order: sort_order::DESCEND, ..all() },
+        RangeRequest { sort_target: sort_target::MOD, ..all() },
+        RangeRequest { max_create_revision: 3, ..all() },
+    ] {
+        let refusal = read_stream(&client, &request, &write).await.unwrap_err();
+        assert_eq!(refusal.code(), Code::Unimplemented);
+    }
 }

@@ -4,12 +4,13 @@ use remex::{Config, Node};
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{
-    Member, MemberAddRequest, MemberId, MemberListRequest, MemberUpdateRequest, method,
+    Member, MemberAddRequest, MemberId, MemberListRequest, MemberUpdateRequest, RangeRequest,
+    method,
 };
 use remex_testkit::cluster::ports::free_address;
 use remex_testkit::wait::Deadline;
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::{Cluster, TIMEOUT, bytes};
 
 async fn list(client: &Client) -> Vec<Member> {
     let request = MemberListRequest { linearizable: true };
@@ -115,4 +116,33 @@ async fn running_members_get_new_addresses() {
         assert_eq!(update(client, member.id, &url).await.unwrap().peer_urls, [url]);
     }
     assert_eq!(list(&cluster.client(1).await).await, list(client).await);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn learner_refuses_reads_from_its_start_and_stays_a_learner_while_it_lags() {
+    let mut cluster = Cluster::start_with(2, |it| it.http.request_timeout_ms = 30_000).await;
+    let clients = [cluster.client(0).await, cluster.client(1).await];
+    let id = add(&clients[0], &cluster.plan_node(), true).await.unwrap().id;
+    cluster.restart(2).await;
+    let read = RangeRequest { key: bytes("k"), ..RangeRequest::default() };
+    assert_eq!(
+        cluster.client(2).await.call(method::RANGE, &read).await,
+        Err(Status::NOT_FOR_LEARNER)
+    );
+
+    cluster.stop(2).await;
+    for _ in 0..10 {
+        cluster.put("k", "missed").await;
+    }
+    let refusals = tokio::join!(promote(&clients[0], id), promote(&clients[1], id));
+    assert_eq!(refusals, (Err(Status::LEARNER_NOT_READY), Err(Status::LEARNER_NOT_READY)));
+
+    cluster.restart(2).await;
+    let admin = cluster.node(0).admin();
+    let follower = &clients[usize::from(admin.leader() == Some(admin.id()))];
+    let promoted = async || {
+        promote(follower, id).await.inspect_err(|it| assert_eq!(*it, Status::LEARNER_NOT_READY))
+    };
+    Deadline::after(TIMEOUT).until_async("the promotion", promoted).await;
+    assert!(list(follower).await.iter().all(|member| !member.is_learner));
 }

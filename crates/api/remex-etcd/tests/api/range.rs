@@ -140,19 +140,19 @@ async fn new_cluster_accepts_the_largest_keys_and_values_of_any_bytes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn error_for_a_lower_limit_names_the_command_that_raises_it() {
+async fn error_names_a_lower_limit_unless_etcd_has_a_text_for_it() {
     let cluster = Cluster::start_with(1, |settings| {
         (settings.node.limits.key_chars_max, settings.node.limits.value_bytes_max) = (5, 5);
     })
     .await;
     let client = cluster.client(0).await;
-    for (key, value, command) in [
+    for (key, value, end) in [
         ("longer", "", "remex settings max-key-chars 4096"),
-        ("k", "longer", "remex settings max-value-bytes 1536KiB"),
+        ("k", "longer", "etcdserver: request is too large"),
     ] {
         let put = PutRequest { key: bytes(key), value: bytes(value), ..PutRequest::default() };
         let error = client.call(method::PUT, &put).await.unwrap_err();
-        assert!(error.message().ends_with(command), "{error}");
+        assert!(error.message().ends_with(end), "{error}");
     }
 }
 

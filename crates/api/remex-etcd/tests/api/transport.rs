@@ -5,7 +5,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::join_all;
 use remex_etcd::proto::{
-    HealthCheckRequest, LeaseId, PutRequest, RangeRequest, method, serving_status, sort_target,
+    HealthCheckRequest, Json, LeaseId, PutRequest, RangeRequest, method, serving_status,
+    sort_target,
 };
 use remex_etcd::{Code, Status};
 use remex_testkit::wait::{self, soon};
@@ -78,12 +79,15 @@ async fn malformed_messages_get_a_status_and_leave_the_connection_open() {
         sender.send_bytes(Bytes::from_static(message), true).unwrap();
         assert_eq!(soon(receiver.next()).await.unwrap_err().code(), code, "{message:?}");
     }
-    let mut range_stream = method::RANGE;
-    range_stream.path = "/etcdserverpb.KV/RangeStream";
-    assert_eq!(
-        client.call(range_stream, &RangeRequest::default()).await.unwrap_err().code(),
-        Code::Unimplemented
-    );
+    for (path, text) in [
+        ("/etcdserverpb.KV/Other", "unknown method Other for service etcdserverpb.KV"),
+        ("/other.KV/Range", "unknown service other.KV"),
+    ] {
+        let mut unknown = method::RANGE;
+        unknown.path = path;
+        let result = client.call(unknown, &RangeRequest::default()).await;
+        assert_eq!(result, Err(Status::new(Code::Unimplemented, text)));
+    }
 
     let (mut sender, mut receiver) = client.open(method::PUT).await.unwrap();
     for &byte in b"\0\0\0\0\x03\x0a\x01k" {
@@ -216,4 +220,82 @@ async fn grpc_connection_outlasts_the_idle_timeout() {
     idle.write_all(b"GET /health HTTP/1.1\r\nhost: localhost\r\n\r\n").await.unwrap();
     soon(idle.read_to_end(&mut Vec::new())).await.unwrap();
     client.call(method::HEALTH_CHECK, &HealthCheckRequest::default()).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lower_limit_for_requests_has_the_errors_of_etcd() {
+    let cluster = Cluster::start_with(1, |it| it.node.limits.request_bytes_max = 65_536).await;
+    let client = cluster.client(0).await;
+    let too_long = "grpc: received message larger than max (600007 vs. 589824)";
+    for (length, expected) in [
+        (70_000, Status::REQUEST_TOO_LARGE),
+        (600_000, Status::new(Code::ResourceExhausted, too_long)),
+    ] {
+        let put =
+            PutRequest { key: bytes("k"), value: vec![7; length].into(), ..PutRequest::default() };
+        let mut body = Vec::new();
+        put.write_json(&[], &mut body);
+        let reply = cluster.http(0, "POST", "/v3/kv/put", str::from_utf8(&body).unwrap()).await;
+        assert_eq!(reply.json().unwrap()["message"], expected.message());
+        assert_eq!(client.call(method::PUT, &put).await, Err(expected));
+    }
+    let put = PutRequest { key: vec![b'k'; 70_000].into(), ..PutRequest::default() };
+    assert_eq!(client.call(method::PUT, &put).await, Err(Status::REQUEST_TOO_LARGE));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gateway_ends_calls_and_streams_at_the_timeout_of_the_client() {
+    let cluster = Cluster::start(1).await;
+    let (lock, late) = (r#"{"name":"YQ=="}"#, "context deadline exceeded");
+    for (path, body, timeout, expected) in [
+        ("lock/lock", lock, "0S", r#""key":"#),
+        ("lock/lock", lock, "200m", late),
+        ("watch", r#"{"create_request":{"key":"YQ=="}}"#, "200m", late),
+        ("kv/range", r#"{"key":"YQ=="}"#, "1n", late),
+        ("kv/range", "", "soon", "invalid grpc-timeout: soon"),
+    ] {
+        let (mut socket, mut response) =
+            (TcpStream::connect(cluster.address(0)).await.unwrap(), String::new());
+        let head = format!("POST /v3/{path} HTTP/1.0\r\nGrpc-Timeout: {timeout}");
+        let request = format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len());
+        socket.write_all(request.as_bytes()).await.unwrap();
+        soon(socket.read_to_string(&mut response)).await.unwrap();
+        assert!(response.contains(expected), "{head}: {response}");
+    }
+}
+
+/// Returns the payload of the next HTTP/2 frame of this type.
+async fn read_frame(socket: &mut TcpStream, kind: u8) -> Vec<u8> {
+    loop {
+        let mut head = [0; 9];
+        socket.read_exact(&mut head).await.unwrap();
+        let mut payload = vec![0; usize::from(u16::from_be_bytes([head[1], head[2]]))];
+        socket.read_exact(&mut payload).await.unwrap();
+        if head[3] == kind {
+            return payload;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_connection_ends_with_goaway() {
+    const HEADERS: u8 = 1;
+    const GOAWAY: u8 = 7;
+    // The first connection reaches its timeout, and the second one loses its place to a new client.
+    for is_evicted in [false, true] {
+        let cluster = Cluster::start_with(1, |it| match is_evicted {
+            true => it.http.connections_max = 1,
+            false => (it.http.head_timeout_ms, it.http.idle_timeout_ms) = (2_000, 100),
+        })
+        .await;
+        let connect = async || TcpStream::connect(cluster.address(0)).await.unwrap();
+        let mut socket = connect().await;
+        // The preface, empty settings, and `GET /`.
+        let request = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0\0\0\x03\x01\x05\0\0\0\x01\x82\x86\x84";
+        socket.write_all(request).await.unwrap();
+        soon(read_frame(&mut socket, HEADERS)).await;
+        let _other = connect().await;
+        assert_eq!(soon(read_frame(&mut socket, GOAWAY)).await[4..], [0; 4], "NO_ERROR");
+        soon(socket.read_to_end(&mut Vec::new())).await.unwrap();
+    }
 }

@@ -275,10 +275,19 @@ async fn node_limits_the_watches_of_all_streams() {
         assert!(!first.create(key("a", 0)).await.canceled);
     }
     let refused = second.create(key("a", 0)).await;
-    assert!(refused.canceled && refused.cancel_reason.contains("ResourceExhausted"), "{refused:?}");
+    assert_eq!(
+        (refused.canceled, refused.cancel_reason),
+        (true, Status::TOO_MANY_REQUESTS.to_string())
+    );
     first.cancel(0);
     assert!(first.next().await.canceled);
     assert!(!second.create(key("a", 0)).await.canceled);
+
+    // Clients resume only after this code, both at the limit of streams and at that of watches.
+    let mut third = Stream::open(&client).await;
+    assert_eq!(soon(third.1.next()).await.unwrap_err().code(), remex_etcd::Code::Unavailable);
+    second.request(key("a", 1));
+    assert_eq!(soon(second.1.next()).await.unwrap_err().code(), remex_etcd::Code::Unavailable);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -451,4 +460,15 @@ async fn long_revision_reaches_each_watch_whole_and_in_order() {
             responses.iter().flat_map(|it| &it.events).filter_map(|it| it.prev_kv.as_ref());
         assert_eq!(previous.filter(|it| it.value == "old").count(), if prev_kv { keys } else { 0 });
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_response_with_past_events_has_the_revision_of_the_store() {
+    let (cluster, mut stream) = start().await;
+    for key in ["a", "a", "a", "other"] {
+        cluster.put(key, vec![b'x'; 70_000]).await;
+    }
+    stream.create(key("a", 2)).await;
+    let (responses, _) = stream.progress().await;
+    assert_eq!(Vec::from_iter(responses.iter().map(revision)), [5; 3]);
 }

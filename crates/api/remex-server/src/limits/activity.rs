@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 
 use super::budget::Budget;
 
@@ -44,6 +44,8 @@ pub(crate) struct Activity {
     pub(crate) memory: Budget,
     /// Has one permit. See [`Connection::in_turn`](crate::Connection::in_turn).
     pub(crate) turn: Arc<Semaphore>,
+    /// Asks the task of an idle HTTP/2 connection to close it, because a new client needs its place.
+    pub(crate) eviction: Notify,
     /// Whether a request began or bytes were sent since the last check.
     is_active: AtomicBool,
     is_http2: AtomicBool,
@@ -79,6 +81,7 @@ impl Activity {
             paused_until_us: AtomicU64::new(0),
             memory,
             turn: Arc::new(Semaphore::new(1)),
+            eviction: Notify::new(),
             is_active: AtomicBool::new(false),
             is_http2: AtomicBool::new(false),
             stays_open: AtomicBool::new(false),

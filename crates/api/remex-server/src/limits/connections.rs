@@ -96,7 +96,7 @@ impl OpenConnections {
                         "closed an idle client connection, because the node or the client address has \
                          too many connections"
                     );
-                    self.close(id);
+                    self.evict(id);
                     return true;
                 }
             }
@@ -152,6 +152,17 @@ impl OpenConnections {
             {
                 self.close(oldest);
             }
+        }
+    }
+
+    /// Closes an idle connection. HTTP/2 first sends `GOAWAY`, so that its client reconnects without an error.
+    fn evict(&mut self, id: Id) {
+        match self.remove(id) {
+            Some(connection) if connection.activity.is_http2() => {
+                connection.activity.eviction.notify_one()
+            }
+            Some(connection) => connection.task.abort(),
+            None => {}
         }
     }
 

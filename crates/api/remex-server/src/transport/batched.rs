@@ -21,7 +21,7 @@ const LONG_WRITE_BYTES: usize = 16 * 1024;
 
 /// Number of times that the task of the connection yields before it sends a batch. The first time lets the other ready tasks
 /// produce their responses, and the HTTP library writes them before the second time.
-const YIELDS: u8 = 2;
+pub(crate) const YIELDS: u8 = 2;
 
 /// Delays the writes of an HTTP/2 connection until the other ready tasks have run. It never waits for a timer.
 ///

@@ -226,7 +226,9 @@ fn etcdctl_saves_and_mirrors_remex() {
     let done = run(&["snapshot", "restore", file, "--data-dir", restored.to_str().unwrap()]);
     assert_eq!(done.code, Some(0), "{done:?}");
     assert!(fs::exists(restored.join("identity")).unwrap());
-    let refused = run(&["import", "--from", "etcd-snapshot", file]);
+    let native = format!("{file}.snapshot");
+    assert_eq!(run_on(&cluster.nodes()[0], &["snapshot", "save", &native]).code, Some(0));
+    let refused = run(&["import", "--from", "etcd-snapshot", &native]);
     assert!(refused.stderr.contains(" snapshot restore "), "{refused:?}");
 
     let etcd = Etcd::start(folder, "etcd");

@@ -21,6 +21,7 @@
 //! ```text
 //! u8 version = 4
 //! change of the maintenance, which starts with 0, 1 or 2 | u8 3, bytes key to forget | u8 4, change of the backups
+//! | u8 5, range to delete | u8 6, u32 keys in the next step of a queued delete
 //! ```
 //!
 //! A node rejects a version or a tag that it does not know, because it could not apply the proposal as the other nodes do.
@@ -51,6 +52,8 @@ pub(crate) mod tag {
     // In the short frame.
     pub(crate) const FORGET: u8 = 3;
     pub(crate) const BACKUP: u8 = 4;
+    pub(crate) const QUEUE_DELETE: u8 = 5;
+    pub(crate) const CONTINUE_DELETE: u8 = 6;
 }
 
 /// An abort is encoded as a renewal of the lease 0, which never exists. So every release with transactions applies it.
@@ -145,6 +148,14 @@ impl Proposal {
                 encoder.raw(&[SHORT_VERSION, tag::BACKUP]);
                 write.encode(encoder);
             }
+            Op::QueueDelete(range) => {
+                encoder.raw(&[SHORT_VERSION, tag::QUEUE_DELETE]);
+                range.encode(encoder);
+            }
+            Op::ContinueDelete { keys_max } => {
+                encoder.raw(&[SHORT_VERSION, tag::CONTINUE_DELETE]);
+                encoder.u32(*keys_max);
+            }
             Op::Irregular(irregular) => self.encode_op(&irregular.op, encoder),
         }
     }
@@ -221,6 +232,12 @@ impl Op {
             }
             (Frame::Short, Some(tag::BACKUP)) => {
                 Self::Backup(BackupWrite::decode(skip_tag(decoder)?)?.into())
+            }
+            (Frame::Short, Some(tag::QUEUE_DELETE)) => {
+                Self::QueueDelete(KeyRange::decode(skip_tag(decoder)?)?.into())
+            }
+            (Frame::Short, Some(tag::CONTINUE_DELETE)) => {
+                Self::ContinueDelete { keys_max: skip_tag(decoder)?.u32("keys of the step")? }
             }
             (Frame::Short, _) => Self::Maintenance(MaintenanceWrite::decode(decoder)?),
         })

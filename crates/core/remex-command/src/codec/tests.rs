@@ -49,6 +49,8 @@ fn encoding_of_writes_never_changes() {
     let op = Op::DeleteStep { step: step().into(), writes: vec![delete()] };
     let key = Some(RequestKey::Text("k".into()));
     check(Proposal::new(op, key), 1, "1 3 'k 'a 1 'b =7 1 #0 #1 2 'a");
+    check(Op::QueueDelete(step().range.into()), 7, "4 5 'a 1 'b");
+    check(Op::ContinueDelete { keys_max: 9 }, 7, "4 6 #9");
 
     let inner = Transaction { otherwise: vec![Operation::ABORT], ..Transaction::default() };
     let then = [Write::Transaction(inner.into()), delete()].map(Operation::Write).into();

@@ -9,6 +9,9 @@
 //! | 5 | updates for patches and increments; guards for reverts; forgetting the earlier values of a key |
 //! | 6 | the schedule and the jobs of backups |
 //! | 7 | backups at a time of day, and their retention by days and weeks; members send each other their clocks |
+//! | 7 | the request to promote a learner only if it is ready |
+//! | 7 | a user who may write all keys of a lease can renew it |
+//! | 7 | large deletes that the cluster finishes by itself |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -47,6 +50,15 @@ impl ClusterVersion {
 
     /// The first version with backups at a time of day, and with their retention by days and weeks.
     pub const BACKUP_CALENDAR: Self = Self(7);
+
+    /// The first version whose leader can refuse the promotion of a lagging learner.
+    pub const READY_PROMOTIONS: Self = Self(7);
+
+    /// The first version in which a user may renew the lease of another one.
+    pub const SHARED_RENEWALS: Self = Self(7);
+
+    /// The first version in which the cluster finishes a large delete by itself.
+    pub const QUEUED_DELETES: Self = Self(7);
 
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {

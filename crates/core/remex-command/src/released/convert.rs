@@ -5,8 +5,9 @@ use bytes::Bytes;
 use crate::backup::BackupWrite;
 use crate::{
     Applied, Base, ClusterVersion, Command, Declined, DecodeError, Error, Failure, Guard, Import,
-    Key, Limits, MaintenanceWrite, Op, Operation, Origin, Outcome, Proposal, Receipt, Refusal,
-    Replacement, RequestKey, SettingChange, Update, Value, Write, WriteResult, Written, codec,
+    Key, KeyRange, Limits, MaintenanceWrite, Op, Operation, Origin, Outcome, Proposal, Receipt,
+    Refusal, Replacement, RequestKey, SettingChange, Update, Value, Write, WriteResult, Written,
+    codec,
 };
 
 impl Proposal {
@@ -50,6 +51,8 @@ impl Proposal {
             | Op::Import(_)
             | Op::Forget(_)
             | Op::Backup(_)
+            | Op::QueueDelete(_)
+            | Op::ContinueDelete { .. }
             | Op::Irregular(_) => Vec::new(),
         };
         let (conditions, step) = self.op.head();
@@ -100,7 +103,9 @@ impl Applied {
             | Self::Maintained { has_changed: true }
             | Self::Forgotten
             | Self::BackupsChanged => vec![WriteResult::Set],
-            Self::Maintained { has_changed: false } | Self::Imported => Vec::new(),
+            Self::Maintained { has_changed: false } | Self::Imported | Self::DeleteQueued(_) => {
+                Vec::new()
+            }
             Self::Declined(declined) => return Err(declined),
         })
     }
@@ -170,6 +175,11 @@ impl ExtendedCommand {
     /// Creates a command that applies puts and deletes at one revision if a range has not changed. It may have no writes.
     pub fn guarded(guard: Guard, writes: Vec<Write>, request_key: Option<RequestKey>) -> Self {
         Self::new(Op::Guarded { guard: Box::new(guard), writes }, request_key)
+    }
+
+    /// Creates a command like [`Write::DeleteRange`] that the cluster finishes even if its caller or its node fails.
+    pub fn queued_delete(range: KeyRange) -> Self {
+        Self::new(Op::QueueDelete(Box::new(range)), None)
     }
 
     /// Creates a command that erases the earlier values of a key. Send it with `Service::forget`.
@@ -242,7 +252,14 @@ impl ExtendedCommand {
 
     /// Returns whether the command needs the role root in `Service::write_extended`.
     pub fn is_privileged(&self) -> bool {
-        matches!(self.op(), Op::Maintenance(_) | Op::Import(_) | Op::Forget(_) | Op::Backup(_))
+        matches!(
+            self.op(),
+            Op::Maintenance(_)
+                | Op::Import(_)
+                | Op::Forget(_)
+                | Op::Backup(_)
+                | Op::ContinueDelete { .. }
+        )
     }
 
     /// Returns the command without its changes of settings.

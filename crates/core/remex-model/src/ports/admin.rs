@@ -71,6 +71,10 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     fn backups(&self) -> Option<&dyn BackupAdmin> {
         None
     }
+    #[doc(hidden)]
+    fn unpacker(&self) -> Option<&dyn crate::container::Unpacker> {
+        None
+    }
     /// Returns the cluster as this node sees it.
     fn cluster(&self) -> ClusterView;
     /// Returns the Git commit of the program that this node or another member runs. By default, it is unknown.
@@ -146,6 +150,19 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
         _peer_address: String,
     ) -> ResultFuture<'a, MemberView> {
         let error = crate::Error::new(crate::ErrorCode::Conflict, "this node cannot move members");
+        Box::pin(std::future::ready(Err(error)))
+    }
+    /// Makes a learner a voter if it has caught up. Unlike [`Admin::change_members`], it schedules no later promotion.
+    ///
+    /// # Errors
+    /// [`crate::ErrorCode::Conflict`] if the learner lags, and the errors of [`Admin::change_members`].
+    fn promote_if_ready<'a>(
+        &'a self,
+        _context: &'a Context<'a>,
+        _id: NodeId,
+    ) -> ResultFuture<'a, MemberView> {
+        let error =
+            crate::Error::new(crate::ErrorCode::Conflict, "this node cannot check learners");
         Box::pin(std::future::ready(Err(error)))
     }
     /// Transfers leadership to the voter with this name or id, or to the voter with the most log

@@ -176,6 +176,23 @@ impl<E: Engine> Attempt<'_, E> {
         Ok(self.store(id, Applied::Imported))
     }
 
+    /// Applies writes in the name of the sender of an earlier proposal, which has allowed them.
+    pub(super) fn write_for(
+        &mut self,
+        sender: Sender<'_>,
+        user_id: u64,
+        writes: Vec<Write>,
+        records: Fetched,
+    ) -> Result<(), Stop> {
+        let mut writer = RevisionWriter::new(self.state, records, self.changes);
+        writer.user_id = user_id;
+        writer.run(writes, Vec::new())?;
+        writer.finish();
+        sender.audit_keys(self.state, &self.changes[self.audited..]);
+        self.audited = self.changes.len();
+        Ok(())
+    }
+
     /// Calls `execute` if the request is new and its conditions hold, and stores the result for retries. `revoked` is the
     /// lease of a revoke, which can take several steps.
     fn run_once(

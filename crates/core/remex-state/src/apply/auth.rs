@@ -5,17 +5,42 @@ use std::ops::Bound;
 use remex_command::Proposal;
 use remex_engine::Engine;
 use remex_model::auth::{Identity, LeaseUse, Need, Verb};
-use remex_model::{Caller, Key};
+use remex_model::{Caller, ClusterVersion, Key, SESSION_ID_MIN, Write};
 
 use super::stop::Stop;
 use crate::error::Fatal;
 use crate::layers::Layers;
+use crate::state::State;
 use crate::tables::Tables;
 use crate::tables::lease::Lease;
+
+impl<E: Engine> State<E> {
+    /// Returns whether the rules allow a proposal once the cluster has [`ClusterVersion::SHARED_RENEWALS`].
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn allows_shared_renewal(&self, proposal: &Proposal) -> Result<bool, Fatal> {
+        match decide(proposal, true, &self.tables, &self.layers) {
+            Ok(_) => Ok(true),
+            Err(stop) => stop.into_declined().map(|_| false),
+        }
+    }
+}
 
 /// Returns the sender of an allowed proposal.
 pub(super) fn authorize(
     proposal: &Proposal,
+    tables: &Tables,
+    layers: &Layers<impl Engine>,
+) -> Result<Identity, Stop> {
+    let shares_renewals = tables.meta.membership.version() >= ClusterVersion::SHARED_RENEWALS;
+    decide(proposal, shares_renewals, tables, layers)
+}
+
+/// With `shares_renewals`, a renewal needs only the permissions for the keys of its lease.
+fn decide(
+    proposal: &Proposal,
+    shares_renewals: bool,
     tables: &Tables,
     layers: &Layers<impl Engine>,
 ) -> Result<Identity, Stop> {
@@ -29,6 +54,10 @@ pub(super) fn authorize(
     }
     for (lease, usage) in proposal.lease_uses() {
         let Some(Lease { owner, .. }) = tables.leases.get(lease) else { continue };
+        let is_shared = shares_renewals
+            && lease < SESSION_ID_MIN
+            && matches!(proposal.op.as_writes(), [Write::RenewLease { .. }]);
+        let owner = if is_shared { 0 } else { owner };
         // Only its keys show who may use a lease without an owner.
         let keys = match owner == 0 || (owner == identity.user_id && usage == LeaseUse::Control) {
             true => keys_to_authorize(lease, &identity, tables, layers)?,

@@ -27,6 +27,7 @@ mod forecast;
 mod import;
 mod lease;
 mod plan;
+mod queued_delete;
 mod quota;
 mod retry;
 mod rewind;
@@ -95,6 +96,8 @@ fn apply_op<E: Engine>(attempt: &mut Attempt<'_, E>, op: Op) -> Result<Applied, 
     match op {
         Op::Writes { conditions, writes } => attempt.only_if(conditions).write(writes),
         Op::DeleteStep { step, writes } => attempt.in_step(Some(step)).write(writes),
+        Op::QueueDelete(range) => queued_delete::add(attempt, &range),
+        Op::ContinueDelete { keys_max } => queued_delete::advance(attempt, keys_max),
         Op::Transaction(transaction) => attempt.transact(transaction),
         Op::Update { fingerprint, put } => attempt.update(fingerprint, put),
         Op::Guarded { guard, writes } => attempt.write_guarded(*guard, writes),

@@ -106,6 +106,8 @@ impl<E: Engine> State<E> {
     pub fn rewind(&mut self, to: Revision) -> Result<Rewound, ReadError> {
         self.check_changes_in(&[KeyRange::all()], to)?;
         self.tables.timeline().check_not_skipped(to)?;
+        // A running delete would remove keys of that revision after the start.
+        self.tables.deletes.cancel(&mut self.tables.meta);
         self.flush()?;
         let mut rewound = Rewound { to, ..Rewound::default() };
         for row in ChangeLog(&self.layers).stored_rows(to, self.revision(), Direction::Forward) {

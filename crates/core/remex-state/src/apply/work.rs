@@ -21,7 +21,7 @@ use crate::state::State;
 /// Maximum work of one revision. A batch that replaces 1,024 values of 16 KiB fits. For leases, it is part of the log format.
 pub const ATOMIC_BYTES_MAX: usize = Guard::WORK_BYTES_MAX;
 
-/// Work of one step of a larger delete. For leases, it is part of the log format.
+/// Work of one step of a larger delete. For leases and queued deletes, it is part of the log format.
 pub const STEP_BYTES: usize = 4 << 20;
 
 /// Work for a key of a lease in addition to its name and value. Unlike a batch or a range, a lease has no limit for the

@@ -23,6 +23,7 @@
 //! 0c u8 class, u64 sequence            audit: a record
 //! 0d                                   maintenance: the compaction mark and the alarms
 //! 0e                                   backups: the schedule and the recent jobs
+//! 0f                                   deletes: the queue of large deletes, see `deletes`
 //! ```
 //!
 //! Integers in keys are big-endian, so that they are ordered by value.
@@ -57,6 +58,7 @@ pub(crate) const QUOTAS: u8 = 11;
 pub(crate) const AUDIT: u8 = 12;
 pub(crate) const MAINTENANCE: u8 = 13;
 pub(crate) const BACKUPS: u8 = 14;
+pub(crate) const DELETES: u8 = 15;
 
 /// No row of the engine before this key expires.
 pub const FIRST_EXPIRING_ROW: &[u8] = &[HISTORY];

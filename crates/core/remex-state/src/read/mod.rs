@@ -18,6 +18,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::audit::AuditPage;
+use remex_model::auth::{Identity, Verb};
 use remex_model::{
     GetResponse, Item, Key, KeyRange, LeasePage, List, ListResponse, ReadLeases, Revision,
 };
@@ -142,6 +143,29 @@ impl<E: Engine> State<E> {
     /// Returns an error if the engine fails.
     pub fn first_lease_keys(&self, lease: u64, limit: usize) -> Result<BTreeSet<Bytes>, Fatal> {
         self.tables.leases.keys(&self.layers, lease, Bound::Unbounded, limit)
+    }
+
+    /// Returns whether a permission of a user allows reading any key of a lease.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn has_readable_key(&self, lease: u64, identity: &Identity) -> Result<bool, Fatal> {
+        let rules = self.rules();
+        let Some(user) = identity.user.and_then(|name| rules.users.get(&name)) else {
+            return Ok(false);
+        };
+        for (_, it) in rules.permissions(user).filter(|(_, it)| it.verb.includes(Verb::Read)) {
+            let next = self.tables.leases.keys(
+                &self.layers,
+                lease,
+                Bound::Included(&it.range.start),
+                1,
+            )?;
+            if next.first().is_some_and(|key| it.range.contains(key)) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the next audit records, starting at a sequence number.

@@ -15,7 +15,9 @@ use crate::tables::meta::Meta;
 use crate::tables::requests::StoredRequest;
 use crate::tables::sessions::Sessions;
 use crate::tables::usage::Usage;
-use crate::tables::{audit, backups, change_log, lease_keys, maintenance, rules, settings};
+use crate::tables::{
+    audit, backups, change_log, deletes, lease_keys, maintenance, rules, settings,
+};
 
 /// Length limit for the row keys of an engine, in bytes.
 const KEY_BYTES_MAX: usize = u16::MAX as usize;
@@ -159,6 +161,10 @@ fn content(header: &Header, key: &Bytes, value: &Bytes) -> Result<Option<u64>, D
         }
         Some(&rows::BACKUPS) if key.len() == 1 => {
             drop(backups::decode(value.clone()).map_err(undecodable)?);
+        }
+        Some(&rows::DELETES) if key.len() == 1 => {
+            let queue = deletes::decode(value.clone()).map_err(undecodable)?;
+            queue.iter().try_for_each(|delete| known("deletes", delete.through))?;
         }
         table => return Err(Damage::Table(table.copied().unwrap_or_default())),
     }

@@ -105,6 +105,12 @@ impl Digest {
         self.bytes(row);
     }
 
+    /// Adds the row with the queue of large deletes, after a change.
+    pub(crate) fn deletes(&mut self, row: &[u8]) {
+        self.numbers([16, 0, 0, 0, 0, 0, 0, 0]);
+        self.bytes(row);
+    }
+
     /// Adds a command that was impossible.
     pub(crate) fn failure(&mut self, revision: Revision) {
         self.numbers([8, revision.get(), 0, 0, 0, 0, 0, 0]);

@@ -34,6 +34,7 @@ pub(crate) struct Unwritten {
     audit: AuditIndex,
     maintenance: Option<Vec<u8>>,
     backups: Option<Vec<u8>>,
+    deletes: Option<Vec<u8>>,
     prefix_limits: PrefixLimits,
     forgotten: Arc<Forgotten>,
     has_erasure: bool,
@@ -55,6 +56,7 @@ impl Unwritten {
             audit: tables.audit,
             maintenance: tables.maintenance.unwritten.take(),
             backups: tables.backups.unwritten.take(),
+            deletes: tables.deletes.unwritten.take(),
             prefix_limits: tables.settings.limits(),
             forgotten: Arc::clone(&tables.forgotten.current),
             has_erasure: std::mem::take(&mut tables.forgotten.is_unwritten),
@@ -79,7 +81,8 @@ impl Unwritten {
         self.quotas.iter().try_for_each(|row| sink.put(&[rows::QUOTAS], row))?;
         self.audit.fill(buffer, sink)?;
         self.maintenance.iter().try_for_each(|row| sink.put(&[rows::MAINTENANCE], row))?;
-        self.backups.iter().try_for_each(|row| sink.put(&[rows::BACKUPS], row))
+        self.backups.iter().try_for_each(|row| sink.put(&[rows::BACKUPS], row))?;
+        self.deletes.iter().try_for_each(|row| sink.put(&[rows::DELETES], row))
     }
 
     /// Writes the tables `current` and `history`.

@@ -5,6 +5,7 @@
 
 mod auth;
 mod deleted_keys;
+mod expendable;
 mod faults;
 mod forget;
 mod format;
@@ -17,6 +18,7 @@ mod maintenance;
 mod membership;
 mod model;
 mod past;
+mod queued_deletes;
 mod random;
 mod retries;
 mod scripts;

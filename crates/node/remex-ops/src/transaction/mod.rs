@@ -75,7 +75,8 @@ pub async fn execute<E: From<Error>>(
 }
 
 /// Deletes a range that is too large for a transaction, at several revisions. Returns the last of them, and the number of deleted
-/// keys. The previous records are read first, so they lack the writes between that read and the first step.
+/// keys. The previous records are read first, so they lack the writes between that read and the first step. Once the
+/// delete has begun, the cluster finishes it without the caller.
 ///
 /// # Errors
 /// See [`range::read`] and [`Call::write`].
@@ -90,7 +91,7 @@ pub async fn delete_in_steps<E: From<Error>>(
         let keys = (range.clone(), None);
         (_, selection) = range::read(call, keys, &all, Consistency::Linearizable, claim).await?;
     }
-    let written = call.restarted().write_all(vec![Write::DeleteRange { range }]).await?;
+    let written = call.restarted().queue_delete(range).await?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(unexpected().into());
     };

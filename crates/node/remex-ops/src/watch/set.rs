@@ -22,8 +22,6 @@ pub enum Update {
         id: i64,
         /// At least one revision, in order.
         revisions: Vec<ExtendedChanges>,
-        /// The watch has no further changes up to this revision.
-        position: Revision,
     },
     /// All changes up to this revision were returned, and no later ones.
     Progress {
@@ -178,8 +176,7 @@ impl<T> WatchSet<T> {
             return;
         };
         if !revisions.is_empty() {
-            let position = reader.watcher.position();
-            self.updates.push_back(Update::Changes { id, revisions, position });
+            self.updates.push_back(Update::Changes { id, revisions });
         }
         match has_arrived.map(|has_arrived| member.progress.take_if(|_| has_arrived)) {
             Ok(None) => self.start(reader),

@@ -3,16 +3,16 @@
 use std::pin::Pin;
 use std::sync::Arc;
 
-use remex_engine::Engine;
 use remex_model::audit::AuditPage;
 use remex_model::auth::{Need, Users, Verb};
 use remex_model::backup::BackupAdmin;
+use remex_model::container::Unpacker;
 use remex_model::monitor::{Diagnosis, Finding, Observer};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
     Admin, ClusterProblem, ClusterVersion, ClusterView, Context, Error, ErrorCode, HealthCheck,
-    KeyRange, Maintenance, MemberRequest, MemberView, Metric, NodeId, NodeInfo, NodeStatus,
-    QuorumView, ResultFuture, Revision, SnapshotSource, Term, VERSION,
+    KeyRange, Maintenance, MemberAction, MemberRequest, MemberView, Metric, NodeId, NodeInfo,
+    NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VERSION,
 };
 
 use crate::backup::service::BackupService;
@@ -90,16 +90,15 @@ impl Admin for NodeAdmin {
     }
 
     fn stored_bytes(&self) -> u64 {
-        if let Some((live, history)) = self.node.requests.maintenance.load().sizes() {
-            return live + history;
-        }
-        let engine_bytes =
-            self.node.requests.replica().map_or(0, |replica| replica.engine.disk_bytes());
-        engine_bytes + self.node.status.read(|values| values.buffer_bytes)
+        self.node.stored_bytes()
     }
 
     fn defragment<'a>(&'a self, context: &'a Context<'a>) -> ResultFuture<'a, ()> {
         Box::pin(self.node.defragment_engine(context))
+    }
+
+    fn unpacker(&self) -> Option<&dyn Unpacker> {
+        Some(&self.node.snapshot_dir)
     }
 
     fn users(&self) -> Option<&dyn Users> {
@@ -213,6 +212,21 @@ impl Admin for NodeAdmin {
                 peer_address: moved.0.peer_address.clone(),
                 ..views::changed_member(&self.node, &moved)
             })
+        })
+    }
+
+    fn promote_if_ready<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        id: NodeId,
+    ) -> ResultFuture<'a, MemberView> {
+        Box::pin(async move {
+            self.authorize_change(context, Need::Root).await?;
+            let promoted = self.node.membership.leader.promote_if_ready(context, id).await?;
+            // Clients repeat this request for minutes, so a refusal gets no record.
+            let (action, detail) = describe_request(&MemberAction::Promote(id.to_string()).into());
+            self.node.audit(context, &action, &detail).await;
+            Ok(views::changed_member(&self.node, &promoted))
         })
     }
 

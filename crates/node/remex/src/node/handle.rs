@@ -379,6 +379,7 @@ async fn send_own_requests(node_context: Arc<NodeContext>, backups: Arc<BackupSe
     let users = monitor::security::warn_without_users(Arc::clone(&node_context));
     tokio::select! {
         ((), (), (), ()) = async { tokio::join!(settings, audit, leases, users) } => {}
+        () = node_context.requests.continue_deletes() => {}
         () = backup::runner::run(&backups) => {}
         () = backups.access.test_regularly(&*backups) => {}
         () = node_context.requests.drained() => {}

@@ -167,7 +167,16 @@ impl ReplicaHandle {
         let page = state.read_leases(leases, owner, self.started.elapsed());
         let page = self.check_running(page.map_err(ReadError::Fatal))?;
         for lease in &page.leases {
-            let owner = state.lease_owner(lease.id).unwrap_or_default();
+            let mut owner = state.lease_owner(lease.id).unwrap_or_default();
+            // The reader of a key may learn when it expires.
+            if !identity.is_unrestricted
+                && owner != identity.user_id
+                && self.check_running(
+                    state.has_readable_key(lease.id, &identity).map_err(ReadError::Fatal),
+                )?
+            {
+                owner = 0;
+            }
             let need = Need::Lease { lease: lease.id, owner, verb: Verb::Read, keys: &lease.keys };
             self.clock.authorize(state.rules(), &context.caller, need)?;
         }

@@ -18,6 +18,7 @@ mod pacer;
 mod passwords;
 mod permitted;
 mod queue;
+mod queued_delete;
 mod range_delete;
 mod refused;
 mod scanner;

@@ -1,4 +1,4 @@
-//! Deleting a range of keys.
+//! Deleting a range of keys for a client that can stop the delete by disconnecting. Other deletes are in `queued_delete`.
 //!
 //! The node that received the request lists the keys, and proposes their deletion in steps. All nodes
 //! apply other writes between two steps. Each step continues after the last deleted key, so the cost
@@ -27,7 +27,7 @@ use crate::requests::handler::{LARGE_DELETES_MAX, RequestHandler};
 const ATOMIC_KEYS_MAX: usize = 10_000;
 
 /// Number of keys in one step of a larger delete. Other writes wait while a step is applied.
-const STEP_KEYS: usize = 1000;
+pub(super) const STEP_KEYS: usize = 1000;
 
 /// Size of a delete command for each key, without the key itself, in bytes.
 const KEY_FRAMING_BYTES: usize = 5;

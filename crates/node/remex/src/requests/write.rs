@@ -4,7 +4,7 @@ use bytes::Bytes;
 use remex_command::{Action, Declined, Op, Proposal, Receipt, Touch};
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
-    Context, Error, ErrorCode, Failure, Key, Limits, Origin, Revision, SESSION_ID_MIN,
+    Context, Error, ErrorCode, Failure, Key, KeyRange, Limits, Origin, Revision, SESSION_ID_MIN,
     SettingChange, SettingId, Transaction, Write,
 };
 
@@ -23,6 +23,9 @@ impl RequestHandler {
     ) -> Result<Receipt, Error> {
         let (identity, _addition) = self.admit_write(context, &proposal).await?;
         let op = &proposal.op;
+        if let Op::QueueDelete(range) = op {
+            return Box::pin(self.queue_delete(context, KeyRange::clone(range))).await;
+        }
         if let Some(pause) = self.limits.contested_keys.find_pause(op) {
             Box::pin(pause.wait(context.deadline)).await;
         }
@@ -39,6 +42,9 @@ impl RequestHandler {
             }
             &[Write::RevokeLease { lease: lease @ ..SESSION_ID_MIN }] => {
                 Box::pin(self.revoke_lease(context, &identity, lease, proposal)).await
+            }
+            [Write::RenewLease { .. }] if !identity.is_unrestricted => {
+                Box::pin(self.renew_lease(context, proposal)).await
             }
             _ => {
                 unset_to_default(&mut proposal.op);

@@ -4,10 +4,11 @@ use std::sync::Arc;
 
 use remex::Node;
 use remex_model::{
-    Command, DeleteStep, ErrorCode, Key, KeyRange, List, ListResponse, Order, Outcome, ReadOptions,
-    RequestKey, Revision, Service, Value, Write, WriteResult, Written,
+    Command, DeleteStep, ErrorCode, ExtendedCommand, Key, KeyRange, List, ListResponse, Order,
+    Outcome, ReadOptions, RequestKey, Revision, Service, Value, Write, WriteResult, Written,
 };
 use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 
 use super::{config, context, put, value, write};
 
@@ -143,4 +144,23 @@ async fn range_delete_with_other_writes_is_rejected() {
     assert_eq!(write(&service, command).await.unwrap_err().code, ErrorCode::BadRequest);
     assert_eq!(list(&service, 0).await.revision, Revision(1));
     node.shutdown().await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn queued_delete_outlasts_its_client_and_its_node() {
+    let mut cluster = Cluster::founded(&["a", "b", "c"]).await;
+    let service = cluster.service("a");
+    fill(&service, 60).await;
+    let (request, command) = (context(), ExtendedCommand::queued_delete(KeyRange::prefix("k")));
+    let has_begun = async || value(&service, "k000000").await.is_none();
+    tokio::select! {
+        result = service.write_extended(&request, command) => assert_eq!(deleted(result.unwrap()), (KEYS, false)),
+        () = wait::until_async("the first step", has_begun) => {}
+    }
+    cluster.kill("a");
+
+    let service = cluster.service("b");
+    put(&service, "k010499", "later").await;
+    wait::until_async("the last step", async || list(&service, 10).await.count == Some(1)).await;
+    assert_eq!(value(&service, "k010499").await.as_deref(), Some("later"));
 }

@@ -20,23 +20,16 @@ const MEMORY_DIVISOR: usize = 16;
 const RESPONSE_BYTES_MAX: usize = (2 << 30) - 1024;
 
 /// A valid request.
-struct Read<'a> {
+pub(super) struct Read<'a> {
     context: &'a Context,
-    keys: KeyRange,
-    at: Option<Revision>,
-    query: Query,
-    consistency: Consistency,
+    pub(super) keys: KeyRange,
+    pub(super) at: Option<Revision>,
+    pub(super) query: Query,
+    pub(super) consistency: Consistency,
 }
 
 pub(crate) async fn range(context: &Context, request: Encoded) -> Result<Reply, Status> {
-    let request = request.decode::<RangeRequest>()?;
-    let consistency = match request.serializable {
-        true => Consistency::Stale,
-        false => context.check_voter().map(|()| Consistency::Linearizable)?,
-    };
-    let (query, at) = (validate(&request)?, revision(&request));
-    let keys = convert::range(&request.key, &request.range_end);
-    let read = Read { context, keys, at, query, consistency };
+    let read = Read::new(context, &request.decode()?).await?;
     let bytes_max = match read.query.is_in_key_order() {
         true => context.api.server.memory_bytes_max() / MEMORY_DIVISOR,
         false => usize::MAX,
@@ -50,7 +43,17 @@ pub(crate) async fn range(context: &Context, request: Encoded) -> Result<Reply, 
     }
 }
 
-impl Read<'_> {
+impl<'a> Read<'a> {
+    pub(super) async fn new(context: &'a Context, request: &RangeRequest) -> Result<Self, Status> {
+        let consistency = match request.serializable {
+            true => Consistency::Stale,
+            false => context.confirm_voter().await.map(|()| Consistency::Linearizable)?,
+        };
+        let (query, at) = (validate(request)?, revision(request));
+        let keys = convert::range(&request.key, &request.range_end);
+        Ok(Self { context, keys, at, query, consistency })
+    }
+
     /// Reads all keys into memory, unless they need more than `bytes_max`.
     async fn in_memory(&self, call: &Call, bytes_max: usize) -> Result<Reply, Status> {
         let Self { context, keys, at, query, .. } = self;
@@ -87,7 +90,7 @@ impl Read<'_> {
     }
 
     /// After a linearizable read, this node knows every `Compact` that was acknowledged before the request.
-    fn check_compaction(&self) -> Result<(), Status> {
+    pub(super) fn check_compaction(&self) -> Result<(), Status> {
         match self.at.is_some_and(|at| at < self.context.compaction_mark()) {
             true => Err(Status::COMPACTED),
             false => Ok(()),

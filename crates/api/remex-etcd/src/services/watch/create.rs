@@ -32,8 +32,7 @@ impl Session<'_> {
             let detail =
                 format!("this stream already has {WATCHES_MAX} watches, which is the limit");
             self.context.call.service().record_refusal(RefusalCause::Streams, &detail);
-            let error = Error::new(ErrorCode::Overloaded, detail).hint("open another stream");
-            return self.refuse_with(error).await;
+            return self.refuse(Status::TOO_MANY_REQUESTS.to_string()).await;
         }
         let from = (start > Revision(0)).then_some(start);
         if from.is_none() {
@@ -43,7 +42,7 @@ impl Session<'_> {
         let (context, call) = (self.context, self.context.call.restarted());
         let permit = match context.api.server.open_substream(&call) {
             Ok(permit) => permit,
-            Err(error) => return self.refuse_with(error).await,
+            Err(error) => return self.refuse_with(error, from).await,
         };
         let watch = remex_model::Watch { ranges: vec![range], from };
         let opened = call.watch_with(watch, Consistency::Stale).await;
@@ -56,7 +55,7 @@ impl Session<'_> {
             Err(error) if error.code == ErrorCode::Compacted => {
                 return self.create_compacted(&request, error.revision.unwrap_or(mark)).await;
             }
-            Err(error) => return self.refuse_with(error).await,
+            Err(error) => return self.refuse_with(error, from).await,
         };
         watcher.outlive_login();
         if request.prev_kv {
@@ -68,6 +67,7 @@ impl Session<'_> {
             selection: Selection::new(&request, mark),
             start,
             created,
+            header_revision: created,
             wants_progress: request.progress_notify,
             has_sent: false,
             _permit: permit,
@@ -101,12 +101,11 @@ impl Session<'_> {
     }
 
     /// Refuses one watch, or ends the stream if the client should use another node.
-    async fn refuse_with(&mut self, error: Error) -> Result<(), Status> {
-        let status = match error.code {
-            ErrorCode::Overloaded => Status::TOO_MANY_REQUESTS.with_detail(&error),
-            _ => self.context.explain(error.clone().into()),
-        };
-        if status.code() == Code::Unavailable {
+    async fn refuse_with(&mut self, error: Error, from: Option<Revision>) -> Result<(), Status> {
+        let status = self.context.explain(error.clone().into());
+        // A watch with a start may be resuming, and clients never repeat a canceled watch.
+        let must_retry = from.is_some() && status == Status::TOO_MANY_REQUESTS;
+        if must_retry || status.code() == Code::Unavailable {
             return Err(Status::resumable(&error));
         }
         self.refuse(status.to_string()).await

@@ -20,9 +20,13 @@ pub(super) fn groups(
     revisions: &[ExtendedChanges],
     created: Revision,
 ) -> impl Iterator<Item = &[ExtendedChanges]> {
-    let is_past = revisions.first().is_some_and(|first| first.revision() <= created);
-    let is_lagging = is_past || revisions.len() > SINGLE_REVISIONS_MAX;
+    let is_lagging = is_past(revisions, created) || revisions.len() > SINGLE_REVISIONS_MAX;
     revisions.chunk_by(move |_, _| is_lagging)
+}
+
+/// Returns whether these revisions begin before the creation of their watch.
+pub(super) fn is_past(revisions: &[ExtendedChanges], created: Revision) -> bool {
+    revisions.first().is_some_and(|first| first.revision() <= created)
 }
 
 /// The events of one response. They are created only when the response has memory.

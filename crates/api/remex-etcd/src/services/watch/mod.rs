@@ -51,6 +51,8 @@ struct Watch {
     start: Revision,
     /// The revision of the node when the watch was created.
     created: Revision,
+    /// The revision in the header of its last past events. Later headers never fall below it.
+    header_revision: Revision,
     wants_progress: bool,
     /// Whether the watch has sent events in the current interval of the progress notifications.
     has_sent: bool,
@@ -155,9 +157,7 @@ impl Session<'_> {
         // A long history whose events are filtered out never waits for the client, but must let other tasks run.
         tokio::task::coop::consume_budget().await;
         match update {
-            Update::Changes { id, revisions, position } => {
-                self.send_events(id, &revisions, position).await
-            }
+            Update::Changes { id, revisions } => self.send_events(id, &revisions).await,
             Update::Progress { id, revision } => {
                 self.responses.send(&self.response(id.unwrap_or(NO_WATCH), revision)).await;
             }
@@ -166,13 +166,15 @@ impl Session<'_> {
         Ok(())
     }
 
-    async fn send_events(&mut self, id: i64, revisions: &[ExtendedChanges], position: Revision) {
+    async fn send_events(&mut self, id: i64, revisions: &[ExtendedChanges]) {
         let Some(watch) = self.watches.get_mut(id) else { return };
         for group in events::groups(revisions, watch.created) {
             let Some(last) = group.last().map(ExtendedChanges::revision) else { continue };
-            // etcd sends past events with its current revision. Some clients resume after it, so it must not be after the
-            // position.
-            let revision = last.max(position.min(watch.created));
+            // As in etcd, past events have the current revision of the store, and new ones the revision that they have created.
+            if events::is_past(group, watch.created) {
+                watch.header_revision = self.reported.max(self.context.admin().revision());
+            }
+            let revision = last.max(watch.header_revision);
             self.reported = self.reported.max(revision);
             let mut fragment = Fragment::default();
             while let Some(next) = watch.selection.next_fragment(group, fragment) {

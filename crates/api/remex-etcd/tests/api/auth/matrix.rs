@@ -140,6 +140,7 @@ fn key_rows() -> Vec<Row> {
         let (key, range_end) = pair();
         let range = RangeRequest { key, range_end, ..Default::default() };
         rows.push(row!(RANGE, reads, range.clone()));
+        rows.push(row!(RANGE_STREAM, reads, range.clone()));
         rows.push(row!(
             RANGE,
             reads,

@@ -1,5 +1,6 @@
 //! Users, roles, tokens and permissions.
 
+mod leases;
 mod matrix;
 mod quota;
 mod tokens;

@@ -84,6 +84,28 @@ impl LeaderClient {
         }
     }
 
+    /// Makes a learner a voter if it has caught up. A leader with an earlier release waits for the learner instead.
+    pub(crate) async fn promote_if_ready(
+        &self,
+        context: &Context<'_>,
+        id: NodeId,
+    ) -> Result<ChangedMember, Error> {
+        let replica = self.local.require_replica()?;
+        let supports = replica
+            .cluster
+            .leader()
+            .and_then(|leader| replica.cluster.peers().get(&leader)?.info().supports);
+        if supports.is_some_and(|it| it.newest < ClusterVersion::READY_PROMOTIONS) {
+            return self
+                .change_members(context, MemberAction::Promote(id.to_string()).into())
+                .await;
+        }
+        match self.request_leader(context, LeaderRequest::PromoteIfReady(id), &mut false).await? {
+            PeerResponse::MembershipChanged { member, role } => Ok((member, role)),
+            other => Err(unexpected(&other)),
+        }
+    }
+
     /// Transfers leadership to the voter with this name or id, or to the voter with the longest log. Waits
     /// until that voter is the leader.
     pub(crate) async fn transfer_leadership(
@@ -143,8 +165,12 @@ impl LeaderClient {
         request: LeaderRequest,
         may_be_applied: &mut bool,
     ) -> Result<PeerResponse, Error> {
-        let is_change =
-            matches!(request, LeaderRequest::ChangeMembership { .. } | LeaderRequest::Move { .. });
+        let is_change = matches!(
+            request,
+            LeaderRequest::ChangeMembership { .. }
+                | LeaderRequest::Move { .. }
+                | LeaderRequest::PromoteIfReady(_)
+        );
         loop {
             match self.local.require_replica() {
                 Ok(replica) => match self.ask_leader(&replica, context, request.clone()).await {

@@ -10,6 +10,7 @@ use remex_model::{
 use super::add::Admission;
 use super::decide::{member_not_found, resolve};
 use super::pending::check_address;
+use super::promotion::promote_if_ready;
 use super::propose::{LeaderError, Proposer};
 use super::version::raise_version;
 use super::{ChangedMember, PAUSE, role};
@@ -47,6 +48,10 @@ pub(super) async fn run_as_leader(
         }
         LeaderRequest::Move { id, address } => {
             let (member, role) = move_member(&proposer, id, address).await?;
+            Ok(PeerResponse::MembershipChanged { member, role })
+        }
+        LeaderRequest::PromoteIfReady(id) => {
+            let (member, role) = promote_if_ready(&proposer, id).await?;
             Ok(PeerResponse::MembershipChanged { member, role })
         }
         LeaderRequest::TransferLeadership { to } => {

@@ -23,6 +23,7 @@ pub(super) mod incoming;
 mod leading;
 pub(crate) mod maintenance;
 pub(super) mod pending;
+mod promotion;
 pub(super) mod propose;
 pub(super) mod reservation;
 mod started;

@@ -10,7 +10,8 @@
 //!           | 12 raise version, u64 ms left, u32 cluster version
 //!           | 13 replaces, u64 cluster, u64 node
 //!           | 14 take id, u64 cluster, u64 node | 15 move, u64 ms left, u64 node, bytes address
-//!           | 16 report, u64 first second
+//!           | 16 report, u64 first second | 17 promote if ready, u64 ms left, u64 node
+//!           | 18 adopt
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
@@ -62,6 +63,8 @@ pub(crate) enum PeerRequest {
     TakeId { cluster: ClusterId, id: NodeId },
     /// Asks a member for its report, with its load from the second `since` on. The connection stays open for the next one.
     Report { since: u64 },
+    /// Asks for the progress of an [adoption](crate::offline::adoption), in which the sender takes part.
+    Adopt,
     /// Asks a member that has the key of the CA for a join token or a certificate.
     Ca(CaRequest),
 }
@@ -75,6 +78,8 @@ pub(crate) enum LeaderRequest {
     TransferLeadership { to: Option<String> },
     /// Changes the peer address of a member.
     Move { id: NodeId, address: String },
+    /// Makes a learner a voter if it has caught up, and otherwise changes nothing.
+    PromoteIfReady(NodeId),
     /// Raises the cluster version to at least this version.
     RaiseVersion(ClusterVersion),
 }
@@ -122,6 +127,39 @@ fn decode_action(decoder: &mut Decoder) -> Result<MemberAction, DecodeError> {
     })
 }
 
+impl LeaderRequest {
+    fn encode(&self, ttl_ms: u64, encoder: &mut Encoder<'_>) {
+        let mut begin = |kind: u8| {
+            encoder.u8(kind);
+            encoder.u64(ttl_ms);
+        };
+        match self {
+            Self::ChangeMembership { action, force } => {
+                begin(6);
+                encoder.bool(*force);
+                encode_action(action, encoder);
+            }
+            Self::TransferLeadership { to } => {
+                begin(7);
+                encode_optional(to.as_deref(), encoder);
+            }
+            Self::Move { id, address } => {
+                begin(15);
+                encoder.u64(id.get());
+                encoder.bytes(address.as_bytes());
+            }
+            Self::PromoteIfReady(id) => {
+                begin(17);
+                encoder.u64(id.get());
+            }
+            Self::RaiseVersion(version) => {
+                begin(12);
+                encoder.u32(version.0);
+            }
+        }
+    }
+}
+
 impl PeerRequest {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         let mut encoder = Encoder::new(out);
@@ -146,30 +184,12 @@ impl PeerRequest {
                 encoder.u64(cluster.map_or(0, ClusterId::get));
             }
             Self::Invite { cluster } => begin(5, cluster.get()),
-            Self::Lead { request, ttl_ms } => match request {
-                LeaderRequest::ChangeMembership { action, force } => {
-                    begin(6, *ttl_ms);
-                    encoder.bool(*force);
-                    encode_action(action, &mut encoder);
-                }
-                LeaderRequest::TransferLeadership { to } => {
-                    begin(7, *ttl_ms);
-                    encode_optional(to.as_deref(), &mut encoder);
-                }
-                LeaderRequest::Move { id, address } => {
-                    begin(15, *ttl_ms);
-                    encoder.u64(id.get());
-                    encoder.bytes(address.as_bytes());
-                }
-                LeaderRequest::RaiseVersion(version) => {
-                    begin(12, *ttl_ms);
-                    encoder.u32(version.0);
-                }
-            },
+            Self::Lead { request, ttl_ms } => request.encode(*ttl_ms, &mut encoder),
             Self::Ca(request) => {
                 encoder.u8(20);
                 request.encode(&mut encoder);
             }
+            Self::Adopt => encoder.u8(18),
             Self::LeaveForRepair => encoder.u8(8),
             Self::Report { since } => begin(16, *since),
             Self::Claim { cluster, id } => {
@@ -211,7 +231,7 @@ impl PeerRequest {
                 cluster: Some(cluster(&mut decoder)?).filter(|cluster| cluster.get() != 0),
             },
             5 => Self::Invite { cluster: cluster(&mut decoder)? },
-            kind @ (6 | 7 | 12 | 15) => {
+            kind @ (6 | 7 | 12 | 15 | 17) => {
                 let ttl_ms = decoder.u64("time left")?;
                 let request = match kind {
                     6 => LeaderRequest::ChangeMembership {
@@ -222,6 +242,7 @@ impl PeerRequest {
                         id: NodeId(decoder.u64("moved member")?),
                         address: decoder.text("address")?,
                     },
+                    17 => LeaderRequest::PromoteIfReady(NodeId(decoder.u64("learner")?)),
                     7 => LeaderRequest::TransferLeadership {
                         to: decode_optional(&mut decoder, "to")?,
                     },
@@ -231,6 +252,7 @@ impl PeerRequest {
                 };
                 Self::Lead { request, ttl_ms }
             }
+            18 => Self::Adopt,
             8 => Self::LeaveForRepair,
             9 => Self::Claim {
                 cluster: cluster(&mut decoder)?,
@@ -284,6 +306,7 @@ mod tests {
         let (cluster, members) = (ClusterId(7), vec![member(1), member(1)]);
         let mut requests = vec![
             PeerRequest::Describe,
+            PeerRequest::Adopt,
             PeerRequest::Promise { cluster, members: members.clone() },
             PeerRequest::Release { cluster },
             PeerRequest::Created { cluster, members },
@@ -301,6 +324,7 @@ mod tests {
             LeaderRequest::TransferLeadership { to: Some("n2".to_owned()) },
             LeaderRequest::TransferLeadership { to: None },
             LeaderRequest::RaiseVersion(ClusterVersion(2)),
+            LeaderRequest::PromoteIfReady(NodeId(3)),
         ];
         let change = |action| LeaderRequest::ChangeMembership { action, force: true };
         led.extend(steps().into_iter().map(change));

@@ -10,10 +10,11 @@ use std::time::Instant;
 use hyper::rt::{Read, ReadBuf, ReadBufCursor, Write};
 use hyper_util::rt::TokioIo;
 use remex_tls::Stream;
+use tokio::io::AsyncWrite;
 use tokio::time::{Sleep, sleep_until};
 
+use super::authority::AnyAuthority;
 use super::request_lines::RequestLines;
-use super::url_authority::UrlAuthority;
 use crate::limits::activity::Activity;
 
 /// Size of one read from the socket while the input is repaired, in bytes.
@@ -25,12 +26,10 @@ const JOINED_BYTES_MAX: usize = 8 * 1024;
 /// The byte stream of a client connection.
 #[derive(Debug)]
 pub(crate) struct ClientStream {
-    stream: TokioIo<Stream>,
+    stream: TokioIo<AnyAuthority<Stream>>,
     /// Escapes characters in request lines that the HTTP library would reject. `None` once the rest of the input needs
     /// no escaping.
     lines: Option<RequestLines>,
-    /// `None` after the first request.
-    authority: Option<UrlAuthority>,
     activity: Arc<Activity>,
     /// Whether the client has closed its sending side, and the HTTP library does not know it yet.
     hides_end: bool,
@@ -45,9 +44,8 @@ impl ClientStream {
         activity: Arc<Activity>,
     ) -> Self {
         Self {
-            stream: TokioIo::new(stream),
+            stream: TokioIo::new(AnyAuthority::new(stream)),
             lines,
-            authority: Some(UrlAuthority::new()),
             activity,
             hides_end: false,
             stop_timer: None,
@@ -57,7 +55,8 @@ impl ClientStream {
     /// Waits for more bytes. Hides the end of the input from the HTTP library, which would drop the response: a client
     /// may close its sending side after the request. If the body of the request is incomplete, the handler gets an error.
     fn poll_more(&mut self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if ready!(self.stream.inner_mut().poll_has_input(context))? {
+        let input = self.stream.inner_mut();
+        if input.has_output() || ready!(input.stream.poll_has_input(context))? {
             return Poll::Ready(Ok(()));
         }
         self.hides_end = true;
@@ -70,6 +69,10 @@ impl ClientStream {
         // A later request on the connection has a later stop time.
         timer.as_mut().reset(stop_time.into());
         timer.as_mut().poll(context).map(Ok)
+    }
+
+    fn socket(&mut self) -> Pin<&mut Stream> {
+        Pin::new(&mut self.stream.inner_mut().stream)
     }
 
     fn record(&self, written: Poll<io::Result<usize>>) -> Poll<io::Result<usize>> {
@@ -102,7 +105,9 @@ impl Read for ClientStream {
                 break;
             }
             let mut chunk = [0; CHUNK_BYTES];
-            match ready!(poll_chunk(&mut this.stream, &mut this.authority, context, &mut chunk))? {
+            let mut chunk = ReadBuf::new(&mut chunk);
+            ready!(Pin::new(&mut this.stream).poll_read(context, chunk.unfilled()))?;
+            match chunk.filled() {
                 // An empty read means the end of the stream. The next read returns the end again.
                 [] => lines.finish(),
                 bytes => lines.feed(bytes),
@@ -111,33 +116,8 @@ impl Read for ClientStream {
         if this.activity.completes_response() {
             ready!(this.poll_more(context))?;
         }
-        if this.authority.is_some() {
-            let chunk = &mut [0; CHUNK_BYTES][..buffer.remaining().min(CHUNK_BYTES)];
-            buffer.put_slice(ready!(poll_chunk(
-                &mut this.stream,
-                &mut this.authority,
-                context,
-                chunk
-            ))?);
-            return Poll::Ready(Ok(()));
-        }
         Pin::new(&mut this.stream).poll_read(context, buffer)
     }
-}
-
-/// Reads into `chunk`, and returns the bytes with a repaired authority.
-fn poll_chunk<'a>(
-    stream: &mut TokioIo<Stream>,
-    authority: &mut Option<UrlAuthority>,
-    context: &mut Context<'_>,
-    chunk: &'a mut [u8],
-) -> Poll<io::Result<&'a [u8]>> {
-    let mut read = ReadBuf::new(chunk);
-    ready!(Pin::new(stream).poll_read(context, read.unfilled()))?;
-    let length = read.filled().len();
-    let bytes = &mut chunk[..length];
-    authority.take_if(|authority| authority.repair(bytes).is_break());
-    Poll::Ready(Ok(bytes))
 }
 
 impl Write for ClientStream {
@@ -146,7 +126,7 @@ impl Write for ClientStream {
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        let written = Pin::new(&mut self.stream).poll_write(context, bytes);
+        let written = self.socket().poll_write(context, bytes);
         self.record(written)
     }
 
@@ -161,16 +141,16 @@ impl Write for ClientStream {
             parts.iter().for_each(|part| joined.extend_from_slice(part));
             return self.poll_write(context, &joined);
         }
-        let written = Pin::new(&mut self.stream).poll_write_vectored(context, parts);
+        let written = self.socket().poll_write_vectored(context, parts);
         self.record(written)
     }
 
     fn is_write_vectored(&self) -> bool {
-        self.stream.is_write_vectored()
+        self.stream.inner().stream.is_write_vectored()
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(Pin::new(&mut self.stream).poll_flush(context))?;
+        ready!(self.socket().poll_flush(context))?;
         if self.hides_end && !self.activity.completes_response() {
             // The response is sent. The HTTP library now finds the end of the input, and closes the connection.
             self.hides_end = false;
@@ -180,6 +160,6 @@ impl Write for ClientStream {
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.stream).poll_shutdown(context)
+        self.socket().poll_shutdown(context)
     }
 }

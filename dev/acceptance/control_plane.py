@@ -105,6 +105,12 @@ class ControlPlane:
     def get(self, path: str, **query: object) -> Any:
         return self.call("GET", path, **query).json()
 
+    def get_protobuf(self, path: str) -> bytes:
+        response = self._send("GET", path, headers={"Accept": "application/vnd.kubernetes.protobuf"})
+        if not response.ok:
+            raise Failure(f"GET {path}: {response.status_code} {response.content[:500]!r}")
+        return response.content
+
     def create(self, path: str, name: str, **fields: object) -> Any:
         return self.call("POST", path, {"metadata": {"name": name}, **fields}).json()
 

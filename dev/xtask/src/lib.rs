@@ -8,15 +8,17 @@
 //! - [`packages`] and [`rehearse`]: tests of the files in `deploy`
 //! - [`dist`]: builds the Debian package and the tar archive
 //! - [`freeze`]: records the API, the programs and the data of a release
+//! - [`kube_schema`]: generates the table for decoding the objects of Kubernetes
 //! - [`mutations`]: measures how many mistakes in the replica the simulator finds
 //!
-//! Only four of these commands change files of the working tree: `fix-all` applies automatic fixes,
-//! `golden` rewrites the expected output of tests, `freeze` adds the files of a release, and `nightly`
-//! records which builds have passed.
+//! Only five of these commands change files of the working tree: `fix-all` applies automatic fixes,
+//! `golden` rewrites the expected output of tests, `freeze` adds the files of a release, `kube-schema`
+//! rewrites its table, and `nightly` records which builds have passed.
 
 pub mod commands;
 pub mod dist;
 pub mod freeze;
+pub mod kube_schema;
 pub mod long_tests;
 pub mod mutations;
 pub mod nightly;

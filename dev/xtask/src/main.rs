@@ -3,7 +3,7 @@
 use std::env;
 
 use anyhow::bail;
-use xtask::{commands, dist, freeze, long_tests, nightly, packages};
+use xtask::{commands, dist, freeze, kube_schema, long_tests, nightly, packages};
 
 const USAGE: &str = "usage: cargo xtask COMMAND
   verify [--no-test]    check format, repository rules, clippy, tests and rustdoc; changes no files
@@ -21,6 +21,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   build-commit COMMIT   only build the program that `upgrade` needs
   dist [--program PATH] [--output DIR]  build a Debian package and a tar archive in target/packages
   freeze PART RELEASE [FROM]  record the `api`, `programs` or `data` of a release for the tests
+  kube-schema PROGRAM   regenerate the table of the fields of Kubernetes objects from a kube-apiserver for Linux
   mutations [N [SEEDS]] delete N random statements of the replica, and count how many the simulator notices
   packages              check the files in deploy with helm, kubectl, hadolint and other tools
   rehearse [PART] [--binary F]  run the pods of the `manifests` and of the `chart` as local processes; needs Linux and root
@@ -45,6 +46,7 @@ fn main() -> anyhow::Result<()> {
         ["nightly", rest @ ..] => nightly::run_steps(rest),
         ["freeze", part, release] => freeze::run(part, release, None),
         ["freeze", part, release, from] => freeze::run(part, release, Some(from)),
+        ["kube-schema", program] => kube_schema::generate(&commands::root(), program),
         ["mutations"] => commands::mutations("100", "2000"),
         ["mutations", count] => commands::mutations(count, "2000"),
         ["mutations", count, seeds] => commands::mutations(count, seeds),

@@ -18,6 +18,8 @@ pub struct Browse {
     pub text: String,
     /// Whether a key is also shown if its value contains the text.
     pub in_values: bool,
+    /// Whether the values of Secrets of Kubernetes are searched too.
+    pub show_secrets: bool,
 }
 
 impl Browse {
@@ -41,6 +43,7 @@ impl Browse {
     pub fn call(&self, prefix: &str, list: &List) -> Call {
         (list.call(prefix).query("q", &self.text))
             .query_option("values", self.in_values.then_some(""))
+            .query_option("show_secrets", self.show_secrets.then_some(""))
             .query_option("delimiter", Some(&self.delimiter).filter(|it| !it.is_empty()))
             .query_option("depth", self.depth)
     }
@@ -53,6 +56,7 @@ pub struct BrowsePage {
     /// Revision at which all pages are read.
     pub revision: u64,
     /// The keys outside of the folders, each with the place of the text if its value was searched and contains it.
+    /// For an object of Kubernetes that is stored as protobuf, this is the place in its YAML.
     #[serde(deserialize_with = "with_excerpts")]
     pub items: Vec<(ExactItem, Option<Excerpt>)>,
     /// The full names of the folders.
@@ -85,10 +89,12 @@ fn with_excerpts<'de, D: Deserializer<'de>>(
     #[derive(Deserialize)]
     struct Found {
         r#match: Option<Excerpt>,
+        object: Option<Box<Self>>,
     }
     let parse = |item: &RawValue| -> serde_json::Result<_> {
         let found: Found = serde_json::from_str(item.get())?;
-        Ok((serde_json::from_str(item.get())?, found.r#match))
+        let decoded = found.object.and_then(|object| object.r#match);
+        Ok((serde_json::from_str(item.get())?, decoded.or(found.r#match)))
     };
     let items = Vec::<Box<RawValue>>::deserialize(deserializer)?;
     items.iter().map(|item| parse(item).map_err(D::Error::custom)).collect()

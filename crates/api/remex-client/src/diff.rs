@@ -22,6 +22,8 @@ pub struct Diff {
     pub limit: Option<usize>,
     /// Continue after an earlier page. The cursor is [`DiffPage::next`] of that page.
     pub cursor: Option<String>,
+    /// Do not mask the values of Secrets in [`KeyDifference::object`].
+    pub show_secrets: bool,
     /// Consistency of the read.
     pub consistency: Consistency,
 }
@@ -39,7 +41,7 @@ impl Diff {
 
     fn new(selection: String) -> Self {
         let (from, to, limit, cursor, consistency) = Default::default();
-        Self { selection, from, to, limit, cursor, consistency }
+        Self { selection, from, to, limit, cursor, show_secrets: false, consistency }
     }
 
     /// Creates the call.
@@ -49,6 +51,7 @@ impl Diff {
             .query_option("limit", self.limit)
             .query_option("from", self.from)
             .query_option("to", self.to)
+            .query_option("show_secrets", self.show_secrets.then_some(""))
             .query_option("consistency", self.consistency.parameter())
     }
 }
@@ -111,6 +114,38 @@ pub struct KeyDifference {
     /// The changed parts.
     #[serde(flatten)]
     pub detail: DiffDetail,
+    /// Set if the values are objects of Kubernetes.
+    pub object: Option<ObjectDifference>,
+}
+
+/// How two versions of an object of Kubernetes differ.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct ObjectDifference {
+    /// A name such as `Deployment`. `None` if the values are encrypted or damaged.
+    pub kind: Option<String>,
+    /// The difference in a few words, such as `spec.replicas: 2 → 3`.
+    pub summary: String,
+    /// Empty if the object is created, deleted, encrypted or damaged.
+    pub fields: Vec<FieldChange>,
+    /// The changed lines of its YAML.
+    pub hunks: Vec<Hunk>,
+    /// Whether the values of a Secret are replaced.
+    pub masked: bool,
+    /// Whether changes are omitted or shortened, because they are too large.
+    pub truncated: bool,
+}
+
+/// A changed field of an object of Kubernetes.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct FieldChange {
+    /// A path such as `spec.containers[web].image`.
+    pub path: String,
+    /// The old value as compact JSON. `None` if the field is added.
+    pub old: Option<String>,
+    /// The new value as compact JSON. `None` if the field is removed.
+    pub new: Option<String>,
 }
 
 /// What has happened to a key.

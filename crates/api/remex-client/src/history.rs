@@ -28,6 +28,8 @@ pub struct History {
     pub keys_only: bool,
     /// Request [`PastChange::diff`].
     pub diff: bool,
+    /// Do not mask the values of Secrets in [`KeyDifference::object`].
+    pub show_secrets: bool,
     /// Consistency of the read.
     pub consistency: Consistency,
 }
@@ -45,7 +47,17 @@ impl History {
 
     fn new(selection: String) -> Self {
         let (from, to, limit, cursor, keys_only, diff, consistency) = Default::default();
-        Self { selection, from, to, limit, cursor, keys_only, diff, consistency }
+        Self {
+            selection,
+            from,
+            to,
+            limit,
+            cursor,
+            keys_only,
+            diff,
+            show_secrets: false,
+            consistency,
+        }
     }
 
     /// Creates the call.
@@ -57,6 +69,7 @@ impl History {
             .query_option("limit", self.limit)
             .query_option("keys", self.keys_only.then_some(""))
             .query_option("diff", self.diff.then_some(""))
+            .query_option("show_secrets", self.show_secrets.then_some(""))
             .query_option("cursor", self.cursor.as_deref())
     }
 }

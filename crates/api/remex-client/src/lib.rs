@@ -59,6 +59,7 @@ mod browse;
 mod cache;
 mod call;
 mod client;
+mod copy;
 mod delete;
 mod deprecated;
 mod diff;
@@ -70,6 +71,7 @@ mod forget;
 mod get;
 mod history;
 mod kept_lease;
+mod kube;
 mod lease;
 mod list;
 mod lock;
@@ -98,11 +100,13 @@ pub use browse::{Browse, BrowsePage, Excerpt};
 pub use cache::{Cache, CachedValues};
 pub use call::{Call, shell_quoted};
 pub use client::{Client, Options};
+pub use copy::{Copied, CopiedKey, CopyKeys};
 pub use delete::{Delete, DeletePrefix, Deleted};
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::{Answer, Check, Saved, Status, Version};
 pub use diff::{
-    ChangeType, Diff, DiffDetail, DiffPage, Digest, HistoryEnd, Hunk, KeyDifference, PathChange,
+    ChangeType, Diff, DiffDetail, DiffPage, Digest, FieldChange, HistoryEnd, Hunk, KeyDifference,
+    ObjectDifference, PathChange,
 };
 pub use endpoint::{Endpoint, EndpointError};
 pub use error::{Code, Error, HealthCheck, Outcome, Problem};
@@ -113,6 +117,10 @@ pub use get::{Consistency, Entry, Get};
 pub use history::{History, HistoryPage, PastChange};
 pub use http::Method;
 pub use kept_lease::KeptLease;
+pub use kube::{
+    KubeChange, KubeChanges, KubeDiffPage, KubeGet, KubeLogEntry, KubeLogPage, KubeObject,
+    KubeObjectPage, KubeObjects,
+};
 pub use lease::{GrantLease, KeyLease, Lease, LeasePage};
 pub use list::{Item, Key, List, Page, Pages};
 pub use lock::{Lock, LockGuard, LockKey, LockState, Loss};

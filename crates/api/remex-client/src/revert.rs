@@ -24,6 +24,8 @@ pub struct Revert {
     pub steps: bool,
     /// With [`Revert::steps`], continue at [`Reverted::next`] of the previous step.
     pub start: Option<Key>,
+    /// Do not mask the values of Secrets in [`KeyDifference::object`].
+    pub show_secrets: bool,
     /// Idempotency key: see [`crate::Put::idempotency_key`].
     pub idempotency_key: Option<String>,
 }
@@ -45,7 +47,16 @@ impl Revert {
             Err(_) => Key::Bytes { base64: STANDARD.encode(bytes) },
         };
         let (dry_run, if_revision, steps, start, idempotency_key) = Default::default();
-        Self { selection: (field, key), to, dry_run, if_revision, steps, start, idempotency_key }
+        Self {
+            selection: (field, key),
+            to,
+            dry_run,
+            if_revision,
+            steps,
+            start,
+            show_secrets: false,
+            idempotency_key,
+        }
     }
 
     /// Only returns the changes.
@@ -76,6 +87,7 @@ impl Revert {
         ];
         let body: Value = fields.into_iter().filter_map(|(name, it)| Some((name, it?))).collect();
         let call = Call::data_write(Method::POST, "/v1/revert", self.idempotency_key.as_deref());
+        let call = call.query_option("show_secrets", self.show_secrets.then_some(""));
         let call = call.header("content-type", "application/json").body(body.to_string());
         if self.dry_run { call.without_effect() } else { call }
     }

@@ -10,7 +10,10 @@ const COMPUTATIONS_MAX: usize = 8;
 static COMPUTATIONS: Semaphore = Semaphore::const_new(COMPUTATIONS_MAX);
 
 /// Waits for its turn, and then runs `work` on a thread that may block.
-pub(crate) async fn compute<T: Send + 'static>(
+///
+/// # Errors
+/// [`ErrorCode::Draining`] if the runtime is shutting down.
+pub async fn compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Error> {
     let permit = COMPUTATIONS.acquire().await;

@@ -45,6 +45,7 @@ const LIBRARY_RULES: &[LibraryRule] = &[
             "remex-http",
             "remex-dialects",
             "remex-etcd",
+            "remex-kube",
             "remex-ops",
             "remex-bench",
             "remex-client",

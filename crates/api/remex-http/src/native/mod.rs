@@ -11,7 +11,7 @@
 //! - `value`: the fields of a value inside of JSON.
 //! - `membership`: members in requests. `exposition`: metrics as text. `snapshot`: the body of a snapshot.
 //! - `lease`: ids and times to live in requests. `lock`: locks and elections.
-//! - `history`: requests and responses about earlier changes.
+//! - `history`: requests and responses about earlier changes. `objects`: objects of Kubernetes in them.
 //! - `transaction`: request and response of a transaction.
 //! - `dry_run`: describes what a request would do.
 //! - `watch`: streams of events about changed keys.
@@ -28,6 +28,7 @@ mod lease;
 mod lock;
 mod media;
 mod membership;
+mod objects;
 mod page;
 mod path;
 mod precondition;

@@ -7,6 +7,7 @@ use remex_model::{
     Admin, ClusterProblem, ClusterView, DiskUsage, EngineUsage, HealthCheck, Index, Key, LogUsage,
     MemberView, NodeInfo, NodeStatus, QuorumView, Record,
 };
+use remex_ops::diff::Hunk;
 use serde::de::Deserializer;
 use serde::ser::Serializer;
 use serde::{Deserialize, Serialize};
@@ -473,4 +474,19 @@ pub(crate) struct LeaderBody {
 pub(crate) struct LogLevelBody {
     #[cfg_attr(test, schema(examples("info")))]
     pub(crate) level: String,
+}
+
+/// Changed lines, as in a unified diff.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+pub(crate) struct HunkBody<'a> {
+    old_start: usize,
+    new_start: usize,
+    lines: &'a [String],
+}
+
+impl<'a> From<&'a Hunk> for HunkBody<'a> {
+    fn from(hunk: &'a Hunk) -> Self {
+        Self { old_start: hunk.old_start, new_start: hunk.new_start, lines: &hunk.lines }
+    }
 }

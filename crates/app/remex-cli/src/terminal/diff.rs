@@ -1,7 +1,7 @@
 //! Prints differences to standard output, in color on a terminal.
 
 use clap::ColorChoice;
-use remex_client::{ChangeType, DiffDetail, KeyDifference};
+use remex_client::{ChangeType, DiffDetail, KeyDifference, ObjectDifference};
 use remex_ops::diff::{Detail, Difference};
 
 use super::exit::Failure;
@@ -17,6 +17,23 @@ const CYAN: u8 = 36;
 
 /// If the old and the new part of JSON are longer together, each has its own line.
 const INLINE_CHARS_MAX: usize = 80;
+
+/// An object with a longer value in a changed field is shown by the lines of its YAML.
+const FIELD_BYTES_MAX: usize = 200;
+
+/// Returns a difference in a few words.
+pub(crate) fn summarize(difference: &KeyDifference) -> String {
+    let Some(object) = choose_object(difference) else { return difference.summary.clone() };
+    difference.notes.iter().fold(object.summary.clone(), |text, note| text + "; " + note)
+}
+
+/// Returns the object of Kubernetes to show instead of the stored values. Scripts get all JSON by its pointers, except
+/// for Secrets.
+fn choose_object(difference: &KeyDifference) -> Option<&ObjectDifference> {
+    let is_piped_json =
+        matches!(difference.detail, DiffDetail::Json { .. }) && !output::is_terminal();
+    difference.object.as_ref().filter(|object| object.masked || !is_piped_json)
+}
 
 /// Collects the lines of differences. All text is escaped, so that only the printer controls the terminal.
 #[derive(Debug)]
@@ -44,6 +61,10 @@ impl Printer {
             (ChangeType::Removed, _) => "removed".to_owned(),
         };
         let start = self.heading(BOLD, &format!("{key} ({change})"));
+        if let Some(object) = choose_object(difference) {
+            self.object(object);
+            return self.finish(start, &summarize(difference), &difference.notes, object.truncated);
+        }
         match detail {
             DiffDetail::Json { paths } => {
                 paths.iter().for_each(|it| self.path(&it.path, &it.old, &it.new));
@@ -56,6 +77,17 @@ impl Printer {
             }
         }
         self.finish(start, summary, &difference.notes, *truncated)
+    }
+
+    /// Prints the difference of an object of Kubernetes under a heading.
+    pub(crate) fn print_object(
+        &mut self,
+        heading: &str,
+        object: &ObjectDifference,
+    ) -> Result<(), Failure> {
+        let start = self.heading(BOLD, heading);
+        self.object(object);
+        self.finish(start, &object.summary, &[], object.truncated)
     }
 
     /// Prints a difference of [`remex_ops::diff::between`] under a heading, such as `app/config (changed)`.
@@ -110,6 +142,16 @@ impl Printer {
         }
         self.needs_gap = true;
         output::write_escaped(std::mem::take(&mut self.text).as_bytes())
+    }
+
+    fn object(&mut self, ObjectDifference { fields, hunks, .. }: &ObjectDifference) {
+        let mut values = fields.iter().flat_map(|field| field.old.iter().chain(&field.new));
+        let needs_lines = values.any(|json| json.len() > FIELD_BYTES_MAX || json.contains("\\n"));
+        if fields.is_empty() || (needs_lines && !hunks.is_empty()) {
+            hunks.iter().for_each(|it| self.hunk((it.old_start, it.new_start), &it.lines));
+        } else {
+            fields.iter().for_each(|it| self.path(&it.path, &it.old, &it.new));
+        }
     }
 
     fn path(&mut self, path: &str, old: &Option<String>, new: &Option<String>) {

@@ -7,6 +7,7 @@
 mod text;
 mod walk;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -77,6 +78,18 @@ impl Browse {
     }
 }
 
+/// The readable form of a value in a format that only the caller knows.
+#[derive(Debug)]
+pub struct Decoded {
+    /// A search looks in this text, in addition to the stored bytes.
+    pub text: String,
+    /// Whether the stored bytes have secrets, so that a search must not look in them.
+    pub hides_bytes: bool,
+}
+
+/// Returns `None` for a value in another format.
+pub type Decode = fn(&[u8]) -> Option<Decoded>;
+
 /// One page of keys and folders, each in the order of the listing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -85,6 +98,8 @@ pub struct Page {
     pub revision: Revision,
     /// The keys outside of the folders, each with the place of the text if its value was searched and contains it.
     pub items: Vec<(Item, Option<Excerpt>)>,
+    /// The places of the text in [`Decoded`] values.
+    pub decoded: BTreeMap<Key, Excerpt>,
     /// The full names of the folders.
     pub folders: Vec<Key>,
     /// The [`List::after`] of the next page, which must be read at [`Page::revision`]. `None` on the last page.
@@ -118,6 +133,20 @@ pub async fn page(
     call: &Call,
     list: &List,
     browse: &Browse,
+    consistency: Consistency,
+) -> Result<Page, Error> {
+    page_with(call, list, browse, |_| None, consistency).await
+}
+
+/// Like [`page`], but a search also looks in the decoded values.
+///
+/// # Errors
+/// See [`page`].
+pub async fn page_with(
+    call: &Call,
+    list: &List,
+    browse: &Browse,
+    decode: Decode,
     mut consistency: Consistency,
 ) -> Result<Page, Error> {
     browse.check(&list.range)?;
@@ -130,7 +159,8 @@ pub async fn page(
     if list.order == Order::Descending {
         parts.reverse();
     }
-    let (mut call, mut options, mut walk) = (call.clone(), list.options, Walk::new(list, browse));
+    let (mut call, mut options, mut walk) =
+        (call.clone(), list.options, Walk::new(list, browse, decode));
     let mut is_complete = true;
     'parts: for part in parts {
         while let Some(read) = walk.next_read(&part) {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use remex_model::{Item, Key, KeyRange, List, Order, Revision};
 
 use super::text::Pattern;
-use super::{Browse, Page};
+use super::{Browse, Decode, Excerpt, Page};
 use crate::range::memory_bytes;
 
 /// Limits for the number of keys in one read. Reads grow while their keys are useful, and shrink in large folders.
@@ -22,6 +22,7 @@ pub(super) struct Walk {
     list: List,
     browse: Browse,
     pattern: Pattern,
+    decode: Decode,
     /// The keys that the walk has not passed yet.
     rest: KeyRange,
     page: Page,
@@ -33,11 +34,12 @@ pub(super) struct Walk {
 }
 
 impl Walk {
-    pub(super) fn new(list: &List, browse: &Browse) -> Self {
+    pub(super) fn new(list: &List, browse: &Browse, decode: Decode) -> Self {
         let mut walk = Self {
             list: list.clone(),
             browse: browse.clone(),
             pattern: Pattern::new(&browse.text),
+            decode,
             rest: list.range.clone(),
             page: Page::default(),
             read_keys: READ_KEYS.0,
@@ -99,9 +101,10 @@ impl Walk {
     fn add(&mut self, mut item: Item) {
         let (key, folder) = (item.key.clone(), self.folder_of(&item.key));
         let is_searched = folder.is_none() && self.searches_values();
-        let excerpt = is_searched.then(|| self.pattern.locate(&item.record.value.bytes)).flatten();
+        let (excerpt, decoded) =
+            if is_searched { self.locate(&item.record.value.bytes) } else { (None, None) };
         let name = folder.as_ref().unwrap_or(&key).as_bytes();
-        if excerpt.is_some() || self.pattern.is_in(name) {
+        if excerpt.is_some() || decoded.is_some() || self.pattern.is_in(name) {
             let count = self.page.items.len() + self.page.folders.len();
             if count >= self.list.limit.max(1) || self.page_bytes > PAGE_BYTES_MAX {
                 self.has_overflowed = true;
@@ -111,7 +114,9 @@ impl Walk {
                 item.record.value.bytes = Bytes::new();
             }
             self.page_bytes += name.len() + item.record.value.bytes.len();
-            self.page_bytes += excerpt.as_ref().map_or(0, |excerpt| excerpt.text.len());
+            self.page_bytes +=
+                excerpt.iter().chain(&decoded).map(|it| it.text.len()).sum::<usize>();
+            self.page.decoded.extend(decoded.map(|excerpt| (key.clone(), excerpt)));
             match &folder {
                 Some(folder) => self.page.folders.push(folder.clone()),
                 None => self.page.items.push((item, excerpt)),
@@ -120,6 +125,14 @@ impl Walk {
         self.visits += 1;
         self.pass(&key, folder.as_ref());
         self.page.after = Some(key);
+    }
+
+    /// Returns the places of the text in the stored and in the decoded value.
+    fn locate(&self, value: &[u8]) -> (Option<Excerpt>, Option<Excerpt>) {
+        let decoded = (self.decode)(value);
+        let stored = decoded.as_ref().is_none_or(|it| !it.hides_bytes).then_some(value);
+        let locate = |bytes: &[u8]| self.pattern.locate(bytes);
+        (stored.and_then(locate), decoded.and_then(|it| locate(it.text.as_bytes())))
     }
 
     /// Returns the folder that stands for a key.

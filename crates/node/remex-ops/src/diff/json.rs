@@ -122,7 +122,7 @@ impl Walk<'_> {
         }
         let (old, new) = (old.map(Json::compact), new.map(Json::compact));
         if self.count <= SUMMARY_CHANGES {
-            self.summaries.push(summarize(&self.path, old.as_deref(), new.as_deref()));
+            self.summaries.push(summarize_path(&self.path, old.as_deref(), new.as_deref()));
         }
         if is_admitted {
             let [old, new] = [old, new].map(|part| part.map(|part| self.budget.take(&part)));
@@ -159,7 +159,8 @@ fn resemblance(one: &str, other: &str) -> usize {
     starts.take_while(is_equal).count() + ends.take_while(is_equal).count()
 }
 
-fn summarize(path: &str, old: Option<&str>, new: Option<&str>) -> String {
+/// Describes the change of one part in a few words.
+pub fn summarize_path(path: &str, old: Option<&str>, new: Option<&str>) -> String {
     let (verb, values) = match (old, new) {
         (Some(old), Some(new)) => ("", excerpt::change(old, new)),
         (Some(old), None) => (" removed", excerpt::start(old, excerpt::CHARS_MAX)),

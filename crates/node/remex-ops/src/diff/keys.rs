@@ -69,6 +69,7 @@ pub struct KeyDifference {
     pub to_revision: Option<Revision>,
     /// How the values and the leases differ.
     pub difference: Difference,
+    values: [Option<Value>; 2],
 }
 
 impl KeyDifference {
@@ -81,7 +82,14 @@ impl KeyDifference {
         };
         let difference = between(old.map(|record| &record.value), new);
         let from_revision = old.map(|record| record.mod_revision);
-        Self { key, change, from_revision, to_revision: None, difference }
+        let values = [old.map(|record| record.value.clone()), new.cloned()];
+        Self { key, change, from_revision, to_revision: None, difference, values }
+    }
+
+    /// Returns the old and the new value, so that an API can also compare them in a format that it knows.
+    #[doc(hidden)]
+    pub fn values(&self) -> [Option<&Value>; 2] {
+        self.values.each_ref().map(Option::as_ref)
     }
 
     /// Compares a record with a value and its lease.
@@ -152,11 +160,23 @@ pub async fn describe<T>(keys: Vec<T>) -> Result<Vec<KeyDifference>, Error>
 where
     T: Into<KeyDifference> + Send + 'static,
 {
+    describe_with(keys, T::into, KeyDifference::memory_bytes).await
+}
+
+/// Like [`describe`], with another comparison. `measure` returns the size of its result in bytes.
+///
+/// # Errors
+/// See [`describe`].
+pub async fn describe_with<T: Send + 'static, D: Send + 'static>(
+    keys: Vec<T>,
+    compare: impl Fn(T) -> D + Send + 'static,
+    measure: fn(&D) -> usize,
+) -> Result<Vec<D>, Error> {
     compute(move || {
         let (end, mut differences, mut bytes) = (Instant::now() + DESCRIBE_MAX, Vec::new(), 0);
         for key in keys {
-            let difference: KeyDifference = key.into();
-            bytes += difference.memory_bytes();
+            let difference = compare(key);
+            bytes += measure(&difference);
             differences.push(difference);
             if bytes >= DESCRIBE_BYTES_MAX || Instant::now() >= end {
                 break;
@@ -167,19 +187,14 @@ where
     .await
 }
 
-/// Returns the difference for each change of a page. Shortens the page if the differences are large.
-///
-/// # Errors
-/// See [`describe`].
-pub async fn describe_history(page: &mut HistoryPage) -> Result<Vec<KeyDifference>, Error> {
-    let differences = describe(page.changes.clone()).await?;
-    if differences.len() < page.changes.len() {
-        page.changes.truncate(differences.len());
+/// Ends a page after the `count` changes that [`describe`] has compared.
+pub fn shorten_history(page: &mut HistoryPage, count: usize) {
+    if count < page.changes.len() {
+        page.changes.truncate(count);
         let position = |last: &PastChange| HistoryPosition {
             revision: last.revision,
             after: Some(last.key.clone()),
         };
         (page.next, page.end) = (page.changes.last().map(position), None);
     }
-    Ok(differences)
 }

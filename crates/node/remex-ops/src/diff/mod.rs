@@ -24,7 +24,10 @@ use remex_model::Value;
 use sha2::{Digest as _, Sha256};
 use similar::{Algorithm, DiffOp};
 
-pub use self::keys::{ChangeType, ChangedKey, KeyDifference, describe, describe_history};
+pub use self::json::summarize_path;
+pub use self::keys::{
+    ChangeType, ChangedKey, KeyDifference, describe, describe_with, shorten_history,
+};
 pub(crate) use self::range::resolve_up_to;
 pub use self::range::{Comparison, ComparisonPage, DifferencePage, compare, page};
 use crate::json::Json;
@@ -123,7 +126,8 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
     let (detail, summary) = if let Some(values) = both(bytes, |it| Json::parse(it).ok()) {
         json::compare(values, &mut budget)
     } else if let Some(texts) = both(bytes, as_text) {
-        text::compare(texts, &mut budget)
+        let (hunks, summary) = text::compare(texts, &mut budget);
+        (Detail::Text(hunks), summary)
     } else {
         compare_bytes(bytes)
     };
@@ -144,6 +148,13 @@ pub fn between(old: Option<&Value>, new: Option<&Value>) -> Difference {
         difference.add_notes(converted.map(describe_storage));
     }
     difference
+}
+
+/// Compares two texts by line, even if they are JSON. Also returns whether the result is truncated.
+pub fn between_lines(old: Option<&str>, new: Option<&str>) -> (Vec<Hunk>, bool) {
+    let mut budget = Budget::new();
+    let (hunks, _) = text::compare([old, new], &mut budget);
+    (hunks, budget.is_truncated)
 }
 
 fn describe_storage(new: &Value) -> String {

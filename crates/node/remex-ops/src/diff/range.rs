@@ -121,7 +121,8 @@ impl Comparison {
         }
     }
 
-    fn continued(&self, after: Option<Key>) -> Option<Self> {
+    /// Returns the rest of the comparison after a key. `None` without a key.
+    pub fn continued(&self, after: Option<Key>) -> Option<Self> {
         after.map(|after| Self { after: Some(after), ..self.clone() })
     }
 }

@@ -2,14 +2,14 @@
 
 use similar::{DiffOp, DiffTag};
 
-use super::{Budget, Detail, Hunk, counted, excerpt};
+use super::{Budget, Hunk, counted, excerpt};
 
 /// Number of equal lines before and after a change.
 const CONTEXT_LINES: usize = 3;
 const NO_LINE_BREAK: &str = "\\ No newline at end of value";
 
 /// Returns the changed lines, and a summary.
-pub(super) fn compare(texts: [Option<&str>; 2], budget: &mut Budget) -> (Detail, String) {
+pub(super) fn compare(texts: [Option<&str>; 2], budget: &mut Budget) -> (Vec<Hunk>, String) {
     let [old, new] = texts.map(Option::unwrap_or_default);
     let lines = Lines::new(old, new);
     let operations = budget.align(&lines.old, &lines.new);
@@ -20,7 +20,7 @@ pub(super) fn compare(texts: [Option<&str>; 2], budget: &mut Budget) -> (Detail,
     };
     let groups = similar::group_diff_ops(operations, CONTEXT_LINES);
     let hunks = groups.iter().map_while(|group| lines.hunk(group, budget));
-    (Detail::Text(hunks.collect()), summary)
+    (hunks.collect(), summary)
 }
 
 /// The lines of two texts. They keep their line breaks only as far as the texts differ in them.

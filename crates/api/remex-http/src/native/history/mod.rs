@@ -5,5 +5,6 @@
 //! - `wire`: the bodies.
 
 pub(crate) mod position;
+pub(crate) mod readable;
 pub(crate) mod request;
 pub(crate) mod wire;

@@ -3,13 +3,15 @@
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_model::{Error, ErrorCode, HistoryEnd, Key, Moment, PastChange, Revision};
-use remex_ops::diff::{Detail, Digest, Hunk, KeyDifference, PathChange};
+use remex_ops::diff::{Detail, Digest, KeyDifference, PathChange};
 use remex_ops::history::Advice;
 use serde::{Deserialize, Serialize};
 
+use super::readable::Readable;
 use crate::native::lease;
+use crate::native::objects::ObjectDifferenceBody;
 use crate::native::value::ValueFields;
-use crate::native::wire::{KeyBody, time_text};
+use crate::native::wire::{HunkBody, KeyBody, time_text};
 
 /// A page of the history, newest change first.
 #[derive(Debug, Serialize)]
@@ -50,7 +52,7 @@ pub(crate) struct ChangeBody<'a> {
 impl<'a> ChangeBody<'a> {
     pub(crate) fn new(
         change: &'a PastChange,
-        difference: Option<&'a KeyDifference>,
+        difference: Option<&'a Readable>,
         keys_only: bool,
     ) -> Self {
         let record = change.record.as_ref();
@@ -131,15 +133,27 @@ pub(crate) struct DifferenceBody<'a> {
     truncated: bool,
     #[serde(flatten)]
     detail: DetailBody<'a>,
+    /// Set if the values are objects of Kubernetes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    object: Option<ObjectDifferenceBody<'a>>,
 }
 
 #[derive(Debug, Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 #[serde(tag = "kind", rename_all = "lowercase")]
 pub(crate) enum DetailBody<'a> {
-    Json { paths: Vec<PathBody<'a>> },
-    Text { hunks: Vec<HunkBody<'a>> },
-    Bytes { old: Option<DigestBody<'a>>, new: Option<DigestBody<'a>> },
+    Json {
+        paths: Vec<PathBody<'a>>,
+        #[serde(skip_serializing_if = "Option::is_none")]
+        hunks: Option<Vec<HunkBody<'a>>>,
+    },
+    Text {
+        hunks: Vec<HunkBody<'a>>,
+    },
+    Bytes {
+        old: Option<DigestBody<'a>>,
+        new: Option<DigestBody<'a>>,
+    },
 }
 
 /// A changed part of JSON. The parts are JSON as text, so that numbers keep their digits.
@@ -151,15 +165,6 @@ pub(crate) struct PathBody<'a> {
     old: Option<&'a str>,
     #[serde(skip_serializing_if = "Option::is_none")]
     new: Option<&'a str>,
-}
-
-/// Changed lines, as in a unified diff.
-#[derive(Debug, Serialize)]
-#[cfg_attr(test, derive(utoipa::ToSchema))]
-pub(crate) struct HunkBody<'a> {
-    old_start: usize,
-    new_start: usize,
-    lines: &'a [String],
 }
 
 #[derive(Debug, Serialize)]
@@ -176,11 +181,6 @@ impl<'a> From<&'a KeyDifference> for DifferenceBody<'a> {
             old: it.old.as_deref(),
             new: it.new.as_deref(),
         };
-        let hunk = |it: &'a Hunk| HunkBody {
-            old_start: it.old_start,
-            new_start: it.new_start,
-            lines: &it.lines,
-        };
         let digest = |it: &'a Digest| DigestBody { bytes: it.bytes, sha256: &it.sha256 };
         Self {
             key: KeyBody(&key.key),
@@ -190,15 +190,30 @@ impl<'a> From<&'a KeyDifference> for DifferenceBody<'a> {
             summary: &key.difference.summary,
             notes: Some(&key.difference.notes[..]).filter(|notes| !notes.is_empty()),
             truncated: key.difference.is_truncated,
+            object: None,
             detail: match &key.difference.detail {
-                Detail::Json(paths) => DetailBody::Json { paths: paths.iter().map(path).collect() },
-                Detail::Text(hunks) => DetailBody::Text { hunks: hunks.iter().map(hunk).collect() },
+                Detail::Json(paths) => {
+                    DetailBody::Json { paths: paths.iter().map(path).collect(), hunks: None }
+                }
+                Detail::Text(hunks) => {
+                    DetailBody::Text { hunks: hunks.iter().map(HunkBody::from).collect() }
+                }
                 Detail::Bytes { old, new } => DetailBody::Bytes {
                     old: old.as_ref().map(digest),
                     new: new.as_ref().map(digest),
                 },
             },
         }
+    }
+}
+
+impl<'a> From<&'a Readable> for DifferenceBody<'a> {
+    fn from(Readable { stored, object, lines }: &'a Readable) -> Self {
+        let mut body = Self { object: object.as_ref().map(Into::into), ..stored.into() };
+        if let DetailBody::Json { hunks, .. } = &mut body.detail {
+            *hunks = lines.as_ref().map(|lines| lines.iter().map(HunkBody::from).collect());
+        }
+        body
     }
 }
 

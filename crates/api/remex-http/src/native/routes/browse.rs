@@ -3,9 +3,10 @@
 //! Their cursor is that of a listing, followed by a dot and the encoded [`Browse`].
 
 use http::StatusCode;
+use remex_kube::{Object, View};
 use remex_model::{Error, ErrorCode};
 use remex_ops::Call;
-use remex_ops::browse::{self, Browse, Excerpt};
+use remex_ops::browse::{self, Browse, Decode, Excerpt};
 use serde::Serialize;
 
 use crate::native::convert::Listing;
@@ -37,6 +38,16 @@ struct FoundBody<'a> {
     record: RecordBody<'a>,
     #[serde(rename = "match", skip_serializing_if = "Option::is_none")]
     excerpt: Option<MatchBody<'a>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    object: Option<ObjectMatchBody<'a>>,
+}
+
+/// The first place in the YAML of an object of Kubernetes that has the text of a search.
+#[derive(Debug, Serialize)]
+#[cfg_attr(test, derive(utoipa::ToSchema))]
+struct ObjectMatchBody<'a> {
+    #[serde(rename = "match")]
+    excerpt: MatchBody<'a>,
 }
 
 /// The first place in a value that has the text of a search.
@@ -112,9 +123,14 @@ pub(super) async fn respond(
     call: &Call,
     Listing { list, consistency, .. }: Listing,
     browse: &Browse,
+    shows_secrets: bool,
     is_pretty: bool,
 ) -> HandlerResult {
-    let page = browse::page(call, &list, browse, consistency).await?;
+    let decode: Decode = match shows_secrets {
+        true => |value| Object::decode_for_search(value, View::of_kubectl(true)),
+        false => |value| Object::decode_for_search(value, View::of_kubectl(false)),
+    };
+    let page = browse::page_with(call, &list, browse, decode, consistency).await?;
     let next = page.after.clone().map(|after| {
         let (revision, range, order) = (page.revision, list.range.clone(), list.order);
         let cursor = Cursor { revision, count: None, range, order, after };
@@ -126,6 +142,7 @@ pub(super) async fn respond(
             false => RecordBody::new(&item.key, &item.record),
         },
         excerpt: excerpt.as_ref().map(MatchBody::from),
+        object: page.decoded.get(&item.key).map(|it| ObjectMatchBody { excerpt: it.into() }),
     });
     let body = BrowseBody {
         revision: page.revision.get(),
@@ -136,6 +153,7 @@ pub(super) async fn respond(
     };
     let mut response = response::json(StatusCode::OK, &body, is_pretty);
     response::add_revision(&mut response, page.revision);
+    let next = next.map(|cursor| if shows_secrets { cursor + "&show_secrets" } else { cursor });
     response::add_next_link(&mut response, next.as_deref(), &list, is_pretty);
     Ok(response)
 }

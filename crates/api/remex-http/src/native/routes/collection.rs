@@ -20,7 +20,7 @@ use crate::native::state::Shared;
 use crate::native::wire::DeleteBody;
 use crate::native::{idempotency, page, precondition};
 
-const LIST_PARAMETERS: [&str; 17] = [
+const LIST_PARAMETERS: [&str; 18] = [
     "prefix",
     "start",
     "end",
@@ -28,6 +28,7 @@ const LIST_PARAMETERS: [&str; 17] = [
     "depth",
     "q",
     "values",
+    "show_secrets",
     "limit",
     "cursor",
     "count",
@@ -45,12 +46,12 @@ const BINARY_PARAMETERS: [&str; 4] = ["prefix", "start", "end", "delimiter"];
 
 pub(crate) async fn list(Extension(call): Extension<Call>, parts: Parts) -> HandlerResult {
     let query = Query::parse_binary(parts.uri.query(), &LIST_PARAMETERS, &BINARY_PARAMETERS)?;
-    let is_pretty = query.flag("pretty")?;
+    let (shows_secrets, is_pretty) = (query.flag("show_secrets")?, query.flag("pretty")?);
     let listing = convert::listing(&query, &call.service().limits())?;
     let browse = browse::parse(&query)?;
     let listing = list_as_of(&call, &query, listing, browse.is_some()).await?;
     if let Some(browse) = browse {
-        return browse::respond(&call, listing, &browse, is_pretty).await;
+        return browse::respond(&call, listing, &browse, shows_secrets, is_pretty).await;
     }
     let Listing { list, consistency, counted } = listing;
     let mut page = call.list(list.clone(), consistency).await?;

@@ -13,6 +13,7 @@ use remex_ops::diff::{self, Comparison};
 use remex_ops::{Call, history};
 
 use super::body;
+use crate::native::history::readable::Forms;
 use crate::native::history::wire::{
     ChangeBody, CompareBody, DiffBody, DifferenceBody, EndBody, HistoryBody,
 };
@@ -21,10 +22,32 @@ use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
 use crate::native::{convert, path, value};
 
-const HISTORY_PARAMETERS: [&str; 10] =
-    ["key", "prefix", "from", "to", "limit", "cursor", "keys", "diff", "consistency", "pretty"];
-const DIFF_PARAMETERS: [&str; 8] =
-    ["key", "prefix", "from", "to", "limit", "cursor", "consistency", "pretty"];
+const HISTORY_PARAMETERS: [&str; 12] = [
+    "key",
+    "prefix",
+    "from",
+    "to",
+    "limit",
+    "cursor",
+    "keys",
+    "diff",
+    "lines",
+    "show_secrets",
+    "consistency",
+    "pretty",
+];
+const DIFF_PARAMETERS: [&str; 10] = [
+    "key",
+    "prefix",
+    "from",
+    "to",
+    "limit",
+    "cursor",
+    "lines",
+    "show_secrets",
+    "consistency",
+    "pretty",
+];
 const COMPARE_HINT: &str = r#"the body is {"key":"app/config","from":41,"text":"the new value"}"#;
 
 /// The parameters that both paths have.
@@ -34,6 +57,7 @@ struct Paged<'a> {
     moments: (Option<Moment>, Option<Moment>),
     limit: usize,
     consistency: Consistency,
+    forms: Forms,
     is_pretty: bool,
 }
 
@@ -45,6 +69,7 @@ impl<'a> Paged<'a> {
             moments: (request::moment(&query, "from")?, request::moment(&query, "to")?),
             limit: convert::page_limit(&query, &call.service().limits())?,
             consistency: convert::consistency(&query)?,
+            forms: Forms::parse(&query)?,
             is_pretty: query.flag("pretty")?,
             query,
         })
@@ -58,7 +83,7 @@ impl<'a> Paged<'a> {
     fn link(&self, response: &mut Response, path: &str, next: Option<&str>) {
         let Some(next) = next else { return };
         let mut link = format!("<{path}?cursor={next}&limit={}", self.limit);
-        for flag in ["keys", "diff", "pretty"] {
+        for flag in ["keys", "diff", "lines", "show_secrets", "pretty"] {
             if self.query.flag(flag) == Ok(true) {
                 link.extend(["&", flag]);
             }
@@ -82,7 +107,11 @@ pub(crate) async fn changes(Extension(call): Extension<Call>, parts: Parts) -> H
     };
     read.limit = paged.limit;
     let mut page = history::read(&call, read.clone(), paged.consistency).await?;
-    let differences = if has_diff { diff::describe_history(&mut page).await? } else { Vec::new() };
+    let mut differences = Vec::new();
+    if has_diff {
+        differences = paged.forms.add_to(diff::describe(page.changes.clone()).await?).await?;
+        diff::shorten_history(&mut page, differences.len());
+    }
     let end = end_body(&call, page.end.as_ref()).await;
     let next = page.next.as_ref().map(|next| position::of_history(&read, next));
     let items = (page.changes.iter().enumerate())
@@ -95,7 +124,7 @@ pub(crate) async fn changes(Extension(call): Extension<Call>, parts: Parts) -> H
     Ok(response)
 }
 
-async fn end_body<'a>(call: &Call, end: Option<&'a HistoryEnd>) -> Option<EndBody<'a>> {
+pub(super) async fn end_body<'a>(call: &Call, end: Option<&'a HistoryEnd>) -> Option<EndBody<'a>> {
     let end = end?;
     Some(EndBody::new(end, history::advise(call, end).await))
 }
@@ -114,10 +143,16 @@ pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) 
         }
     };
     let page = diff::page(&call, &comparison, paged.limit, consistency).await?;
-    let (end, next) = (end_body(&call, end.as_ref()).await, page.next);
+    let (count, mut next) = (page.items.len(), page.next);
+    let differences = paged.forms.add_to(page.items).await?;
+    if differences.len() < count {
+        let last = differences.last().map(|it| it.stored.key.clone());
+        next = next.as_ref().unwrap_or(&comparison).continued(last);
+    }
+    let end = end_body(&call, end.as_ref()).await;
     let next = next.as_ref().map(position::of_comparison);
     let (from, to) = (comparison.from.get(), Some(comparison.to.get()));
-    let items = page.items.iter().map(DifferenceBody::from).collect();
+    let items = differences.iter().map(DifferenceBody::from).collect();
     let body = DiffBody { from, to, items, next: next.as_deref(), end };
     let mut response = response::json(StatusCode::OK, &body, paged.is_pretty);
     paged.link(&mut response, parts.uri.path(), next.as_deref());
@@ -127,7 +162,9 @@ pub(crate) async fn differences(Extension(call): Extension<Call>, parts: Parts) 
 /// Compares a stored value with the value of the request.
 pub(crate) async fn compare(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
-    let query = Query::parse(parts.uri.query(), &["consistency", "pretty"])?;
+    let query =
+        Query::parse(parts.uri.query(), &["lines", "show_secrets", "consistency", "pretty"])?;
+    let forms = Forms::parse(&query)?;
     let (consistency, is_pretty) = (convert::consistency(&query)?, query.flag("pretty")?);
     let body: CompareBody =
         body::parse(&body::writes(&call, &parts, body, "value").await?, COMPARE_HINT)?;
@@ -148,7 +185,7 @@ pub(crate) async fn compare(Extension(call): Extension<Call>, request: Request) 
     value.json = found.record.as_ref().is_some_and(|record| record.value.json);
     let is_equal = found.record.as_ref().is_some_and(|record| record.value == value);
     let keys = Vec::from_iter((!is_equal).then_some((key, found.record, value)));
-    let differences = diff::describe(keys).await?;
+    let differences = forms.add_to(diff::describe(keys).await?).await?;
     let items = differences.iter().map(DifferenceBody::from).collect();
     let from = at.unwrap_or(found.revision).get();
     let body = DiffBody { from, to: None, items, next: None, end: None };

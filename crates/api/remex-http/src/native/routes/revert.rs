@@ -9,6 +9,7 @@ use remex_ops::revert::{self, Revert};
 use serde::{Deserialize, Serialize};
 
 use super::body;
+use crate::native::history::readable::Forms;
 use crate::native::history::wire::{DifferenceBody, KeyField, MomentField};
 use crate::native::query::Query;
 use crate::native::response::{self, HandlerResult};
@@ -87,7 +88,8 @@ impl RevertRequestBody {
 pub(crate) async fn execute(Extension(call): Extension<Call>, request: Request) -> HandlerResult {
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
-    let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
+    let query = Query::parse(parts.uri.query(), &["lines", "show_secrets", "pretty"])?;
+    let (forms, is_pretty) = (Forms::parse(&query)?, query.flag("pretty")?);
     let body = body::writes(&call, &parts, body, "request").await?;
     let revert = body::parse::<RevertRequestBody>(&body, BODY_HINT)?.into_revert()?;
     drop(body);
@@ -97,13 +99,14 @@ pub(crate) async fn execute(Extension(call): Extension<Call>, request: Request) 
         ErrorCode::RequestTooLarge if !revert.in_steps => error.hint(STEPS_HINT),
         _ => error,
     })?;
+    let changes = forms.add_to(reverted.changes).await.map_err(Error::effect_unknown)?;
     let body = RevertBody {
         to: reverted.to.get(),
         revision: reverted.revision.get(),
         applied: reverted.is_applied,
         count: reverted.count,
-        changes: reverted.changes.iter().map(DifferenceBody::from).collect(),
-        truncated: reverted.changes.len() < reverted.count,
+        changes: changes.iter().map(DifferenceBody::from).collect(),
+        truncated: changes.len() < reverted.count,
         warnings: &reverted.warnings,
         next: reverted.next.as_ref().map(KeyBody),
     };

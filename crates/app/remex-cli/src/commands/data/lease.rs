@@ -57,6 +57,7 @@ Examples:
         #[command(flatten)]
         dry_run: DryRun,
     },
+    #[command(alias = "list")]
     Ls(Ls),
 }
 
@@ -181,7 +182,7 @@ impl Ls {
                     output::write(&lines.collect::<Vec<_>>())?;
                 }
                 Format::Table => rows.extend(page),
-                Format::Json | Format::Ndjson => {}
+                Format::Json | Format::Ndjson | Format::Yaml => {}
             }
             cursor = next;
             if cursor.is_none() {

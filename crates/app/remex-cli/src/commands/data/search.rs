@@ -22,6 +22,7 @@ const NOTE_INTERVAL: Duration = Duration::from_secs(5);
 #[command(after_help = "\
 Searches all keys that you may read, at one revision. The text has no wildcards, and case does not
 matter. For a value, the output has the first place: KEY:LINE:COLUMN: and the text around it.
+Built-in objects of Kubernetes are searched as YAML.
 
 Exit code 3 if nothing matches. Output formats: value (default, one line per key), ndjson, json
 (one object of the API per page).
@@ -43,6 +44,9 @@ pub(crate) struct Search {
     /// Search the values too
     #[arg(long)]
     values: bool,
+    /// Also search the values of Secrets of Kubernetes
+    #[arg(long, requires = "values")]
+    show_secrets: bool,
     /// Print only the keys, one per line
     #[arg(long, alias = "keys-only")]
     keys: bool,
@@ -57,7 +61,7 @@ impl Search {
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
         let (session, prefix) = (Session::open(globals)?, self.prefix.as_deref().unwrap_or(""));
         let mut browse = Browse::search(&self.text);
-        browse.in_values = self.values;
+        (browse.in_values, browse.show_secrets) = (self.values, self.show_secrets);
         let mut pages = Browsing::new(prefix, browse, self.at, true, self.limit);
         let mut quiet_since = Instant::now();
         while let Some((page, response)) = pages.next(&session).await? {

@@ -195,7 +195,9 @@ fn failure(error: remex_client::Error, has_from: bool) -> Failure {
 fn print(event: &WatchEvent, format: Format) -> Result<(), Failure> {
     let line = |change: &Change| match format {
         Format::Table => row(change),
-        Format::Json | Format::Ndjson | Format::Value => format!("{}\n", change.json),
+        Format::Json | Format::Ndjson | Format::Value | Format::Yaml => {
+            format!("{}\n", change.json)
+        }
     };
     output::write(event.changes.iter().map(line).collect::<String>().as_bytes())
 }

@@ -10,7 +10,7 @@ use super::subject::Subject;
 use crate::commands::selection;
 use crate::options::{self, Globals};
 use crate::session::Session;
-use crate::terminal::diff::Printer;
+use crate::terminal::diff::{Printer, summarize};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -56,6 +56,9 @@ pub(crate) struct History {
     /// Show the full difference of each change
     #[arg(short, long, alias = "diff")]
     patch: bool,
+    /// Show the values of Secrets of Kubernetes
+    #[arg(long)]
+    show_secrets: bool,
 }
 
 impl History {
@@ -80,6 +83,7 @@ impl History {
         let mut history = subject.history(globals);
         (history.from, history.to) = (self.from, self.to);
         (history.keys_only, history.diff) = (is_text, true);
+        history.show_secrets = self.show_secrets;
         let is_whole = self.from.is_none() && self.to.is_none();
         let (session, mut count) = (Session::open(globals)?, 0);
         let last = loop {
@@ -144,11 +148,11 @@ fn print_rows(
             change.kind.to_string(),
         ];
         row.extend(subject.is_prefix.then(|| change.key.to_string()));
-        let summary = change.diff.as_ref().map_or("", |diff| &diff.summary);
+        let summary = change.diff.as_ref().map(summarize).unwrap_or_default();
         // The notes are at the end of the summary, and must not be cut off.
         let has_notes = change.diff.as_ref().is_some_and(|diff| !diff.notes.is_empty());
         let chars_max = if has_notes { usize::MAX } else { SUMMARY_CHARS_MAX };
-        row.push(output::on_a_line(summary, chars_max));
+        row.push(output::on_a_line(&summary, chars_max));
         rows.push(row);
     }
     if rows.len() >= PAGE_CHANGES || (is_last && !rows.is_empty()) {

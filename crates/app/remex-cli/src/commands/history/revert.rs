@@ -12,7 +12,7 @@ use crate::commands::selection;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::diff::Printer;
+use crate::terminal::diff::{Printer, summarize};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
@@ -56,6 +56,9 @@ pub(crate) struct Revert {
     /// Use several revisions if the changes do not fit into one write
     #[arg(long)]
     steps: bool,
+    /// Show the values of Secrets of Kubernetes
+    #[arg(long)]
+    show_secrets: bool,
 }
 
 /// The options of a running command.
@@ -72,7 +75,7 @@ impl Revert {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         let subject = Subject::new(self.key.take(), self.prefix.take())?;
         let mut request = subject.revert(self.to);
-        request.steps = self.steps;
+        (request.steps, request.show_secrets) = (self.steps, self.show_secrets);
         let run = Run { globals, subject, format, options: &self };
         let (preview, response, count) = run.preview(&request).await?;
         let to = preview.to;
@@ -169,7 +172,9 @@ impl Run<'_> {
         for change in &step.changes {
             match self.format {
                 Format::Json if self.globals.yes || self.options.dry_run => {}
-                Format::Json => output::note_line(&format!("{}: {}", change.key, change.summary)),
+                Format::Json => {
+                    output::note_line(&format!("{}: {}", change.key, summarize(change)))
+                }
                 _ => printer.print(change)?,
             }
         }

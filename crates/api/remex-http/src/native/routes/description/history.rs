@@ -4,7 +4,9 @@ use remex_model::ErrorCode::{LeaseNotFound, RevisionMismatch, ValueTooLarge};
 
 use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
 use super::parameters::Kind::{Opaque, Switch};
-use super::parameters::{CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REPLAYED, REVISION};
+use super::parameters::{
+    CONSISTENCY, CURSOR, LIMIT, LINK, Parameter, REPLAYED, REVISION, SHOW_SECRETS,
+};
 use crate::native::history::wire::{CompareBody, DetailBody, DiffBody, HistoryBody};
 use crate::native::routes::forget::{ForgetBody, ForgottenBody};
 use crate::native::routes::revert::{RevertBody, RevertRequestBody};
@@ -17,6 +19,11 @@ const SELECTION: &[Parameter] = &[
     LIMIT,
     CURSOR,
     CONSISTENCY,
+];
+
+const FORMS: &[Parameter] = &[
+    Parameter("lines", Switch, "Add `hunks` of the indented text to differences of JSON."),
+    SHOW_SECRETS,
 ];
 
 pub(super) fn describe(api: &mut Api) {
@@ -37,6 +44,7 @@ pub(super) fn describe(api: &mut Api) {
                     "Add the difference from the previous value to each change.",
                 ),
             ])
+            .query(FORMS)
             .json::<HistoryBody<'_>>(200, "A page of changes, newest first.")
             .response_headers(&[REVISION, LINK])
             .errors(KEY_ERRORS)
@@ -44,6 +52,7 @@ pub(super) fn describe(api: &mut Api) {
     }
     api.add("revert_keys", "Give a key or a prefix its earlier state")
         .details("The request restores changed and deleted keys, and deletes newer keys, as one new revision.")
+        .query(FORMS)
         .idempotent()
         .body::<RevertRequestBody>()
         .json::<RevertBody<'_>>(200, "The changes, and whether they were written.")
@@ -59,6 +68,7 @@ pub(super) fn describe(api: &mut Api) {
     api.add("diff_revisions", "Compare keys at two moments")
         .details("Without `from` and `to`, the response shows the last change.")
         .query(SELECTION)
+        .query(FORMS)
         .json::<DiffBody<'_>>(200, "A page of differences.")
         .response_headers(&[LINK])
         .errors(KEY_ERRORS)
@@ -66,6 +76,7 @@ pub(super) fn describe(api: &mut Api) {
     api.add("diff_value", "Compare a stored value with another value")
         .details("The request writes nothing.")
         .query(&[CONSISTENCY])
+        .query(FORMS)
         .body::<CompareBody>()
         .json::<DiffBody<'_>>(200, "The difference, or no item if the values are equal.")
         .errors(KEY_ERRORS)

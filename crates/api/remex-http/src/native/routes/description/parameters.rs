@@ -87,6 +87,8 @@ pub(super) const CONSISTENCY: Parameter = Parameter(
 );
 pub(super) const LIMIT: Parameter =
     Parameter("limit", Number(1), "Maximum number of items in the page.");
+pub(super) const SHOW_SECRETS: Parameter =
+    Parameter("show_secrets", Switch, "Do not mask the values of decoded Secrets of Kubernetes.");
 pub(super) const CURSOR: Parameter =
     Parameter("cursor", Opaque, "The field `next` of the previous page.");
 pub(super) const PREFIX: Parameter =

@@ -98,7 +98,9 @@ impl Compare {
             Format::Value => {
                 newest.iter().try_for_each(|newest| output::line(&newest.directory))?;
             }
-            Format::Table | Format::Ndjson => output::write(report.table().as_bytes())?,
+            Format::Table | Format::Ndjson | Format::Yaml => {
+                output::write(report.table().as_bytes())?
+            }
         }
         for warning in report.warnings() {
             output::note_line(&format!("warning: {warning}"));

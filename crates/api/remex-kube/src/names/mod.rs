@@ -1,0 +1,15 @@
+//! Translates between the names that `kubectl` uses and the keys of the API server.
+//!
+//! The key of an object is `PREFIX/FOLDER/NAMESPACE/NAME`, or without a namespace `PREFIX/FOLDER/NAME`. The folder of a
+//! built-in resource is usually its plural, and that of a custom resource is `GROUP/PLURAL`. A group always has a dot,
+//! and a name never has a slash, so a key can be parsed without knowing the definitions.
+
+mod discovery;
+mod registry;
+mod resource;
+mod selection;
+
+pub(crate) use registry::definitions;
+pub use registry::{ObjectId, Registry};
+pub use resource::Resource;
+pub use selection::{Selection, Selector};

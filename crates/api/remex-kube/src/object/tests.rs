@@ -1,0 +1,241 @@
+use fastrand::Rng;
+
+use super::*;
+use crate::ObjectDifference;
+
+const PASSWORD: &str = "hunter2-hunter2";
+const PASSWORD_BASE64: &str = "aHVudGVyMi1odW50ZXIy";
+
+fn varint(value: u64) -> Vec<u8> {
+    match value.to_le_bytes()[0] {
+        low if value < 0x80 => vec![low],
+        low => [vec![low | 0x80], varint(value >> 7)].concat(),
+    }
+}
+
+fn int(number: u64, value: i64) -> Vec<u8> {
+    [varint(number << 3), varint(value.cast_unsigned())].concat()
+}
+
+fn text(number: u64, bytes: impl AsRef<[u8]>) -> Vec<u8> {
+    let bytes = bytes.as_ref();
+    [varint((number << 3) | 2), varint(bytes.len() as u64), bytes.to_vec()].concat()
+}
+
+fn message(number: u64, fields: &[Vec<u8>]) -> Vec<u8> {
+    text(number, fields.concat())
+}
+
+fn pair(number: u64, first: &str, second: &str) -> Vec<u8> {
+    message(number, &[text(1, first), text(2, second)])
+}
+
+fn store(api_version: &str, kind: &str, fields: &[Vec<u8>]) -> Vec<u8> {
+    [b"k8s\0".to_vec(), pair(1, api_version, kind), message(2, fields)].concat()
+}
+
+fn deployment(replicas: i64, containers: &[(&str, &str)], ready: i64) -> Vec<u8> {
+    let containers = Vec::from_iter(containers.iter().map(|(name, image)| pair(2, name, image)));
+    let metadata =
+        [text(1, "web"), text(2, ""), text(15, ""), message(8, &[int(1, 253_402_300_799)])];
+    let spec = [int(1, replicas), message(3, &[message(2, &containers)]), int(7, 0)];
+    store(
+        "apps/v1",
+        "Deployment",
+        &[message(1, &metadata), message(2, &spec), message(3, &[int(7, ready)])],
+    )
+}
+
+fn secret(password: &str) -> Vec<u8> {
+    let metadata = message(1, &[text(1, "db"), pair(12, LAST_APPLIED, password)]);
+    store(
+        "v1",
+        "Secret",
+        &[metadata, pair(2, "password", password), pair(2, "user", "u"), text(77, PASSWORD)],
+    )
+}
+
+fn decode(stored: &[u8]) -> Object {
+    Object::decode(stored).unwrap()
+}
+
+fn compare(old: &[u8], new: &[u8], view: View) -> ObjectDifference {
+    ObjectDifference::between(Some(&decode(old)), Some(&decode(new)), view)
+}
+
+fn reveals_password(shown: &impl std::fmt::Debug) -> bool {
+    [PASSWORD, PASSWORD_BASE64].iter().any(|it| format!("{shown:?}").contains(it))
+}
+
+#[test]
+fn compressed_copy_of_a_secret_is_masked() {
+    for annotation in ["banzaicloud.com/last-applied", "objectset.rio.cattle.io/applied"] {
+        let stored = store("v1", "Secret", &[message(1, &[pair(12, annotation, PASSWORD)])]);
+        assert!(!reveals_password(&decode(&stored).show(View::default())), "{annotation}");
+    }
+}
+
+#[test]
+fn empty_fields_appear_only_where_the_api_server_shows_them() {
+    let template = json!({ "metadata": {}, "spec": { "containers": null } });
+    let expected = json!({
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": { "name": "web", "creationTimestamp": "9999-12-31T23:59:59Z" },
+        "spec": { "replicas": 0, "selector": null, "strategy": {}, "template": template },
+        "status": { "readyReplicas": -1 },
+    });
+    assert_eq!(decode(&deployment(0, &[], -1)).json, expected);
+}
+
+#[test]
+fn unknown_fields_and_kinds_appear_by_number() {
+    let fields = [
+        message(1, &[text(1, "a"), int(3, 5)]),
+        message(90, &[text(1, "b"), int(2, 1), int(2, 2), text(3, [0xff])]),
+    ];
+    for kind in ["ConfigMap", "Novelty"] {
+        let json = decode(&store("v1", kind, &fields)).json;
+        assert_eq!(json["metadata"], json!({ "name": "a", "3": 5 }));
+        assert_eq!(json["90"], json!({ "1": "b", "2": [1, 2], "3": "/w==" }));
+    }
+    assert_eq!(decode(&store("v1", "Novelty", &[text(1, "no metadata")])).json["1"], "no metadata");
+}
+
+#[test]
+fn other_values_are_no_objects() {
+    for value in
+        ["", "k8s", "{}", r#"{"apiVersion":1,"kind":"A","metadata":{}}"#, r#"{"apiVersion""#]
+    {
+        assert_eq!(Object::decode(value.as_bytes()), None, "{value}");
+    }
+}
+
+#[test]
+fn encrypted_value_names_its_provider_and_shows_as_changed() {
+    let (old, new) = (b"k8s:enc:aescbc:v1:key1:\xff1", b"k8s:enc:aescbc:v1:key1:\xff2");
+    assert_eq!(
+        decode(old).json["encrypted"],
+        json!({ "provider": "aescbc", "key": "key1", "bytes": 25 })
+    );
+    assert_eq!(compare(old, new, View::default()).summary, "changed (encrypted)");
+    assert!(compare(old, old, View::default()).is_empty());
+}
+
+#[test]
+fn difference_names_fields_and_list_items() {
+    let old = deployment(2, &[("log", "x"), ("web", "nginx:1")], 0);
+    let difference =
+        compare(&old, &deployment(3, &[("web", "nginx:2")], 1), View::of_kubectl(false));
+    let paths = Vec::from_iter(
+        difference.fields.iter().map(|it| it.path.replace("spec.template.spec.", "")),
+    );
+    assert_eq!(
+        paths,
+        ["spec.replicas", "containers[log]", "containers[web].image", "status.readyReplicas"]
+    );
+    assert!(difference.summary.starts_with("spec.replicas: 2 → 3, "), "{difference:?}");
+    assert!(difference.hunks[0].lines.contains(&"+  replicas: 3".to_owned()));
+}
+
+#[test]
+fn change_of_the_status_is_hidden_by_default() {
+    let (old, new) = (deployment(2, &[], 0), deployment(2, &[], 1));
+    assert!(compare(&old, &new, View::default()).is_empty());
+    assert!(Object::differ_only_in_status(&old, &new));
+    assert!(!Object::differ_only_in_status(&old, &deployment(3, &[], 1)));
+}
+
+#[test]
+fn changed_value_of_a_secret_shows_as_changed_but_masked() {
+    let (old, new) = (secret(PASSWORD), secret("other"));
+    let masked = compare(&old, &new, View::default());
+    assert_eq!(masked.summary, r#"data.password: "*** (before)" → "*** (after)""#);
+    assert!(masked.is_masked && !reveals_password(&masked), "{masked:?}");
+    assert!(reveals_password(&compare(&old, &new, View::of_kubectl(true))));
+}
+
+#[test]
+fn search_sees_no_value_of_a_whole_or_cut_secret() {
+    let stored = secret(PASSWORD);
+    let as_json = decode(&stored).json.to_string();
+    for value in (4..=stored.len()).map(|end| &stored[..end]).chain([as_json.as_bytes()]) {
+        let decoded = Object::decode_for_search(value, View::default()).unwrap();
+        assert!(decoded.hides_bytes && !reveals_password(&decoded), "{decoded:?}");
+    }
+}
+
+/// Checks that a value can be shown and compared, and that a client can parse the result.
+fn check_bounds(stored: &[u8], seed: u64) {
+    let Some(object) = Object::decode(stored) else { return };
+    let shown = object.show(View::of_kubectl(false));
+    let response = json!({ "items": [{ "object": shown }] }).to_string();
+    assert!(serde_json::from_str::<Value>(&response).is_ok(), "seed {seed}");
+    assert!(response.len() < 1000 + 100 * stored.len(), "seed {seed}");
+    assert!(!to_yaml(&shown).contains(|it: char| it.is_control() && it != '\n'), "seed {seed}");
+    assert!(
+        !compare(&deployment(1, &[], 0), stored, View::default()).summary.is_empty(),
+        "seed {seed}"
+    );
+}
+
+#[test]
+fn damaged_values_stay_within_bounds() {
+    let whole = deployment(2, &[("web", "nginx")], 1);
+    let samples = [decode(&whole).json.to_string().into_bytes(), whole, secret(PASSWORD)];
+    for seed in 0..2000 {
+        let mut rng = Rng::with_seed(seed);
+        let mut stored = rng.choice(&samples).unwrap().clone();
+        for _ in 0..rng.usize(1..4) {
+            let at = rng.usize(4..stored.len());
+            match rng.u8(..8) {
+                0 => _ = stored.remove(at),
+                1 => drop(stored.splice(at..at, varint(rng.u64(..)))),
+                _ => stored[at] = rng.u8(..),
+            }
+        }
+        check_bounds(&stored, seed);
+    }
+}
+
+fn generate_fields(rng: &mut Rng, depth: usize) -> Vec<Vec<u8>> {
+    let count = rng.usize(..=depth);
+    let generate = |_| match (rng.u64(1..10), rng.u8(..8)) {
+        (number, 0..2) => int(number, rng.i64(..) >> rng.u8(..64)),
+        (number, 2) => text(number, String::from_iter((0..4).map(|_| rng.char(..'\u{100}')))),
+        (number, _) => message(number, &generate_fields(rng, depth - 1)),
+    };
+    (0..count).map(generate).collect()
+}
+
+#[test]
+fn random_messages_stay_within_bounds() {
+    for seed in 0..1000 {
+        let mut rng = Rng::with_seed(seed);
+        let kind = rng.choice(["Pod", "Node", "Event", "Service", "Secret", "Novelty"]).unwrap();
+        check_bounds(&store("v1", kind, &generate_fields(&mut rng, 6)), seed);
+    }
+}
+
+#[test]
+fn deep_values_stay_within_bounds() {
+    for depth in [31, 32, 33, 100, 101, 10_000] {
+        let nested = (0..depth).fold(Vec::new(), |inner, _| message(9, &[inner, int(9, 1)]));
+        let json = "[".repeat(depth) + &"]".repeat(depth);
+        let stored =
+            store("apps/v1", "ControllerRevision", &[nested, message(2, &[text(1, json)])]);
+        assert_eq!(decode(&stored).state, State::Decoded);
+        check_bounds(&stored, depth as u64);
+    }
+}
+
+#[test]
+fn value_that_would_expand_too_much_is_not_decoded() {
+    let containers = text(2, text(2, "").repeat(1_000_000));
+    let object = decode(&store("v1", "Pod", &[containers]));
+    assert_eq!(object.json["damaged"]["reason"], Damage::TooLarge.describe());
+    let spec = json!({ "validation": "x".repeat(100_000), "versions": vec![json!({}); 1000] });
+    let version = "apiextensions.k8s.io/v1beta1";
+    let definition = json!({ "apiVersion": version, "kind": "CustomResourceDefinition", "metadata": {}, "spec": spec });
+    assert_eq!(decode(definition.to_string().as_bytes()).json, definition);
+}

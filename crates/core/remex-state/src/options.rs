@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use remex_model::expendable::ExpendableKeys;
+
 /// Options for memory use and retention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Options {
@@ -53,6 +55,9 @@ pub struct SpaceOptions {
     /// The number of older revisions that `compaction_age` spares. If it is not 0, the others stay for 5 minutes, or until
     /// the writes pause for `compaction_age`.
     pub spared_revisions: u64,
+    /// The keys whose history the node drops first.
+    #[doc(hidden)]
+    pub expendable: Option<&'static ExpendableKeys>,
 }
 
 /// The limits of the history, which keeps old revisions readable. The first limit that is reached

@@ -16,6 +16,7 @@ use crate::layers::Layers;
 use crate::options::{Options, SpaceOptions};
 use crate::tables::Tables;
 use crate::tables::backups::BackupsView;
+use crate::tables::deletes::QueuedDelete;
 use crate::tables::forgotten::ForgottenView;
 use crate::tables::leases::LeaseTime;
 use crate::tables::maintenance::MaintenanceView;
@@ -120,6 +121,11 @@ impl<E: Engine> State<E> {
         &self.tables.backups.current
     }
 
+    /// Returns the recently finished and the unfinished large deletes, in order.
+    pub fn queued_deletes(&self) -> impl Iterator<Item = &QueuedDelete> {
+        self.tables.deletes.queue.iter()
+    }
+
     /// Returns the erased keys.
     pub fn forgotten(&self) -> &ForgottenView {
         &self.tables.forgotten.view
@@ -166,12 +172,12 @@ impl<E: Engine> State<E> {
 
     /// Returns the size of the readable history before compression.
     pub fn history_bytes(&self) -> u64 {
-        self.tables.meta.history.sizes().0
+        self.tables.history_bytes()
     }
 
     /// Returns the prefixes that have or recently had their own history limits. The result can differ between nodes.
     pub fn history_prefixes(&self) -> impl Iterator<Item = &Bytes> {
-        self.tables.settings.histories().map(|(prefix, _)| prefix)
+        self.tables.settings.limited_prefixes()
     }
 
     /// Returns the quota and the auto-compaction of this node.
@@ -197,7 +203,7 @@ impl<E: Engine> State<E> {
     pub fn drop_history(&mut self) {
         self.tables.meta.drop_history();
         self.drops_history = true;
-        self.tables.publish_sizes();
+        self.tables.update_sizes();
     }
 
     /// Drops the history before the compaction mark. After the next flush, a compaction of the engine removes its rows.
@@ -207,7 +213,7 @@ impl<E: Engine> State<E> {
         // The oldest revision is readable, so it must not be in a gap.
         let oldest = self.tables.meta.history.end_of_gap(mark).unwrap_or(mark);
         self.tables.meta.history.drop_before(oldest);
-        self.tables.publish_sizes();
+        self.tables.update_sizes();
     }
 
     /// Drops the history before the compaction mark, or else the older half of the history.
@@ -220,7 +226,7 @@ impl<E: Engine> State<E> {
                 None => self.tables.meta.drop_history(),
             }
         }
-        self.tables.publish_sizes();
+        self.tables.update_sizes();
     }
 
     /// Drops the history before a revision that has reached [`SpaceOptions::compaction_age`].
@@ -231,7 +237,7 @@ impl<E: Engine> State<E> {
             // A watch may start at the mark, so the changes of that revision stay.
             history.drop_before(history.before(mark, 1));
             self.maintenance().raise_own_mark(mark);
-            self.tables.publish_sizes();
+            self.tables.update_sizes();
         }
     }
 }

@@ -225,7 +225,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
         }
         if lines > 0 {
             let user_id = if self.is_expiry { 0 } else { self.user_id };
-            state.tables.stamps.add(&mut state.layers.active, &state.tables.meta, user_id);
+            state.tables.stamp_revision(&mut state.layers.active, first_line, user_id);
         }
     }
 
@@ -324,7 +324,6 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             .as_ref()
             .map_or(0, |previous| HISTORY_ROW_BYTES + key.len() + previous.value.bytes.len());
         let bytes = CHANGE_ROW_BYTES + key.len() + superseded;
-        self.state.tables.meta.history.add(bytes);
-        self.state.tables.settings.add(key, bytes);
+        self.state.tables.extend_history(key, bytes);
     }
 }

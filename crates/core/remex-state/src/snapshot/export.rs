@@ -4,7 +4,8 @@ use std::io::Write;
 use std::ops::Bound;
 
 use remex_engine::{Direction, Engine};
-use remex_model::ClusterId;
+use remex_model::expendable::ExpendableKeys;
+use remex_model::{ClusterId, Revision};
 
 use super::writer::Writer;
 use super::{Header, SnapshotError, Summary, format};
@@ -26,8 +27,21 @@ pub fn export<E: Engine>(
     cluster: ClusterId,
     out: impl Write,
 ) -> Result<Summary, SnapshotError> {
+    export_with(engine, cluster, None, out)
+}
+
+/// Like [`export`], for a node with expendable keys. It also leaves out the lists of their dropped changes.
+///
+/// # Errors
+/// See [`export`].
+pub fn export_with<E: Engine>(
+    engine: &E,
+    cluster: ClusterId,
+    expendable: Option<&'static ExpendableKeys>,
+    out: impl Write,
+) -> Result<Summary, SnapshotError> {
     // Read before the rows: an older limit only keeps more rows.
-    let prefixes = StoredSettings::read(engine)?.limits();
+    let prefixes = StoredSettings::read(engine, expendable, Revision(0))?.limits();
     let mut scan = engine.scan(Bound::Unbounded, Bound::Unbounded, Direction::Forward);
     let (key, row) = scan.next().ok_or(SnapshotError::Empty)??;
     if key[..] != [rows::META] {
@@ -55,7 +69,7 @@ pub fn export<E: Engine>(
         }
         // Rows are selected by the retention limits in the row `meta`, not by the current limits.
         // So equal states have equal snapshots.
-        if !is_expired(&key, meta.history.oldest(), meta.requests.0, &prefixes)
+        if !is_expired(&key, &value, meta.history.oldest(), meta.requests.0, &prefixes)
             && !audit.drops(&key)
             && !forgotten.drops(&key)
         {

@@ -3,12 +3,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
+use bytes::Bytes;
 use remex_model::Revision;
 
 use super::audit::AuditIndex;
+use super::change_log;
 use super::forgotten::Forgotten;
 use super::meta::Meta;
-use super::settings::{PrefixLimits, oldest_of_key};
+use super::settings::{PrefixLimit, PrefixLimits, limit_of_key, oldest_of_key};
 use crate::layers::rows;
 
 /// The oldest revision and the oldest stored idempotency key that are still needed. Compaction removes
@@ -45,7 +47,7 @@ impl Droppable {
         Revision(self.oldest.load(Ordering::Acquire))
     }
 
-    pub(super) fn drops(&self, row: &[u8]) -> bool {
+    pub(super) fn drops(&self, row: &[u8], value: &[u8]) -> bool {
         if row.first() == Some(&rows::AUDIT) {
             return self.audit.read().unwrap_or_else(PoisonError::into_inner).drops(row);
         }
@@ -54,7 +56,7 @@ impl Droppable {
         }
         let oldest = self.oldest();
         let prefixes = self.prefixes.read().unwrap_or_else(PoisonError::into_inner);
-        is_expired(row, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
+        is_expired(row, value, oldest, self.first_request.load(Ordering::Acquire), &prefixes)
     }
 }
 
@@ -62,6 +64,7 @@ impl Droppable {
 /// older than the first stored one.
 pub(crate) fn is_expired(
     row: &[u8],
+    value: &[u8],
     oldest: Revision,
     first_request: u64,
     prefixes: &PrefixLimits,
@@ -78,8 +81,20 @@ pub(crate) fn is_expired(
                         oldest_of_key(prefixes, &key).is_some_and(|oldest| by <= oldest)
                     })
         }),
-        Some(&rows::CHANGES) => rows::number(row).is_some_and(|by| by <= oldest.get()),
+        Some(&rows::CHANGES) => rows::number(row).is_some_and(|by| {
+            by <= oldest.get() || has_only_dropped_changes(Revision(by), value, prefixes)
+        }),
         Some(&rows::REQUESTS) => rows::number(row).is_some_and(|number| number < first_request),
         _ => false,
     }
+}
+
+/// Returns whether all keys in a row of `changes` are in expendable folders that no longer have its revision. The size of
+/// such a row counts for no history.
+fn has_only_dropped_changes(revision: Revision, value: &[u8], prefixes: &PrefixLimits) -> bool {
+    let has_dropped = |limit: &PrefixLimit| limit.is_expendable && revision <= limit.oldest;
+    prefixes.values().any(has_dropped)
+        && change_log::decode(Bytes::copy_from_slice(value)).is_ok_and(|keys| {
+            keys.iter().all(|(key, _)| limit_of_key(prefixes, key).is_some_and(has_dropped))
+        })
 }

@@ -249,6 +249,13 @@ impl History {
         self.drop_for(Cause::Other, revision);
     }
 
+    /// Drops the history up to its first mark, because of the size limit. Returns false if it has no mark.
+    pub(crate) fn shrink(&mut self) -> bool {
+        let Some(&mark) = self.marks.front() else { return false };
+        self.drop_for(Cause::Limit(SettingId::HISTORY_BYTES), mark.revision);
+        true
+    }
+
     fn drop_for(&mut self, cause: Cause, revision: Revision) {
         if revision > self.oldest.revision {
             self.cause = cause;

@@ -6,8 +6,10 @@
 pub(crate) mod audit;
 pub(crate) mod backups;
 pub(crate) mod change_log;
+pub(crate) mod deletes;
 pub(crate) mod digest;
 pub(crate) mod droppable;
+pub(crate) mod expendable;
 pub(crate) mod forgotten;
 pub(crate) mod history;
 pub(crate) mod lease;
@@ -30,11 +32,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::Revision;
 use remex_model::quota::Quotas;
+use remex_model::{ClusterVersion, Revision};
 
 use self::audit::AuditIndex;
 use self::backups::StoredBackups;
+use self::deletes::Deletes;
 use self::droppable::Droppable;
 use self::forgotten::StoredForgotten;
 use self::leases::Leases;
@@ -45,10 +48,11 @@ use self::rules::StoredRules;
 use self::sessions::Sessions;
 use self::settings::StoredSettings;
 use self::space::Space;
-use self::stamps::Stamps;
+use self::stamps::{STAMP_ROW_BYTES, Stamps};
 use self::timeline::Timeline;
 use self::usage::Usage;
 use crate::error::Fatal;
+use crate::layers::buffer::{Buffer, ChangeKind, ChangeLine};
 use crate::layers::record::StoredRecord;
 use crate::options::Options;
 
@@ -69,6 +73,7 @@ pub(crate) struct Tables {
     pub(crate) audit: AuditIndex,
     pub(crate) maintenance: StoredMaintenance,
     pub(crate) backups: StoredBackups,
+    pub(crate) deletes: Deletes,
     pub(crate) forgotten: StoredForgotten,
     pub(crate) stamps: Stamps,
     pub(crate) space: Space,
@@ -80,27 +85,30 @@ impl Tables {
     pub(crate) fn read(engine: &impl Engine, meta: Meta, options: &Options) -> Result<Self, Fatal> {
         let Options { request_keys_max, request_bytes_max, .. } = *options;
         let (quotas, usage) = Usage::read(engine)?;
+        let settings = StoredSettings::read(engine, options.space.expendable, meta.revision)?;
         let mut tables = Self {
             requests: Requests::read(engine, request_keys_max, request_bytes_max, meta.requests)?,
             meta,
             leases: Leases::read(engine)?,
             sessions: Sessions::read(engine)?,
-            settings: StoredSettings::read(engine)?,
+            settings,
             rules: StoredRules::read(engine)?,
             usage,
             audit: AuditIndex::read(engine)?,
             maintenance: StoredMaintenance::read(engine)?,
             backups: StoredBackups::read(engine)?,
+            deletes: Deletes::read(engine)?,
             forgotten: StoredForgotten::read(engine)?,
             stamps: Stamps::read(engine)?,
             space: Space::read(engine, options)?,
             droppable: Arc::default(),
         };
         tables.settings.set_quotas(quotas);
-        tables.publish_sizes();
         let (filter, prefixes) = (Arc::clone(&tables.droppable), tables.settings.limits());
         filter.raise(&tables.meta, prefixes, tables.audit, &tables.forgotten.current);
-        engine.set_drop_filter(Box::new(move |row, _| filter.drops(row)));
+        engine.set_drop_filter(Box::new(move |row, value| filter.drops(row, value)));
+        // This can drop history, which the filter may learn only from a flush.
+        tables.update_sizes();
         Ok(tables)
     }
 
@@ -124,6 +132,39 @@ impl Tables {
         }
         self.usage.replace(key, old, new);
         self.space.replace(key, old, new);
+    }
+
+    /// Adds the size of a change at the revision of the store to the history.
+    pub(crate) fn extend_history(&mut self, key: &[u8], bytes: usize) {
+        let Self { meta, settings, .. } = self;
+        // Releases with a lower cluster version cannot read the history of a prefix.
+        if meta.membership.version() >= ClusterVersion::LEASES
+            && let Some(folders) = settings.expendable.add_root_of(key, meta.revision)
+        {
+            folders.into_iter().for_each(|folder| settings.add_prefix(folder, meta));
+        }
+        if settings.expendable.record_change(key, meta.revision).is_none() {
+            meta.history.add(bytes);
+        }
+        settings.add(key, bytes);
+    }
+
+    /// Stores the time and the user of the revision that was just created. Its changes begin at `first_line` of the buffer.
+    ///
+    /// Stamps outlive the history of a shortened folder. So its heartbeats share stamps, and these count for the store.
+    pub(crate) fn stamp_revision(&mut self, buffer: &mut Buffer, first_line: usize, user_id: u64) {
+        let (expendable, lines) = (&self.settings.expendable, &buffer.log[first_line..]);
+        let folder = |line: &ChangeLine| expendable.folder_of(&line.key);
+        if expendable.is_shortened && lines.iter().all(|line| folder(line).is_some()) {
+            let is_heartbeat = |line: &ChangeLine| {
+                line.kind == ChangeKind::Put && folder(line).is_some_and(|it| !it.is_mixed)
+            };
+            if lines.iter().all(is_heartbeat) && self.stamps.share(buffer, &self.meta) {
+                return;
+            }
+            self.meta.history.add(STAMP_ROW_BYTES);
+        }
+        self.stamps.add(buffer, &self.meta, user_id);
     }
 
     /// Removes a lease without keys, and its session.
@@ -150,7 +191,7 @@ impl Tables {
         self.meta.time_ms = batch_ms;
         let retention = self.timeline().retention();
         self.meta.history.adapt_marks(before_ms, batch_ms, &retention);
-        self.settings.update(|history, retention| {
+        self.settings.update(retention.history_bytes_max, |history, retention| {
             history.adapt_marks(before_ms, batch_ms, retention);
         });
     }
@@ -161,23 +202,36 @@ impl Tables {
         assert!(last < next, "revisions only increase");
         self.meta.revision = next;
         self.meta.history.skip(last, next, time_ms);
-        self.settings.update(|history, _| history.skip(last, next, time_ms));
+        self.settings.update(u64::MAX, |history, _| history.skip(last, next, time_ms));
     }
 
     /// Applies the limits of the history after a batch.
     pub(crate) fn expire_history(&mut self) {
         let (revision, time_ms) = (self.meta.revision, self.meta.time_ms);
         let retention = self.timeline().retention();
-        self.meta.history.advance(revision, time_ms, &retention);
-        self.settings.update(|history, retention| history.advance(revision, time_ms, retention));
+        let lasting = self.settings.expendable.remainder_of(retention);
+        self.meta.history.advance(revision, time_ms, &lasting);
+        self.settings.update(retention.history_bytes_max, |history, retention| {
+            history.advance(revision, time_ms, retention)
+        });
         self.settings.forget_prefixes(self.meta.history.oldest());
-        self.publish_sizes();
+        self.update_sizes();
     }
 
-    /// Shows the sizes that count for the quota to readers without a lock.
-    pub(crate) fn publish_sizes(&self) {
+    /// Returns the size of the readable history.
+    pub(crate) fn history_bytes(&self) -> u64 {
+        self.meta.history.sizes().0 + self.settings.expendable.kept_bytes
+    }
+
+    /// Fits the expendable folders to the history of the store, and shows the sizes that count for the quota to readers
+    /// without a lock.
+    pub(crate) fn update_sizes(&mut self) {
+        if self.settings.expendable.has_roots() {
+            let bytes_max = self.timeline().retention().history_bytes_max;
+            self.settings.fit_expendable(&self.meta.history, bytes_max);
+        }
         if let Some(live) = self.space.live_bytes() {
-            self.maintenance.current.set_sizes(live, self.meta.history.sizes().0);
+            self.maintenance.current.set_sizes(live, self.history_bytes());
         }
     }
 }

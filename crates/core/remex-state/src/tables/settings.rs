@@ -1,7 +1,8 @@
 //! The settings of the cluster, and the histories of prefixes that have their own limits.
 //!
 //! The store keeps the changes of all keys as long as its own limits allow. The limits of a prefix can only
-//! shorten the history of its keys. The longest matching prefix applies.
+//! shorten the history of its keys. The longest matching prefix applies. [`Expendable`] folders have a history without any
+//! setting.
 //!
 //! Row values, after the version byte: `u64 value` for a setting, and the encoded [`History`] for a prefix.
 
@@ -10,22 +11,37 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use remex_engine::{Engine, EngineError, RowSink};
+use remex_model::expendable::ExpendableKeys;
 use remex_model::quota::Quotas;
 use remex_model::{ClusterSettings, KeyRange, Revision, Setting, SettingChange, SettingId};
 
+use super::expendable::Expendable;
 use super::history::History;
 use super::meta::Meta;
 use crate::error::Fatal;
 use crate::layers::rows;
 use crate::options::Retention;
 
-/// The oldest readable revision of the keys with each prefix.
-pub(crate) type PrefixLimits = BTreeMap<Bytes, Revision>;
+pub(crate) type PrefixLimits = BTreeMap<Bytes, PrefixLimit>;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct PrefixLimit {
+    /// The oldest readable revision of the keys with the prefix.
+    pub(super) oldest: Revision,
+    pub(super) is_expendable: bool,
+}
+
+pub(super) fn limit_of_key<'a>(limits: &'a PrefixLimits, key: &[u8]) -> Option<&'a PrefixLimit> {
+    limits.iter().rev().find(|(prefix, _)| key.starts_with(prefix)).map(|(_, limit)| limit)
+}
 
 /// Returns the oldest readable revision of a key, if one of its prefixes has a limit.
 pub(crate) fn oldest_of_key(limits: &PrefixLimits, key: &[u8]) -> Option<Revision> {
-    let matching = limits.iter().rev().find(|(prefix, _)| key.starts_with(prefix));
-    matching.map(|(_, oldest)| *oldest)
+    limit_of_key(limits, key).map(|limit| limit.oldest)
+}
+
+fn has_limits(settings: &ClusterSettings, prefix: &Bytes) -> bool {
+    SettingId::ALL.iter().any(|it| it.is_history() && settings.stored(*it, prefix).is_some())
 }
 
 #[derive(Debug, Default)]
@@ -35,6 +51,7 @@ pub(crate) struct StoredSettings {
     pub(crate) audits_keys: bool,
     /// The history of each prefix with its own limits.
     prefixes: BTreeMap<Bytes, History>,
+    pub(crate) expendable: Expendable,
     /// Settings that have changed since the last flush.
     unwritten: BTreeSet<(Bytes, SettingId)>,
     /// Prefixes that have lost their limits since the last flush.
@@ -42,8 +59,12 @@ pub(crate) struct StoredSettings {
 }
 
 impl StoredSettings {
-    /// Reads all settings when the store is opened.
-    pub(crate) fn read(engine: &impl Engine) -> Result<Self, Fatal> {
+    /// Reads all settings when the store is opened at a revision.
+    pub(crate) fn read(
+        engine: &impl Engine,
+        expendable: Option<&'static ExpendableKeys>,
+        revision: Revision,
+    ) -> Result<Self, Fatal> {
         let (mut settings, mut prefixes) = (ClusterSettings::default(), BTreeMap::new());
         for row in rows::scan(engine, rows::SETTINGS..=rows::PREFIXES) {
             let (key, value) = row?;
@@ -59,13 +80,13 @@ impl StoredSettings {
         Ok(Self {
             audits_keys: settings.audits_keys(),
             current: settings,
+            expendable: Expendable::find(expendable, &prefixes, revision),
             prefixes,
             ..Self::default()
         })
     }
 
-    /// Changes a setting. `None` removes its value. A new prefix starts with the history of a shorter prefix, or with
-    /// that of all keys.
+    /// Changes a setting. `None` removes its value.
     pub(crate) fn set(&mut self, change: SettingChange, meta: &mut Meta) {
         let SettingChange { setting, prefix, value, .. } = change;
         meta.digest.setting(setting, &prefix, value);
@@ -76,8 +97,14 @@ impl StoredSettings {
         self.unwritten.insert(id.clone());
         self.audits_keys = settings.audits_keys();
         let prefix = id.0;
-        let limits_history = setting.is_history() && value.is_some() && !prefix.is_empty();
-        if limits_history && !self.prefixes.contains_key(&prefix) {
+        if setting.is_history() && value.is_some() && !prefix.is_empty() {
+            self.add_prefix(prefix, meta);
+        }
+    }
+
+    /// Gives a prefix its own history. It starts with the history of a shorter prefix, or with that of all keys.
+    pub(super) fn add_prefix(&mut self, prefix: Bytes, meta: &Meta) {
+        if !self.prefixes.contains_key(&prefix) {
             let outer = self.prefixes.iter().rev().find(|(outer, _)| prefix.starts_with(outer));
             let history = outer.map_or(&meta.history, |(_, history)| history).without_sizes();
             self.prefixes.insert(prefix, history);
@@ -92,11 +119,9 @@ impl StoredSettings {
     /// Forgets the prefixes that no longer have limits. Their history was shortened, so each prefix stays until
     /// the store has no older revisions than `oldest`.
     pub(crate) fn forget_prefixes(&mut self, oldest: Revision) {
-        let Self { current: settings, prefixes, removed, .. } = self;
+        let Self { current: settings, prefixes, expendable, removed, .. } = self;
         prefixes.retain(|prefix, history| {
-            let is_limited = SettingId::ALL
-                .iter()
-                .any(|it| it.is_history() && settings.stored(*it, prefix).is_some());
+            let is_limited = expendable.is_folder(prefix) || has_limits(settings, prefix);
             let is_kept = is_limited || history.oldest() > oldest;
             if !is_kept {
                 removed.insert(prefix.clone());
@@ -126,13 +151,45 @@ impl StoredSettings {
         }
     }
 
-    /// Applies `change` to the history of each prefix, with its limits.
-    pub(crate) fn update(&mut self, mut change: impl FnMut(&mut History, &Retention)) {
+    /// Applies `change` to the history of each prefix, with its limits. `bytes_max` is the size limit of the store.
+    pub(crate) fn update(
+        &mut self,
+        bytes_max: u64,
+        mut change: impl FnMut(&mut History, &Retention),
+    ) {
         let mut prefixes = std::mem::take(&mut self.prefixes);
         for (prefix, history) in &mut prefixes {
-            change(history, &self.retention(prefix, Retention::UNLIMITED));
+            change(history, &self.retention_of_prefix(prefix, bytes_max).1);
         }
         self.prefixes = prefixes;
+    }
+
+    /// Returns the limits of a prefix with its own history, and the prefix for which they are stored. An expendable folder
+    /// inherits those of a shorter prefix, and has at most the size limit of the store.
+    pub(super) fn retention_of_prefix<'a>(
+        &'a self,
+        prefix: &'a Bytes,
+        bytes_max: u64,
+    ) -> (Option<&'a Bytes>, Retention) {
+        if self.expendable.folder_of(prefix).is_none() {
+            return (Some(prefix), self.retention(prefix, Retention::UNLIMITED));
+        }
+        let outer = self.current.prefixes().filter(|outer| prefix.starts_with(outer));
+        let source = outer.filter(|outer| has_limits(&self.current, outer)).last();
+        let mut limits =
+            source.map_or(Retention::UNLIMITED, |it| self.retention(it, Retention::UNLIMITED));
+        limits.history_bytes_max = limits.history_bytes_max.min(bytes_max);
+        (source, limits)
+    }
+
+    /// See [`Expendable::fit`].
+    pub(super) fn fit_expendable(&mut self, store: &History, bytes_max: u64) {
+        self.expendable.fit(&mut self.prefixes, store, bytes_max);
+    }
+
+    /// Returns the prefixes that have their own history because of a setting.
+    pub(crate) fn limited_prefixes(&self) -> impl Iterator<Item = &Bytes> {
+        self.prefixes.keys().filter(|prefix| !self.expendable.is_folder(prefix))
     }
 
     /// Returns the prefixes that have their own history.
@@ -142,8 +199,11 @@ impl StoredSettings {
 
     /// Returns the oldest readable revision of each prefix.
     pub(crate) fn limits(&self) -> PrefixLimits {
-        let oldest = |(prefix, history): (&Bytes, &History)| (prefix.clone(), history.oldest());
-        self.prefixes.iter().map(oldest).collect()
+        let limit = |(prefix, history): (&Bytes, &History)| {
+            let is_expendable = self.expendable.folder_of(prefix).is_some();
+            (prefix.clone(), PrefixLimit { oldest: history.oldest(), is_expendable })
+        };
+        self.prefixes.iter().map(limit).collect()
     }
 
     /// Returns the oldest revision at which all keys of a range are readable, if a prefix limits it.

@@ -54,7 +54,11 @@ impl ShortHistory {
                 return None;
             }
             let (bytes, revisions) = (retention.history_bytes_max, retention.revisions_max);
-            let enforced = Retention { history_bytes_max: bytes.min(space_bytes), ..retention };
+            let history_bytes_max = match prefix.is_empty() {
+                true => tables.timeline().lasting_retention().history_bytes_max,
+                false => bytes,
+            };
+            let enforced = Retention { history_bytes_max, ..retention };
             let first = history.before(meta.revision, revisions.saturating_sub(1));
             // A limit that was raised since it has removed history no longer counts.
             let limit = match history.limiting_setting(meta.revision, now_ms, &enforced)? {

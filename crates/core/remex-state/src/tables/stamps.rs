@@ -19,6 +19,12 @@ use crate::layers::buffer::{Buffer, ChangeKind, Stamp};
 use crate::layers::record::StoredRecord;
 use crate::layers::{Layers, rows};
 
+/// A heartbeat can share a stamp that is younger than this.
+const SHARED_AGE_MS: u64 = 1000;
+
+/// Size of the row of a stamp, as counted for retention.
+pub(super) const STAMP_ROW_BYTES: usize = 64;
+
 #[derive(Debug)]
 pub(crate) struct Stamps {
     pub(crate) last: Option<Stamp>,
@@ -30,6 +36,20 @@ impl Stamps {
     /// Reads the newest stamp when the store is opened.
     pub(crate) fn read(engine: &impl Engine) -> Result<Self, Fatal> {
         Ok(Self { last: read(engine, Revision(0), Direction::Backward)?, entry: Index(0) })
+    }
+
+    /// Adds the revision that was just created to the previous stamp, if that is recent. The revision must have only puts,
+    /// because their records have the exact time and the user.
+    pub(super) fn share(&mut self, buffer: &mut Buffer, meta: &Meta) -> bool {
+        let Some(open) = buffer.stamps.last_mut() else { return false };
+        let is_recent =
+            meta.time_ms.checked_sub(open.time_ms).is_some_and(|age| age < SHARED_AGE_MS);
+        let is_shared = is_recent && open.last.next() == meta.revision;
+        if is_shared {
+            open.last = meta.revision;
+            self.last = Some(*open);
+        }
+        is_shared
     }
 
     /// Stores the time and the user of the revision that was just created.

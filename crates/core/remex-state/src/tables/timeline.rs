@@ -40,6 +40,11 @@ impl Timeline<'_> {
         Retention { history_bytes_max, history_age_ms, ..retention }
     }
 
+    /// Returns [`Self::retention`] without the space that is reserved for expendable folders.
+    pub(super) fn lasting_retention(&self) -> Retention {
+        self.settings.expendable.remainder_of(self.retention())
+    }
+
     /// Returns the oldest revision at which all keys of a range are readable.
     pub(crate) fn oldest_in(&self, range: &KeyRange) -> Revision {
         self.settings.oldest_in(range).unwrap_or_default().max(self.meta.history.oldest())
@@ -57,19 +62,20 @@ impl Timeline<'_> {
         let limited = self.settings.shortest_history_in(range);
         let setting = match limited.filter(|(_, it)| it.oldest() > self.meta.history.oldest()) {
             Some((prefix, history)) => {
-                (end.revision, end.prefix) = (history.oldest(), Some(Key::new(prefix.clone())));
-                let retention = self.settings.retention(prefix, Retention::UNLIMITED);
+                // Without another cause, an expendable folder has ended for its size.
+                let (source, retention) = self.settings.retention_of_prefix(prefix, 0);
+                (end.revision, end.prefix) = (history.oldest(), source.cloned().map(Key::new));
                 history.limiting_setting(revision, now_ms, &retention)
             }
             None => {
                 end.revision = self.meta.history.oldest();
-                let configured = self.settings.retention(&Bytes::new(), self.space.retention);
-                let lacks_space = self.space.history_bytes_max() < configured.history_bytes_max;
-                let setting =
-                    self.meta.history.limiting_setting(revision, now_ms, &self.retention());
-                setting.filter(|it| !(lacks_space && *it == SettingId::HISTORY_BYTES))
+                self.meta.history.limiting_setting(revision, now_ms, &self.lasting_retention())
             }
         };
+        let configured = self.settings.retention(&Bytes::new(), self.space.retention);
+        let lacks_space =
+            end.prefix.is_none() && self.space.history_bytes_max() < configured.history_bytes_max;
+        let setting = setting.filter(|it| !(lacks_space && *it == SettingId::HISTORY_BYTES));
         end.setting = setting.map(SettingId::name);
         end
     }

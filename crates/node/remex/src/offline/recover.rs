@@ -90,7 +90,7 @@ fn export(directory: &Directory, identity: &Path, snapshot: &Path) -> Result<(),
     drop(state);
     let part = snapshot.with_extension("part");
     let never = AtomicBool::new(false);
-    export_to(&part, &engine, survivor.cluster, u64::MAX, &never)
+    export_to(&part, &engine, survivor.cluster, None, u64::MAX, &never)
         .map_err(|error| failed(&error))?;
     drop(engine);
     verify(&part).map_err(|error| failed(&error))?;

@@ -105,7 +105,7 @@ impl TestDirectory {
             drop(SnapshotDir::open(directory.snapshots()).unwrap());
             let engine = make_engine(&dir.folder.path().join("source"), terms);
             let path = directory.snapshots().join("install");
-            export_to(&path, &engine, CLUSTER, u64::MAX, &AtomicBool::new(false)).unwrap();
+            export_to(&path, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
         }
         let local = member(1);
         let phase = Phase::Member { cluster: CLUSTER, initial_members: initial_members() };
@@ -316,7 +316,7 @@ fn recovery_ignores_snapshot_of_earlier_attempt() {
     let other = TestDirectory::new(Content { engine: Some(&[1]), log: (&[1], 0), snapshot: None });
     let engine = make_engine(&other.folder.path().join("old"), &[1]);
     let old = dir.data().join(RECOVERY_SNAPSHOT);
-    export_to(&old, &engine, CLUSTER, u64::MAX, &AtomicBool::new(false)).unwrap();
+    export_to(&old, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
 }
 
@@ -330,7 +330,7 @@ fn files_of_completed_recovery_are_ignored_after_power_failure() {
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
     // A power failure restores the deleted files. Meanwhile, the store has later entries than the old snapshot.
     fs::write(dir.data().join(RECOVERING), identity).unwrap();
-    export_to(&old, &engine, CLUSTER, u64::MAX, &AtomicBool::new(false)).unwrap();
+    export_to(&old, &engine, CLUSTER, None, u64::MAX, &AtomicBool::new(false)).unwrap();
     assert_eq!(dir.inspect().unwrap().last, Index(3));
     assert_eq!(recover(&dir.data()).unwrap().index, Index(3));
 }

@@ -16,6 +16,7 @@ mod certificates;
 mod cluster;
 mod collection;
 mod console;
+mod copy;
 #[cfg(test)]
 mod description;
 mod errors;
@@ -26,6 +27,7 @@ mod health;
 mod history;
 mod key;
 mod key_read;
+mod kube;
 mod leases;
 mod locks;
 mod long_poll;

@@ -9,9 +9,9 @@ use http::request::Parts;
 
 use super::row::{Operation, Row};
 use super::{
-    audit, auth, backups, batch, certificates, cluster, collection, console, errors, export,
-    forget, health, history, key, leases, locks, members, monitor, node, openapi, quotas, revert,
-    sessions, settings, transaction, watch,
+    audit, auth, backups, batch, certificates, cluster, collection, console, copy, errors, export,
+    forget, health, history, key, kube, leases, locks, members, monitor, node, openapi, quotas,
+    revert, sessions, settings, transaction, watch,
 };
 use crate::native::path;
 use crate::native::response::HandlerResult;
@@ -67,6 +67,14 @@ pub(super) static ROUTES: &[Row] = &[
         .route(Transaction)
         .computing()
         .listed("", "give a key or a prefix its earlier state"),
+    row!("/v1/copy", POST(copy_keys, copy::copy_keys))
+        .route(Transaction)
+        .computing()
+        .listed("", "copy a key or a prefix"),
+    row!("/v1/move", POST(move_keys, copy::move_keys))
+        .route(Transaction)
+        .computing()
+        .listed("", "rename a key or a prefix"),
     row!("/v1/batch", POST(write_batch, batch::write))
         .route(Batch)
         .listed("", "atomic batch of puts and deletes"),
@@ -80,6 +88,21 @@ pub(super) static ROUTES: &[Row] = &[
     row!("/v1/forget", POST(forget_key, forget::erase))
         .route(Keys)
         .listed("", "erase the earlier values of a key"),
+    row!("/v1/kube/objects", GET(get_kube_objects, kube::objects::get))
+        .route(Keys)
+        .computing()
+        .listed("", "Kubernetes objects of a ?kind=, as JSON and YAML"),
+    row!("/v1/kube/log", GET(list_kube_changes, kube::changes::log))
+        .route(Keys)
+        .computing()
+        .listed("", "changes of Kubernetes objects, newest first"),
+    row!("/v1/kube/diff", GET(diff_kube_objects, kube::changes::diff))
+        .route(Keys)
+        .computing()
+        .listed("", "how Kubernetes objects differ between from= and to="),
+    row!("/v1/kube/undo", POST(undo_kube_changes, kube::undo::execute))
+        .route(Keys)
+        .listed("", "give Kubernetes objects their earlier state"),
     row!("/v1/txn", POST(run_transaction, transaction::execute))
         .route(Transaction)
         .listed("", "transaction with conditions"),

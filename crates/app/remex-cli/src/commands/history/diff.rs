@@ -25,7 +25,7 @@ const PAGE_KEYS: usize = 1000;
 Without FROM, shows the last change. Without TO, compares FROM with the current state. Each is a
 revision such as 41, an age such as 10m, or a time such as 14:05, yesterday or 2026-12-24T18:00.
 
-JSON is compared by path, text by line, and other bytes by size and SHA-256.
+JSON and objects of Kubernetes are compared by path, text by line, and other bytes by size and SHA-256.
 
 Exit code 3 if the key does not exist and has no history, or if FROM or TO is not in the history.
 Output formats: value (default, text), ndjson (one key per line), json.
@@ -49,14 +49,19 @@ pub(crate) struct Diff {
     /// The same as TO; alone, it shows the last change up to this revision or time
     #[arg(long, value_name = "WHEN", value_parser = options::end_moment)]
     to: Option<Moment>,
+    /// Show the values of Secrets of Kubernetes
+    #[arg(long)]
+    show_secrets: bool,
 }
 
 impl Diff {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let offered = [Format::Value, Format::Table, Format::Ndjson, Format::Json];
         let mut json = JsonPages::new(output::choose(globals.output, &offered)?);
+        let show_secrets = self.show_secrets;
         let (subject, [from, to]) = self.parse()?;
         let mut diff = subject.diff(globals);
+        diff.show_secrets = show_secrets;
         (diff.from, diff.to, diff.limit) = (from, to, Some(PAGE_KEYS));
         let (session, mut printer) = (Session::open(globals)?, Printer::new(globals.color));
         let mut is_empty = true;
@@ -90,17 +95,24 @@ impl Diff {
         let mut arguments = self.arguments.into_iter();
         let has_key = self.prefix.as_ref().is_none_or(|prefix| prefix == selection::NO_VALUE);
         let subject = Subject::new(if has_key { arguments.next() } else { None }, self.prefix)?;
-        let mut moments = [self.from, self.to];
-        for (position, argument) in arguments.enumerate() {
-            let text = argument.to_string_lossy();
-            let parse = if position == 0 { options::moment } else { options::end_moment };
-            match moments.get_mut(position) {
-                Some(moment @ None) => *moment = Some(parse(&text).map_err(usage)?),
-                _ => return Err(usage(format!("'{text}' is one revision or time too many"))),
-            }
-        }
-        Ok((subject, moments))
+        let words: Vec<_> = arguments.map(|it| it.to_string_lossy().into_owned()).collect();
+        Ok((subject, add_moments([self.from, self.to], &words).map_err(usage)?))
     }
+}
+
+/// Adds the arguments FROM and TO to the options with the same meaning.
+pub(crate) fn add_moments(
+    mut moments: [Option<Moment>; 2],
+    words: &[String],
+) -> Result<[Option<Moment>; 2], String> {
+    for (position, text) in words.iter().enumerate() {
+        let parse = if position == 0 { options::moment } else { options::end_moment };
+        match moments.get_mut(position) {
+            Some(moment @ None) => *moment = Some(parse(text)?),
+            _ => return Err(format!("'{text}' is one revision or time too many")),
+        }
+    }
+    Ok(moments)
 }
 
 fn newer_side(page: &DiffPage) -> u64 {

@@ -3,6 +3,6 @@
 pub(super) mod diff;
 pub(super) mod forget;
 pub(super) mod log;
-mod report;
+pub(super) mod report;
 pub(super) mod revert;
 mod subject;

@@ -1,4 +1,4 @@
-//! Output that `remex history` and `remex diff` share: times, the end of the history, and JSON from several pages.
+//! Output that the commands for logs and differences share: times, the end of the history, and JSON from several pages.
 
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
@@ -11,21 +11,21 @@ use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 /// Converts a time of the API to local time.
-pub(super) fn local_time(time: &str) -> String {
+pub(crate) fn local_time(time: &str) -> String {
     match time.parse::<Timestamp>() {
         Ok(time) => time.to_zoned(TimeZone::system()).strftime("%Y-%m-%d %H:%M:%S").to_string(),
         Err(_) => time.to_owned(),
     }
 }
 
-pub(super) fn describe_end(end: &HistoryEnd) -> String {
+pub(crate) fn describe_end(end: &HistoryEnd) -> String {
     let Some(time) = &end.time else { return end.detail.clone() };
     let revision = format!("revision {}", end.oldest_revision);
     end.detail.replacen(&revision, &format!("{revision} ({})", local_time(time)), 1)
 }
 
 /// Prints where the history ends, and the command that extends it.
-pub(super) fn note_end(end: &HistoryEnd, globals: &Globals) {
+pub(crate) fn note_end(end: &HistoryEnd, globals: &Globals) {
     globals.note(&describe_end(end));
     let Some(hint) = &end.hint else { return };
     match hint.split_once("remex ") {
@@ -37,7 +37,7 @@ pub(super) fn note_end(end: &HistoryEnd, globals: &Globals) {
 /// Prints the items of all pages as one JSON object of the API, or one item per line. It copies the items, so that
 /// numbers keep their digits.
 #[derive(Debug)]
-pub(super) struct JsonPages {
+pub(crate) struct JsonPages {
     is_one_object: bool,
     has_begun: bool,
     has_items: bool,
@@ -52,7 +52,7 @@ struct Page {
 
 impl JsonPages {
     /// Returns `None` if the format is not JSON.
-    pub(super) fn new(format: Format) -> Option<Self> {
+    pub(crate) fn new(format: Format) -> Option<Self> {
         let is_one_object = format == Format::Json;
         (is_one_object || format == Format::Ndjson).then_some(Self {
             is_one_object,
@@ -62,7 +62,7 @@ impl JsonPages {
     }
 
     /// `head` has the fields before the items, as JSON.
-    pub(super) fn print(
+    pub(crate) fn print(
         &mut self,
         head: &str,
         response: &Response,

@@ -11,6 +11,7 @@ use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use remex_engine::{Engine as _, LsmEngine};
+use remex_model::expendable::ExpendableKeys;
 use remex_model::{ClusterId, Index};
 use remex_replica::{
     CHUNK_BYTES, Ending, HashingWriter, Hold, LogHolds, NeededLog, Sha256, SharedState,
@@ -111,13 +112,14 @@ pub(crate) fn export_to(
     path: &Path,
     engine: &LsmEngine,
     cluster: ClusterId,
+    expendable: Option<&'static ExpendableKeys>,
     bytes_max: u64,
     is_cancelled: &AtomicBool,
 ) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
     let file = File::create(path)?;
     let hashing = HashingWriter::new(LimitedFile { file, bytes_left: bytes_max, is_cancelled });
     let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
-    let summary = snapshot::export(engine, cluster, &mut out)?;
+    let summary = snapshot::export_with(engine, cluster, expendable, &mut out)?;
     let hashing = out.into_inner().map_err(io::IntoInnerError::into_error)?;
     let (bytes, sha256) = hashing.finish();
     Ok((summary, bytes, sha256))
@@ -273,7 +275,9 @@ impl SnapshotServer {
         let bytes_max = self.check_space(*bytes_min)?;
         let path = self.snapshot_dir.new_export_path();
         let begun = Instant::now();
-        let exported = export_to(&path, &self.engine, self.cluster, bytes_max, &self.closed);
+        let expendable = read(&self.state).space_options().expendable;
+        let exported =
+            export_to(&path, &self.engine, self.cluster, expendable, bytes_max, &self.closed);
         *bytes_min = match &exported {
             Err(error) if error.is_full() => bytes_max + 1,
             _ => 0,

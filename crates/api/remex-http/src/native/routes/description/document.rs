@@ -6,7 +6,7 @@ use http::StatusCode;
 use serde_json::{Map, Value, json};
 
 use super::operation::{Api, Described};
-use super::{backups, cluster, coordination, history, keys, security};
+use super::{backups, cluster, coordination, history, keys, kube, security};
 use crate::conventions::ProblemBody;
 
 const INTRODUCTION: &str = "\
@@ -28,6 +28,7 @@ pub(super) fn api() -> Api {
     let mut api = Api::default();
     keys::describe(&mut api);
     history::describe(&mut api);
+    kube::describe(&mut api);
     coordination::describe(&mut api);
     cluster::describe(&mut api);
     backups::describe(&mut api);

@@ -17,6 +17,7 @@ mod coordination;
 mod document;
 mod history;
 mod keys;
+mod kube;
 mod monitoring;
 mod operation;
 mod parameters;

@@ -1,0 +1,85 @@
+//! The operations on the objects of Kubernetes.
+
+use remex_model::ErrorCode::{KeyNotFound, RevisionMismatch, ValueTooLarge};
+
+use super::operation::{Api, KEY_ERRORS, REVISION_ERRORS};
+use super::parameters::Kind::{Opaque, Switch, Text};
+use super::parameters::{CONSISTENCY, CURSOR, LIMIT, Parameter, SHOW_SECRETS};
+use crate::native::objects::ObjectIdBody;
+use crate::native::routes::kube::changes::{DiffBody, LogBody};
+use crate::native::routes::kube::objects::ObjectPageBody;
+use crate::native::routes::kube::undo::{UndoBody, UndoRequestBody};
+
+const SELECTION: &[Parameter] = &[
+    Parameter(
+        "kind",
+        Text("deployment"),
+        "Select this kind. It has the same names as in `kubectl`.",
+    ),
+    Parameter("name", Opaque, "Select this object of the kind."),
+    Parameter(
+        "namespace",
+        Text("shop"),
+        "Select this namespace. Without it, a name is in `default`, and other requests cover all namespaces.",
+    ),
+    Parameter("etcd_prefix", Text("/registry"), "The option `--etcd-prefix` of the API server."),
+    SHOW_SECRETS,
+    LIMIT,
+    CURSOR,
+    CONSISTENCY,
+];
+
+const ALL: Parameter =
+    Parameter("all", Switch, "Include heartbeats, events, `status` and `managedFields`.");
+
+pub(super) fn describe(api: &mut Api) {
+    api.group("kubernetes", "The objects that a Kubernetes API server has stored.");
+    api.schemas.of::<ObjectIdBody<'_>>();
+    api.add("get_kube_objects", "Read Kubernetes objects as JSON and YAML")
+        .details("The request needs either `kind` or `key`.")
+        .query(SELECTION)
+        .query(&[
+            Parameter(
+                "key",
+                Opaque,
+                "Select this key. If its value is no object, the page is empty.",
+            ),
+            Parameter("at", Opaque, "Read at this moment."),
+            Parameter("managed_fields", Switch, "Keep `metadata.managedFields`."),
+        ])
+        .json::<ObjectPageBody<'_>>(200, "A page of objects.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound]);
+    api.add("list_kube_changes", "List the changes of Kubernetes objects")
+        .details("A page can be short or empty, and still have `next`. Send the cursor together with the other parameters.")
+        .query(SELECTION)
+        .query(&[
+            Parameter("since", Opaque, "Omit the changes before this moment."),
+            Parameter("until", Opaque, "Omit the changes after this moment."),
+            ALL,
+        ])
+        .json::<LogBody<'_>>(200, "A page of changes, newest first.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound]);
+    api.add("undo_kube_changes", "Give an object, a kind or a namespace its earlier state")
+        .details("The request bypasses admission and RBAC, writes several revisions, and can take minutes.")
+        .body::<UndoRequestBody>()
+        .json::<UndoBody<'_>>(200, "The changes, and whether they were written.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound, RevisionMismatch, ValueTooLarge]);
+    api.add("diff_kube_objects", "Compare Kubernetes objects at two moments")
+        .details("Without `from`, the response shows the last change of the log. Send a cursor together with the other parameters.")
+        .query(SELECTION)
+        .query(&[
+            Parameter("from", Opaque, "The earlier moment."),
+            Parameter("to", Opaque, "The later moment. The default is now."),
+            ALL,
+        ])
+        .json::<DiffBody<'_>>(200, "A page of differences.")
+        .errors(KEY_ERRORS)
+        .errors(REVISION_ERRORS)
+        .errors(&[KeyNotFound]);
+}

@@ -1,0 +1,5 @@
+//! `/v1/kube/`: the objects of Kubernetes and their past.
+
+pub(super) mod changes;
+pub(super) mod objects;
+pub(super) mod undo;

@@ -1,0 +1,251 @@
+//! The changes of objects, newest first.
+//!
+//! The ranges of a selection are searched one after the other. Each can only move the end of the page to a newer change, so
+//! later ranges have less to read.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::UNIX_EPOCH;
+
+use remex_model::{
+    Consistency, Error, ErrorCode, HistoryEnd, HistoryPosition, Key, KeyRange, Moment, PastChange,
+    ReadHistory, Revision,
+};
+use remex_ops::{Call, history};
+use tokio::time::Instant;
+
+use super::reader::Reader;
+use super::{ObjectChange, PAGE_BYTES_MAX, Request, SEARCH_TIME, nodes};
+use crate::retention::Content;
+
+/// The first read of a range has at least this many changes. Each further read is larger, up to [`READ_CHANGES_MAX`].
+const READ_CHANGES_MIN: usize = 32;
+const READ_CHANGES_MAX: usize = 4096;
+
+/// After this many writes of Nodes, a page continues with the search of [`nodes`].
+const NODE_WRITES_MAX: usize = 2000;
+
+/// One change in the log.
+#[derive(Clone, Debug)]
+pub struct LogEntry {
+    /// The revision of the change, which is the `resourceVersion` of the object.
+    pub revision: Revision,
+    /// Milliseconds since 1970, if the time was recorded.
+    pub time_ms: Option<u64>,
+    /// The user of Remex. All changes of an API server have the same one.
+    pub user: Option<String>,
+    /// The field manager, if Kubernetes has recorded it.
+    pub manager: Option<String>,
+    /// The change, without the lines of its YAML.
+    pub change: ObjectChange,
+}
+
+/// The rest of a log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LogCursor {
+    /// The oldest revision to report.
+    pub from: Revision,
+    /// Where the next page begins.
+    pub start: HistoryPosition,
+}
+
+/// A page of the log.
+#[derive(Clone, Debug)]
+pub struct LogPage {
+    /// The revision of the store.
+    pub revision: Revision,
+    /// The changes, newest first.
+    pub entries: Vec<LogEntry>,
+    /// `None` on the last page.
+    pub next: Option<LogCursor>,
+    /// Set on the last page if earlier changes are no longer stored.
+    pub end: Option<HistoryEnd>,
+    /// What the page may lack.
+    pub notes: BTreeSet<&'static str>,
+}
+
+/// Reads a page of the changes between two moments. A cursor replaces the moments.
+///
+/// # Errors
+/// Returns an error if the kind or the object is unknown, and see [`history::begin`].
+pub async fn log(
+    call: &Call,
+    request: &Request,
+    moments: (Option<Moment>, Option<Moment>),
+    cursor: Option<LogCursor>,
+) -> Result<LogPage, Error> {
+    let reader = Reader::open(call, request).await?;
+    let cursor = match cursor {
+        Some(cursor) => cursor,
+        None => begin(&reader, moments).await?,
+    };
+    read_page(&reader, &cursor, request.limit).await
+}
+
+/// Returns the cursor of the first page. Without `since`, it reaches back as far as the history.
+pub(super) async fn begin(
+    reader: &Reader,
+    (since, until): (Option<Moment>, Option<Moment>),
+) -> Result<LogCursor, Error> {
+    let moments = (since.or(Some(Moment::Time(UNIX_EPOCH))), until);
+    let read =
+        history::begin(&reader.call, reader.first_key(), moments, Consistency::Stale).await?;
+    let revision = read.start.map_or(reader.newest, |start| start.revision.min(reader.newest));
+    Ok(LogCursor {
+        from: read.from.unwrap_or_default(),
+        start: HistoryPosition { revision, after: None },
+    })
+}
+
+pub(super) async fn read_page(
+    reader: &Reader,
+    cursor: &LogCursor,
+    limit: usize,
+) -> Result<LogPage, Error> {
+    let (entries, bytes, last, ends) = Default::default();
+    let (limit, deadline) = (limit.max(1), Instant::now() + SEARCH_TIME);
+    let mut search = Search { reader, cursor, limit, deadline, entries, bytes, last, ends };
+    let (mut parts, mut notes) = (reader.parts.clone(), BTreeSet::new());
+    parts.sort_by_key(|(content, _)| *content);
+    for (content, range) in parts {
+        let skips_status =
+            content == Content::Nodes && !reader.filter.view.status && range.as_key().is_none();
+        let Some(unread) = search.read(content, &range, skips_status).await? else { continue };
+        if skips_status {
+            match nodes::search(&mut search, range, unread.revision).await {
+                Ok(end) => {
+                    search.ends.extend(end.map(|end| (content, end)));
+                    notes.insert(nodes::NOTE);
+                    continue;
+                }
+                // The next page reads on.
+                Err(error) if error.code == ErrorCode::Compacted => {}
+                Err(error) => return Err(error),
+            }
+        }
+        search.end_at((Reverse(unread.revision), unread.after));
+    }
+    Ok(search.finish(notes))
+}
+
+/// A [`HistoryPosition`] that is ordered like the log.
+type Place = (Reverse<Revision>, Option<Key>);
+
+/// The search for one page.
+pub(super) struct Search<'a> {
+    pub(super) reader: &'a Reader,
+    cursor: &'a LogCursor,
+    limit: usize,
+    deadline: Instant,
+    entries: BTreeMap<Place, LogEntry>,
+    bytes: usize,
+    /// Where the page ends, once that is known to be before the end of the log.
+    last: Option<Place>,
+    /// The ends of the history that were reached.
+    ends: Vec<(Content, HistoryEnd)>,
+}
+
+impl Search<'_> {
+    /// Returns the oldest revision that the page can still contain.
+    pub(super) fn oldest(&self) -> Revision {
+        self.last.as_ref().map_or(self.cursor.from, |(Reverse(revision), _)| *revision)
+    }
+
+    fn is_after_end(&self, place: &Place) -> bool {
+        self.last.as_ref().is_some_and(|last| place >= last)
+    }
+
+    /// Reads the changes of a range. Returns the position at which it has given up.
+    async fn read(
+        &mut self,
+        content: Content,
+        range: &KeyRange,
+        skips_status: bool,
+    ) -> Result<Option<HistoryPosition>, Error> {
+        let (mut read, mut count) = (ReadHistory::default(), 0);
+        (read.range, read.start) = (range.clone(), Some(self.cursor.start.clone()));
+        read.limit = self.limit.saturating_add(1).clamp(READ_CHANGES_MIN, READ_CHANGES_MAX);
+        loop {
+            read.from = Some(self.oldest());
+            let page = self.reader.call.history(read.clone(), Consistency::Stale).await?;
+            count += page.changes.len();
+            self.ends.extend(page.end.map(|end| (content, end)));
+            self.add(page.changes).await?;
+            let next = page
+                .next
+                .filter(|it| !self.is_after_end(&(Reverse(it.revision), it.after.clone())));
+            let gives_up = if skips_status {
+                count >= NODE_WRITES_MAX
+            } else {
+                Instant::now() >= self.deadline
+            };
+            if next.is_none() || gives_up {
+                return Ok(next);
+            }
+            let limit_max = if skips_status { NODE_WRITES_MAX - count } else { READ_CHANGES_MAX };
+            (read.start, read.limit) = (next, limit_max.min(read.limit * 4));
+        }
+    }
+
+    /// Adds the visible ones of some changes, which are in the order of the log.
+    pub(super) async fn add(&mut self, mut changes: Vec<PastChange>) -> Result<(), Error> {
+        let start = (Reverse(self.cursor.start.revision), self.cursor.start.after.clone());
+        changes.retain(|change| {
+            let place = (Reverse(change.revision), Some(change.key.clone()));
+            place > start && !self.is_after_end(&place) && !self.entries.contains_key(&place)
+        });
+        if changes.is_empty() {
+            return Ok(());
+        }
+        // One more entry shows that the page is not the last one.
+        let count = self.limit.saturating_add(1);
+        let entries = self.reader.compute(move |filter| {
+            changes
+                .into_iter()
+                .filter_map(|it| filter.describe_entry(it))
+                .take(count)
+                .collect::<Vec<_>>()
+        });
+        for entry in entries.await? {
+            self.bytes += entry.change.difference.memory_bytes();
+            self.entries.insert((Reverse(entry.revision), Some(entry.change.key.clone())), entry);
+        }
+        while (self.entries.len() > self.limit || self.bytes > PAGE_BYTES_MAX)
+            && let Some(place) = self.entries.keys().nth_back(1)
+        {
+            self.end_at(place.clone());
+        }
+        Ok(())
+    }
+
+    fn end_at(&mut self, last: Place) {
+        if self.is_after_end(&last) {
+            return;
+        }
+        while let Some(entry) = self.entries.last_entry().filter(|entry| *entry.key() > last) {
+            self.bytes -= entry.remove().change.difference.memory_bytes();
+        }
+        self.last = Some(last);
+    }
+
+    fn finish(self, mut notes: BTreeSet<&'static str>) -> LogPage {
+        let (oldest, mut end) = (self.oldest(), None::<HistoryEnd>);
+        for (content, reached) in self.ends {
+            if reached.revision < oldest
+                || end.as_ref().is_some_and(|end| reached.revision <= end.revision)
+            {
+                continue;
+            }
+            match self.reader.note_for_end(content) {
+                Some(note) => notes.extend([note]),
+                None => end = Some(reached),
+            }
+        }
+        let next = self.last.map(|(Reverse(revision), after)| LogCursor {
+            from: self.cursor.from,
+            start: HistoryPosition { revision, after },
+        });
+        let (entries, end) = (self.entries.into_values().collect(), end.filter(|_| next.is_none()));
+        LogPage { revision: self.reader.newest, entries, next, end, notes }
+    }
+}

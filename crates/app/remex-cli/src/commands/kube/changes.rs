@@ -1,0 +1,117 @@
+//! What `remex kube log` and `remex kube diff` share.
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use clap::Args;
+use remex_client::{
+    Call, Code, HistoryEnd, KubeChange, KubeChanges, KubeObjects, List, Page, Response,
+};
+
+use super::Scope;
+use crate::commands::history::report;
+use crate::options::Globals;
+use crate::session::Session;
+use crate::terminal::exit::{Exit, Failure};
+
+/// Maximum number of changes in one request.
+pub(super) const PAGE_CHANGES: usize = 1000;
+
+/// Time between two notes that a search continues.
+const PROGRESS_PAUSE: Duration = Duration::from_secs(3);
+
+/// Time limit for one page, if `--timeout` is not given. The search among a thousand Nodes takes seconds.
+const PAGE_TIMEOUT: Duration = Duration::from_secs(60);
+
+#[derive(Debug, Args)]
+pub(super) struct Shown {
+    #[command(flatten)]
+    scope: Scope,
+    /// Also show heartbeats, events, status and managedFields
+    #[arg(long)]
+    all: bool,
+    /// Show the values of Secrets
+    #[arg(long)]
+    show_secrets: bool,
+}
+
+impl Shown {
+    pub(super) fn select(
+        &self,
+        words: &[String],
+        globals: &Globals,
+    ) -> Result<KubeChanges, Failure> {
+        let mut changes = KubeChanges::default();
+        (changes.objects, changes.consistency) = (self.scope.select(words)?, globals.consistency);
+        (changes.all, changes.show_secrets) = (self.all, self.show_secrets);
+        changes.limit = Some(PAGE_CHANGES);
+        Ok(changes)
+    }
+}
+
+/// Reads the pages of a command, and prints what they say besides their changes.
+pub(super) struct Pages<'a> {
+    session: Session<'a>,
+    /// Number of changes so far.
+    pub(super) count: usize,
+    notes: BTreeSet<String>,
+    progressed_at: Instant,
+}
+
+impl<'a> Pages<'a> {
+    pub(super) fn open(globals: &'a Globals) -> Result<Self, Failure> {
+        Ok(Self {
+            session: Session::open(globals)?,
+            count: 0,
+            notes: BTreeSet::new(),
+            progressed_at: Instant::now(),
+        })
+    }
+
+    pub(super) async fn read(&mut self, call: &Call) -> Result<Response, Failure> {
+        if self.progressed_at.elapsed() >= PROGRESS_PAUSE {
+            self.session.globals.note(&format!("still searching; changes so far: {}", self.count));
+            self.progressed_at = Instant::now();
+        }
+        self.session.send_within(call, PAGE_TIMEOUT).await.map_err(|error| {
+            let is_usage = error.code == Code::BAD_REQUEST;
+            if is_usage { Failure { exit: Exit::Usage, ..error.into() } } else { error.into() }
+        })
+    }
+
+    pub(super) fn add(&mut self, count: usize, notes: Vec<String>) {
+        self.count += count;
+        self.notes.extend(notes);
+    }
+
+    /// `empty` is the note for a result without changes.
+    pub(super) async fn finish(self, changes: &KubeChanges, empty: &str, end: Option<HistoryEnd>) {
+        let globals = self.session.globals;
+        if self.count == 0 {
+            globals.note(&match self.find_unused_prefix(&changes.objects).await {
+                Some(prefix) => {
+                    format!("no key starts with {prefix}; use the --etcd-prefix of the API server")
+                }
+                None if changes.all => empty.to_owned(),
+                None => format!("{empty}; --all also shows heartbeats, events and status"),
+            });
+        }
+        self.notes.iter().for_each(|note| globals.note(note));
+        end.iter().for_each(|end| report::note_end(end, globals));
+    }
+
+    async fn find_unused_prefix(&self, objects: &KubeObjects) -> Option<String> {
+        let registry =
+            objects.etcd_prefix.as_deref().map(remex_kube::Registry::new).unwrap_or_default();
+        let list = List { limit: Some(1), keys_only: true, ..List::default() };
+        let page: Page =
+            self.session.send(&list.call(registry.prefix())).await.ok()?.json().ok()?;
+        page.items.is_empty().then(|| registry.prefix().to_owned())
+    }
+}
+
+/// Returns a heading such as `deployment/web -n shop (changed)`.
+pub(super) fn format_heading(KubeChange { object, namespace, change, .. }: &KubeChange) -> String {
+    let namespace = namespace.as_ref().map(|it| format!(" -n {it}")).unwrap_or_default();
+    format!("{object}{namespace} ({change})")
+}

@@ -18,7 +18,7 @@ from dev.acceptance.trial import Trial
 REPOSITORY = Path(__file__).resolve().parents[2]
 JUDGES = [module.name.replace("_", "-") for module in pkgutil.iter_modules(judges.__path__)]
 # These judges use the native API, which etcd does not have.
-REMEX_JUDGES = ["python-client", "schemathesis"]
+REMEX_JUDGES = ["kubernetes-objects", "kubernetes-undo", "etcdutl", "python-client", "schemathesis"]
 # The tests of these libraries sleep for fixed times, so they and their nodes get the processor first.
 SUITES = ["etcd-client", "etcd3", "etcd3gw", "tooz"]
 JUDGE_SECONDS_MAX = 900

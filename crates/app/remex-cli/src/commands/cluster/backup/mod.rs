@@ -5,10 +5,11 @@
 
 mod create;
 mod ls;
-mod report;
+pub(crate) mod opened;
+pub(crate) mod report;
 mod restore;
 mod schedule;
-mod source;
+pub(crate) mod source;
 pub(super) mod status;
 mod verify;
 
@@ -40,6 +41,7 @@ pub(crate) struct Backup {
 enum Command {
     Schedule(schedule::Schedule),
     Create(create::Create),
+    #[command(alias = "list")]
     Ls(ls::Ls),
     Verify(verify::Verify),
     Restore(restore::Restore),

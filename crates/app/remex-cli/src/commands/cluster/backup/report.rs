@@ -42,7 +42,7 @@ pub(super) fn describe_coverage(coverage: &Coverage) -> String {
 }
 
 /// Shows a step and its time on a terminal, until the result is dropped.
-pub(super) fn spinner(step: String, globals: &Globals) -> ProgressBar {
+pub(crate) fn spinner(step: String, globals: &Globals) -> ProgressBar {
     if globals.quiet || !io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }

@@ -193,7 +193,7 @@ impl Restore {
 }
 
 /// Returns the last backup before a moment, and those that may cover it.
-fn split_at_moment(
+pub(super) fn split_at_moment(
     files: &[BackupFile],
     moment: Moment,
 ) -> (Option<&BackupFile>, Vec<&BackupFile>) {

@@ -63,7 +63,7 @@ pub(super) async fn read_backups(session: &Session<'_>) -> Result<(Backups, Resp
 }
 
 /// Runs work with files in another thread, so that Ctrl-C ends the command.
-pub(super) async fn in_thread<T: Send + 'static>(
+pub(crate) async fn in_thread<T: Send + 'static>(
     step: String,
     globals: &Globals,
     work: impl FnOnce() -> T + Send + 'static,
@@ -110,6 +110,10 @@ pub(super) struct Found {
 }
 
 impl Source {
+    pub(super) fn at(place: &str) -> Self {
+        Self { place: Some(place.to_owned()), to: None, cluster: None }
+    }
+
     pub(super) fn is_default(&self) -> bool {
         self.place.is_none() && self.to.is_none()
     }

@@ -1,0 +1,127 @@
+//! `remex kube undo` and its route. The crate `remex-kube` tests which objects an undo writes.
+
+use remex_testkit::cluster::{CommandOutput, Node};
+use serde_json::json;
+
+use crate::cluster::browsing::etcd_put;
+use crate::cluster::users::User;
+use crate::cluster::{expect_success, run_on, start, wait_for_settings};
+
+fn put_secret(node: &Node, name: &str, uid: &str, password: &str) {
+    let metadata = json!({"name": name, "namespace": "shop", "uid": uid});
+    let secret = json!({"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "data": {"password": password}});
+    etcd_put(
+        node,
+        format!("/registry/secrets/shop/{name}").as_bytes(),
+        secret.to_string().as_bytes(),
+    );
+}
+
+fn remex(node: &Node, line: &str) -> CommandOutput {
+    run_on(node, &Vec::from_iter(line.split(' ')))
+}
+
+#[test]
+fn undo_shows_its_objects_is_audited_and_can_be_undone() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    expect_success(remex(node, "settings max-batch-ops 1"));
+    for (name, password) in [("a", "b2xk"), ("b", "b2xk"), ("a", "bmV3"), ("c", "bmV3")] {
+        put_secret(node, name, name, password);
+    }
+    expect_success(remex(node, "del /registry/secrets/shop/b"));
+    let unconfirmed = remex(node, "kube undo -n shop --to 3");
+    let objects = unconfirmed.stdout.lines().filter(|line| !line.starts_with(' '));
+    assert_eq!(
+        Vec::from_iter(objects),
+        ["change  secret/a", "delete  secret/c", "restore secret/b"]
+    );
+    assert!(unconfirmed.code == Some(9) && unconfirmed.stderr.contains("admission and RBAC"));
+    let json = expect_success(remex(node, "kube undo -n shop --to 3 --dry-run -o json"));
+    assert!(json.contains("data.password") && !json.contains("b2xk"), "{json}");
+    assert!(!node.get("/v1/audit").unwrap().text().contains("kube.undo"));
+
+    let done = remex(node, "kube undo secrets -A --to 3 --yes");
+    assert!(done.stderr.contains("kube undo secrets -A --to 6"), "{done:?}");
+    assert!(node.get("/v1/audit").unwrap().text().contains("restore 1, change 1, delete 1"));
+    let differences = |from: u64| {
+        node.get(&format!("/v1/diff?prefix=/&from={from}")).unwrap().json().unwrap()["items"].take()
+    };
+    assert_eq!(differences(3), json!([]));
+    expect_success(remex(node, "kube undo secrets -A --to 6 --yes"));
+    assert_eq!(differences(6), json!([]));
+
+    put_secret(node, "b", "other", "bmV3");
+    for (options, code) in
+        [("-n shop --to 3", 4), ("secrets --to 3", 3), ("-n shop --to 99", 3), ("-A --to 3", 2)]
+    {
+        assert_eq!(
+            remex(node, &format!("kube undo {options} --yes")).code,
+            Some(code),
+            "{options}"
+        );
+    }
+}
+
+#[test]
+fn undo_in_one_namespace_refuses_a_kind_of_the_whole_cluster() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    for name in ["shop", "newer"] {
+        let object = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"uid": name}});
+        etcd_put(
+            node,
+            format!("/registry/namespaces/{name}").as_bytes(),
+            object.to_string().as_bytes(),
+        );
+    }
+    let refused = remex(node, "kube undo namespace -n shop --to 2 --yes");
+    assert!(refused.stderr.contains("namespaces are not in a namespace"), "{refused:?}");
+    let all = expect_success(remex(node, "kube undo namespaces --to 2 --dry-run"));
+    assert!(all.contains("delete  namespace/newer"), "{all}");
+}
+
+#[test]
+fn undo_takes_objects_from_the_end_or_the_history_of_a_backup() {
+    let (old, new, directory) = (start(1), start(1), tempfile::tempdir().unwrap());
+    let (old, new) = (&old.nodes()[0], &new.nodes()[0]);
+    let path = directory.path().join("old.snapshot");
+    let file = path.to_str().unwrap();
+    for node in [old, new] {
+        wait_for_settings(node);
+    }
+    put_secret(old, "a", "a", "b2xk");
+    put_secret(old, "a", "a", "bmV3");
+    expect_success(run_on(old, &["snapshot", "save", file]));
+    let undo = |options: &[&str]| {
+        run_on(new, &[&["kube", "undo", "--yes", "--from-backup", file], options].concat())
+    };
+    for (options, password) in
+        [(&["-n", "shop"][..], "bmV3"), (&["-n", "shop", "--to", "2"], "b2xk")]
+    {
+        expect_success(undo(options));
+        assert!(expect_success(remex(new, "get /registry/secrets/shop/a")).contains(password));
+    }
+    assert_eq!(undo(&["-n", "other"]).code, Some(3));
+    std::fs::write(file, "no backup").unwrap();
+    assert_eq!(undo(&["-n", "shop"]).code, Some(8));
+}
+
+#[test]
+fn undo_and_its_dry_run_need_the_permission_to_write() {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    wait_for_settings(node);
+    etcd_put(node, b"/k/secrets/default/a", b"k8s:enc:aescbc:v1:key:1");
+    let root = User(node, "").auth("enable");
+    for (name, verbs, status) in [("bob", "read", 403), ("ada", "read,write", 200)] {
+        let token = User(node, &root).add_user(name, verbs);
+        User(node, &root).auth(&format!("role grant {name} {verbs} --prefix /k/"));
+        for dry_run in [true, false] {
+            let body = json!({"kind": "secrets", "etcd_prefix": "/k", "to": 1, "dry_run": dry_run});
+            let reply = User(node, &token).send(&format!("POST /v1/kube/undo {body}"));
+            assert_eq!(reply.status, status, "{}", reply.text());
+        }
+    }
+}

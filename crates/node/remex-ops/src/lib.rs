@@ -8,6 +8,7 @@
 //! - [`patch`]: applies patches and increments to a key.
 //! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
 //! - [`revert`]: gives a key or a prefix its earlier state. [`forget`]: erases the earlier values of a key.
+//! - [`copy`]: copies or moves a key or a prefix.
 //! - [`browse`]: lists keys as folders, and searches keys and values.
 //! - [`export`] and [`import`]: keys as lines of JSON or as files.
 //! - [`lock`]: locks and elections.
@@ -26,13 +27,16 @@ pub mod auth;
 pub mod browse;
 mod call;
 mod compute;
+pub mod copy;
 mod deadline;
 pub mod diff;
+mod durations;
 pub mod export;
 #[cfg(test)]
 mod fake;
 pub mod forget;
 mod future_moment;
+mod guarded;
 pub mod history;
 pub mod import;
 pub mod json;
@@ -47,4 +51,6 @@ pub mod transaction;
 pub mod watch;
 
 pub use call::{Call, WriteCheck};
+pub use compute::compute;
 pub use deadline::within;
+pub use durations::Durations;

@@ -10,12 +10,14 @@ use crate::commands::Cli;
 use crate::terminal::suggest::closest;
 
 /// Words of other programs, and the equivalent commands of Remex. The first column is the command before the word:
-/// `remex cluster ls` means `remex cluster members`.
+/// `remex cluster nodes` means `remex cluster members`.
 const VERBS: &[(&str, &[&str], &str)] = &[
     ("", &["set", "write", "store", "insert", "update", "create"], "put"),
     ("", &["read", "show", "cat", "fetch"], "get"),
     ("", &["delete", "rm", "remove", "erase", "unset"], "del"),
-    ("", &["list", "keys", "scan"], "ls"),
+    ("", &["keys", "scan"], "ls"),
+    ("", &["copy", "duplicate"], "cp"),
+    ("", &["move", "rename"], "mv"),
     ("", &["start", "server", "up"], "serve"),
     ("", &["member", "members", "nodes", "peers"], "cluster members"),
     ("", &["join", "invite"], "cluster add"),
@@ -29,7 +31,7 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("", &["verify"], "snapshot verify"),
     ("", &["restore"], "snapshot restore"),
     ("", &["benchmark"], "bench"),
-    ("cluster", &["list", "ls", "member", "nodes"], "members"),
+    ("cluster", &["member", "nodes"], "members"),
     ("cluster", &["join", "invite"], "add"),
     ("cluster", &["delete", "del", "rm"], "remove"),
     ("cluster", &["leader"], "transfer"),
@@ -37,7 +39,6 @@ const VERBS: &[(&str, &[&str], &str)] = &[
     ("snapshot", &["check"], "verify"),
     ("snapshot", &["load"], "restore"),
     ("backup", &["save", "now", "run", "take"], "create"),
-    ("backup", &["list"], "ls"),
     ("backup", &["status", "show", "enable", "disable"], "schedule"),
     ("backup", &["check", "test"], "verify"),
 ];
@@ -187,11 +188,11 @@ mod tests {
             ("set a b", "put"),
             ("delete a", "del"),
             ("rm a", "del"),
-            ("list", "ls"),
+            ("rename a b", "mv"),
             ("lst", "ls"),
             ("start", "serve"),
             ("members", "cluster members"),
-            ("cluster list", "members"),
+            ("cluster nodes", "members"),
             ("cluster rm n1", "remove"),
             ("snapshot create f", "save"),
             ("get a --revision 3", "--rev"),

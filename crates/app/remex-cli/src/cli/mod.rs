@@ -13,7 +13,7 @@ use clap::{CommandFactory, FromArgMatches};
 
 use crate::commands::Cli;
 use crate::terminal::exit::Exit;
-use crate::terminal::output;
+use crate::terminal::{help, output, width};
 
 /// Parses the command line. If there is no command to run, prints the help, the version or the usage error, and
 /// returns the exit code as an error.
@@ -27,15 +27,20 @@ pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, Exi
         args.remove(1);
         args.push("--help".into());
     }
-    let matches = paths::with_home(Cli::command()).try_get_matches_from(&args);
+    let mut command = paths::with_home(Cli::command());
+    if width::for_help().is_some() {
+        // `help::fitted` breaks the lines.
+        command = command.term_width(0);
+    }
+    let matches = command.try_get_matches_from(&args);
     matches.and_then(|matches| Cli::from_arg_matches(&matches)).map_err(|error| {
         match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => {
-                let written = output::write(error.render().to_string().as_bytes());
+                let written = output::write(help::fitted(&error.render().to_string()).as_bytes());
                 written.map_or_else(|failure| failure.exit.into(), |()| ExitCode::SUCCESS)
             }
             ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {
-                output::note(error.render().to_string().trim_end());
+                output::note(help::fitted(&error.render().to_string()).trim_end());
                 Exit::Usage.into()
             }
             _ => {

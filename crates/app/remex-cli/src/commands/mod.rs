@@ -7,6 +7,7 @@ mod cluster;
 mod data;
 mod dry_run;
 mod history;
+mod kube;
 mod run;
 mod security;
 mod selection;
@@ -49,6 +50,9 @@ enum Command {
     Get(data::get::Get),
     Put(data::put::Put),
     Del(data::del::Del),
+    Cp(data::copy::Cp),
+    Mv(data::copy::Mv),
+    #[command(alias = "list")]
     Ls(data::ls::Ls),
     Tree(data::tree::Tree),
     Search(data::search::Search),
@@ -68,6 +72,7 @@ enum Command {
     Diff(history::diff::Diff),
     Revert(history::revert::Revert),
     Forget(history::forget::Forget),
+    Kube(kube::Kube),
     Status(cluster::status::Status),
     Top(cluster::top::Top),
     Doctor(cluster::doctor::Doctor),
@@ -101,6 +106,8 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Patch(patch) => interruptible(patch.run(globals)),
         Command::Incr(incr) => interruptible(incr.run(globals)),
         Command::Del(del) => interruptible(del.run(globals)),
+        Command::Cp(cp) => interruptible(cp.run(globals)),
+        Command::Mv(mv) => interruptible(mv.run(globals)),
         Command::Edit(edit) => block_on(edit.run(globals)),
         Command::Ls(ls) => interruptible(ls.run(globals)),
         Command::Tree(tree) => interruptible(tree.run(globals)),
@@ -116,6 +123,7 @@ pub(crate) fn run(cli: Cli) -> Result<(), Failure> {
         Command::Diff(diff) => interruptible(diff.run(globals)),
         Command::Revert(revert) => interruptible(revert.run(globals)),
         Command::Forget(forget) => interruptible(forget.run(globals)),
+        Command::Kube(kube) => interruptible(kube.run(globals)),
         Command::Status(status) => interruptible(status.run(globals)),
         Command::Top(top) => interruptible(top.run(globals)),
         Command::Health(health) => interruptible(health.run(globals)),
@@ -155,6 +163,29 @@ mod tests {
         for argument in command.get_arguments().filter_map(clap::Arg::get_long) {
             assert!(FRONT_PAGE.contains(&format!("--{argument} ")), "--{argument} is not listed");
         }
+    }
+
+    #[test]
+    fn list_works_wherever_ls_does() {
+        fn check(command: &clap::Command) {
+            let find = |name| command.find_subcommand(name).map(clap::Command::get_name);
+            assert_eq!(find("ls"), find("list"), "{}", command.get_name());
+            command.get_subcommands().for_each(check);
+        }
+        check(&Cli::command());
+    }
+
+    #[test]
+    fn help_of_every_command_fits_into_80_columns_with_all_its_words() {
+        fn check(command: &mut clap::Command) {
+            let help = command.render_long_help().to_string();
+            let fitted = crate::terminal::help::fit(&help, 80);
+            assert!(fitted.lines().all(|line| line.chars().count() <= 80), "{fitted}");
+            let letters = |text: &str| text.replace([' ', '\n', '\\'], "");
+            assert_eq!(letters(&fitted), letters(&help));
+            command.get_subcommands_mut().for_each(check);
+        }
+        check(&mut Cli::command().term_width(0));
     }
 
     #[test]

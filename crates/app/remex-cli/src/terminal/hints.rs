@@ -46,7 +46,8 @@ pub(crate) fn for_terminal(code: &str, endpoint: &str) -> String {
             run("use --token-file FILE or REMEX_TOKEN; to get a token", "auth login USER")
         }
         "key_not_found" => run("list the keys", "ls"),
-        "compacted" | "future_revision" => "read the current value: omit --rev and --at".to_owned(),
+        "future_revision" => "use an earlier revision".to_owned(),
+        "compacted" => "read the current value: omit --rev and --at".to_owned(),
         "invalid_key" => "use only printable characters in the key".to_owned(),
         "member_not_found" | "member_exists" | "change_in_progress" => {
             run("list the members", "cluster members")

@@ -4,9 +4,12 @@
 pub(crate) mod diff;
 pub(crate) mod exit;
 pub(crate) mod front_page;
+pub(crate) mod help;
 mod hints;
 pub(crate) mod output;
 pub(crate) mod shell;
 pub(crate) mod suggest;
+mod table;
 pub(crate) mod target;
 mod text;
+pub(crate) mod width;

@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::exit::{Exit, Failure};
 pub(crate) use super::text::on_a_line;
 use super::text::{in_a_command, on_lines};
-use super::{shell, target};
+use super::{shell, table, target, width};
 
 /// An output format. Each command offers some of them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -26,6 +26,8 @@ pub(crate) enum Format {
     Ndjson,
     /// The bare value, or one line per result.
     Value,
+    /// Objects of Kubernetes, as kubectl prints them.
+    Yaml,
 }
 
 impl Format {
@@ -206,35 +208,17 @@ pub(crate) async fn confirm(
         .hint("add --yes to continue without a confirmation"))
 }
 
-/// Maximum width of a column. A longer cell extends beyond its column.
-const COLUMN_CHARS_MAX: usize = 200;
-
-/// Formats rows in columns, with a heading. Control characters in cells are escaped.
+/// Formats rows in columns for standard output, with a heading. Control characters in cells are escaped.
 pub(crate) fn table(heading: &[&str], mut rows: Vec<Vec<String>>) -> String {
     rows.insert(0, heading.iter().map(|cell| (*cell).to_owned()).collect());
-    columns(&rows)
+    table::format(&rows, width::of_output())
 }
 
 /// Formats pairs of a name and a value, one pair per line.
 pub(crate) fn fields<'a>(fields: impl IntoIterator<Item = (&'a str, String)>) -> String {
-    columns(
-        &fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect::<Vec<_>>(),
-    )
-}
-
-fn columns(rows: &[Vec<String>]) -> String {
-    let mut lines = vec![String::new(); rows.len()];
-    for column in 0..rows.iter().map(Vec::len).max().unwrap_or(0) {
-        let cell =
-            |row: &Vec<String>| on_a_line(row.get(column).map_or("", |cell| cell), usize::MAX);
-        let cells: Vec<String> = rows.iter().map(cell).collect();
-        let lengths = cells.iter().map(|cell| cell.chars().count());
-        let width = lengths.filter(|length| *length <= COLUMN_CHARS_MAX).max().unwrap_or(0);
-        for (line, cell) in lines.iter_mut().zip(cells) {
-            line.push_str(&format!("{cell:width$}  "));
-        }
-    }
-    lines.iter().map(|line| format!("{}\n", line.trim_end())).collect()
+    let rows: Vec<_> =
+        fields.into_iter().map(|(name, value)| vec![name.to_owned(), value]).collect();
+    table::format(&rows, width::of_output())
 }
 
 #[cfg(test)]
@@ -249,20 +233,6 @@ mod tests {
         let failure = choose(Some(Format::Table), &offered).unwrap_err();
         assert_eq!(failure.exit, Exit::Usage);
         assert_eq!(failure.hint.as_deref(), Some("use one of: value, json"));
-    }
-
-    #[test]
-    fn table_aligns_columns_without_trailing_spaces() {
-        let row = ["ü/long", ""].map(str::to_owned).to_vec();
-        assert_eq!(table(&["KEY", "V"], vec![row]), "KEY     V\nü/long\n");
-    }
-
-    #[test]
-    fn table_escapes_line_breaks_and_accepts_long_cells() {
-        let row = |cells: [&str; 2]| cells.map(str::to_owned).to_vec();
-        let long = "x".repeat(70_000);
-        let text = table(&["K", "V"], vec![row([&long, "1"]), row(["a\nb  2", "3"])]);
-        assert_eq!(text, format!("K        V\n{long}  1\na\\nb  2  3\n"));
     }
 
     #[test]

@@ -193,11 +193,7 @@ fn server_hints_are_printed_as_working_commands() {
     let list = format!("hint: list the keys: {} ls -e {}\n", binary().display(), node.url);
     for (arguments, exit, hint) in [
         (&["get", "nokey"][..], 3, &*list),
-        (
-            &["get", "nokey", "--rev", "999"],
-            3,
-            "hint: read the current value: omit --rev and --at\n",
-        ),
+        (&["get", "nokey", "--rev", "999"], 3, "hint: use an earlier revision\n"),
         (&["cluster", "add", "n4"], 2, "hint: write HOST:PORT with the port for other nodes"),
     ] {
         let output = run(&[arguments, &["-e", &node.url]].concat());

@@ -87,6 +87,9 @@ fn curl_commands_of_http_reference_succeed() {
     waiting.start().unwrap();
     waiting.wait_reply("/livez", |reply| reply.status == 200).unwrap();
     let page = REFERENCE.replace("10.0.0.4:7481", &waiting.peer_address().to_string());
+    // No API server runs that would create the namespace.
+    let create = r#"$ curl -X PUT localhost:7480/v1/kv/%2Fregistry/namespaces/shop -d '{"apiVersion":"v1","kind":"Namespace","metadata":{"uid":"1"}}'"#;
+    let page = page.replace("## Changes in Kubernetes", create);
     let backups = cluster.directory().join("backups");
     run_curl_commands(&page.replace("/var/backups/remex", backups.to_str().unwrap()), &cluster);
 }

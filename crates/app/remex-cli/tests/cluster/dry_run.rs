@@ -17,10 +17,11 @@ const WITHOUT_DRY_RUN: &str = "serve as get ls tree search watch run lock elect 
     cluster-join-token cluster-compare snapshot-verify auth-status auth-login auth-whoami auth-check \
     auth-recover auth-user-add auth-user-ls auth-user-grant auth-role-add auth-role-ls auth-role-grant \
     auth-token-create auth-token-ls quota-ls cert-show context-use context-ls config-check config-show \
-    backup-create backup-ls backup-verify edit incr";
+    backup-create backup-ls backup-verify kube-get kube-log kube-diff edit incr";
 
 /// The commands whose dry run is tested with their other options.
-const TESTED_ELSEWHERE: [&str; 5] = ["dev", "export", "import", "revert", "forget"];
+const TESTED_ELSEWHERE: [&str; 8] =
+    ["kube undo", "cp", "mv", "dev", "export", "import", "revert", "forget"];
 
 /// A command of root, the exit code of its dry run, and a part of the output.
 const OF_ROOT: &[(&str, i32, &str)] = &[
@@ -54,6 +55,9 @@ const OF_ROOT: &[(&str, i32, &str)] = &[
     ("cluster promote n2", 0, "would keep n2 a voter"),
     ("cluster transfer", 0, "would transfer leadership to"),
     ("snapshot save backup", 0, "would replace backup"),
+    ("snapshot convert backup --to etcd new.db", 0, "would create new.db with the data"),
+    ("snapshot convert backup --to etcd backup", 2, "is the snapshot itself"),
+    ("snapshot convert delete.txn --to etcd new.db", 8, "not a valid snapshot"),
     ("snapshot restore backup --data-dir new", 0, "would create a new cluster in new"),
     ("snapshot restore backup --data-dir tls", 9, "is not empty"),
     ("snapshot restore delete.txn --data-dir new", 8, "not a valid snapshot"),

@@ -1,6 +1,6 @@
 //! Gives a key or a prefix its state of an earlier moment, as one new revision.
 //!
-//! - The write has a [`Guard`] for the whole range, so it fails if any key differs from what was read.
+//! - The write has a [`Guard`](remex_model::Guard) for the whole range, so it fails if any key differs from what was read.
 //! - The state of a key is its value and its lease. `leases` has the rules for a lease that cannot return.
 //! - A revert above the limits of one write is refused, unless the caller asks for steps.
 
@@ -8,20 +8,16 @@ mod leases;
 mod plan;
 
 use bytes::Bytes;
-use remex_model::auth::Verb;
 use remex_model::{
-    Consistency, Encoder, Error, ErrorCode, ExtendedCommand, Get, Guard, HistoryPosition, Key,
-    KeyRange, List, Moment, Outcome, ReadHistory, ReadOptions, RequestKey, Retry, Revision, Value,
-    Written,
+    Consistency, Encoder, Error, ErrorCode, Get, HistoryPosition, Key, KeyRange, List, Moment,
+    ReadHistory, ReadOptions, RequestKey, Revision, Value, Written,
 };
 use sha2::{Digest, Sha256};
 
 use self::plan::{Plan, successor};
 use crate::Call;
 use crate::diff::{KeyDifference, describe, resolve_up_to};
-
-/// A revert without [`Revert::if_revision`] reads its keys at most this often while other clients change them.
-const ATTEMPTS_MAX: usize = 8;
+use crate::guarded::{ATTEMPTS_MAX, Request};
 
 /// A request to give keys their earlier state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -113,7 +109,8 @@ pub async fn revert(
     if revert.range.as_key().is_some_and(|key| key.as_bytes().is_empty()) {
         call.service().limits().admit_key(&Key::from(""))?;
     }
-    let request_key = request_key.filter(|_| !revert.is_dry_run);
+    let key = request_key.filter(|_| !revert.is_dry_run);
+    let request = Request { range: revert.range.clone(), identifier: revert.identifier(), key };
     let (mut first, follow_up) = (Some(call), call.clone().with_follow_up(true));
     let (mut result, mut attempts) = (Reverted::default(), 0);
     loop {
@@ -121,18 +118,16 @@ pub async fn revert(
         let plan = prepare(first.take().unwrap_or(&follow_up), revert, &mut result).await;
         let plan = match plan.map_err(with_oldest_target) {
             Ok(plan) => plan,
-            Err(error) if request_key.is_some() && error.retry == Retry::Never => {
-                return earlier_attempt(&follow_up, revert, request_key, result)
-                    .await?
-                    .ok_or(error);
+            Err(error) => {
+                let written = request.earlier_attempt(&follow_up, error).await?;
+                return repeated(&follow_up, revert, &written, result.to).await;
             }
-            Err(error) => return Err(error),
         };
-        let has_effect = result.count > 0 || revert.if_revision.is_some() || request_key.is_some();
+        let has_effect = result.count > 0 || revert.if_revision.is_some() || request.key.is_some();
         if revert.is_dry_run || !has_effect {
             return Ok(result);
         }
-        match write(&follow_up, revert, &plan, request_key.clone()).await {
+        match request.write(&follow_up, plan.guard.clone(), plan.writes()).await {
             Ok(written) if written.repeated => {
                 return repeated(&follow_up, revert, &written, result.to).await;
             }
@@ -181,44 +176,6 @@ async fn prepare(call: &Call, revert: &Revert, result: &mut Reverted) -> Result<
     // Nothing that can fail may follow the write.
     result.changes = describe(plan.changes.clone()).await?;
     Ok(plan)
-}
-
-async fn write(
-    call: &Call,
-    revert: &Revert,
-    plan: &Plan,
-    request_key: Option<RequestKey>,
-) -> Result<Written, Error> {
-    if plan.changes.is_empty() {
-        // Every node checks the guard and stores the idempotency key, so a caller that may only read must not send the command.
-        call.permitted(Verb::Write, revert.range.clone(), Consistency::Stale).await?;
-    }
-    let mut guard: Guard = plan.guard.clone();
-    guard.request = revert.identifier();
-    match call.write_extended(ExtendedCommand::guarded(guard, plan.writes(), request_key)).await? {
-        Outcome::KeyReused { .. } => {
-            let detail = "the idempotency key was already used for another request";
-            Err(Error::new(ErrorCode::Conflict, detail)
-                .hint("use a new idempotency key for each write, and the same one for its retries"))
-        }
-        outcome => Call::written(outcome),
-    }
-}
-
-/// Returns the result of an earlier attempt, for a request that is no longer possible. The guard of the command never
-/// holds, so it can only get a stored outcome.
-async fn earlier_attempt(
-    call: &Call,
-    revert: &Revert,
-    request_key: Option<RequestKey>,
-    Reverted { to, .. }: Reverted,
-) -> Result<Option<Reverted>, Error> {
-    let (mut plan, start) = (Plan::default(), revert.range.start.clone());
-    (plan.guard.range, plan.guard.keys) = (KeyRange::single(&Key::new(start)), 2);
-    match write(call, revert, &plan, request_key).await {
-        Ok(written) => repeated(call, revert, &written, to).await.map(Some),
-        Err(_) => Ok(None),
-    }
 }
 
 /// Describes a stored outcome with the changes in the history.

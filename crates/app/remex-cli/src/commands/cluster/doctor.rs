@@ -10,6 +10,7 @@ use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
+use crate::terminal::width;
 use crate::terminal::{shell, target};
 
 /// Time in which an endpoint must show that it runs.
@@ -191,19 +192,7 @@ fn summarize(check: &CheckResult, findings: &[Finding]) -> String {
 
 /// Breaks a text into indented lines. A command in backticks stays on one line.
 fn wrap(text: &str) -> String {
-    let mut lines: Vec<String> = Vec::new();
-    let mut is_quoted = false;
-    let is_break = |character: char| {
-        is_quoted ^= character == '`';
-        character == ' ' && !is_quoted
-    };
-    for word in text.split(is_break) {
-        match lines.last_mut() {
-            Some(last) if last.chars().count() + word.chars().count() < LINE_CHARS => {
-                last.extend([" ", word]);
-            }
-            _ => lines.push(format!("  {word}")),
-        }
-    }
-    lines.join("\n") + "\n"
+    let columns = width::of_output().map_or(LINE_CHARS, |it| it.min(LINE_CHARS));
+    let lines = width::fill(width::words(text, "`"), columns - 2);
+    format!("  {}\n", lines.join("\n  "))
 }

@@ -1,7 +1,9 @@
 //! `remex get`: reads a key.
 
 use clap::Args;
-use remex_client::{Get as GetOptions, Moment, Response};
+use remex_client::{
+    ChangeKind, Consistency, Get as GetOptions, History, HistoryPage, Moment, Response,
+};
 
 use super::ls::{Lines, Listing};
 use crate::commands::selection::{self, Selection};
@@ -93,20 +95,13 @@ impl Get {
         if let Some(path) = &self.path {
             call = call.query("path", path);
         }
-        let is_past = self.at.is_some() || self.rev.is_some();
-        let response = session.send(&call).await.map_err(|error| {
-            let command = selection::command_for_prefix(key, "ls", globals);
-            match command.filter(|_| error.code == "key_not_found") {
-                Some(command) => {
-                    Failure::from(error).hint(format!("list the keys under it: {command}"))
-                }
-                None if error.code == "key_not_found" && is_past && self.path.is_none() => {
-                    let command = globals.suggest(&format!("history {}", shell::quoted(key)));
-                    Failure::from(error).hint(format!("to see when it existed: {command}"))
-                }
-                None => error.into(),
+        let response = match session.send(&call).await {
+            Err(error) if error.code == "key_not_found" => {
+                let hint = self.hint_for_missing(key, &session).await;
+                return Err(hint.into_iter().fold(Failure::from(error), Failure::hint));
             }
-        })?;
+            response => response?,
+        };
         if format == Format::Json {
             return output::document(&response.body);
         }
@@ -118,6 +113,28 @@ impl Get {
             output::write(b"\n")?;
         }
         Ok(())
+    }
+
+    async fn hint_for_missing(&self, key: &str, session: &Session<'_>) -> Option<String> {
+        let globals = session.globals;
+        if let Some(command) = selection::command_for_prefix(key, "ls", globals) {
+            return Some(format!("list the keys under it: {command}"));
+        }
+        let command = globals.suggest(&format!("history {}", shell::quoted(key)));
+        if self.at.is_some() || self.rev.is_some() {
+            return self.path.is_none().then(|| format!("to see when it existed: {command}"));
+        }
+        let mut history = History::key(key);
+        (history.limit, history.keys_only, history.consistency) =
+            (Some(1), true, Consistency::Stale);
+        let page: HistoryPage = session.send(&history.call()).await.ok()?.json().ok()?;
+        let last = page.items.first()?;
+        let event = match last.kind {
+            ChangeKind::Delete => "it was deleted",
+            ChangeKind::Expire => "its lease ended",
+            _ => return None,
+        };
+        Some(format!("{event} at revision {}; for its earlier values: {command}", last.revision))
     }
 }
 

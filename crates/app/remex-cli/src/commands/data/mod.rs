@@ -1,6 +1,7 @@
 //! Commands for keys, leases and locks.
 
 mod browsing;
+pub(super) mod copy;
 pub(super) mod del;
 pub(super) mod edit;
 pub(super) mod elect;

@@ -45,6 +45,7 @@ Examples:
     Set(Set),
     /// List the quotas with their usage
     #[command(
+        alias = "list",
         after_help = "Output formats: table (default on a terminal), json.\n\nExamples:\n  remex quota ls\n  remex quota ls -o json"
     )]
     Ls,

@@ -11,10 +11,11 @@ use super::operation::{
 };
 use super::parameters::Kind::{Choice, Number, Opaque, Switch, Text, Texts};
 use super::parameters::{
-    CONSISTENCY, CURSOR, LIMIT, LINK, NAME, PREFIX, Parameter, REPLAYED, REVISION,
+    CONSISTENCY, CURSOR, LIMIT, LINK, NAME, PREFIX, Parameter, REPLAYED, REVISION, SHOW_SECRETS,
 };
 use super::transfer;
 use crate::native::routes::browse::BrowseBody;
+use crate::native::routes::copy::{CopiedBody, CopyBody};
 use crate::native::routes::patch::PatchBody;
 use crate::native::transaction::{ResponseBody, TransactionBody};
 use crate::native::value::ValueFields;
@@ -163,6 +164,7 @@ fn many_keys(api: &mut Api) {
             Parameter("depth", Number(1), "With `delimiter`: the number of levels to list."),
             Parameter("q", Opaque, "Return the keys that contain this text, ignoring case. A page can be empty and have `next`."),
             Parameter("values", Switch, "With `q`: also search the values."),
+            SHOW_SECRETS,
             Parameter("keys", Switch, "Omit the values."),
             Parameter("count", Switch, "With `false`, do not count the keys of the range."),
         ])
@@ -194,6 +196,18 @@ fn many_keys(api: &mut Api) {
         .response_headers(&[REVISION, REPLAYED])
         .errors(KEY_ERRORS)
         .errors(&[ValueTooLarge]);
+    for (id, summary) in
+        [("copy_keys", "Copy a key or a prefix"), ("move_keys", "Rename a key or a prefix")]
+    {
+        api.add(id, summary)
+            .details("All keys change in one revision. Keys that have the new names are replaced.")
+            .idempotent()
+            .body::<CopyBody>()
+            .json::<CopiedBody<'_>>(200, "The keys, and whether they were written.")
+            .response_headers(&[REVISION, REPLAYED])
+            .errors(KEY_ERRORS)
+            .errors(&[KeyNotFound, LeaseNotFound, RevisionMismatch, ValueTooLarge]);
+    }
     api.add("run_transaction", "Run operations that depend on conditions")
         .body::<TransactionBody<'_>>()
         .idempotent()

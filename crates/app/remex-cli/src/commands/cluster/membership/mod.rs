@@ -38,6 +38,7 @@ pub(crate) struct Cluster {
 
 #[derive(Debug, Subcommand)]
 enum Command {
+    #[command(aliases = ["ls", "list"])]
     Members(members::Members),
     Add(change::Add),
     JoinToken(join_token::JoinToken),

@@ -32,8 +32,8 @@ port. With START, the ports are START, START+1, START+2 … With START+STEP, the
 --tmux, --dry-run and --write return at once:
   --tmux      starts the nodes in a tmux session
   --dry-run   prints the command of each node, for your own terminals
-  --write     also writes a settings file for each node. To run the nodes on several machines, change
-              the addresses in cluster.json and copy the files.
+  --write     also writes a settings file for each node. To run the nodes on several machines,
+              change the addresses in cluster.json and copy the files.
 
 --write --as raft writes the directories of the store raft, and prints commands of `remex as raft`.
 

@@ -29,6 +29,7 @@ use self::serve_options::ServeOptions;
 use crate::options::Globals;
 use crate::server::settings;
 use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::help::fitted;
 use crate::terminal::output;
 
 /// Run a node with the command line and the API of another store
@@ -98,7 +99,7 @@ fn run(system: &ImitatedStore, words: Vec<String>, globals: &Globals) -> Result<
     let CommandLine { has_option, option_names, .. } = *command_line;
     if asks_for_help(&words) {
         let help = (command_line.help)() + &serve_options::help(has_option);
-        return output::write(help.as_bytes());
+        return output::write(fitted(&help).as_bytes());
     }
     let hint = |failure: Failure| failure.hint(format!("run: remex as {} --help", protocol.name));
     let (words, options) = ServeOptions::take(words, has_option).map_err(hint)?;

@@ -1,0 +1,245 @@
+//! Copies or moves a key or a prefix, as one new revision.
+//!
+//! - The write has a [`Guard`] for the source, so the new keys have the values of the revision just before it.
+//! - Each key keeps its type and its lease. It replaces a key that has its new name, as a file does.
+//! - Source and destination may overlap.
+
+use bytes::Bytes;
+use remex_model::{
+    Command, Consistency, Encoder, Error, ErrorCode, Get, Guard, Item, Key, KeyRange, List,
+    ReadOptions, RequestKey, Revision, Write, WriteResult, Written,
+};
+use sha2::{Digest, Sha256};
+
+use crate::Call;
+use crate::guarded::{ATTEMPTS_MAX, Request};
+
+/// Number of keys in one read.
+const READ_KEYS: usize = 1000;
+
+/// A request to copy or move keys.
+#[derive(Clone, Debug)]
+pub struct CopyKeys {
+    /// The source.
+    pub from: Key,
+    /// What replaces `from` in the name of each key.
+    pub to: Key,
+    /// Whether `from` selects all keys that start with it.
+    pub is_prefix: bool,
+    /// Whether the source is deleted.
+    pub is_move: bool,
+    /// Whether to check the write without making it.
+    pub is_dry_run: bool,
+    /// Fails the request if the source, or a key that it replaces, was written after this revision.
+    pub if_revision: Option<Revision>,
+}
+
+/// The result of [`copy`].
+#[derive(Debug)]
+pub struct Copied {
+    /// The revision of the write. After a dry run, the revision that was read.
+    pub revision: Revision,
+    /// Whether this is the result of an earlier request with the same idempotency key. Then `keys` is empty.
+    pub is_repeated: bool,
+    /// Number of written keys.
+    pub count: usize,
+    /// The keys in their order.
+    pub keys: Vec<CopiedKey>,
+}
+
+/// One key of [`Copied`].
+#[derive(Debug)]
+pub struct CopiedKey {
+    /// The old name.
+    pub from: Key,
+    /// The new name.
+    pub to: Key,
+    /// Whether a key with the new name loses its value.
+    pub replaces: bool,
+}
+
+struct Plan {
+    guard: Guard,
+    writes: Vec<Write>,
+    keys: Vec<CopiedKey>,
+}
+
+/// Copies or moves keys. The caller must be allowed to read both names of each key, and to write the keys that change.
+///
+/// # Errors
+/// - [`ErrorCode::KeyNotFound`] if the source has no key.
+/// - [`ErrorCode::RevisionMismatch`] if the keys have changed.
+/// - [`ErrorCode::RequestTooLarge`] above the limits of one write.
+/// - The errors of [`Call::write_extended`].
+pub async fn copy(
+    call: &Call,
+    copy: &CopyKeys,
+    request_key: Option<RequestKey>,
+) -> Result<Copied, Error> {
+    copy.check(call)?;
+    let key = request_key.filter(|_| !copy.is_dry_run);
+    let request = Request { range: copy.range(&copy.to), identifier: copy.identifier(), key };
+    let (follow_up, mut attempts) = (call.clone().with_follow_up(true), 0);
+    loop {
+        attempts += 1;
+        let Plan { guard, writes, keys } = match copy
+            .plan(if attempts == 1 { call } else { &follow_up })
+            .await
+        {
+            Ok(plan) => plan,
+            Err(error) => return Ok(repeated(&request.earlier_attempt(&follow_up, error).await?)),
+        };
+        let copied =
+            Copied { revision: guard.revision, is_repeated: false, count: keys.len(), keys };
+        if copy.is_dry_run {
+            let command = Command { writes, ..Command::default() };
+            Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
+            return Ok(copied);
+        }
+        match request.write(&follow_up, guard, writes).await {
+            Ok(written) if written.repeated => return Ok(repeated(&written)),
+            Ok(Written { revision, .. }) => return Ok(Copied { revision, ..copied }),
+            Err(error) if error.code != ErrorCode::RevisionMismatch => return Err(error),
+            Err(_) if attempts < ATTEMPTS_MAX => {}
+            Err(error) => return Err(changed(&error.detail)),
+        }
+    }
+}
+
+fn repeated(written: &Written) -> Copied {
+    let puts = written.results.iter().filter(|it| matches!(it, WriteResult::Put { .. }));
+    Copied { revision: written.revision, is_repeated: true, count: puts.count(), keys: Vec::new() }
+}
+
+fn changed(reason: &str) -> Error {
+    Error::new(ErrorCode::RevisionMismatch, format!("nothing was written, because {reason}"))
+        .hint("look at the keys again, and repeat the request")
+}
+
+fn quoted(key: &Key) -> String {
+    format!("`{}`", String::from_utf8_lossy(key.as_bytes()))
+}
+
+impl CopyKeys {
+    fn check(&self, call: &Call) -> Result<(), Error> {
+        for key in [&self.from, &self.to] {
+            if !self.is_prefix || !key.as_bytes().is_empty() {
+                call.service().limits().admit_key(key)?;
+            }
+        }
+        if self.from == self.to {
+            let detail = format!("{} is both the source and the destination", quoted(&self.from));
+            return Err(
+                Error::new(ErrorCode::BadRequest, detail).hint("choose another destination")
+            );
+        }
+        Ok(())
+    }
+
+    fn range(&self, key: &Key) -> KeyRange {
+        if self.is_prefix { KeyRange::prefix(key.bytes().clone()) } else { KeyRange::single(key) }
+    }
+
+    fn new_name(&self, key: &Key) -> Key {
+        Key::new([self.to.as_bytes(), &key.as_bytes()[self.from.as_bytes().len()..]].concat())
+    }
+
+    /// Returns the bytes by which the store recognizes a retry.
+    fn identifier(&self) -> Bytes {
+        let mut out = Vec::new();
+        let mut encoder = Encoder::new(&mut out);
+        self.range(&self.from).encode(&mut encoder);
+        encoder.bytes(self.to.as_bytes());
+        encoder.bool(self.is_move);
+        Bytes::copy_from_slice(&Sha256::digest(out))
+    }
+
+    async fn plan(&self, call: &Call) -> Result<Plan, Error> {
+        let (items, revision) = self.read_source(call).await?;
+        let (call, mut guard) = (call.clone().with_follow_up(true), Guard::default());
+        (guard.range, guard.revision, guard.keys) =
+            (self.range(&self.from), revision, items.len() as u64);
+        let (mut writes, mut keys) = (Vec::new(), Vec::new());
+        for Item { key: from, record } in items {
+            let to = self.new_name(&from);
+            self.check_unchanged(&from, record.mod_revision)?;
+            let get = Get { key: to.clone(), options: ReadOptions::default() };
+            let existing = call.get(get, Consistency::Stale).await?.record;
+            existing.iter().try_for_each(|it| self.check_unchanged(&to, it.mod_revision))?;
+            let moves_away = self.is_move && guard.range.contains(to.as_bytes());
+            writes.push(Write::Put { key: to.clone(), value: record.value, lease: record.lease });
+            keys.push(CopiedKey { from, to, replaces: existing.is_some() && !moves_away });
+        }
+        for CopiedKey { from, .. } in keys.iter().filter(|_| self.is_move) {
+            if keys.binary_search_by(|other| other.to.cmp(from)).is_err() {
+                writes.push(Write::Delete { key: from.clone() });
+            }
+        }
+        Ok(Plan { guard, writes, keys })
+    }
+
+    fn check_unchanged(&self, key: &Key, written: Revision) -> Result<(), Error> {
+        match self.if_revision.filter(|known| written > *known) {
+            Some(known) => {
+                Err(changed(&format!("the key {} has changed since revision {known}", quoted(key))))
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// Reads the keys at one revision. Stops as soon as they exceed one write.
+    async fn read_source(&self, call: &Call) -> Result<(Vec<Item>, Revision), Error> {
+        let mut list = List { range: self.range(&self.from), limit: READ_KEYS, ..List::default() };
+        let mut page = call.list(list.clone(), Consistency::Linearizable).await?;
+        let (revision, mut items, mut bytes) = (page.revision, Vec::new(), 0);
+        loop {
+            for item in page.items {
+                let deleted = if self.is_move { item.key.bytes().len() } else { 0 };
+                bytes += deleted
+                    + self.new_name(&item.key).bytes().len()
+                    + item.record.value.bytes.len();
+                list.after = Some(item.key.clone());
+                items.push(item);
+                self.check_size(call, items.len(), bytes)?;
+            }
+            if !page.more {
+                return if items.is_empty() {
+                    Err(self.no_source())
+                } else {
+                    Ok((items, revision))
+                };
+            }
+            list.options.at = Some(revision);
+            page = call.clone().with_follow_up(true).list(list.clone(), Consistency::Stale).await?;
+        }
+    }
+
+    fn no_source(&self) -> Error {
+        let detail = match self.is_prefix {
+            true => format!("no key starts with {}", quoted(&self.from)),
+            false => format!("the key {} does not exist", quoted(&self.from)),
+        };
+        Error::new(ErrorCode::KeyNotFound, detail).hint("list the keys: remex ls")
+    }
+
+    fn check_size(&self, call: &Call, keys: usize, bytes: usize) -> Result<(), Error> {
+        let limits = call.service().limits();
+        // A moved key takes a put and a delete.
+        let keys_max = limits.batch_writes_max / if self.is_move { 2 } else { 1 };
+        let (limit, setting) = if keys > keys_max {
+            (format!("{keys_max} keys"), "max-batch-ops 65536")
+        } else if bytes > limits.request_bytes_max {
+            (format!("{} bytes", limits.request_bytes_max), "max-request-bytes 8MiB")
+        } else {
+            return Ok(());
+        };
+        let detail = format!(
+            "{} has more than {limit}, which do not fit into one atomic write",
+            quoted(&self.from)
+        );
+        let hint = format!(
+            "use longer prefixes, or set the limit to its maximum: remex settings {setting}"
+        );
+        Err(Error::new(ErrorCode::RequestTooLarge, detail).hint(hint))
+    }
+}

@@ -144,7 +144,7 @@ export async function call(method, path, options) {
  * @returns {Promise<T>}
  */
 export function get(path, query, signal) {
-  const isStale = reads.areStale && /^\/v1\/(kv|history|diff|leases)\b/.test(path);
+  const isStale = reads.areStale && /^\/v1\/(kv|history|diff|kube|leases)\b/.test(path);
   return call('GET', path, { query: { ...query, consistency: isStale && 'stale' }, signal });
 }
 

@@ -1,63 +1,148 @@
-// Shows the differences that the node has computed.
+// Shows the differences that the node has computed, as numbered lines.
 
-import { display, fromWire } from './bytes.js';
-import { h } from './dom.js';
+import { fromWire } from './bytes.js';
+import { fill, h } from './dom.js';
 import { count } from './format.js';
-import { link } from './route.js';
-import { badge } from './ui.js';
-import { indent, jsonError } from './value.js';
+import { findMarks } from './marks.js';
+import { createPainter, guessLanguage } from './syntax.js';
+import { badge, button, keyLink } from './ui.js';
 
 /** @import {Child} from './dom.js' */
-/** @import {Difference} from './wire.js' */
+/** @import {Language} from './syntax.js' */
+/** @import {Difference, Hunk, ObjectDifference} from './wire.js' */
 
 /** @type {Record<string, string>} */
-export const TONES = { added: 'good', changed: 'accent', removed: 'bad', put: 'accent', delete: 'bad', expire: 'warn' };
+export const TONES = {
+  added: 'good', created: 'good', restore: 'good',
+  changed: 'accent', change: 'accent', put: 'accent',
+  removed: 'bad', deleted: 'bad', delete: 'bad',
+  expire: 'warn',
+};
+
+/** A longer difference is cut until the user asks for all of it. */
+const SHOWN_LINES_MAX = 100;
+const TRUNCATED = 'The difference is too long to show all of it.';
+
+/** @type {(text: string) => HTMLElement} */
+const remark = (text) => h('div', { class: 'remark' }, text);
 
 /**
+ * The style sheet draws the numbers and the sign, so that a selection copies only the text.
  * @param {string} sign `+`, `-`, or a space
- * @param {string} text
+ * @param {(number | false)[]} numbers in the old and in the new text
+ * @param {Child} content
  * @returns {HTMLElement}
  */
-function line(sign, text) {
-  const tag = sign === '+' ? 'ins' : sign === '-' ? 'del' : 'div';
-  return h(tag, { class: 'line' }, h('span', { class: 'sign' }, sign === '-' ? '−' : sign), h('span', {}, text));
+function showLine(sign, numbers, content) {
+  return h(sign === '+' ? 'ins' : sign === '-' ? 'del' : 'div', { class: 'line' },
+    numbers.map((number) => h('span', { class: 'number', 'data-number': number })), h('code', {}, content));
+}
+
+/**
+ * @param {Hunk} hunk
+ * @param {Language} language
+ * @param {number} linesMax
+ * @returns {HTMLElement[]}
+ */
+function showHunk({ old_start: oldNumber, new_start: newNumber, lines }, language, linesMax) {
+  const [paint, marks] = [createPainter(language), findMarks(lines)];
+  return lines.slice(0, linesMax).map((line, index) => {
+    const [sign, text] = [line.charAt(0), line.slice(1)];
+    if (sign === '\\') return remark(text.trim());
+    return showLine(sign, [sign !== '+' && oldNumber++, sign !== '-' && newNumber++], paint(text, marks.get(index)));
+  });
+}
+
+/**
+ * @param {Hunk[]} hunks
+ * @param {string} signs
+ * @returns {number}
+ */
+function countLines(hunks, signs) {
+  return hunks.flatMap((it) => it.lines).filter((line) => signs.includes(line.charAt(0))).length;
+}
+
+/**
+ * @param {Hunk[]} hunks
+ * @param {Language} language
+ * @returns {HTMLElement}
+ */
+function showHunks(hunks, language) {
+  const element = h('div');
+  /** @type {(linesMax: number) => HTMLElement} */
+  const draw = (linesMax) => {
+    let [left, nextNumber] = [linesMax, 1];
+    const rows = hunks.map((hunk) => {
+      const skipped = hunk.old_start - nextNumber;
+      const shown = left > 0 && [skipped > 0 && h('div', { class: 'skipped' }, count(skipped, 'unchanged line')), ...showHunk(hunk, language, left)];
+      [left, nextNumber] = [left - hunk.lines.length, hunk.old_start + countLines([hunk], ' -')];
+      return shown;
+    });
+    return fill(element, rows, left < 0 && button(`Show ${count(-left, 'more line')}`, () => draw(Infinity), { class: 'more' }));
+  };
+  return draw(SHOWN_LINES_MAX);
+}
+
+/**
+ * Shows the changed parts of JSON, for which the node sends no lines if they are too many.
+ * @param {NonNullable<Difference['paths']>} paths
+ * @returns {HTMLElement}
+ */
+function showPaths(paths) {
+  const [element, paint, left] = [h('div'), createPainter('json'), paths.length - SHOWN_LINES_MAX];
+  const part = (/** @type {string} */ sign, /** @type {string | undefined} */ json) => json && showLine(sign, [], paint(json));
+  const rows = (/** @type {number} */ end) => paths.slice(0, end).map((it) => [it.path && remark(it.path), part('-', it.old), part('+', it.new)]);
+  return fill(element, rows(SHOWN_LINES_MAX),
+    left > 0 && button(`Show ${count(left, 'more change')}`, () => fill(element, rows(Infinity)), { class: 'more' }));
+}
+
+/**
+ * @param {ObjectDifference} difference
+ * @returns {Child}
+ */
+export function showObjectLines({ hunks = [], summary, masked, truncated }) {
+  return [
+    hunks.length > 0 ? showHunks(hunks, 'yaml') : remark(summary),
+    masked && remark('The values of this Secret are masked.'),
+    truncated && remark(TRUNCATED),
+  ];
 }
 
 /**
  * @param {Difference} difference
- * @returns {Child[]}
+ * @returns {Child}
  */
-function lines(difference) {
-  const place = (/** @type {string} */ text) => h('div', { class: 'place' }, text);
-  // The node cuts a long part, which is then no longer JSON.
-  const part = (/** @type {string} */ sign, /** @type {string | undefined} */ json) =>
-    typeof json === 'string' && line(sign, jsonError(json) ? json : indent(json));
+function showLines({ key, kind, hunks = [], paths = [], summary, notes = [], truncated, ...sides }) {
   const digest = (/** @type {string} */ sign, /** @type {Difference['old']} */ side) =>
-    side && line(sign, `${count(side.bytes, 'byte')}, SHA-256 ${side.sha256}`);
-  switch (difference.kind) {
-    case 'json':
-      return (difference.paths ?? []).map((it) => [it.path && place(it.path), part('-', it.old), part('+', it.new)]);
-    case 'text':
-      return (difference.hunks ?? []).map((hunk) => [
-        difference.change === 'changed' && place(`line ${Math.max(hunk.new_start, 1)}`),
-        ...hunk.lines.map((it) => line(it.charAt(0), it.slice(1))),
-      ]);
-    case 'bytes':
-      return [digest('-', difference.old), digest('+', difference.new)];
-  }
+    side && showLine(sign, [], `${count(side.bytes, 'byte')}, SHA-256 ${side.sha256}`);
+  if (kind === 'bytes') return [digest('-', sides.old), digest('+', sides.new), notes.map(remark)];
+  if (hunks.length + paths.length === 0) return remark(summary);
+  const language = kind === 'json' ? kind : guessLanguage(fromWire(key), hunks.flatMap((it) => it.lines).map((line) => line.slice(1)));
+  return [hunks.length > 0 ? showHunks(hunks, language) : showPaths(paths), notes.map(remark), truncated && remark(TRUNCATED)];
 }
 
 /**
- * @param {Difference} difference
- * @param {boolean} [hasKey] whether to name the key
+ * @param {Child} name
+ * @param {string} change
+ * @param {Pick<Difference, 'hunks' | 'truncated'>} difference
+ * @param {Child} actions
  * @returns {HTMLElement}
  */
-export function showDifference(difference, hasKey = true) {
-  const [key, body] = [fromWire(difference.key), lines(difference)];
+export function showHead(name, change, { hunks = [], truncated }, actions) {
+  const [added, removed] = truncated ? [0, 0] : [countLines(hunks, '+'), countLines(hunks, '-')];
+  return h('div', { class: 'difference-head' }, name, badge(change, TONES[change]),
+    added > 0 && h('small', { class: 'good' }, `+${count(added)}`), removed > 0 && h('small', { class: 'bad' }, `−${count(removed)}`),
+    h('div', { class: 'actions' }, actions));
+}
+
+/**
+ * @param {Difference} difference of a request with the parameter `lines`
+ * @param {{hasKey?: boolean, actions?: Child}} [options]
+ * @returns {HTMLElement}
+ */
+export function showDifference(difference, { hasKey = true, actions } = {}) {
+  const { key, change, object } = difference;
   return h('div', { class: 'difference' },
-    hasKey && h('div', { class: 'difference-head' },
-      h('a', { class: 'key', href: link('keys', { key }) }, display(key)), badge(difference.change, TONES[difference.change])),
-    ...body,
-    (body.length === 0 ? [difference.summary] : difference.notes ?? []).map((text) => h('div', { class: 'place' }, text)),
-    difference.truncated && h('div', { class: 'place' }, 'The difference is too long to show all of it.'));
+    hasKey && showHead(keyLink(fromWire(key)), change, object ?? difference, actions),
+    object ? showObjectLines(object) : showLines(difference));
 }

@@ -44,6 +44,34 @@ export function duration(ms) {
 }
 
 /**
+ * @param {number} ms
+ * @returns {[string, string]} a number of about three digits, and its unit
+ */
+export function latency(ms) {
+  return Math.round(ms) < 1000 ? [short(ms), 'ms'] : [short(ms / 1000), 's'];
+}
+
+/**
+ * Rewrites a time or a size exactly, in a form that the node accepts too: `2160h` as `90 days`, and `1536KiB` as `1.5 MiB`.
+ * @param {string} text
+ * @returns {string} any other text unchanged
+ */
+export function spellSetting(text) {
+  const [, digits, prefix = ''] = text.match(/^(\d+)([KMG])iB$/) ?? [];
+  const larger = Number(digits) / 1024;
+  if (digits) return larger > 1 && larger % 0.25 === 0 ? `${larger} ${'MGT'['KMG'.indexOf(prefix)]}iB` : `${digits} ${prefix}iB`;
+  if (!/^(\d+(ms|[smhd]))+$/.test(text)) return text;
+  /** @type {[string, string, number][]} */
+  const units = [['d', 'day', 86_400_000], ['h', 'hour', 3_600_000], ['m', 'minute', 60_000], ['s', 'second', 1000], ['ms', 'millisecond', 1]];
+  let ms = units.reduce((sum, [unit, , unitMs]) => sum + unitMs * Number(text.match(`(\\d+)${unit}(?!s)`)?.[1] ?? 0), 0);
+  return units.flatMap(([, name, unitMs]) => {
+    const number = Math.floor(ms / unitMs);
+    ms %= unitMs;
+    return number > 0 ? `${number} ${name}${number === 1 ? '' : 's'}` : [];
+  }).join(' ') || text;
+}
+
+/**
  * @param {Date} date
  * @returns {string} such as `2026-12-24 18:00:00`, in the zone of the browser
  */

@@ -11,6 +11,7 @@ import { audit } from './views/audit.js';
 import { changes } from './views/changes.js';
 import { history } from './views/history.js';
 import { keys } from './views/keys.js';
+import { kubernetes } from './views/kubernetes.js';
 import { leases } from './views/leases.js';
 import { login } from './views/login.js';
 import { members } from './views/members.js';
@@ -27,6 +28,7 @@ const PAGES = [
   { name: 'overview', title: 'Overview', view: overview },
   { name: 'keys', title: 'Keys', view: keys },
   { name: 'history', title: 'History', view: history },
+  { name: 'kubernetes', title: 'Kubernetes', view: kubernetes },
   { name: 'live', title: 'Live changes', view: changes },
   { name: 'members', title: 'Members', view: members, group: 'Administration' },
   { name: 'leases', title: 'Leases and locks', view: leases },

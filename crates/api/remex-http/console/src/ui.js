@@ -1,8 +1,11 @@
 // The parts that many pages share: cards, tables, messages, and buttons that wait for a request.
 
 import { ApiError } from './api.js';
-import { append, fill, h, icon } from './dom.js';
+import { display } from './bytes.js';
+import { append, fill, h, icon, visible } from './dom.js';
+import { link } from './route.js';
 
+/** @import {Bytes} from './bytes.js' */
 /** @import {Attributes, Child} from './dom.js' */
 
 export const toasts = h('div', { class: 'toasts', role: 'status' });
@@ -118,6 +121,7 @@ function explain(error) {
 export function problem(error) {
   const element = notice('bad', ...explain(error));
   element.role = 'alert';
+  element.classList.toggle('outage', error instanceof ApiError && [0, 503].includes(error.status) && !error.mayBeApplied);
   return element;
 }
 
@@ -175,6 +179,51 @@ export function loading(load) {
   };
   run();
   return element;
+}
+
+/**
+ * Shows something that may have masked values, with a button that reads them. The URL does not keep this choice, so a
+ * shared link reveals nothing.
+ * @template T
+ * @param {T} item
+ * @param {boolean | undefined} isMasked
+ * @param {() => Promise<T | undefined>} readUnmasked
+ * @param {(item: T, toggle: HTMLElement | null) => HTMLElement} show
+ * @returns {HTMLElement}
+ */
+export function withSecrets(item, isMasked, readUnmasked, show) {
+  if (!isMasked) return show(item, null);
+  const element = h('div');
+  let shown = item;
+  const toggle = button('Show secrets', async () => {
+    shown = (shown === item && await readUnmasked()) || item;
+    fill(element, show(shown, fill(toggle, shown === item ? 'Show secrets' : 'Hide secrets')));
+    toggle.focus();
+  }, { class: 'small' });
+  return fill(element, show(item, toggle));
+}
+
+/**
+ * Shows a name on one line. A long name loses its beginning, because neighbors differ at their ends.
+ * @param {string} name
+ * @param {string} href
+ * @returns {HTMLElement}
+ */
+export function nameLink(name, href) {
+  return h('a', { class: 'key one-line', href, title: visible(name) }, h('bdi', { dir: 'ltr' }, name));
+}
+
+/** @type {(key: Bytes) => HTMLElement} */
+export const keyLink = (key) => nameLink(display(key), link('keys', { key }));
+
+/**
+ * Returns the long part of a dialog, which scrolls while the buttons stay visible.
+ * @param {string} label
+ * @param {...Child} content
+ * @returns {HTMLElement}
+ */
+export function scrolling(label, ...content) {
+  return h('div', { class: 'stack scroll', tabindex: 0, role: 'group', 'aria-label': label }, ...content);
 }
 
 /**

@@ -3,10 +3,12 @@
 import { fromText, hex, toArray, toText } from './bytes.js';
 import { fill, h } from './dom.js';
 import { clip, count, size } from './format.js';
+import { createPainter, guessLanguage } from './syntax.js';
 import { badge, button } from './ui.js';
 
 /** @import {Bytes} from './bytes.js' */
 /** @import {Child} from './dom.js' */
+/** @import {Language} from './syntax.js' */
 /** @import {ValueFields} from './wire.js' */
 
 /** @typedef {{kind: 'json' | 'text', text: string} | {kind: 'binary', bytes: Bytes}} Value */
@@ -78,21 +80,6 @@ export function indent(json) {
 }
 
 /**
- * @param {string} json indented
- * @returns {Child}
- */
-function highlight(json) {
-  let end = 0;
-  return [...json.matchAll(TOKENS)].map(({ 0: token, index }) => {
-    const space = json.slice(end, index);
-    end = index + token.length;
-    if ('{}[],:'.includes(token)) return space + token;
-    const kind = token[0] !== '"' ? 'literal' : json[end] === ':' ? 'name' : 'string';
-    return [space, h('span', { class: `json-${kind}` }, token)];
-  });
-}
-
-/**
  * Reads the leading fields of a protobuf message that have a length, which are all that the envelope of Kubernetes needs.
  * @param {Bytes} message
  * @returns {Map<number, Bytes>}
@@ -126,6 +113,7 @@ export function kubernetesKind(value) {
     if (!bytes.startsWith('k8s\0')) return null;
     const type = protobufFields(protobufFields(bytes.slice(4)).get(1) ?? '');
     [version, kind] = [1, 2].map((number) => toText(type.get(number) ?? ''));
+    if (!kind || version === null) return 'Damaged object';
   }
   return kind && typeof kind === 'string' && typeof version === 'string' ? clip(`${kind} ${version}`, 80) : null;
 }
@@ -150,7 +138,9 @@ export function describe(value) {
  */
 export function preview(fields, searched = '') {
   const value = valueOf(fields);
-  if (value.kind === 'binary') return `${kubernetesKind(value) ?? 'binary'}, ${size(value.bytes.length)}`;
+  // The text of an object could be that of a Secret.
+  const kind = kubernetesKind(value);
+  if (kind || value.kind === 'binary') return `${kind ?? 'binary'}, ${size(value.kind === 'binary' ? value.bytes.length : bytesOf(value).length)}`;
   const start = searched ? Math.max(value.text.toLowerCase().indexOf(searched.toLowerCase()) - 12, 0) : 0;
   return clip((start > 0 ? '…' : '') + value.text.slice(start, start + 400).replace(/\s+/g, ' '), 140);
 }
@@ -164,21 +154,32 @@ function hexDump(bytes) {
     .map((line) => `${[...line].map(hex).join(' ').padEnd(47)}  ${line.replace(/[^ -~]/g, '.')}`).join('\n');
 }
 
+/** @type {(kind: string, content: Child) => HTMLElement} */
+const code = (kind, content) => h('pre', { class: `value ${kind}`, tabindex: 0 }, content);
+
 /**
- * @param {Value} value
+ * @param {string} text
+ * @param {Language} language
  * @returns {HTMLElement}
  */
-export function showValue(value) {
-  const element = h('div', { class: 'stack' });
-  const code = (/** @type {Child} */ content) => h('pre', { class: `value ${value.kind}`, tabindex: 0 }, content);
+export function showText(text, language) {
+  const [element, beginning, paint] = [h('div', { class: 'stack' }), text.slice(0, SHOWN_CHARS_MAX), createPainter(language)];
+  return fill(element, code(language, beginning.split('\n').map((line, index) => [index > 0 && '\n', ...paint(line)])),
+    beginning !== text && button('Show the whole value', () => fill(element, code(language, text)), { class: 'more' }));
+}
+
+/**
+ * @param {Value} value
+ * @param {Bytes} key
+ * @returns {HTMLElement}
+ */
+export function showValue(value, key) {
   if (value.kind === 'binary') {
     const DUMP_BYTES = 512;
-    return fill(element, code(hexDump(value.bytes.slice(0, DUMP_BYTES))), value.bytes.length > DUMP_BYTES
+    return h('div', { class: 'stack' }, code('binary', hexDump(value.bytes.slice(0, DUMP_BYTES))), value.bytes.length > DUMP_BYTES
       && h('p', { class: 'muted' }, `The first ${DUMP_BYTES} of ${count(value.bytes.length, 'byte')}. The download has all of them.`));
   }
-  const text = value.kind === 'json' ? indent(value.text) : value.text.replaceAll('\r\n', '\n');
-  if (text === '') return fill(element, h('p', { class: 'muted' }, 'The value is empty.'));
-  const beginning = text.slice(0, SHOWN_CHARS_MAX);
-  return fill(element, code(value.kind === 'json' ? highlight(beginning) : beginning),
-    beginning !== text && button('Show the whole value', () => fill(element, code(text)), { class: 'more' }));
+  if (value.kind === 'json') return showText(indent(value.text), 'json');
+  const text = value.text.replaceAll('\r\n', '\n');
+  return text === '' ? h('p', { class: 'muted' }, 'The value is empty.') : showText(text, guessLanguage(key, text.split('\n')));
 }

@@ -2,9 +2,11 @@
 
 /** @typedef {string | {base64: string}} WireKey */
 /** @typedef {{value?: unknown, json?: boolean, text?: string}} ValueFields */
-/** @typedef {ValueFields & {key: WireKey, revision: number, create_revision: number, version: number, time?: string, lease?: string}} Item */
+/** @typedef {{before: string, text: string, after: string}} Match */
+/** @typedef {ValueFields & {key: WireKey, revision: number, create_revision: number, version: number, time?: string, lease?: string, object?: {match?: Match}}} Item */
 /** @typedef {{revision: number, items: Item[], prefixes?: WireKey[], count: number | null, next: string | null}} Listing */
 
+/** @typedef {{old_start: number, new_start: number, lines: string[]}} Hunk */
 /**
  * @typedef {object} Difference
  * @property {WireKey} key
@@ -14,7 +16,8 @@
  * @property {boolean} truncated
  * @property {'json' | 'text' | 'bytes'} kind
  * @property {{path: string, old?: string, new?: string}[]} [paths]
- * @property {{old_start: number, new_start: number, lines: string[]}[]} [hunks]
+ * @property {Hunk[]} [hunks]
+ * @property {ObjectDifference} [object]
  * @property {{bytes: number, sha256: string} | null} [old]
  * @property {{bytes: number, sha256: string} | null} [new]
  */
@@ -22,6 +25,27 @@
 /** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
 /** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
 /** @typedef {{items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
+/** @typedef {{revision: number, count: number, replaced: number, keys: {from: WireKey, to: WireKey, replaces: boolean}[]}} Transferred */
+
+/** @typedef {{yaml: string, masked: boolean}} KubeObject */
+/** @typedef {{summary: string, hunks?: Hunk[], masked: boolean, truncated: boolean}} ObjectDifference */
+/** @typedef {{resource: string, namespace?: string | null, name: string}} ObjectId */
+/** @typedef {ObjectId & {key: WireKey, object: string, change: 'created' | 'changed' | 'deleted', diff: ObjectDifference}} ObjectChange */
+/** @typedef {ObjectChange & {revision: number, time: string | null, manager: string | null, user: string | null}} LogEntry */
+/** @typedef {{next: string | null, end: HistoryPage['end'], notes: string[]}} KubePage */
+/** @typedef {KubePage & {items: LogEntry[]}} KubeLog */
+/** @typedef {KubePage & {from: number, to: number, items: ObjectChange[]}} KubeComparison */
+/** @typedef {ObjectId & {action: string, object: string, reason?: string, diff?: ObjectDifference}} UndoneObject */
+/**
+ * @typedef {object} Undone
+ * @property {number} to
+ * @property {number} revision
+ * @property {number} count
+ * @property {{action: string, kind: string, count: number}[]} counts
+ * @property {UndoneObject[]} objects
+ * @property {string[]} warnings
+ * @property {{to: number, keep_deleting: boolean}} [undo]
+ */
 
 /**
  * @typedef {object} Member

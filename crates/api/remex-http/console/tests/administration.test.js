@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { rmSync, writeFileSync } from 'node:fs';
 import { after, before, test } from 'node:test';
 
+import { latency, spellSetting } from '../src/format.js';
 import { assertAccessible, click, launch, NARROW, openFor, sees, visit, WIDE } from './browser.js';
 import { Cluster, PROGRAM } from './cluster.js';
 import { addNormal, addUsers, VIEWS } from './data.js';
@@ -60,6 +61,18 @@ test('a role, a user and a token from the console work, and appear in the audit 
   await sees(page.locator('tbody'), /token\.create.*user\.add/);
 });
 
+test('times and sizes have the units that people use', () => {
+  assert.deepEqual([0.25, 999, 999.7, 5000].map((ms) => latency(ms).join(' ')), ['0.25 ms', '999 ms', '1 s', '5 s']);
+  assert.deepEqual(['2160h', '90m', '1500ms', '0s'].map(spellSetting), ['90 days', '1 hour 30 minutes', '1 second 500 milliseconds', '0s']);
+  assert.deepEqual(['1536KiB', '1025KiB', 'off'].map(spellSetting), ['1.5 MiB', '1025 KiB', 'off']);
+});
+
+test('a long text in a table does not break the words of other columns', async (t) => {
+  await cluster.text('PUT', `/v1/settings/history-age?prefix=${'long/'.repeat(100)}`, '1h');
+  const { page } = await openView(t, 'audit');
+  assert.equal(await page.getByText('anonymous', { exact: true }).first().evaluate((it) => it.getClientRects().length), 1);
+});
+
 test('a setting changes, and the snapshot is complete', async (t) => {
   const { page } = await openView(t, 'settings');
   await click(page, 'Change history-age');
@@ -68,7 +81,13 @@ test('a setting changes, and the snapshot is complete', async (t) => {
   await sees(page.getByRole('dialog').getByRole('alert'), 'not a valid value');
   await page.getByRole('textbox').fill('36h');
   await click(page, 'Save');
-  await sees(page.getByRole('row', { name: /^history-age/ }), '36h');
+  await sees(page.getByRole('row', { name: /^history-age/ }), '1 day 12 hours');
+  await sees(page.getByRole('row', { name: /^audit-age/ }), '90 days');
+  await click(page, 'Change audit-age');
+  await click(page, 'Save');
+  await sees(page.locator('.toast'), 'Changed audit-age');
+  await visit(page, 'audit?filter=audit-age');
+  await sees(page.locator('tbody'), '90 days');
 
   await visit(page, 'snapshot');
   const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download a snapshot')]);

@@ -72,7 +72,7 @@ export async function visit(page, view) {
     addEventListener('hashchange', () => resolve(), { once: true });
     location.hash = hash;
   }), `#/${view}`);
-  await page.waitForFunction(() => document.querySelector('h1') && !document.querySelector('.loading, .health.idle'));
+  await page.waitForFunction(() => document.querySelector('h1') && !document.querySelector('.loading, .health.idle, details[open] > :only-child'));
 }
 
 export function click(scope, name) {
@@ -87,6 +87,16 @@ export async function sees(locator, pattern) {
     return typeof pattern === 'string' ? text.includes(pattern) : pattern.test(text);
   };
   await until(pattern, has).catch(() => assert.fail(`${pattern} is not in: ${text.slice(0, 2000)}`));
+}
+
+/** Waits for a difference, and returns its changed lines with sign and number. Brackets enclose the marked parts. */
+export async function changedLines(scope) {
+  const lines = scope.locator('ins, del');
+  await lines.first().waitFor();
+  return lines.evaluateAll((all) => all.map((line) => {
+    const parts = [...line.lastChild.childNodes].map((it) => (it.localName === 'mark' ? `[${it.textContent}]` : it.textContent));
+    return `${line.localName === 'ins' ? '+' : '-'}${line.querySelector('[data-number]').dataset.number} ${parts.join('').trim()}`;
+  }));
 }
 
 /** Checks the page with all rules of axe-core, and checks that it does not scroll sideways. */

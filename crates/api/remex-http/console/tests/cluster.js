@@ -129,9 +129,10 @@ export class Cluster {
     return this.text('GET', `/v1/kv/${encodeURIComponent(key)}`);
   }
 
-  /** Writes through the API of etcd, which accepts any bytes. */
+  /** Writes through the API of etcd, which accepts any bytes. Returns the revision. */
   async putBytes(key, value) {
-    await this.call('POST', '/v3/kv/put', { key: Buffer.from(key).toString('base64'), value: Buffer.from(value).toString('base64') });
+    const { header } = await this.call('POST', '/v3/kv/put', { key: Buffer.from(key).toString('base64'), value: Buffer.from(value).toString('base64') });
+    return Number(header.revision);
   }
 
   async leader() {

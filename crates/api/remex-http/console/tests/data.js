@@ -4,13 +4,46 @@ export const PASSWORD = 'only an example';
 export const HTML = '<img src=x onerror=alert(1)><script>alert(2)</script>"\'&amp;';
 export const CONTROLS = '\x1b[31m\x07\u202etxt.exe';
 
-/** A Pod in the protobuf envelope of Kubernetes. */
-export const POD = Buffer.from('k8s\0\x0a\x09\x0a\x02v1\x12\x03Pod\x12\x12\x0a\x10\x0a\x05web-0\x1a\x07default\x1a\0\x22\0\xff', 'latin1');
+/** Encodes a protobuf message from its fields by number. An array is a repeated field. */
+function protobuf(fields) {
+  const varint = (number) => (number < 0x80 ? [number] : [(number & 0x7f) | 0x80, ...varint(number >> 7)]);
+  return Buffer.from(Object.entries(fields).flatMap(([number, values]) => [values].flat().flatMap((value) => {
+    if (typeof value === 'number') return [...varint(number << 3), ...varint(value)];
+    const bytes = typeof value === 'string' ? Buffer.from(value) : protobuf(value);
+    return [...varint((number << 3) | 2), ...varint(bytes.length), ...bytes];
+  })));
+}
+
+/** Returns the key and the value of an object, as an API server stores it. */
+function stored(version, kind, namespace, name, fields, uid = `${kind}-${namespace}-${name}`) {
+  const metadata = { 1: name, 3: namespace, 5: uid, 17: { 1: 'helm', 2: 'Update', 3: version } };
+  return [
+    ['/registry', `${kind.toLowerCase()}s`, namespace, name].filter(Boolean).join('/'),
+    Buffer.concat([Buffer.from('k8s\0'), protobuf({ 1: { 1: version, 2: kind }, 2: { 1: metadata, ...fields } })]),
+  ];
+}
+
+export const OBJECTS = {
+  namespace: (name) => stored('v1', 'Namespace', '', name, { 3: { 1: 'Active' } }),
+  secret: (namespace, password, uid) => stored('v1', 'Secret', namespace, 'database', { 2: { 1: 'password', 2: password }, 3: 'Opaque' }, uid),
+  deployment: (namespace, replicas, ready = 1) =>
+    stored('apps/v1', 'Deployment', namespace, 'web', { 2: { 1: replicas, 3: { 2: { 2: { 1: 'web', 2: 'shop:1.4.2' } } } }, 3: { 7: ready } }),
+};
+
+export const [, POD] = stored('v1', 'Pod', 'default', 'web-0', {});
+
+/** Adds a namespace with a Secret and a Deployment, and changes both. Returns the revision that scales the Deployment. */
+export async function addNamespace(cluster, name) {
+  const { namespace, secret, deployment } = OBJECTS;
+  for (const object of [namespace(name), secret(name, 'hunter2'), deployment(name, 2), secret(name, 'swordfish')]) await cluster.putBytes(...object);
+  return cluster.putBytes(...deployment(name, 3));
+}
 
 /** All views, for the normal data. */
 export const VIEWS = [
   'overview', 'keys', 'keys?prefix=shop/', 'keys?key=shop/config', 'keys?key=shop/config&edit', 'keys?prefix=shop/&new',
   'keys?key=/registry/pods/default/web-0', 'keys?q=replicas&values', 'history?prefix=shop/', 'history?key=shop/nginx.conf', 'live',
+  'kubernetes', 'kubernetes?namespace=shop&kind=deploy&name=web',
   'members', 'members?add', 'leases', 'leases?lock=jobs/reindex', 'users', 'audit', 'settings', 'snapshot',
 ];
 
@@ -33,6 +66,7 @@ export async function addNormal(cluster, token) {
   await cluster.call('POST', '/v1/batch', ['eu-west', 'us-east'].map((region) => ({ put: { key: `shop/regions/${region}`, value: { weight: 50 } } })));
   await cluster.put('flags/dark-checkout', { enabled: true, percent: 25 });
   await cluster.putBytes('/registry/pods/default/web-0', POD);
+  await addNamespace(cluster, 'shop');
   await cluster.put('shop/nginx.conf', nginx(8), token);
   await cluster.call('DELETE', '/v1/kv/shop/banner');
   await cluster.call('PUT', '/v1/kv/services/api/10.0.0.7?ttl=10m', { port: 8080 });
@@ -60,6 +94,7 @@ export async function addHostile(cluster) {
   await cluster.putBytes(odd, HTML + CONTROLS);
   await cluster.putBytes('bad/cut.json', '{"replicas": 3,');
   await cluster.putBytes('bad/envelope', Buffer.from('k8s\0\x0a\xff\xff\xff\xff\xff', 'latin1'));
+  await cluster.putBytes(...stored('v1', 'ConfigMap', 'bad', `${HTML.replaceAll('/', '')}${CONTROLS}`, { 2: { 1: HTML, 2: CONTROLS } }));
   await cluster.putBytes('bad/empty', '');
   await cluster.call('POST', `/v1/locks/${encodeURIComponent(HTML)}`, { ttl: '10m', value: HTML + CONTROLS });
   await cluster.text('PUT', `/v1/settings/history-age?prefix=${encodeURIComponent(HTML + CONTROLS)}`, '1h');
@@ -69,5 +104,6 @@ export async function addHostile(cluster) {
   return [
     'keys?prefix=bad/', `keys?key=${keyQuery}`, `keys?key=${oddQuery}`, `keys?q=${encodeURIComponent(HTML)}&values`,
     'history?prefix=bad/&from=1', `history?key=${keyQuery}`, `history?key=${oddQuery}`, 'leases', 'users', 'audit', 'settings',
+    'kubernetes?namespace=bad&from=1',
   ];
 }

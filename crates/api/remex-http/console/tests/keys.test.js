@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { after, before, test } from 'node:test';
 
-import { assertAccessible, click, launch, openFor, sees, visit } from './browser.js';
+import { assertAccessible, changedLines, click, launch, openFor, sees, visit } from './browser.js';
 import { Cluster, PROGRAM, until } from './cluster.js';
 import { addHuge, addNormal, POD } from './data.js';
 
@@ -34,6 +34,47 @@ test('the tree works by keyboard, and the back button returns to each view', asy
   await page.goBack();
   await page.goBack();
   await sees(page.locator('.value'), '"replicas": 30');
+});
+
+test('the page opens on folders, and a long name stays on one line', async (t) => {
+  for (const name of ['a', 'long-name-'.repeat(20)]) await cluster.put(`names/${name}`, '1');
+  const { page } = await openView(t, 'keys');
+  const names = page.locator('.detail tbody a');
+  await sees(names, /^\/registry\/\n(.*\/\n)*shop\//);
+  await visit(page, 'keys?prefix=names/');
+  const [short, long] = await names.evaluateAll((all) => all.map((it) => it.offsetHeight));
+  assert.equal(long, short);
+});
+
+test('a key is copied and a prefix is moved, but only as the preview showed', async (t) => {
+  for (const key of ['from/a', 'from/b']) await cluster.put(key, key);
+  const { page } = await openView(t, 'keys?key=from/a');
+  const dialog = page.getByRole('dialog');
+  const preview = async (action, target) => {
+    await click(page, 'Copy or move');
+    await dialog.getByLabel('Action').selectOption(action);
+    await dialog.getByRole('textbox').fill(target);
+    await click(dialog, 'Preview');
+  };
+  await preview('Copy', 'to/b');
+  await click(dialog, 'Copy 1 key');
+  await sees(page.locator('.breadcrumbs'), 'to/b');
+
+  await visit(page, 'keys?prefix=from/');
+  await preview('Move', 'to/');
+  await sees(dialog, /replaces 1 existing key.*from\/bto\/b exists/);
+  await assertAccessible(page);
+  await cluster.put('from/c', 'meanwhile');
+  await click(dialog, 'Move 2 keys');
+  await dialog.getByRole('alert').waitFor();
+  assert.equal(await cluster.get('to/b'), 'from/a');
+
+  await click(dialog, 'Cancel');
+  await preview('Move', 'to/');
+  await click(dialog, 'Move 3 keys');
+  await sees(page.locator('.breadcrumbs'), 'to/');
+  assert.equal(await cluster.get('to/b'), 'from/b');
+  assert.equal((await cluster.call('GET', '/v1/kv?prefix=from/')).count, 0);
 });
 
 test('a large folder reads one page, and search finds keys and values', async (t) => {
@@ -88,7 +129,7 @@ test('a conflicting save shows both changes, and the text survives a reload', as
   await cluster.put('edit/shared', { mine: 1, theirs: 333 });
   await page.reload();
   await click(page, 'Save');
-  await sees(page.locator('.difference'), /\/theirs−1\+333\n\/mine−1\+222/);
+  await sees(page.locator('.difference'), /"theirs": 1 +"theirs": 333.*\n.*"mine": 1, +"mine": 222/);
   assert.equal(await value.inputValue(), '{"mine": 222, "theirs": 1}');
   assert.equal(await cluster.get('edit/shared'), '{"mine":1,"theirs":333}');
   await assertAccessible(page);
@@ -112,26 +153,29 @@ test('a key can be created and deleted', async (t) => {
   await page.locator('main:focus').waitFor();
 });
 
-test('a Kubernetes object shows its kind and size, and downloads exactly', async (t) => {
+test('a Kubernetes object shows its kind, size and YAML, and downloads exactly', async (t) => {
   const { page } = await openView(t, 'keys?key=/registry/pods/default/web-0');
   await sees(page.locator('.detail'), `Kubernetes: Pod v1Binary${POD.length}\u00a0B`);
+  await sees(page.locator('.value.yaml'), '  name: web-0');
   const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download')]);
   assert.deepEqual(readFileSync(await download.path()), POD);
 });
 
 test('history compares any two revisions, and a revert applies only what its preview showed', async (t) => {
   const first = await cluster.put('undo/a', { n: 1 });
+  const unrelated = await cluster.put('unrelated', '1');
   await cluster.put('undo/a', { n: 2 });
   await cluster.put('undo/b', 'new');
   const { page } = await openView(t, 'history?prefix=undo/');
   await sees(page.locator('.timeline'), '/n: 1 → 2');
-  await page.getByLabel('From').fill(`${first}`);
+  await page.getByLabel('From').fill(`${unrelated}`);
   await click(page, 'Compare');
-  await sees(page.locator('.difference'), /undo\/achanged\/n−1\+2\nundo\/badded/);
+  await sees(page.locator('.difference'), /undo\/achanged.*\nundo\/badded/);
+  assert.deepEqual(await changedLines(page), ['-2 "n": [1]', '+2 "n": [2]', '+1 new']);
 
   const dialog = page.getByRole('dialog');
-  await click(page, `Revert to ${first}`);
-  await sees(dialog, /undo\/achanged\/n−2\+1undo\/bremoved/);
+  await click(page, `Revert undo/ to revision ${first}`);
+  assert.deepEqual(await changedLines(dialog), ['-2 "n": [2]', '+2 "n": [1]', '-1 new']);
   await assertAccessible(page);
   await cluster.put('undo/c', 'meanwhile');
   await click(dialog, 'Revert 2 keys');
@@ -139,10 +183,47 @@ test('history compares any two revisions, and a revert applies only what its pre
   assert.equal(await cluster.get('undo/a'), '{"n":2}');
 
   await click(dialog, 'Cancel');
-  await click(page, `Revert to ${first}`);
+  await click(page, `Revert undo/ to revision ${first}`);
   await click(dialog, 'Revert 3 keys');
-  await sees(page.locator('.timeline li:first-child'), `Revision ${first + 4}`);
+  await sees(page.locator('.timeline details:first-child summary'), `Revision ${first + 5}`);
   assert.deepEqual((await cluster.call('GET', '/v1/kv?prefix=undo/')).items.map((it) => [it.key, it.value]), [['undo/a', { n: 1 }]]);
+});
+
+test('a difference has the full width, line numbers, marks and the colors of YAML', async (t) => {
+  const yaml = (...lines) => [...Array.from({ length: 9 }, (_, index) => `field${index}: true`), ...lines, 'script: |', '  echo: 1', ''].join('\n');
+  await cluster.put('marks/values', yaml('image: shop:1.4.2 # in eu-west', 'size: 😀'));
+  await cluster.put('marks/values', yaml('paused: true', 'image: shop:1.5.0 # in us-west', 'size: 😁'));
+  const { page } = await openView(t, 'history?key=marks/values');
+  assert.deepEqual(await changedLines(page), [
+    '-10 image: shop:1.[4.2] # in [eu]-west', '-11 size: [😀]',
+    '+10 paused: true', '+11 image: shop:1.[5.0] # in [us]-west', '+12 size: [😁]',
+  ]);
+  await sees(page.locator('.skipped'), '6 unchanged lines');
+  await sees(page.locator('.syntax-name'), /paused\nimage\nsize\nscript$/);
+  const [difference, main] = await Promise.all(['.difference', 'main'].map((it) => page.locator(it).boundingBox()));
+  assert.ok(difference.width > 0.95 * main.width);
+});
+
+test('a long difference is cut until the user asks, and JSON with too many lines shows its paths', async (t) => {
+  await cluster.put('long/text', 'line\n'.repeat(130));
+  for (const size of [1, 2]) await cluster.put('long/json', { list: Array(11_000).fill(size) });
+  const { page } = await openView(t, 'history?key=long/text');
+  await click(page, 'Show 30 more lines');
+  assert.equal((await changedLines(page)).at(-1), '+130 line');
+  await visit(page, 'history?key=long/json');
+  await sees(page.locator('.remark'), /^\/list\/0\n[^]*too long/);
+});
+
+test('the history of all keys has no main action, and reverts one key of an entry', async (t) => {
+  await cluster.put('single/a', 'old');
+  const { revision } = await cluster.call('POST', '/v1/batch', ['a', 'b'].map((name) => ({ put: { key: `single/${name}`, value: 1 } })));
+  const { page } = await openView(t, 'history');
+  await page.getByRole('button', { name: `Revert all keys to before revision ${revision}` }).waitFor();
+  assert.equal(await page.locator('main :is(.primary, .danger)').count(), 0);
+  await click(page, `Revert this key to before revision ${revision}`);
+  await click(page.getByRole('dialog'), 'Revert 1 key');
+  await sees(page.locator('.toast'), 'Reverted');
+  assert.deepEqual([await cluster.get('single/a'), await cluster.get('single/b')], ['old', '1']);
 });
 
 test('a revert above the limits shows a command that does it in steps', async (t) => {
@@ -151,7 +232,7 @@ test('a revert above the limits shows a command that does it in steps', async (t
     await cluster.call('POST', '/v1/batch', Array.from({ length: 600 }, (_, index) => ({ put: { key: `it's many/${batch}/${index}`, value: 0 } })));
   }
   const { page } = await openView(t, `history?prefix=it's%20many/&from=${first}`);
-  await click(page, `Revert to ${first}`);
+  await click(page, `Revert it's many/ to revision ${first}`);
   const command = await page.getByRole('dialog').locator('.command code').textContent();
   execSync(`${command} --yes`, { stdio: 'pipe', env: { ...process.env, PATH: `${dirname(PROGRAM)}:${process.env.PATH}` } });
   assert.equal((await cluster.call('GET', "/v1/kv?prefix=it's%20many/")).count, 1);

@@ -30,6 +30,9 @@ test('a killed leader shows as an election, and a lost quorum names the members 
   await sees(page.locator('.node.leader'), new RegExp(followers.map((it) => it.name).join('|')));
   await sees(page.locator('.happenings'), /won the election of term \d+/);
   await sees(page.locator('.banner'), 'Needs attention');
+  await sees(page.locator('.banner'), `${leader.name} is down`);
+  assert.equal(await page.locator('.banner, .notice').count(), 1);
+  assert.doesNotMatch(await page.locator('.banner').textContent(), /cannot lose another voter/);
 
   await cluster.kill(followers[1].process);
   await sees(page.locator('.banner'), 'No quorum');
@@ -40,7 +43,7 @@ test('a killed leader shows as an election, and a lost quorum names the members 
     const report = await cluster.call('GET', '/v1/doctor');
     return report.findings.some((it) => it.severity === 'critical') && report;
   });
-  await sees(page.locator('.notice .command'), `${findings.find((it) => it.severity === 'critical').fix} -e ${followers[0].url}`);
+  await sees(page.locator('.banner .command'), `${findings.find((it) => it.severity === 'critical').fix} -e ${followers[0].url}`);
   await assertAccessible(page);
   await click(page, 'Keys');
   await click(page, `Read what ${followers[0].name} has`);
@@ -68,8 +71,9 @@ test('charts show requests from before the page opened, and a dead node links to
   await cluster.kill(followers[1].process);
   await sees(page.locator('.connection'), `${followers[1].name} does not respond`);
   assert.equal(await page.locator('.connection').getByRole('link', { name: followers[0].name }).getAttribute('href'), `${followers[0].url}/console/`);
+  assert.equal(await page.locator('.banner:visible, .notice').count(), 1);
   cluster.startNode(followers[1]);
-  await sees(page.locator('.banner'), /lose 1 more/);
+  await sees(page.locator('.banner:visible'), /lose 1 more/);
   assert.equal(await page.locator('.connection').textContent(), '');
 });
 

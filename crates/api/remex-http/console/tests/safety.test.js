@@ -56,7 +56,7 @@ test('a user logs in, and sees only what the permissions allow', async (t) => {
   await sees(page.getByRole('alert'), /password/i);
   await assertAccessible(page);
   await logIn(page);
-  await sees(page.locator('.detail'), 'shop/config');
+  await sees(page.locator('.detail tbody a'), /^flags\/\nshop\/$/);
   assert.deepEqual(await page.locator('.tree a').allTextContents(), ['flags/', 'shop/']);
   assert.doesNotMatch(await page.locator('body').textContent(), /registry|services|Audit log|Backups/);
 
@@ -144,7 +144,8 @@ test('behind nginx, the console writes exactly the key that it shows', async (t)
   }
   await click(page, 'Delete');
   await page.getByRole('dialog').getByRole('button', { name: 'Delete' }).click();
-  await until('the delete', async () => await count() === before + 2);
+  await sees(page.locator('.detail'), 'This key does not exist');
+  assert.equal(await count(), before + 2);
   await open.call('POST', '/v1/locks/%2Fjobs', { value: 'worker-9', ttl: '10m' });
   await visit(page, 'leases?lock=/jobs');
   await sees(page.locator('main'), 'worker-9');

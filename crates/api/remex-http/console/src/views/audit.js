@@ -3,7 +3,7 @@
 import { send } from '../api.js';
 import { display, fromText, fromWire, toText } from '../bytes.js';
 import { append, fill, h } from '../dom.js';
-import { time } from '../format.js';
+import { spellSetting, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
 import { badge, card, empty, heading, loading, pager, prose, row, table } from '../ui.js';
@@ -64,11 +64,12 @@ async function readBefore(end, signal) {
  */
 function showRecord(record) {
   const key = record.key === undefined ? null : fromWire(record.key);
+  const detail = record.detail?.replace(/(?<=^set [\w-]+ to )\S+/, spellSetting);
   return row(COLUMNS, [
     time(record.time),
     record.user ?? h('span', { class: 'muted' }, record.credential),
     badge(record.action),
-    [record.detail && prose(record.detail), key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
+    [detail && prose(detail), key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
       record.value !== undefined && h('code', { class: 'preview' }, preview(record))],
     h('code', { class: 'muted nowrap' }, record.address ?? '–'),
   ]);

@@ -1,14 +1,14 @@
 // The live list of changes. It keeps only the newest ones and draws a few times per second, whatever the rate of writes.
 
 import { follow, hasStatus, repeat } from '../api.js';
-import { display, encodeQuery, fromText, fromWire, toText } from '../bytes.js';
+import { encodeQuery, fromText, fromWire, toText } from '../bytes.js';
 import { TONES } from '../difference.js';
 import { fill, h, refresh } from '../dom.js';
 import { count, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
 import { permitted, readable } from '../session.js';
-import { badge, button, card, empty, heading, problem, row, table } from '../ui.js';
+import { badge, button, card, empty, heading, keyLink, problem, row, table } from '../ui.js';
 import { preview } from '../value.js';
 
 /** @import {View} from '../route.js' */
@@ -30,7 +30,7 @@ function showEntry({ type, key: wireKey, revision, time: when, value }) {
     h('a', { href: link('history', { key, from: revision - 1, to: revision }) }, revision),
     time(when),
     badge(type, TONES[type]),
-    h('a', { class: 'key', href: link('keys', { key }) }, display(key)),
+    keyLink(key),
     h('code', { class: 'preview' }, value),
   ]);
 }

@@ -2,7 +2,7 @@
 
 import { WINDOW_MS } from '../cluster.js';
 import { h, refresh, svg } from '../dom.js';
-import { duration, short } from '../format.js';
+import { duration } from '../format.js';
 
 /** @import {Figure, Sample} from '../wire.js' */
 
@@ -23,11 +23,11 @@ function roundUp(number) {
 
 /**
  * @param {string} title
- * @param {string} unit
+ * @param {(figure: number) => [string, string]} format returns the number and its unit
  * @param {[Figure, string][]} series each figure with its name
  * @returns {{element: HTMLElement, draw: (samples: Sample[]) => void}}
  */
-export function chart(title, unit, series) {
+export function chart(title, format, series) {
   const plot = svg('svg', { viewBox: `0 0 ${WIDTH} ${HEIGHT}`, preserveAspectRatio: 'none', role: 'img', 'aria-label': `${title} over time` });
   const [legend, top, axis] = [h('div', { class: 'legend' }), h('span', { class: 'muted' }), h('div', { class: 'axis muted' })];
   const element = h('section', { class: 'card chart' }, h('div', { class: 'card-head' }, h('h2', {}, title)), legend, top, plot, axis);
@@ -61,10 +61,10 @@ export function chart(title, unit, series) {
       // A second without requests has no latency, so the legend keeps a recent one.
       const value = shown.findLast((it) => typeof it[figure] === 'number' && pointed && it.time_ms <= pointed.time_ms
         && it.time_ms > pointed.time_ms - 2 * GAP_MS)?.[figure];
-      return h('div', { class: `series-${index}` },
-        h('strong', {}, typeof value === 'number' ? [short(value), h('small', {}, unit)] : '–'), h('span', {}, name));
+      const [number, unit] = typeof value === 'number' ? format(value) : ['–', ''];
+      return h('div', { class: `series-${index}` }, h('strong', {}, number, h('small', {}, unit)), h('span', {}, name));
     }));
-    refresh(top, `${short(max)} ${unit}`);
+    refresh(top, format(max).join(' '));
     refresh(axis, h('span', {}, `${duration(spanMs)} ago`),
       h('span', {}, pointer !== null && pointed ? new Date(pointed.time_ms).toTimeString().slice(0, 8) : 'now'));
   };

@@ -105,17 +105,17 @@ export function announce(key, message) {
  */
 function showConflict(key, base, theirs, text) {
   const differences = (/** @type {Comparison} */ { items }) =>
-    (items.length > 0 ? items.map((it) => showDifference(it, false)) : h('p', { class: 'muted' }, 'No difference'));
+    (items.length > 0 ? items.map((it) => showDifference(it, { hasKey: false })) : h('p', { class: 'muted' }, 'No difference'));
   const side = (/** @type {string} */ title, /** @type {() => Promise<Child>} */ load) => h('div', { class: 'stack' }, h('h3', {}, title), loading(load));
   // Without the common revision, the values themselves are shown.
   const compare = (/** @type {() => Promise<Comparison>} */ request, /** @type {Child} */ value) =>
     (base ? request().then(differences, () => value) : Promise.resolve(value));
   return h('div', { class: 'columns' },
     side('Their change', async () => (theirs
-      ? compare(() => get('/v1/diff', { key, from: base, to: theirs.revision }), showValue(valueOf(theirs)))
+      ? compare(() => get('/v1/diff', { key, from: base, to: theirs.revision, lines: true }), showValue(valueOf(theirs), key))
       : h('p', {}, 'The key was deleted.'))),
     side('Your change', () => compare(
-      () => call('POST', '/v1/diff', { json: { key: toWire(key), from: base, text } }), showValue({ kind: 'text', text }))));
+      () => call('POST', '/v1/diff', { query: { lines: true }, json: { key: toWire(key), from: base, text } }), showValue({ kind: 'text', text }, key))));
 }
 
 /**

@@ -1,19 +1,21 @@
 // One key: its value and metadata, with the actions on it.
 
-import { call } from '../api.js';
+import { call, get } from '../api.js';
 import { display, encode, toText } from '../bytes.js';
 import { fill, h } from '../dom.js';
 import { time } from '../format.js';
 import { ask } from '../forms.js';
 import { link } from '../route.js';
 import { may } from '../session.js';
-import { button, card, copy, empty, loading, notice, saveFile, toast } from '../ui.js';
-import { bytesOf, describe, showValue, valueOf } from '../value.js';
+import { button, card, copy, empty, loading, notice, saveFile, toast, withSecrets } from '../ui.js';
+import { bytesOf, describe, kubernetesKind, showText, showValue, valueOf } from '../value.js';
 import { announce, editor, hasDraft, isWritable, KEY_PATH, readKey } from './editor.js';
+import { transferButton } from './transfer.js';
 
 /** @import {Bytes} from '../bytes.js' */
 /** @import {Child} from '../dom.js' */
-/** @import {Item} from '../wire.js' */
+/** @import {Value} from '../value.js' */
+/** @import {Item, KubeObject} from '../wire.js' */
 
 /**
  * Returns a key or a prefix with a link for each of its folders.
@@ -24,7 +26,7 @@ export function breadcrumbs(path) {
   const parts = path.match(/[^/]*\/|[^/]+/g) ?? [];
   const all = path ? h('a', { href: link('keys') }, 'All keys') : 'All keys';
   return h('span', { class: 'breadcrumbs' }, all, path && h('span', { class: 'key' }, parts.map((part, index) =>
-    (index === parts.length - 1 ? display(part) : h('a', { href: link('keys', { prefix: parts.slice(0, index + 1).join('') }) }, display(part))))));
+    (index === parts.length - 1 ? display(part) : [h('a', { href: link('keys', { prefix: parts.slice(0, index + 1).join('') }) }, display(part)), h('wbr')]))));
 }
 
 /**
@@ -56,6 +58,24 @@ function showMetadata({ revision, create_revision: created, version, time: chang
 }
 
 /**
+ * Shows an object of Kubernetes as YAML, and any other value as it is stored.
+ * @param {Bytes} key
+ * @param {Value} value
+ * @param {AbortSignal} signal
+ * @returns {Promise<HTMLElement>}
+ */
+async function showContent(key, value, signal) {
+  const frame = (/** @type {Child} */ content, /** @type {Child} */ actions) =>
+    h('div', { class: 'stack' }, h('div', { class: 'heading' }, h('div', { class: 'actions' }, describe(value)), h('div', { class: 'actions' }, actions)), content);
+  const copier = (/** @type {string} */ text) => button('Copy the text', () => copy(text).then(() => toast('Copied.')), { class: 'small' });
+  const read = async (/** @type {boolean} */ showsSecrets) =>
+    /** @type {{items: KubeObject[]}} */ (await get('/v1/kube/objects', { key, show_secrets: showsSecrets }, signal)).items[0];
+  const object = kubernetesKind(value) && await read(false);
+  if (!object) return frame(showValue(value, key), value.kind !== 'binary' && copier(value.text));
+  return withSecrets(object, object.masked, () => read(true), ({ yaml }, toggle) => frame(showText(yaml, 'yaml'), [toggle, copier(yaml)]));
+}
+
+/**
  * @param {Bytes} key
  * @param {boolean} isEditing
  * @param {AbortSignal} signal
@@ -75,15 +95,14 @@ export function showKey(key, isEditing, signal) {
 
     const fileName = (toText(key) ?? encode(key)).split('/').findLast(Boolean) ?? 'value';
     actions.append(...[
-      value.kind !== 'binary' && button('Copy', () => copy(value.text).then(() => toast('Copied.'))),
       button('Download', () => saveFile(new Blob([bytesOf(value)], { type: 'application/octet-stream' }), fileName)),
+      transferButton({ key }),
       mayWrite && button('Delete', () => askToDelete(key, item)),
       mayWrite && value.kind !== 'binary' && editLink('Edit'),
     ].filter((it) => it !== false));
     return [
       draft,
-      h('div', { class: 'actions' }, describe(value)),
-      showValue(value),
+      await showContent(key, value, signal),
       showMetadata(item),
       !isWritable(key) && h('p', { class: 'muted' }, 'The console cannot edit a key with this name. Use an etcd client, or revert it in its history.'),
     ];

@@ -1,21 +1,23 @@
 // The browser for keys: the tree on one side, and a folder, a search or a key on the other.
 
 import { ENDPOINT, get, getPage } from '../api.js';
-import { display, fromText, fromWire, toText } from '../bytes.js';
-import { append, fill, h } from '../dom.js';
+import { display, fromText, fromWire, toText, toWire } from '../bytes.js';
+import { append, fill, h, icon } from '../dom.js';
 import { count, quote, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link, subjectOf } from '../route.js';
 import { may, permitted } from '../session.js';
-import { card, command, empty, heading, loading, pager, reveal, row, table } from '../ui.js';
+import { card, command, empty, heading, loading, nameLink, pager, reveal, row, table } from '../ui.js';
 import { preview } from '../value.js';
 import { editor } from './editor.js';
 import { breadcrumbs, showKey } from './key.js';
-import { tree } from './tree.js';
+import { transferButton } from './transfer.js';
+import { nameOf, readFolder, tree } from './tree.js';
 
-/** @import {Bytes} from '../bytes.js' */
+/** @import {Bytes, Query} from '../bytes.js' */
 /** @import {Child} from '../dom.js' */
 /** @import {Params, View} from '../route.js' */
+/** @import {Subject} from '../session.js' */
 /** @import {Item, Listing} from '../wire.js' */
 
 const PAGE = 50;
@@ -72,26 +74,58 @@ function searchForm(params) {
 }
 
 /**
- * Lists the keys of several ranges, one range after the other.
+ * @param {Item} item
+ * @param {Bytes} searched
+ * @returns {Child}
+ */
+function showPreview(item, searched) {
+  const match = item.object?.match;
+  return match ? [match.before.trimStart().replace(/^.+(.{14})$/su, '…$1'), h('mark', {}, match.text), match.after] : preview(item, toText(searched) ?? '');
+}
+
+/**
+ * Reads a page of a range that the user may read. Without a search, a range that is a whole prefix has folders.
+ * @param {Bytes} prefix of the listing
+ * @param {{start: Bytes, end: Bytes | null}} range
+ * @param {Query} query
+ * @param {AbortSignal} signal
+ * @returns {Promise<Pick<Listing, 'items' | 'prefixes' | 'next'>>}
+ */
+async function readRange(prefix, range, query, signal) {
+  const read = (/** @type {Query} */ part) =>
+    /** @type {Promise<Listing>} */ (getPage('/v1/kv', { ...part, ...query, count: 'false', limit: PAGE }, signal));
+  const folder = { prefix: range.start };
+  if (query.q || !may('read', folder) || permitted('read', folder)[0]?.end !== range.end) return read(range);
+  return range.start === prefix ? read({ prefix, delimiter: '/' }) : { items: [], prefixes: [toWire(range.start)], next: null };
+}
+
+/**
+ * @param {AbortSignal} signal
+ * @returns {Promise<Subject>} the folder `/`, or its only entry if that is a folder, such as `/registry/`
+ */
+async function skipSlash(signal) {
+  const { entries: [first, second], next } = await readFolder('/', null, signal);
+  return first && 'prefix' in first && !second && !next ? first : { prefix: '/' };
+}
+
+/**
+ * Lists the folders and keys of a prefix, or the keys that a search finds in it.
  * @param {Bytes} prefix
- * @param {import('../bytes.js').Query} filter
+ * @param {{q?: Bytes, values?: boolean}} search
  * @param {AbortSignal} signal
  * @returns {Promise<Child | null>} null if there are no keys
  */
-async function listKeys(prefix, filter, signal) {
+async function listKeys(prefix, search, signal) {
   const [ranges, element] = [permitted('read', { prefix }), table(COLUMNS)];
-  const showItem = (/** @type {Item} */ item) => {
-    const key = fromWire(item.key);
-    return row(COLUMNS, [
-      h('a', { class: 'key', href: link('keys', { key }) }, display(key.slice(prefix.length) || key)),
-      h('code', { class: 'preview' }, preview(item, toText(String(filter.q ?? '')) ?? '')),
-      time(item.time),
-    ]);
-  };
+  const showName = (/** @type {Subject} */ subject) => h('span', { class: 'named' }, icon('key' in subject ? 'file' : 'folder'),
+    nameLink(display(nameOf(subject).slice(prefix.length) || nameOf(subject)), link('keys', subject)));
+  const showItem = (/** @type {Item} */ item) =>
+    row(COLUMNS, [showName({ key: fromWire(item.key) }), h('code', { class: 'preview' }, showPreview(item, search.q ?? '')), time(item.time)]);
   const more = await pager('Show more', async (cursor) => {
     for (let range; (range = ranges[0]); cursor = null) {
-      const page = /** @type {Listing} */ (await getPage('/v1/kv', { ...range, ...filter, count: 'false', limit: PAGE, cursor: cursor || null }, signal));
-      append(element.tBodies[0] ?? element, page.items.map(showItem));
+      const page = await readRange(prefix, range, { ...search, cursor }, signal);
+      const folders = await Promise.all((page.prefixes ?? []).map((it) => (it === '/' ? skipSlash(signal) : { prefix: fromWire(it) })));
+      append(element.tBodies[0] ?? element, folders.map((it) => row(COLUMNS, [showName(it), null, null])), page.items.map(showItem));
       if (page.next) return page.next;
       ranges.shift();
     }
@@ -130,5 +164,6 @@ function showFolder(prefix, signal) {
   return card(breadcrumbs(prefix), loading(async () => await listKeys(prefix, {}, signal) ?? nothing()),
     total,
     may('read', { prefix }) && h('a', { class: 'button', href: link('history', { prefix }) }, 'History'),
+    prefix && transferButton({ prefix }),
     permitted('write', { prefix }).length > 0 && h('a', { class: 'button primary', href: link('keys', { prefix, new: true }) }, 'New key'));
 }

@@ -3,9 +3,9 @@
 import { display, fromWire } from '../bytes.js';
 import { forThisNode, health, live, subscribe } from '../cluster.js';
 import { fill, h, icon, refresh, set } from '../dom.js';
-import { count, duration, short, size, time } from '../format.js';
+import { count, duration, latency, short, size, time } from '../format.js';
 import { link } from '../route.js';
-import { badge, card, command, heading, notice, prose, sentence, table } from '../ui.js';
+import { badge, card, command, heading, prose, sentence, table } from '../ui.js';
 import { chart } from './chart.js';
 import { picture, STATE_TONES } from './picture.js';
 
@@ -15,17 +15,18 @@ import { picture, STATE_TONES } from './picture.js';
 
 /** @type {View} */
 export function overview(main, _params, signal) {
-  const [banner, findings] = [h('div', { role: 'status' }), h('div', { class: 'stack' })];
+  const [state, findings] = [h('div', { role: 'status' }), h('div')];
+  const banner = h('div', {}, state, findings);
   const [subtitle, nodes, prefixes, happenings] = [h('span'), h('div', { class: 'compact' }), h('div'), h('div')];
   const cluster = picture();
   const charts = [
-    chart('Requests', '/s', [['writes', 'writes'], ['reads', 'reads'], ['errors', 'errors']]),
-    chart('Write latency', 'ms', [['write_p99_ms', 'p99'], ['write_p50_ms', 'median']]),
-    chart('Read latency', 'ms', [['read_p99_ms', 'p99'], ['read_p50_ms', 'median']]),
-    chart('Disk sync', 'ms', [['sync_p99_ms', 'p99']]),
+    chart('Requests', (rate) => [short(rate), '/s'], [['writes', 'writes'], ['reads', 'reads'], ['errors', 'errors']]),
+    chart('Write latency', latency, [['write_p99_ms', 'p99'], ['write_p50_ms', 'median']]),
+    chart('Read latency', latency, [['read_p99_ms', 'p99'], ['read_p50_ms', 'median']]),
+    chart('Disk sync', latency, [['sync_p99_ms', 'p99']]),
   ];
   const page = h('div', { class: 'stack overview' },
-    banner, findings,
+    banner,
     h('div', { class: 'columns cluster' }, card('Replication', cluster.element), h('div', { class: 'stack' }, card('Nodes', nodes), card('Events', happenings))),
     h('div', { class: 'charts' }, charts.map((it) => it.element)),
     card('Busiest prefixes', prefixes));
@@ -33,10 +34,13 @@ export function overview(main, _params, signal) {
 
   subscribe(signal, () => {
     const { tone, text } = health();
-    const margin = live.isLost ? 'This is the last state that the node has reported.' : live.cluster && sentence(live.cluster.summary);
-    refresh(set(banner, { class: `banner ${tone}` }), icon(tone === 'good' ? 'check' : 'alert'), h('strong', {}, text), h('span', {}, margin));
+    // The frame has the banner for a lost connection.
+    set(banner, { class: `banner ${tone}`, hidden: live.isLost });
+    refresh(state, icon(tone === 'good' ? 'check' : 'alert'), h('strong', {}, text), h('span', {}, live.cluster && sentence(live.cluster.summary)));
     page.classList.toggle('stale', live.isLost);
-    refresh(findings, live.findings?.map(showFinding));
+    // The summary states the margin, and the finding about a dead member has the same fix.
+    const isMemberDown = live.findings?.some((it) => it.code === 'unreachable');
+    refresh(findings, live.findings?.filter((it) => !isMemberDown || it.code !== 'no_margin').map(showFinding));
     charts.forEach((it) => it.draw(live.samples));
     refresh(prefixes, busiestPrefixes());
     refresh(happenings, live.happenings.length === 0 ? h('p', { class: 'muted' }, 'No election and no failure since this page was opened.')
@@ -54,7 +58,7 @@ export function overview(main, _params, signal) {
  */
 function showFinding({ severity, title, detail, fix }) {
   const needsEndpoint = /^remex (auth|backup|cluster|health|settings) /.test(fix) && !fix.startsWith('remex health --wait -e ');
-  return notice(severity === 'critical' ? 'bad' : 'warn', h('p', {}, h('strong', {}, title)), h('p', {}, prose(detail)),
+  return h('div', { class: 'finding' }, h('p', {}, h('strong', {}, title), ' ', severity === 'critical' && badge(severity, 'bad')), h('p', {}, prose(detail)),
     command(needsEndpoint ? forThisNode(fix) : fix));
 }
 

@@ -3,6 +3,7 @@
 import { call, get } from '../api.js';
 import { fromText } from '../bytes.js';
 import { fill, h } from '../dom.js';
+import { spellSetting } from '../format.js';
 import { ask, field, input, select } from '../forms.js';
 import { redraw } from '../route.js';
 import { isRoot, may } from '../session.js';
@@ -11,6 +12,9 @@ import { button, card, empty, heading, loading, prose, table, toast } from '../u
 /** @import {Child} from '../dom.js' */
 /** @import {View} from '../route.js' */
 /** @import {SettingDefinition, Settings} from '../wire.js' */
+
+/** @type {(value: string | number | null | undefined) => string | number | null | undefined} */
+const spell = (value) => (typeof value === 'string' ? spellSetting(value) : value);
 
 /**
  * @param {string} name
@@ -42,11 +46,11 @@ function actions({ name, description, default: standard }, prefix, value) {
   if (name.startsWith('audit-') ? !isRoot() : !may('admin', { prefix: fromText(prefix) })) return null;
   const title = prefix ? `${name} for ${prefix}` : name;
   const edit = () => {
-    const text = input({ value: value ?? standard, required: true });
+    const text = input({ value: spell(value ?? standard), required: true });
     ask(`Change ${title}`, { body: [field('Value', text, description + caution(name))], label: 'Save', action: () => store(name, prefix, text.value) });
   };
   const reset = () => ask(`Reset ${title}?`, {
-    body: [h('p', {}, prefix ? 'The value for all keys then applies.' : `The default is ${standard ?? 'no limit'}.`, caution(name))],
+    body: [h('p', {}, prefix ? 'The value for all keys then applies.' : `The default is ${spell(standard) ?? 'no limit'}.`, caution(name))],
     label: 'Reset',
     tone: 'danger',
     action: () => store(name, prefix, null),
@@ -78,11 +82,11 @@ export function settings(main, _params, signal) {
   fill(main, heading('Settings', 'A change applies to all nodes at once, without a restart'), loading(async () => {
     const { settings: values, prefixes, definitions } = /** @type {Settings} */ (await get('/v1/settings', { describe: true }, signal));
     const forPrefixes = Object.entries(prefixes).flatMap(([prefix, own]) => definitions.filter((it) => it.name in own).map((it) =>
-      [h('span', { class: 'key' }, prefix), h('code', {}, it.name), h('strong', {}, own[it.name]), actions(it, prefix, own[it.name])]));
+      [h('span', { class: 'key' }, prefix), h('code', {}, it.name), h('strong', {}, spell(own[it.name])), actions(it, prefix, own[it.name])]));
     return [
       card('For all keys', table(['Setting', 'Value', 'Meaning', ''], definitions.map((it) => [
         h('code', { class: 'nowrap' }, it.name),
-        h('strong', { class: 'nowrap' }, values[it.name] ?? it.default ?? 'no limit'),
+        h('strong', { class: 'nowrap' }, spell(values[it.name] ?? it.default) ?? 'no limit'),
         h('span', { class: 'muted' }, prose(it.description)),
         actions(it, '', values[it.name]),
       ]))),

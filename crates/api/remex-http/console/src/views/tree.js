@@ -2,7 +2,7 @@
 
 import { getPage } from '../api.js';
 import { display, fromWire } from '../bytes.js';
-import { append, fill, h, icon, set } from '../dom.js';
+import { append, fill, h, icon, set, visible } from '../dom.js';
 import { link } from '../route.js';
 import { readable } from '../session.js';
 import { button, loading, pager } from '../ui.js';
@@ -31,7 +31,7 @@ export function nameOf(subject) {
  * @param {AbortSignal} signal
  * @returns {Promise<{entries: Subject[], next: string | null}>}
  */
-async function readFolder(prefix, cursor, signal) {
+export async function readFolder(prefix, cursor, signal) {
   const query = { prefix, delimiter: '/', keys: true, count: 'false', limit: PAGE, cursor };
   const page = /** @type {Listing} */ (await getPage('/v1/kv', query, signal));
   const entries = [
@@ -84,7 +84,7 @@ export function tree(signal) {
   /** @type {(subject: Subject, parent: Bytes, isAlone: boolean) => HTMLElement} */
   const entry = (subject, parent, isAlone) => {
     const [name, href] = [nameOf(subject), link('keys', subject)];
-    const label = h('a', { href, class: 'key' }, 'key' in subject && icon('file'), display(name.slice(parent.length)) || '(no name)');
+    const label = h('a', { href, class: 'key', title: visible(display(name)) }, 'key' in subject && icon('file'), display(name.slice(parent.length)) || '(no name)');
     const [item, children] = [h('li'), h('div')];
     const open = (/** @type {boolean} */ isOpen) => {
       if (isOpen) opened.add(name);

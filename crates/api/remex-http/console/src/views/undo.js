@@ -1,0 +1,145 @@
+// The undo of an object, a kind or a namespace of Kubernetes, after a preview.
+
+import { call } from '../api.js';
+import { display, toText } from '../bytes.js';
+import { showObjectLines, TONES } from '../difference.js';
+import { append, fill, h } from '../dom.js';
+import { clip, count } from '../format.js';
+import { ask, dialog, field, inform, input } from '../forms.js';
+import { redraw } from '../route.js';
+import { permitted } from '../session.js';
+import { badge, button, notice, pager, problem, prose, scrolling, sentence } from '../ui.js';
+import { expandable, moment, MOMENT_EXAMPLES } from './timeline.js';
+
+/** @import {Bytes} from '../bytes.js' */
+/** @import {Child} from '../dom.js' */
+/** @import {Undone, UndoneObject} from '../wire.js' */
+
+/** @typedef {{kind?: Bytes, name?: Bytes, namespace?: Bytes, etcd_prefix?: Bytes}} Selection */
+
+const PAGE = 200;
+
+/**
+ * @param {Selection} selection
+ * @returns {boolean}
+ */
+function mayUndo({ kind, namespace, etcd_prefix: prefix = '/registry' }) {
+  return Boolean(kind || namespace) && permitted('write', { prefix }).length > 0;
+}
+
+/**
+ * @param {Selection} selection
+ * @returns {string}
+ */
+function describe({ kind, name, namespace }) {
+  const objects = name ? `${kind}/${name}` : `all ${kind}`;
+  return clip(display(kind ? objects + (namespace ? ` in ${namespace}` : '') : `namespace ${namespace}`), 100);
+}
+
+/**
+ * @param {Selection} selection
+ * @param {number} revision of an entry of the log
+ * @returns {HTMLElement | false}
+ */
+export function undoEntryButton(selection, revision) {
+  const state = `before revision ${revision}`;
+  return mayUndo(selection) && button(`Undo ${selection.name ? 'this object' : describe(selection)} to ${state}`,
+    () => previewUndo(selection, { to: revision - 1 }, state).catch(showRefusal), { class: 'small' });
+}
+
+/**
+ * @param {Selection} selection
+ * @returns {HTMLElement | false}
+ */
+export function undoToTimeButton(selection) {
+  return mayUndo(selection) && button('Undo to a time', () => {
+    const to = input({ placeholder: MOMENT_EXAMPLES, required: true });
+    ask(`Undo ${describe(selection)}`, {
+      body: [field('Back to', to, prose('A revision, an age or a time. For a time before the log begins, use `remex kube undo --from-backup FILE`.'))],
+      label: 'Preview',
+      action: () => previewUndo(selection, { to: toText(moment(to.value, '00:00') ?? '') }),
+    });
+  });
+}
+
+/** @type {(error: unknown) => void} The reasons can be too long for a toast. */
+const showRefusal = (error) => void inform('Nothing was undone', problem(error));
+
+/**
+ * @param {string} object such as `deployment/web`
+ * @param {string | null | undefined} namespace
+ * @param {string} change
+ * @param {Child} summary
+ * @returns {HTMLElement}
+ */
+export function summarizeObject(object, namespace, change, summary) {
+  return h('span', { class: 'subjects what' }, badge(change, TONES[change]), h('span', { class: 'key' }, object),
+    namespace && h('small', { class: 'muted' }, `in ${namespace}`), summary && h('code', { class: 'muted' }, summary));
+}
+
+/**
+ * @param {UndoneObject} object
+ * @param {boolean} isOpen
+ * @returns {HTMLElement}
+ */
+function showObject({ action, object, namespace, reason, diff }, isOpen) {
+  const summary = summarizeObject(object, namespace, action, reason ?? (action === 'change' && diff?.summary));
+  if (!diff) return h('div', {}, summary);
+  return Object.assign(expandable(summary, async () => h('div', { class: 'difference' }, showObjectLines(diff))), { open: isOpen });
+}
+
+/**
+ * @param {Undone} plan
+ * @returns {Promise<Child>}
+ */
+async function listObjects({ objects, count: total, counts }) {
+  const list = h('div', { class: 'timeline' });
+  const more = await pager('Show more objects', async () => {
+    const start = list.childElementCount;
+    append(list, objects.slice(start, start + PAGE).map((it) => showObject(it, total === 1)));
+    return list.childElementCount < objects.length ? 'more' : null;
+  });
+  const totals = [...new Set(counts.map((it) => it.action))].map((action) => h('p', {}, h('strong', {}, `To ${action}: `),
+    counts.filter((it) => it.action === action).map((it) => `${it.kind}\u00a0(${count(it.count)})`).join(', ')));
+  return [total > 1 && totals, list, more, objects.length < total && h('p', { class: 'muted' }, `Only the first ${count(objects.length)} objects are shown.`)];
+}
+
+/**
+ * Shows what an undo would change, and applies exactly that.
+ * @param {Selection} selection
+ * @param {{to: number | string | null}} target further fields of the request
+ * @param {string} [state] the name of the target
+ * @returns {Promise<void>}
+ */
+async function previewUndo(selection, target, state) {
+  const names = Object.fromEntries(Object.entries(selection).map(([name, value]) => [name, value && toText(value)]));
+  const request = { ...names, all_namespaces: !selection.namespace && !selection.name, ...target };
+  const plan = /** @type {Undone} */ (await call('POST', '/v1/kube/undo', { json: { ...request, dry_run: true } }));
+  const title = `Undo ${describe(selection)} to ${state ?? `revision ${plan.to}`}`;
+  const warnings = plan.warnings.length > 0 && notice('warn', plan.warnings.map((it) => h('p', {}, prose(sentence(it)))));
+  if (plan.count === 0) return void inform(title, h('p', {}, 'Nothing would change.'), warnings);
+  const progress = h('div');
+  ask(`${title}?`, {
+    body: [scrolling('Changes', warnings, await listObjects(plan)), progress],
+    label: `Undo ${count(plan.count, 'object')}`,
+    tone: 'danger',
+    async action() {
+      fill(progress, h('p', { class: 'muted', role: 'status' }, `Writing ${count(plan.count, 'object')}…`));
+      const json = { ...request, to: plan.to, if_revision: plan.revision };
+      showResult(selection, await call('POST', '/v1/kube/undo', { json }).finally(() => fill(progress)));
+      redraw();
+    },
+  });
+}
+
+/**
+ * @param {Selection} selection
+ * @param {Undone} done
+ * @returns {void}
+ */
+function showResult(selection, { count: total, revision, undo }) {
+  dialog('The undo is complete', (close) => h('div', { class: 'stack' },
+    notice('good', `Changed ${count(total, 'object')}, up to revision ${revision}.`),
+    h('div', { class: 'actions' }, button('Close', close),
+      undo && button('Undo this undo', () => previewUndo(selection, undo, 'before the undo').then(close, showRefusal)))));
+}

@@ -1,6 +1,7 @@
 """The StatefulSet `remex` in one namespace. Without a kubelet, this class sets the status of its pods."""
 
 import json
+from functools import partial
 from typing import Any
 
 from dev.acceptance import tools
@@ -68,8 +69,14 @@ class StatefulSet:
     def finish_update(self, old: dict[int, str], numbers: list[int]) -> None:
         for number in numbers:
             self.wait_for_replacement(number, old)
+            # A controller whose cache lags creates the old pod once more, and deletes it again.
+            wait_for(f"the update of remex-{number}", partial(self._is_updated, number))
             self.set_ready(number, True)
         self.kubectl("rollout", "status", "statefulset/remex")
+
+    def _is_updated(self, number: int) -> bool:
+        labels = self._api.get(f"{self._pods}/remex-{number}")["metadata"]["labels"]
+        return bool(labels["controller-revision-hash"] == self.read()["status"]["updateRevision"])
 
     def expect_refusal(self, number: int, reason: str, old: dict[int, str]) -> None:
         """Waits until the controller fails to delete a pod, and checks that all pods still exist."""

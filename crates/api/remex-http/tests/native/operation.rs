@@ -37,11 +37,28 @@ fn documented_metrics_follow_naming_conventions() {
         assert!(["counter", "gauge", "histogram"].contains(&&*kind), "{name}: {kind}");
         assert_eq!(name.ends_with("_total"), kind == "counter", "{name}");
         assert!(kind != "histogram" || name.ends_with("_seconds"), "{name}");
-        assert!(["node", "http"].contains(&&*from), "{name}: {from}");
-        assert!(["remex_", "process_", "etcd_"].iter().any(|it| name.starts_with(it)), "{name}");
+        assert!(["node", "http", "etcd"].contains(&&*from), "{name}: {from}");
+        assert!(
+            ["remex_", "process_", "etcd_", "grpc_"].iter().any(|it| name.starts_with(it)),
+            "{name}"
+        );
         let known = [
-            "version", "commit", "build", "peer", "role", "cause", "severity", "method", "route",
+            "version",
+            "commit",
+            "build",
+            "peer",
+            "role",
+            "cause",
+            "severity",
+            "method",
+            "route",
             "status",
+            "To",
+            "From",
+            "grpc_code",
+            "grpc_method",
+            "grpc_service",
+            "grpc_type",
         ];
         assert!(labels.iter().all(|label| known.contains(&&**label)), "{name}: {labels:?}");
     }
@@ -184,6 +201,9 @@ impl<'a> MakeWriter<'a> for LogBuffer {
 
 #[tokio::test]
 async fn log_never_has_values() {
+    // While only one subscriber exists, `tracing` turns a log line off for all threads if another test reaches it first.
+    let off = tracing::level_filters::LevelFilter::OFF;
+    let _other = tracing::Dispatch::new(tracing_subscriber::fmt().with_max_level(off).finish());
     let log = LogBuffer::default();
     let lines = tracing_subscriber::fmt()
         .with_max_level(tracing::Level::TRACE)

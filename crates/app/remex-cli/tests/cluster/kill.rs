@@ -11,7 +11,7 @@ use crate::cluster::start;
 
 const KILLS: usize = 32;
 
-/// Number of writes that must succeed between two kills, so that every kill hits a working cluster.
+/// Number of writes that must succeed for each kill, so that the next round hits a working cluster.
 const WRITES_BETWEEN: u64 = 40;
 
 #[test]
@@ -24,8 +24,9 @@ pub(crate) fn kill_nodes_under_load(cluster: &mut Cluster, wanted: usize) {
     let mut random = fastrand::Rng::with_seed(3);
     let load = Load::start(cluster, 6);
     let (mut kills, mut leaders_killed) = (0, 0);
+    load.wait_writes(WRITES_BETWEEN);
     while kills < wanted {
-        load.wait_writes(WRITES_BETWEEN);
+        let earlier_kills = kills;
         let leader = cluster.leader();
         let victims = choose_victims(&mut random, leader, kills);
         leaders_killed += usize::from(leader.is_some_and(|leader| victims.contains(&leader)));
@@ -44,8 +45,8 @@ pub(crate) fn kill_nodes_under_load(cluster: &mut Cluster, wanted: usize) {
             restart(cluster, victims[0]);
             kills += 1;
         }
+        (earlier_kills..kills).for_each(|_| load.wait_writes(WRITES_BETWEEN));
     }
-    load.wait_writes(WRITES_BETWEEN);
     cluster.wait_ready().unwrap();
     assert!(leaders_killed * 7 >= wanted, "only {leaders_killed} of {kills} kills hit a leader");
     assert_enough_requests(&load.check_history(), wanted);

@@ -47,7 +47,7 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
     ("deletes-left-out", 112),
 ];
 
-/// Bugs that prove one invariant, which must therefore be the one that fails.
+/// Planted bugs, each with the invariant that must detect it.
 const PROVEN_INVARIANTS: &[(PlantedBug, &str)] = &[
     (PlantedBug::AuthorizedOnArrival, "authorization"),
     (PlantedBug::QuotasLeftOut, "quotas"),
@@ -81,7 +81,7 @@ fn seeds_have_all_faults_and_no_violation() {
 }
 
 /// The first seed restarts a node many times. In the next two, a scenario ends with uncommitted entries. In the last one, a
-/// restarted leader offers an earlier snapshot than the one that a follower has requested.
+/// restarted leader offers an earlier snapshot than a follower has requested.
 #[test]
 fn seeds_that_once_failed_have_no_violation() {
     for seed in [62_895, 77_282, 81_675, 4_477] {

@@ -1,4 +1,4 @@
-//! Planted bugs that make the cluster apply a different command from the one that the client sent.
+//! Planted bugs that change the command of a client before the cluster applies it.
 
 use std::sync::Arc;
 

@@ -18,7 +18,7 @@ const COMPARED_MAX: usize = 1000;
 
 /// Adds the changes up to a revision to a page. Returns the end of the history of the Nodes.
 ///
-/// Fails with the code `Compacted` if it needs an erased value, or one that has just expired.
+/// Fails with the code `Compacted` if it needs a value that was erased or has just expired.
 pub(super) async fn search(
     page: &mut Search<'_>,
     range: KeyRange,

@@ -44,7 +44,7 @@ impl<'a> Fields<'a> {
         Self(bytes)
     }
 
-    /// Returns the last occurrence of a field, which is the one that counts.
+    /// Returns the last occurrence of a field, because it overrides the earlier ones.
     pub(crate) fn get(&self, number: u64) -> Option<Wire<'a>> {
         self.clone().filter(|(found, _)| *found == number).last().map(|(_, wire)| wire)
     }

@@ -82,7 +82,7 @@ fn places<'a>(puts: &[&'a Change]) -> BTreeMap<&'a ObjectId, Place> {
         .collect();
     let is_free = |change: &Change| change.current.is_none() && !owners.contains(&change.id);
     let is_last = |change: &Change| change.role().is_container() && is_free(change);
-    // Each rule names a change, one that precedes it, and whether a pause is between them.
+    // Each rule names a change, its predecessor, and whether a pause is between them.
     let mut rules = Vec::new();
     for change in puts {
         for owner in change.owners.iter().filter_map(|id| restored.get(id)) {
@@ -121,8 +121,8 @@ fn places<'a>(puts: &[&'a Change]) -> BTreeMap<&'a ObjectId, Place> {
     places
 }
 
-/// Estimates how long the garbage collector still examines the dependents of the deleted owners. It would delete one that is
-/// restored during this time.
+/// Estimates how long the garbage collector still examines the dependents of the deleted owners. It would delete a dependent
+/// that is restored during this time.
 pub(super) async fn collector_delay(call: &Call, changes: &[Change]) -> Result<Duration, Error> {
     let mut dependents = BTreeMap::<&ObjectId, u64>::new();
     for owner in changes.iter().flat_map(|change| &change.owners) {

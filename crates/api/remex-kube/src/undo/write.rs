@@ -53,7 +53,7 @@ impl<'a> Writer<'a> {
         let (call, revision) = (call.clone().with_follow_up(true), plan.revision);
         let superseded = BTreeSet::new();
         let mut writer = Self { call, plan, superseded, written: 0, revision, before: revision };
-        // Otherwise, an earlier attempt may have written some objects.
+        // If some changes are not open, an earlier attempt may have written them, so `before` stays the revision of the plan.
         if writer.find_open(&plan.changes).await?.len() == plan.changes.len() {
             writer.before = writer.revision;
         }

@@ -31,7 +31,7 @@ pub struct EtcdMember {
     pub cluster: ClusterId,
     /// Its own id.
     pub id: NodeId,
-    /// All members. One that has never started has no name.
+    /// All members. A member has no name until its first start.
     pub members: Vec<(Member, MemberRole)>,
     /// The highest term that it has seen.
     pub term: Term,

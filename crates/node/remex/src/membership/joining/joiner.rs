@@ -26,7 +26,7 @@ const LOG_TARGET: &str = "remex::membership_service::create";
 /// Pause between two attempts to join a cluster.
 const PAUSE: Duration = Duration::from_millis(500);
 
-/// Pause between two attempts to create a cluster, or to join the one that the listed nodes have created.
+/// Pause between two attempts to create a cluster, or to join the cluster of the listed nodes.
 const CREATE_PAUSE: Duration = Duration::from_millis(100);
 
 /// Pause of a node that waits until a member adds it. The request of that member ends the pause.

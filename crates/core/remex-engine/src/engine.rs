@@ -29,7 +29,8 @@ pub enum Direction {
 /// Decides whether compaction may remove a row. Compaction calls the filter in its own thread, for
 /// some rows in any order. The filter must be fast and must not call the engine. After it has
 /// returned `true` for a row, it must never return `false` for this row. It may remove only rows
-/// whose key was written once, because otherwise an older value of the key could reappear.
+/// whose key was written once, because otherwise an older value of the key could reappear. For
+/// a row of [`RowSink::put_large`] or [`RowSink::share`], it may get an empty value.
 pub type DropFilter = dyn Fn(&[u8], &[u8]) -> bool + Send + Sync;
 
 /// Receives the rows of a sorted run in strictly ascending order of their keys.
@@ -42,6 +43,29 @@ pub trait RowSink {
     /// # Panics
     /// Panics if `key` is not larger than the previous key, or if an [`Engine`] does not allow it.
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError>;
+
+    /// Returns whether [`RowSink::put_large`] is cheaper than [`RowSink::put`] for a value of this size.
+    fn is_large(&self, _value_bytes: usize) -> bool {
+        false
+    }
+
+    /// Like [`RowSink::put`], but stores the value apart from its key, where later rows can [share](RowSink::share) it.
+    /// `tag` distinguishes the values of this key. Releases before 0.4 cannot read such a row.
+    ///
+    /// # Errors
+    /// See [`RowSink::put`].
+    fn put_large(&mut self, key: &[u8], value: &[u8], _tag: u64) -> Result<(), EngineError> {
+        self.put(key, value)
+    }
+
+    /// Writes a row with the large value that the key `source` had before this sorted run, without copying it. Returns
+    /// false and writes nothing unless that value has this tag. The [`DropFilter`] must never accept `source`.
+    ///
+    /// # Errors
+    /// See [`RowSink::put`].
+    fn share(&mut self, _key: &[u8], _source: &[u8], _tag: u64) -> Result<bool, EngineError> {
+        Ok(false)
+    }
 
     /// Deletes a key that an earlier sorted run may contain.
     ///
@@ -149,7 +173,7 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     fn reclaimable_bytes(&self) -> u64;
 
     /// Returns the size of the rows that are not merged with the oldest ones yet. [`Engine::reclaim`]
-    /// may need space for a copy of them.
+    /// may need space for a copy of them. It includes the large values that are about to be removed.
     fn unmerged_bytes(&self) -> u64 {
         self.reclaimable_bytes()
     }

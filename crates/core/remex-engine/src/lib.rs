@@ -2,7 +2,8 @@
 //!
 //! All changes are written as *sorted runs*, which are atomic and durable ([`Engine::ingest`]). The
 //! engine needs no journal, because the replicated log has the same role. Compaction removes rows
-//! that the [`DropFilter`] marks as unneeded.
+//! that the [`DropFilter`] marks as unneeded. Large values can be stored apart from their keys, so
+//! that compaction does not rewrite them ([`RowSink::put_large`]).
 //!
 //! [`LsmEngine`] stores data on disk. [`MemoryEngine`] has the same interface and is used by tests
 //! and the simulator.

@@ -10,7 +10,13 @@ use bytes::Bytes;
 use crate::engine::{assert_key, is_empty};
 use crate::{Direction, DropFilter, Engine, EngineError, Row, RowSink, Rows, Scrub};
 
-type Map = BTreeMap<Bytes, Bytes>;
+/// A value, with its tag if it is large.
+type Tagged = (Bytes, Option<u64>);
+
+type Map = BTreeMap<Bytes, Tagged>;
+
+/// This limit is low, so that tests and the simulator have values of both kinds.
+const LARGE_BYTES_MIN: usize = 4;
 
 /// An [`Engine`] in memory. Each call of [`Engine::ingest`] is atomic, as on disk.
 #[derive(Default)]
@@ -62,7 +68,7 @@ impl fmt::Debug for MemoryEngine {
 
 impl Engine for MemoryEngine {
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        Ok(self.lock().rows.get(key).cloned())
+        Ok(self.lock().rows.get(key).map(|(value, _)| value.clone()))
     }
 
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
@@ -78,7 +84,7 @@ impl Engine for MemoryEngine {
         &self,
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        let mut run = Run::default();
+        let mut run = Run { engine: self, rows: Vec::new() };
         fill(&mut run)?;
         let mut guard = self.lock();
         if guard.is_full {
@@ -87,10 +93,9 @@ impl Engine for MemoryEngine {
         let Shared { rows, bytes, .. } = &mut *guard;
         let map = Arc::make_mut(rows);
         for (key, value) in run.rows {
-            let size = row_bytes(&key, value.as_ref().unwrap_or(&Bytes::new()));
             let old = match value {
                 Some(value) => {
-                    *bytes += size;
+                    *bytes += row_bytes(&key, &value);
                     map.insert(key.clone(), value)
                 }
                 None => map.remove(&key),
@@ -114,8 +119,8 @@ impl Engine for MemoryEngine {
         let mut guard = self.lock();
         let Some(filter) = guard.filter.clone() else { return Ok(()) };
         let Shared { rows, bytes, .. } = &mut *guard;
-        if rows.iter().any(|(key, value)| filter(key, value)) {
-            Arc::make_mut(rows).retain(|key, value| !filter(key, value));
+        if rows.iter().any(|(key, (value, _))| filter(key, value)) {
+            Arc::make_mut(rows).retain(|key, (value, _)| !filter(key, value));
             *bytes = rows.iter().map(|(key, value)| row_bytes(key, value)).sum();
         }
         Ok(())
@@ -134,17 +139,17 @@ impl Engine for MemoryEngine {
     }
 }
 
-fn row_bytes(key: &Bytes, value: &Bytes) -> u64 {
+fn row_bytes(key: &Bytes, (value, _): &Tagged) -> u64 {
     (key.len() + value.len()) as u64
 }
 
-#[derive(Default)]
-struct Run {
-    rows: Vec<(Bytes, Option<Bytes>)>,
+struct Run<'a> {
+    engine: &'a MemoryEngine,
+    rows: Vec<(Bytes, Option<Tagged>)>,
 }
 
-impl Run {
-    fn push(&mut self, key: &[u8], value: Option<Bytes>) {
+impl Run<'_> {
+    fn push(&mut self, key: &[u8], value: Option<Tagged>) {
         assert_key(key);
         if let Some((last, _)) = self.rows.last() {
             assert!(&last[..] < key, "the keys of a run must ascend strictly");
@@ -153,10 +158,24 @@ impl Run {
     }
 }
 
-impl RowSink for Run {
+impl RowSink for Run<'_> {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
-        self.push(key, Some(Bytes::copy_from_slice(value)));
+        self.push(key, Some((Bytes::copy_from_slice(value), None)));
         Ok(())
+    }
+
+    fn is_large(&self, value_bytes: usize) -> bool {
+        value_bytes >= LARGE_BYTES_MIN
+    }
+
+    fn put_large(&mut self, key: &[u8], value: &[u8], tag: u64) -> Result<(), EngineError> {
+        self.push(key, Some((Bytes::copy_from_slice(value), Some(tag))));
+        Ok(())
+    }
+
+    fn share(&mut self, key: &[u8], source: &[u8], tag: u64) -> Result<bool, EngineError> {
+        let shared = self.engine.lock().rows.get(source).filter(|it| it.1 == Some(tag)).cloned();
+        Ok(shared.map(|value| self.push(key, Some(value))).is_some())
     }
 
     fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
@@ -182,7 +201,7 @@ impl Iterator for Scan {
             return None;
         }
         let mut range = self.rows.range::<[u8], _>((start, end));
-        let (key, value) = match self.direction {
+        let (key, (value, _)) = match self.direction {
             Direction::Forward => range.next()?,
             Direction::Backward => range.next_back()?,
         };

@@ -23,7 +23,7 @@ use super::version::Version;
 /// The first read of a long range has this size, because the scan may stop early. Each further read is twice as long as
 /// the used part of the previous one.
 const READ_BYTES_MIN: u64 = 8 * 1024;
-const READ_BYTES_MAX: u64 = 64 * 1024;
+pub(super) const READ_BYTES_MAX: u64 = 64 * 1024;
 
 /// A full cache takes the blocks of only one in this many reads. If scans exceed the cache, replacing its blocks costs more
 /// than it saves.
@@ -168,7 +168,7 @@ impl BlockRows {
 }
 
 /// Returns whether the cache takes the blocks of one more read.
-fn admits(Indexing { cache, reads_with_full_cache, .. }: &Indexing) -> bool {
+pub(super) fn admits(Indexing { cache, reads_with_full_cache, .. }: &Indexing) -> bool {
     // The shards of the cache do not fill evenly.
     cache.size() < cache.capacity() / 8 * 7
         || reads_with_full_cache.fetch_add(1, Ordering::Relaxed).is_multiple_of(READS_PER_ADMISSION)
@@ -192,7 +192,7 @@ fn decompress(mut stored: &[u8]) -> Option<Block> {
 }
 
 /// Compressed bytes, which a single read must take.
-struct Lz4<'a>(&'a [u8]);
+pub(super) struct Lz4<'a>(pub(super) &'a [u8]);
 
 impl Read for Lz4<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {

@@ -66,6 +66,13 @@ impl FailedWrites {
     }
 }
 
+/// A failed write may still have replaced the list of tables on disk. Its files are then in use, and the store must be
+/// opened again.
+pub(super) fn is_list_unchanged(tree: &AnyTree) -> Result<bool, EngineError> {
+    let stored = Manifest::read(&tree.tree_config().path)?.map(|manifest| manifest.number);
+    Ok(stored == Some(tree.current_version().id()))
+}
+
 impl WriteState {
     /// Records which tables are in use now. This happens at the start and at the end of each write,
     /// so that no table is missed.
@@ -81,10 +88,7 @@ impl WriteState {
             return Ok(());
         }
         let directory = &tree.tree_config().path;
-        // A failed write may still have replaced the list of tables on disk. Its tables are then in
-        // use, and the store must be opened again.
-        let current = Manifest::read(directory)?.map(|manifest| manifest.number);
-        if current != Some(tree.current_version().id()) {
+        if !is_list_unchanged(tree)? {
             let what = "a failed write may still exist on disk";
             return Err(EngineError::Io(std::io::Error::other(what)));
         }

@@ -21,12 +21,13 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::NEWEST;
 use super::block_starts::BlockStarts;
+use super::values::Reference;
 
 /// A table with more blocks gets no index, because too few bits of a slot would remain for the hash.
 const BLOCKS_MAX: usize = 1 << 20;
 
 /// What the indexes of one engine have in common.
-pub(super) struct Indexing {
+pub(crate) struct Indexing {
     /// The indexes contain the keys below this one.
     pub(super) bound: OnceLock<Box<[u8]>>,
     /// Clients must not know it, or they could choose keys that make the hash tables slow.
@@ -53,6 +54,7 @@ struct KeyIndex {
     /// The start of each block, and the end of the last one.
     offsets: Box<[u64]>,
     starts: Option<BlockStarts>,
+    has_references: bool,
 }
 
 impl KeyIndex {
@@ -62,7 +64,13 @@ impl KeyIndex {
         let block_mask = blocks.next_power_of_two() - 1;
         // A search ends at an empty slot, so one must remain.
         let slots = vec![0; keys.len() + keys.len() / 2 + 1].into();
-        let mut index = Self { slots, block_mask, offsets: offsets.into(), starts: None };
+        let mut index = Self {
+            slots,
+            block_mask,
+            offsets: offsets.into(),
+            starts: None,
+            has_references: false,
+        };
         for &(hash, block) in keys {
             let empty = index.positions(hash).find(|position| index.slots[*position] == 0)?;
             index.slots[empty] = index.tag(hash) | block;
@@ -130,6 +138,7 @@ impl IndexedTable {
         let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
         let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
+        let mut has_references = false;
         'blocks: for (number, _) in (1..=u32::MAX).zip(0..metadata.data_block_count) {
             let block = Block::from_reader(&mut file, metadata.data_block_compression)?;
             end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
@@ -141,9 +150,15 @@ impl IndexedTable {
                 let Some(hash) = indexing.hash(&key) else { break 'blocks };
                 starts.push(&key, position == 0, is_single);
                 keys.push((hash, number));
+                let value = row.value.map(|value| &block.as_slice()[value.0..value.1]);
+                has_references |= value.and_then(Reference::decode).is_some();
             }
         }
-        Ok(KeyIndex::new(&keys, offsets).map(|index| KeyIndex { starts: starts.finish(), ..index }))
+        Ok(KeyIndex::new(&keys, offsets).map(|index| KeyIndex {
+            starts: starts.finish(),
+            has_references,
+            ..index
+        }))
     }
 
     /// Reads the slots in which most searches for a key end, to load them into the processor cache. The result has no meaning.
@@ -166,15 +181,31 @@ impl IndexedTable {
                 false => Ok(None),
             };
         };
-        // The block is not cached, because the caller caches the row.
+        // The caller caches the row, so the block is not cached. But a reference leads to a second read, and its block
+        // stands for many values.
+        let (cache, id) = (&indexing.cache, self.id(indexing));
         for handle in index.blocks(hash) {
-            let compression = self.table.metadata.data_block_compression;
-            let block = Block::from_file(&*self.file(indexing)?, handle, compression)?;
-            if let Some(row) = data_block(block)?.point_read(key, NEWEST) {
+            let cached =
+                index.has_references.then(|| cache.get_block(id, handle.offset())).flatten();
+            let (is_cached, compression) =
+                (cached.is_some(), self.table.metadata.data_block_compression);
+            let block = data_block(match cached {
+                Some(block) => block,
+                None => Block::from_file(&*self.file(indexing)?, handle, compression)?,
+            })?;
+            if let Some(row) = block.point_read(key, NEWEST) {
+                if !is_cached && Reference::decode(&row.value).is_some() {
+                    cache.insert_block(id, handle.offset(), block.inner);
+                }
                 return Ok(Some(row));
             }
         }
         Ok(None)
+    }
+
+    /// Returns whether the index has a key with a large value.
+    pub(super) fn has_references(&self) -> bool {
+        self.index().is_some_and(|index| index.has_references)
     }
 
     /// Returns the block that most likely contains a key.

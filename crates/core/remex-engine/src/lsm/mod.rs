@@ -13,7 +13,7 @@
 //! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
 //! of the library. `tombstones` lets scans skip deleted keys. `key_index` and `read_ahead` speed up
 //! reads of single keys. Scans merge the tables with `cursor`, find their blocks with `block_starts`, and
-//! read them with `block_rows`.
+//! read them with `block_rows`. Large values are not in the tables, but in the files of `values`.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -29,16 +29,19 @@ mod block_rows;
 mod block_starts;
 mod cursor;
 mod damage;
+mod descent;
 mod failed_writes;
 mod key_index;
 mod manifest;
 mod read_ahead;
 mod reclaim;
+mod run;
 mod scan;
 mod scrub;
 #[cfg(test)]
 mod tests;
 mod tombstones;
+mod values;
 mod version;
 mod view;
 mod view_gaps;
@@ -50,7 +53,7 @@ use std::ops::Bound;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError, RwLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
@@ -58,22 +61,23 @@ use lsm_tree::compaction::Leveled;
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{
-    AbstractTree, AnyIngestion, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
+    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
     SequenceNumberCounter,
 };
 
 use self::damage::{check_table, convert_error, locate_damage};
+use self::descent::Descents;
 use self::failed_writes::FailedWrites;
 use self::key_index::Indexing;
 use self::manifest::Manifest;
 use self::read_ahead::ReadAhead;
 use self::scan::Scan;
 use self::scrub::ScrubParts;
-use self::tombstones::{GapChanges, find_stored_gaps};
-use self::view::{View, Views};
-use self::view_gaps::ViewGaps;
+use self::tombstones::find_stored_gaps;
+use self::values::{Folder, Reference, Sweeper, Thoroughness, with_values};
+use self::view::Views;
 use self::writeback::Writeback;
-use crate::engine::{END, assert_key};
+use crate::engine::END;
 use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub};
 
 /// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
@@ -92,16 +96,16 @@ const PENDING_RUNS_MAX: usize = 128;
 /// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
 const LEVEL_RATIO: f32 = 5.0;
 
-/// Maximum number of table files that stay open for reads.
+/// Maximum number of tables and value files that stay open for reads.
 const OPEN_FILES_MAX: usize = 256;
 
 /// One step of compaction builds the missing indexes of at most this many tables.
 const INDEXED_TABLES_MAX: usize = 64;
 
-type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
+/// One step of compaction copies large values with the size of at most this many tables.
+const SWEPT_TABLES_MAX: u64 = 4;
 
-/// The function that passes the rows of a sorted run to [`Engine::ingest`].
-type Fill<'a> = dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError> + 'a;
+type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
 /// Settings for memory and disk usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,13 +115,25 @@ pub struct LsmOptions {
     /// New tables are merged once this number of them exists. A higher number makes writes cheaper
     /// and reads slower.
     pub pending_tables_max: u8,
-    /// Size of the tables that compaction writes.
+    /// Size of the tables that compaction writes, and of value files.
     pub table_bytes: u64,
+    /// See [`RowSink::is_large`]. Smaller values share blocks, so they compress better and are listed faster.
+    pub large_bytes_min: usize,
+}
+
+impl LsmOptions {
+    /// The default of [`Self::large_bytes_min`].
+    pub const LARGE_BYTES_MIN: usize = 2048;
 }
 
 impl Default for LsmOptions {
     fn default() -> Self {
-        Self { cache_bytes: 64 << 20, pending_tables_max: 12, table_bytes: 32 << 20 }
+        Self {
+            cache_bytes: 64 << 20,
+            pending_tables_max: 12,
+            table_bytes: 32 << 20,
+            large_bytes_min: Self::LARGE_BYTES_MIN,
+        }
     }
 }
 
@@ -126,6 +142,9 @@ pub struct LsmEngine {
     /// Only writes and the scrub may call the tree, because its calls can wait for syncs.
     tree: AnyTree,
     views: Views,
+    folder: Folder,
+    sweeper: Sweeper,
+    descents: Descents,
     stored_gaps_found: Once,
     indexing: Arc<Indexing>,
     read_ahead: ReadAhead,
@@ -183,8 +202,12 @@ impl LsmEngine {
         });
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
+        let folder = Folder { path: directory.join("values"), indexing: Arc::clone(&indexing) };
         Ok(Self {
-            views: Views::new(&tree, Arc::clone(&indexing)),
+            views: Views::open(&tree, &folder)?,
+            folder,
+            sweeper: Sweeper::new(),
+            descents: Descents::default(),
             stored_gaps_found: Once::new(),
             tree,
             indexing,
@@ -210,17 +233,23 @@ impl LsmEngine {
     /// # Errors
     /// See [`Engine::maintain`].
     pub fn maintain_staggered(&self, position: usize) -> Result<bool, EngineError> {
+        let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
+        let merged = self.descend()? || self.merge_tables(position)?;
+        let indexed = self.views.current().build_indexes(INDEXED_TABLES_MAX);
+        let swept = self.sweep(SWEPT_TABLES_MAX * self.options.table_bytes)?;
+        Ok(merged || indexed || swept)
+    }
+
+    fn merge_tables(&self, position: usize) -> Result<bool, EngineError> {
         let tables = self.options.pending_tables_max;
         let more_tables = [0, tables / 4, tables / 2][position % 3];
         let strategy = Leveled::default()
             .with_l0_threshold(tables.saturating_add(more_tables))
             .with_table_target_size(self.options.table_bytes)
             .with_level_ratio_policy(vec![LEVEL_RATIO]);
-        let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
         self.pack_levels()?;
-        let merged = self.compact_with(Arc::new(strategy))?;
-        Ok(self.views.current().build_indexes(INDEXED_TABLES_MAX) || merged)
+        self.compact_with(Arc::new(strategy))
     }
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
@@ -237,30 +266,6 @@ impl LsmEngine {
             let compacted = self.tree.compact(strategy, NEWEST);
             compacted.map_err(|error| self.locate_damage(error))?;
             Ok(self.tree.current_version().id() != before)
-        })
-    }
-
-    fn write_run(&self, fill: &mut Fill<'_>) -> Result<Arc<View>, EngineError> {
-        self.failed_writes.write(&self.tree, || {
-            let writeback = Writeback::new(&self.hooks.directory, self.tree.next_table_id());
-            let ingestion = self.tree.ingestion().map_err(convert_error)?;
-            let gap_changes = GapChanges::new(&self.views.current());
-            let mut run = Run { ingestion, writeback, gap_changes };
-            fill(&mut run)?;
-            // Every sorted run ends with this row, which reads never return. The storage library
-            // merges a table down only if the next level has tables before and after it. Without
-            // this row, the last table of each level would never be merged.
-            run.ingestion.write(END, &[][..]).map_err(convert_error)?;
-            let mut publisher = self.views.publisher();
-            let begun = Instant::now();
-            run.ingestion.finish().map_err(convert_error)?;
-            if let Some(observer) = self.commit_observer.get() {
-                observer(begun.elapsed());
-            }
-            let view = self.views.current().next(&self.tree, ViewGaps::default());
-            run.gap_changes.apply(&self.views.current(), &view);
-            publisher.publish(Arc::clone(&view));
-            Ok(view)
         })
     }
 
@@ -317,7 +322,7 @@ impl Engine for LsmEngine {
     }
 
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
-        Box::new(Scan::new(self.views.current(), start, end, direction))
+        with_values(Scan::new(self.views.current(), start, end, direction))
     }
 
     fn scan_limited(
@@ -327,7 +332,7 @@ impl Engine for LsmEngine {
         direction: Direction,
         deleted_cost_max: u64,
     ) -> Rows {
-        Box::new(Scan::new(self.views.current(), start, end, direction).limit(deleted_cost_max))
+        with_values(Scan::new(self.views.current(), start, end, direction).limit(deleted_cost_max))
     }
 
     fn ingest(
@@ -335,8 +340,11 @@ impl Engine for LsmEngine {
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
         while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.maintain()? {}
-        let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.write_run(fill)?.index_newest_run();
+        let mut changed_bytes = 0;
+        let view = self.write_run(|run| fill(run).map(|()| changed_bytes = run.changed_bytes()))?;
+        self.sweeper.count_run(changed_bytes);
+        self.descents.count_run(changed_bytes);
+        view.index_newest_run();
         Ok(())
     }
 
@@ -361,7 +369,12 @@ impl Engine for LsmEngine {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         // A scan that has ended may have kept replaced files.
         self.views.refresh(&self.tree);
-        self.reclaim_step()
+        match self.sweep(0) {
+            Ok(false) => self.reclaim_step(),
+            // The tables may free the space that the sweep needs.
+            Err(error) if error.is_full() && self.reclaim_step()? => Ok(true),
+            swept => swept,
+        }
     }
 
     fn drop_range(&self, start: &[u8], end: &[u8]) -> Result<(), EngineError> {
@@ -371,11 +384,14 @@ impl Engine for LsmEngine {
             // The storage library would keep the files until the next compaction.
             let mut versions = self.tree.get_version_history_lock();
             versions.maintenance(&self.hooks.directory, NEWEST).map_err(convert_error)
-        })
+        })?;
+        self.plan_sweep(Thoroughness::Tight)
     }
 
     fn compact(&self) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.plan_sweep(Thoroughness::Complete)?;
+        while self.continue_sweep(SWEPT_TABLES_MAX * self.options.table_bytes)? {}
         self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
@@ -384,43 +400,26 @@ impl Engine for LsmEngine {
     }
 
     fn scrub(&self) -> Scrub {
-        Box::new(ScrubParts::new(self.tree.clone()))
+        Box::new(ScrubParts::new(self.tree.clone(), &self.views.current().values))
     }
 
     fn disk_bytes(&self) -> u64 {
-        self.views.current().level_bytes.iter().sum()
+        let view = self.views.current();
+        view.table_bytes() + view.value_bytes
     }
 
     fn reclaimable_bytes(&self) -> u64 {
-        let sizes = &self.views.current().level_bytes;
+        let view = self.views.current();
+        let sizes = &view.level_bytes;
         let last = sizes.iter().rposition(|&bytes| bytes > 0).unwrap_or(0);
         let merged = sizes.get(last).copied().unwrap_or(0);
         sizes.iter().take(last).sum::<u64>().min(merged)
+            + self.sweeper.unneeded_bytes().min(view.value_bytes)
     }
 
     fn unmerged_bytes(&self) -> u64 {
-        self.views.current().level_bytes.iter().rev().skip(1).sum()
-    }
-}
-
-struct Run<'a> {
-    ingestion: AnyIngestion<'a>,
-    gap_changes: GapChanges,
-    writeback: Writeback,
-}
-
-impl RowSink for Run<'_> {
-    fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
-        assert_key(key);
-        self.writeback.add(key.len() + value.len());
-        self.gap_changes.put(key);
-        self.ingestion.write(key, value).map_err(convert_error)
-    }
-
-    fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
-        assert_key(key);
-        self.gap_changes.delete(key);
-        self.ingestion.write_tombstone(key).map_err(convert_error)
+        self.views.current().level_bytes.iter().rev().skip(1).sum::<u64>()
+            + self.sweeper.planned_bytes()
     }
 }
 
@@ -434,13 +433,24 @@ struct Hooks {
     first_table: AtomicU64,
 }
 
+impl Hooks {
+    fn drop_filter(&self) -> Option<Arc<DropFilter>> {
+        self.filter.read().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+/// Asks the drop filter about a row of a table.
+fn is_unneeded(filter: &DropFilter, key: &[u8], row: &[u8]) -> bool {
+    filter(key, if Reference::decode(row).is_some() { &[] } else { row }) && key < END
+}
+
 impl Factory for Hooks {
     fn name(&self) -> &'static str {
         "remex"
     }
 
     fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        let filter = self.filter.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let filter = self.drop_filter();
         let writeback = Writeback::new(&self.directory, self.first_table.load(Ordering::Relaxed));
         Box::new(Filter { filter, writeback })
     }
@@ -458,6 +468,10 @@ impl CompactionFilter for Filter {
         let Some(filter) = &self.filter else { return Ok(Verdict::Keep) };
         // `Destroy` removes the row without a tombstone. This is correct because its key was
         // written only once.
-        Ok(if filter(item.key(), &value) { Verdict::Destroy } else { Verdict::Keep })
+        Ok(if is_unneeded(&**filter, item.key(), &value) {
+            Verdict::Destroy
+        } else {
+            Verdict::Keep
+        })
     }
 }

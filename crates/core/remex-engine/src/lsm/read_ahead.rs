@@ -7,8 +7,6 @@
 use std::fs::File;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use lsm_tree::table::BlockHandle;
-
 use super::view::View;
 
 /// After a block was missing in the page cache, the blocks of this many keys are requested.
@@ -23,7 +21,7 @@ impl ReadAhead {
     pub(super) fn start(&self, view: &View, keys: &mut dyn Iterator<Item = Vec<u8>>) {
         let mut left = self.keys_left.load(Ordering::Relaxed);
         for key in keys {
-            let is_cached = view.block(&key).is_none_or(|(file, block)| request(&file, block));
+            let is_cached = request_row(view, &key).unwrap_or(true);
             left = if is_cached { left.saturating_sub(1) } else { KEYS_AFTER_MISS };
             if left == 0 {
                 break;
@@ -33,15 +31,27 @@ impl ReadAhead {
     }
 }
 
-/// Returns whether a block is in the page cache. Otherwise, the kernel starts to read it.
+/// Calls [`request`] for the block of a key, and then for its large value. Errors are left to the read of the row.
+fn request_row(view: &View, key: &[u8]) -> Option<bool> {
+    let (table, block) = view.block(key)?;
+    let is_cached = request(&*table.file(&view.indexing).ok()?, *block.offset(), block.size());
+    if !is_cached || !table.has_references() {
+        return Some(is_cached);
+    }
+    let span = view.reference(key).ok()??.span;
+    let (file, offset) = view.values.locate(span.address).ok()??;
+    Some(request(&*file.open().ok()?, offset, span.bytes))
+}
+
+/// Returns whether a part of a file is in the page cache. Otherwise, the kernel starts to read it.
 #[cfg(target_os = "linux")]
-fn request(file: &File, block: BlockHandle) -> bool {
+fn request(file: &File, offset: u64, bytes: u32) -> bool {
     use rustix::io::{Errno, ReadWriteFlags, preadv2};
 
     let mut buffer = [0; 12 << 10];
-    let bytes = buffer.len().min(block.size() as usize);
+    let bytes = buffer.len().min(bytes as usize);
     let parts = &mut [std::io::IoSliceMut::new(&mut buffer[..bytes])];
-    match preadv2(file, parts, *block.offset(), ReadWriteFlags::NOWAIT) {
+    match preadv2(file, parts, offset, ReadWriteFlags::NOWAIT) {
         Ok(read) => read == bytes,
         // Some file systems do not know the flag. Other errors are left to the read of the row.
         Err(error) => error != Errno::AGAIN,
@@ -49,6 +59,6 @@ fn request(file: &File, block: BlockHandle) -> bool {
 }
 
 #[cfg(not(target_os = "linux"))]
-fn request(_: &File, _: BlockHandle) -> bool {
+fn request(_: &File, _: u64, _: u32) -> bool {
     true
 }

@@ -16,14 +16,14 @@ use lsm_tree::table::Writer;
 use lsm_tree::{AbstractTree, CompressionType, InternalValue, KeyRange, Table, UserKey};
 
 use super::damage::convert_error;
-use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy};
-use crate::engine::END;
+use super::values::Thoroughness;
+use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy, is_unneeded};
 use crate::{Engine, EngineError};
 
 /// The lowest level of the store, the level above it, and a spare level that is used only while
 /// tables are split.
 const LOWEST: u8 = 6;
-const ABOVE: u8 = LOWEST - 1;
+pub(super) const ABOVE: u8 = LOWEST - 1;
 const SPARE: u8 = ABOVE - 1;
 
 /// A table is split if it overlaps more data than [`WIDE_TABLES`] tables of the usual size. Each
@@ -33,20 +33,24 @@ const WIDE_TABLES: u64 = 12;
 
 impl LsmEngine {
     /// Makes [`Engine::reclaim`] rewrite each table with a row from `start` on that the drop filter accepts. Compaction
-    /// visits only tables that newer rows overlap, so this function deletes one such row of each table.
+    /// visits only tables that newer rows overlap, so this function deletes one such row of each table. It also plans a
+    /// sweep of the value files.
     ///
     /// # Errors
     /// See [`Engine::maintain`].
     pub fn mark_unneeded(&self, start: &[u8]) -> Result<(), EngineError> {
-        let filter = self.hooks.filter.read().unwrap_or_else(PoisonError::into_inner).clone();
-        let Some(filter) = filter else { return Ok(()) };
+        {
+            let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            self.plan_sweep(Thoroughness::Tight)?;
+        }
+        let Some(filter) = self.hooks.drop_filter() else { return Ok(()) };
         let tables = (0..=LOWEST).flat_map(|level| self.tables(level));
         let mut keys = BTreeSet::new();
         for table in tables.filter(|table| &table.metadata.key_range.max()[..] >= start) {
             for row in table.range(UserKey::from(start)..) {
                 let row = row.map_err(|error| self.locate_damage(error))?;
                 let key = &row.key.user_key[..];
-                if key < END && !row.is_tombstone() && filter(key, &row.value) {
+                if !row.is_tombstone() && is_unneeded(&*filter, key, &row.value) {
                     keys.insert(key.to_vec());
                     break;
                 }
@@ -143,7 +147,7 @@ impl LsmEngine {
         write().map_err(convert_error)
     }
 
-    fn is_filled(&self, level: u8) -> bool {
+    pub(super) fn is_filled(&self, level: u8) -> bool {
         !self.tables(level).is_empty()
     }
 

@@ -19,16 +19,16 @@ const GAP_COST_MIN: u64 = 4 * SEEK_COST;
 
 /// An iterator that ends after the first read error, because the storage library does not define
 /// what follows. The error contains the name of the damaged file.
-pub(super) struct Scan {
+pub(crate) struct Scan {
     /// The rows of the tables. They are opened at the first read, and again after each gap. This
     /// field is dropped before the view, so it never holds the last reference to a table.
     versions: Option<Versions>,
-    view: Arc<View>,
+    pub(super) view: Arc<View>,
     /// The keys that remain to be read.
     start: Bound<Vec<u8>>,
     end: Bound<Vec<u8>>,
     direction: Direction,
-    has_ended: bool,
+    pub(super) has_ended: bool,
     /// The scan fails after deleted rows with this cost.
     deleted_cost_left: u64,
     /// The sum of the [`row_cost`] of all rows that were passed. An unread value costs nothing.

@@ -2,36 +2,40 @@
 //!
 //! The manifest of a store contains a checksum for each whole table, which the storage library
 //! writes but never compares. The scrub checks the manifest first and then each table from its
-//! first to its last byte. So it also finds blocks at a wrong position.
+//! first to its last byte. So it also finds blocks at a wrong position. Value files follow in the same way.
 
 use std::fs::File;
 use std::io::Read;
-use std::path::PathBuf;
-use std::sync::Arc;
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Weak};
 
 use lsm_tree::{AbstractTree, AnyTree, Table, TableId};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::damage::check_table;
 use super::manifest::Manifest;
+use super::values::{FileList, ValueFile};
 use crate::EngineError;
 use crate::error::{corrupt, read_error};
 
 /// Number of bytes in one read.
 const SLICE_BYTES: usize = 1 << 20;
 
-/// Iterator that reads all tables in parts.
+/// Iterator that reads all files in parts.
 pub(super) struct ScrubParts {
     tree: AnyTree,
     /// Tables that must still be read, in reverse order. `None` before the manifest was checked.
     left: Option<Vec<TableId>>,
-    current: Option<TableReader>,
+    /// Value files that must still be read, unless a sweep deletes them first.
+    value_files: Vec<Weak<ValueFile>>,
+    current: Option<FileReader>,
     buffer: Vec<u8>,
     ended: bool,
 }
 
-struct TableReader {
-    path: Arc<PathBuf>,
+struct FileReader {
+    path: PathBuf,
+    is_table: bool,
     file: File,
     bytes: u64,
     hasher: Box<Xxh3Default>,
@@ -39,8 +43,9 @@ struct TableReader {
 }
 
 impl ScrubParts {
-    pub(super) fn new(tree: AnyTree) -> Self {
-        Self { tree, left: None, current: None, buffer: Vec::new(), ended: false }
+    pub(super) fn new(tree: AnyTree, values: &FileList) -> Self {
+        let value_files = values.files.iter().map(Arc::downgrade).collect();
+        Self { tree, left: None, value_files, current: None, buffer: Vec::new(), ended: false }
     }
 
     fn slice(&mut self) -> Result<Option<u64>, EngineError> {
@@ -56,8 +61,14 @@ impl ScrubParts {
                 self.left = Some(tables);
                 return self.check_list().map(Some);
             };
-            let Some(id) = left.pop() else { return Ok(None) };
-            self.current = self.open(id)?;
+            if let Some(id) = left.pop() {
+                self.current = self.open(id)?;
+                continue;
+            }
+            let Some(file) = self.value_files.pop() else { return Ok(None) };
+            if let Some(file) = file.upgrade() {
+                self.current = Some(FileReader::open(&file.path, file.entry.checksum, false)?);
+            }
         }
     }
 
@@ -79,15 +90,12 @@ impl ScrubParts {
     }
 
     /// Opens a table. Returns `None` if compaction has replaced it.
-    fn open(&self, id: TableId) -> Result<Option<TableReader>, EngineError> {
+    fn open(&self, id: TableId) -> Result<Option<FileReader>, EngineError> {
         let version = self.tree.current_version();
         let Some(table) = version.iter_tables().find(|table| table.id() == id) else {
             return Ok(None);
         };
-        let path = Arc::clone(&table.path);
-        let file = File::open(&*path).map_err(|error| read_error(&path, error))?;
-        let (hasher, checksum) = (Box::new(Xxh3Default::new()), table.checksum().into_u128());
-        Ok(Some(TableReader { path, file, bytes: 0, hasher, checksum }))
+        FileReader::open(&table.path, table.checksum().into_u128(), true).map(Some)
     }
 }
 
@@ -104,8 +112,20 @@ impl Iterator for ScrubParts {
     }
 }
 
-impl TableReader {
-    /// Reads the next part of a table. Returns `None` at the end of the table if the checksum is
+impl FileReader {
+    fn open(path: &Path, checksum: u128, is_table: bool) -> Result<Self, EngineError> {
+        let file = File::open(path).map_err(|error| read_error(path, error))?;
+        Ok(Self {
+            path: path.to_owned(),
+            is_table,
+            file,
+            bytes: 0,
+            hasher: Box::default(),
+            checksum,
+        })
+    }
+
+    /// Reads the next part of the file. Returns `None` at its end if the checksum is
     /// correct.
     fn slice(&mut self, buffer: &mut Vec<u8>) -> Result<Option<u64>, EngineError> {
         buffer.clear();
@@ -117,8 +137,10 @@ impl TableReader {
                 true => Ok(None),
                 false => {
                     // If a single block is damaged, this check returns an error with its position.
-                    check_table(&self.path)?;
-                    let what = format!("the table has {} bytes and a wrong checksum", self.bytes);
+                    if self.is_table {
+                        check_table(&self.path)?;
+                    }
+                    let what = format!("the file has {} bytes and a wrong checksum", self.bytes);
                     Err(corrupt(&self.path, &what))
                 }
             };

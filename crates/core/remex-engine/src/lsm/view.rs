@@ -5,7 +5,6 @@
 //! when it has finished.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::hint::black_box;
 use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
@@ -16,11 +15,13 @@ use lsm_tree::{AbstractTree, AnyTree, Slice, Table};
 
 use super::damage::{convert_error, locate_damage};
 use super::key_index::{IndexedTable, Indexing};
+use super::values::{FileList, Folder, Reference, read_value};
 use super::view_gaps::ViewGaps;
 use crate::EngineError;
+use crate::engine::END;
 
-/// The tables of the store at one moment. Their files exist as long as the view does.
-pub(super) struct View {
+/// The tables and value files of the store at one moment. Their files exist as long as the view does.
+pub(crate) struct View {
     /// The number of the list of tables.
     number: u64,
     /// The sorted runs, newest first. The tables of a run are ordered by their keys.
@@ -29,11 +30,14 @@ pub(super) struct View {
     /// The size of each level in bytes.
     pub(super) level_bytes: Vec<u64>,
     pub(super) gaps: ViewGaps,
+    pub(super) values: Arc<FileList>,
+    /// The size of all value files.
+    pub(super) value_bytes: u64,
 }
 
 impl View {
     /// Returns a view of the current tables, with the indexes of this view. Waits for the lock of the storage library.
-    pub(super) fn next(&self, tree: &AnyTree, gaps: ViewGaps) -> Arc<Self> {
+    pub(super) fn next(&self, tree: &AnyTree, gaps: ViewGaps, values: Arc<FileList>) -> Arc<Self> {
         let known: BTreeMap<_, _> = self.tables().map(|it| (it.table.id(), it)).collect();
         let indexed = |table: &Table| match known.get(&table.id()) {
             Some(known) => Arc::clone(known),
@@ -47,7 +51,13 @@ impl View {
             indexing: Arc::clone(&self.indexing),
             level_bytes: version.iter_levels().map(|level| level.size()).collect(),
             gaps,
+            value_bytes: values.disk_bytes(),
+            values,
         })
+    }
+
+    pub(super) fn table_bytes(&self) -> u64 {
+        self.level_bytes.iter().sum()
     }
 
     pub(super) fn tables(&self) -> impl Iterator<Item = &Arc<IndexedTable>> {
@@ -84,22 +94,35 @@ impl View {
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
+        let Some(row) = self.row(key)? else { return Ok(None) };
+        match Reference::decode(&row) {
+            Some(reference) => read_value(self, reference.span),
+            None => Ok(Some(to_bytes(&row, 0..row.len()))),
+        }
+    }
+
+    /// Returns the reference of a key with a large value.
+    pub(super) fn reference(&self, key: &[u8]) -> Result<Option<Reference>, EngineError> {
+        Ok(self.row(key)?.and_then(|row| Reference::decode(&row)))
+    }
+
+    /// Returns what the tables store for a key.
+    fn row(&self, key: &[u8]) -> Result<Option<Slice>, EngineError> {
         let hash = self.prefetch(key);
         for candidate in self.candidates(key) {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
             if let Some(row) = row.map_err(locate)? {
-                return Ok((!row.is_tombstone()).then(|| to_bytes(&row.value, 0..row.value.len())));
+                return Ok((!row.is_tombstone()).then_some(row.value));
             }
         }
         Ok(None)
     }
 
     /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
-    pub(super) fn block(&self, key: &[u8]) -> Option<(Arc<File>, BlockHandle)> {
+    pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockHandle)> {
         let hash = self.prefetch(key)?;
-        let (table, block) = self.candidates(key).find_map(|it| Some((it, it.block(hash)?)))?;
-        Some((table.file(&self.indexing).ok()?, block))
+        self.candidates(key).find_map(|it| Some((&**it, it.block(hash)?)))
     }
 }
 
@@ -127,11 +150,14 @@ pub(super) struct Publisher<'a> {
 }
 
 impl Views {
-    pub(super) fn new(tree: &AnyTree, indexing: Arc<Indexing>) -> Self {
-        let (runs, level_bytes, gaps) = Default::default();
-        let empty = View { number: 0, runs, indexing, level_bytes, gaps };
-        let current = RwLock::new(empty.next(tree, ViewGaps::default()));
-        Self { current, replaced: Mutex::default() }
+    pub(super) fn open(tree: &AnyTree, folder: &Folder) -> Result<Self, EngineError> {
+        let (runs, level_bytes, gaps, values) = Default::default();
+        let indexing = Arc::clone(&folder.indexing);
+        let empty = View { number: 0, runs, indexing, level_bytes, gaps, values, value_bytes: 0 };
+        let tables = empty.next(tree, ViewGaps::default(), Arc::default());
+        let values = FileList::open(folder, &tables.row(END)?.unwrap_or_default())?;
+        let current = RwLock::new(tables.next(tree, ViewGaps::default(), Arc::new(values)));
+        Ok(Self { current, replaced: Mutex::default() })
     }
 
     /// Returns the current view. Never waits for the disk.
@@ -151,8 +177,8 @@ impl Views {
     pub(super) fn refresh(&self, tree: &AnyTree) {
         let mut publisher = self.publisher();
         if self.current().number != tree.current_version().id() {
-            let view = self.current().next(tree, self.current().gaps.clone());
-            publisher.publish(view);
+            let old = self.current();
+            publisher.publish(old.next(tree, old.gaps.clone(), Arc::clone(&old.values)));
         }
         publisher.release();
     }

@@ -1,4 +1,4 @@
-//! Writes new tables to the disk in small steps.
+//! Writes new tables and value files to the disk in small steps.
 //!
 //! The storage library syncs a table only when it is complete. The sync then writes many megabytes
 //! at once, and the syncs of the Raft log on the same disk wait for up to 150 ms. So this module
@@ -6,6 +6,7 @@
 //! small steps would only delay the flush, so the steps grow.
 
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
@@ -31,15 +32,14 @@ pub(super) struct Writeback {
     synced: Vec<u64>,
     /// Size of the rows since the last check of the tables.
     row_bytes: u64,
-    /// Duration of a sync without data. It is measured after the first slow sync.
-    latency: Option<Duration>,
+    steps: Steps,
 }
 
 impl Writeback {
     /// `first` is the number of the next table that the storage library creates.
     pub(super) fn new(directory: &Path, first: TableId) -> Self {
         let tables = directory.join("tables");
-        Self { tables, first, synced: Vec::new(), row_bytes: 0, latency: None }
+        Self { tables, first, synced: Vec::new(), row_bytes: 0, steps: Steps::default() }
     }
 
     /// Counts a written row, and syncs the tables that have grown by one step.
@@ -48,18 +48,10 @@ impl Writeback {
         if self.row_bytes >= STEP_BYTES / 4 {
             self.row_bytes = 0;
             for path in self.grown_tables() {
-                if sync(&path) >= SLOW_SYNC && self.latency.is_none() {
-                    self.latency = Some(sync(&path));
-                }
+                // Errors are ignored, because the storage library syncs each complete table again.
+                self.steps.sync(|| File::open(&path)?.sync_data()).ok();
             }
         }
-    }
-
-    /// Returns the size of a step. Writing it takes no longer than the latency of a slow disk.
-    fn step_bytes(&self) -> u64 {
-        let latency = self.latency.filter(|latency| *latency >= SLOW_SYNC).unwrap_or(STEP_TIME);
-        let steps = u64::try_from(latency.as_millis() / STEP_TIME.as_millis()).unwrap_or(u64::MAX);
-        steps.saturating_mul(STEP_BYTES)
     }
 
     fn grown_tables(&mut self) -> Vec<PathBuf> {
@@ -69,7 +61,7 @@ impl Writeback {
         {
             self.synced.push(0);
         }
-        let (mut grown, step_bytes) = (Vec::new(), self.step_bytes());
+        let (mut grown, step_bytes) = (Vec::new(), self.steps.bytes());
         for (path, synced) in (self.first..).map(path_of).zip(&mut self.synced) {
             let bytes = fs::metadata(&path).map_or(0, |table| table.len());
             if bytes.saturating_sub(*synced) >= step_bytes {
@@ -81,12 +73,32 @@ impl Writeback {
     }
 }
 
-/// Syncs a table, and returns the duration.
-fn sync(path: &Path) -> Duration {
-    let started = Instant::now();
-    // Errors are ignored, because the storage library syncs each complete table again.
-    File::open(path).and_then(|table| table.sync_data()).ok();
-    started.elapsed()
+/// Adapts the number of bytes between two syncs to the disk.
+#[derive(Default)]
+pub(super) struct Steps {
+    /// Duration of a sync without data. It is measured after the first slow sync.
+    latency: Option<Duration>,
+}
+
+impl Steps {
+    /// Returns the size of a step. Writing it takes no longer than the latency of a slow disk.
+    pub(super) fn bytes(&self) -> u64 {
+        let latency = self.latency.filter(|latency| *latency >= SLOW_SYNC).unwrap_or(STEP_TIME);
+        let steps = u64::try_from(latency.as_millis() / STEP_TIME.as_millis()).unwrap_or(u64::MAX);
+        steps.saturating_mul(STEP_BYTES)
+    }
+
+    /// Ends a step.
+    pub(super) fn sync(&mut self, sync: impl Fn() -> io::Result<()>) -> io::Result<()> {
+        let timed = || {
+            let started = Instant::now();
+            sync().map(|()| started.elapsed())
+        };
+        if timed()? >= SLOW_SYNC && self.latency.is_none() {
+            self.latency = Some(timed()?);
+        }
+        Ok(())
+    }
 }
 
 #[cfg(test)]
@@ -97,7 +109,7 @@ mod tests {
     fn steps_grow_only_if_a_sync_without_data_is_slow() {
         let step_mib = |latency_ms: Option<u64>| {
             let latency = latency_ms.map(Duration::from_millis);
-            Writeback { latency, ..Writeback::new(Path::new(""), 0) }.step_bytes() >> 20
+            Steps { latency }.bytes() >> 20
         };
         assert_eq!([None, Some(0), Some(49), Some(200)].map(step_mib), [1, 1, 1, 20]);
     }

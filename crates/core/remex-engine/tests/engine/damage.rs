@@ -23,7 +23,7 @@ pub(crate) fn files(directory: &Path) -> Vec<PathBuf> {
     files
 }
 
-/// Creates a store with tables in several levels. Returns its expected content.
+/// Creates a store with tables in several levels, and with value files. Returns its expected content.
 fn store(directory: &Path) -> Map {
     let mut rng = Rng::with_seed(5);
     let mut map = Map::new();
@@ -35,6 +35,7 @@ fn store(directory: &Path) -> Map {
         }
     }
     drop(engine);
+    assert!(!files(&directory.join("values")).is_empty());
     // Opening the store removes old lists of tables.
     drop(open(directory).unwrap());
     map

@@ -10,6 +10,7 @@ use fastrand::Rng;
 use remex_engine::{Engine, EngineError, LsmEngine, LsmOptions};
 
 use crate::damage::files;
+use crate::values::{self, sparse};
 use crate::{ingest, open};
 
 /// A small file system in memory. It is unmounted when the value is dropped.
@@ -268,6 +269,46 @@ fn marked_rows_are_reclaimed_without_a_copy_of_the_store() {
     engine.mark_unneeded(&[0]).unwrap();
     while engine.reclaim().unwrap() {}
     assert_eq!((values(&engine).len(), engine.unmerged_bytes()), (3000, 0));
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn failed_run_or_sweep_of_large_values_can_be_retried() {
+    let disk = TinyDisk::mount(2 << 20);
+    let (engine, mut model) = sparse(disk.path());
+    for is_sweep in [true, false] {
+        let before = files(&disk.path().join("values"));
+        for left in (0..).step_by(4096) {
+            disk.fill(left);
+            let result =
+                if is_sweep { engine.maintain().map(drop) } else { model.put(&engine, 0..30) };
+            disk.free();
+            model.check(&engine);
+            let Err(error) = result else {
+                assert!(left > 50_000, "{left} bytes were enough");
+                break;
+            };
+            assert!(error.is_full(), "with {left} bytes left: {error}");
+            assert_eq!(files(&disk.path().join("values")), before, "with {left} bytes left");
+        }
+    }
+    drop(engine);
+    model.check(&values::open(disk.path()));
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn large_values_are_reclaimed_with_space_for_two_files() {
+    let disk = TinyDisk::mount(2 << 20);
+    let (engine, mut model) = sparse(disk.path());
+    model.put(&engine, 60..250).unwrap();
+    model.put(&engine, (0..250).step_by(5)).unwrap();
+    model.keep(&engine, 0);
+    disk.fill(120_000);
+    engine.mark_unneeded(&[0]).unwrap();
+    while engine.unmerged_bytes() > 0 && engine.reclaim().unwrap() {}
+    assert!(engine.disk_bytes() < model.bytes() * 21 / 20, "{} bytes", engine.disk_bytes());
+    model.check(&engine);
 }
 
 #[test]

@@ -4,6 +4,7 @@
 
 mod damage;
 mod full;
+mod values;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,8 +18,12 @@ use remex_engine::{Direction, Engine, EngineError, LsmEngine, LsmOptions, Memory
 type Map = BTreeMap<Vec<u8>, Vec<u8>>;
 
 /// Small limits, so that the tests cover all kinds of compaction.
-const OPTIONS: LsmOptions =
-    LsmOptions { cache_bytes: 1 << 20, pending_tables_max: 3, table_bytes: 4_000 };
+const OPTIONS: LsmOptions = LsmOptions {
+    cache_bytes: 1 << 20,
+    pending_tables_max: 3,
+    table_bytes: 4_000,
+    large_bytes_min: 90,
+};
 
 fn open(directory: &Path) -> Result<LsmEngine, EngineError> {
     // Some keys of the tests are below this bound, and some are not.
@@ -55,6 +60,10 @@ fn ingest(engine: &dyn Engine, run: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) {
         .ingest(&mut |sink| {
             for (key, value) in run {
                 match value {
+                    // Tables must also get long values, so only those with an odd length count.
+                    Some(value) if sink.is_large(value.len()) && value.len() % 2 == 1 => {
+                        sink.put_large(key, value, 0)?
+                    }
                     Some(value) => sink.put(key, value)?,
                     None => sink.delete(key)?,
                 }
@@ -114,7 +123,7 @@ fn random<E: Engine>(seed: u64, steps: u32, reopen: &mut dyn FnMut(Option<E>) ->
         // A block ends after a large value, so some blocks get only one row.
         for (key, value) in &mut rows {
             let Some(value) = value.as_mut().filter(|_| rng.u8(..3) == 0) else { continue };
-            value.resize(4096, rng.u8(..));
+            value.resize(rng.usize(4096..4098), rng.u8(..));
             map.insert(key.clone(), value.clone());
         }
         ingest(&engine, &rows);
@@ -285,7 +294,8 @@ fn tables_with_many_blocks_agree_with_a_map() {
     for round in 0..6 {
         let mut run = BTreeMap::new();
         for _ in 0..400 {
-            let bytes = if rng.u8(..200) == 0 { 100_000 } else { [0, 300, 5000][rng.usize(..3)] };
+            let bytes =
+                if rng.u8(..200) == 0 { 100_000 } else { [0, 300, 5000, 5001][rng.usize(..4)] };
             let mut value = vec![0; bytes];
             rng.fill(&mut value);
             run.insert(random_key(&mut rng), (rng.u8(..5) > 0).then_some(value));

@@ -1,0 +1,44 @@
+//! Frees the space of large values that were written to the tables before the store had value files.
+//!
+//! Compaction merges a level down only when it is full. References are so small that this may never happen again, and
+//! the values that they replace would stay in the lowest level. So all levels are merged down once the new large values
+//! have the size of the tables. The interval doubles each time, which limits the cost if there is nothing to free.
+
+use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+
+use super::LsmEngine;
+use super::reclaim::ABOVE;
+use crate::EngineError;
+
+#[derive(Default)]
+pub(super) struct Descents {
+    finished: AtomicU32,
+    /// The size of the large values that have changed since the last one.
+    changed_bytes: AtomicU64,
+}
+
+impl Descents {
+    pub(super) fn count_run(&self, changed_bytes: u64) {
+        self.changed_bytes.fetch_add(changed_bytes, Ordering::Relaxed);
+    }
+}
+
+impl LsmEngine {
+    /// Merges some tables into the lowest level if that is due. Returns whether the store has changed.
+    pub(super) fn descend(&self) -> Result<bool, EngineError> {
+        let Descents { finished, changed_bytes } = &self.descents;
+        let factor = 2_u64.saturating_pow(finished.load(Ordering::Relaxed));
+        let due_bytes = self.views.current().table_bytes().saturating_mul(factor);
+        if changed_bytes.load(Ordering::Relaxed) <= due_bytes || !self.is_filled(ABOVE) {
+            return Ok(false);
+        }
+        // Until the descent ends, it stays due even if the tables grow.
+        changed_bytes.store(u64::MAX / 2, Ordering::Relaxed);
+        let merged = self.reclaim_step().and_then(|merged| self.pack_levels().map(|()| merged));
+        if !matches!(merged, Ok(true)) || !self.is_filled(ABOVE) {
+            finished.fetch_add(1, Ordering::Relaxed);
+            changed_bytes.store(0, Ordering::Relaxed);
+        }
+        merged
+    }
+}

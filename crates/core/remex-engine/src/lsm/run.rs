@@ -1,0 +1,131 @@
+//! Writes one sorted run, with its tables and its value files.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Instant;
+
+use lsm_tree::{AbstractTree, AnyIngestion};
+
+use super::LsmEngine;
+use super::damage::convert_error;
+use super::failed_writes::is_list_unchanged;
+use super::tombstones::GapChanges;
+use super::values::{Appender, Reference};
+use super::view::{View, Views};
+use super::view_gaps::ViewGaps;
+use super::writeback::Writeback;
+use crate::engine::{END, assert_key};
+use crate::{EngineError, RowSink};
+
+pub(super) struct Run<'a> {
+    ingestion: AnyIngestion<'a>,
+    gap_changes: GapChanges,
+    writeback: Writeback,
+    views: &'a Views,
+    pub(super) values: Appender<'a>,
+    large_bytes_min: usize,
+    appended_bytes: u64,
+    shared_bytes: u64,
+}
+
+impl LsmEngine {
+    /// Returns the first view with the run.
+    pub(super) fn write_run(
+        &self,
+        fill: impl FnOnce(&mut Run<'_>) -> Result<(), EngineError>,
+    ) -> Result<Arc<View>, EngineError> {
+        let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.failed_writes.write(&self.tree, || {
+            let files = (*self.views.current().values).clone();
+            let mut run = Run {
+                writeback: Writeback::new(&self.hooks.directory, self.tree.next_table_id()),
+                ingestion: self.tree.ingestion().map_err(convert_error)?,
+                gap_changes: GapChanges::new(&self.views.current()),
+                views: &self.views,
+                values: Appender::new(&self.folder, files, self.options.table_bytes),
+                large_bytes_min: self.options.large_bytes_min,
+                appended_bytes: 0,
+                shared_bytes: 0,
+            };
+            fill(&mut run)?;
+            self.commit(run)
+        })
+    }
+
+    fn commit(&self, mut run: Run<'_>) -> Result<Arc<View>, EngineError> {
+        let files = run.values.finish()?;
+        // Every sorted run ends with this row, which reads never return. The storage library
+        // merges a table down only if the next level has tables before and after it. Without
+        // this row, the last table of each level would never be merged.
+        run.ingestion.write(END, files.encode()).map_err(convert_error)?;
+        let mut publisher = self.views.publisher();
+        let (before, begun) = (self.views.current(), Instant::now());
+        files.keep();
+        if let Err(error) = run.ingestion.finish() {
+            if is_list_unchanged(&self.tree).unwrap_or(false) {
+                files.delete_except(&before.values);
+            }
+            return Err(convert_error(error));
+        }
+        before.values.delete_except(&files);
+        if let Some(observer) = self.commit_observer.get() {
+            observer(begun.elapsed());
+        }
+        let view = before.next(&self.tree, ViewGaps::default(), Arc::new(files));
+        run.gap_changes.apply(&before, &view);
+        drop(before);
+        publisher.publish(Arc::clone(&view));
+        Ok(view)
+    }
+}
+
+impl Run<'_> {
+    /// Returns the size of the large values that the run has changed. An overwrite appends one value and shares another.
+    pub(super) fn changed_bytes(&self) -> u64 {
+        self.appended_bytes.max(self.shared_bytes)
+    }
+
+    fn write(&mut self, key: &[u8], row: &[u8]) -> Result<(), EngineError> {
+        assert_key(key);
+        self.writeback.add(key.len() + row.len());
+        self.gap_changes.put(key);
+        self.ingestion.write(key, row).map_err(convert_error)
+    }
+
+    fn write_reference(&mut self, key: &[u8], reference: Reference) -> Result<(), EngineError> {
+        self.values.add_key(key);
+        self.write(key, &reference.encode())
+    }
+}
+
+impl RowSink for Run<'_> {
+    fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        match Reference::decode(value) {
+            // In a table, reads would take this value for a reference.
+            Some(_) => self.put_large(key, value, 0),
+            None => self.write(key, value),
+        }
+    }
+
+    fn is_large(&self, value_bytes: usize) -> bool {
+        value_bytes >= self.large_bytes_min
+    }
+
+    fn put_large(&mut self, key: &[u8], value: &[u8], tag: u64) -> Result<(), EngineError> {
+        let span = self.values.append(value)?;
+        self.appended_bytes += u64::from(span.bytes);
+        self.write_reference(key, Reference { span, tag })
+    }
+
+    fn share(&mut self, key: &[u8], source: &[u8], tag: u64) -> Result<bool, EngineError> {
+        let reference = self.views.current().reference(source)?;
+        let Some(reference) = reference.filter(|it| it.tag == tag) else { return Ok(false) };
+        self.shared_bytes += u64::from(reference.span.bytes);
+        self.write_reference(key, reference).map(|()| true)
+    }
+
+    fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
+        assert_key(key);
+        self.gap_changes.delete(key);
+        self.ingestion.write_tombstone(key).map_err(convert_error)
+    }
+}

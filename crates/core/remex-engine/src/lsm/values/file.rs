@@ -1,0 +1,164 @@
+//! One value file.
+//!
+//! ```text
+//! frames   in the order of their addresses
+//! extents  for each sequence of frames with consecutive addresses: u64 address, u64 offset in the file
+//! end      u64 XXH3-64 of the extents
+//! ```
+
+use std::fs::{self, File};
+use std::os::unix::fs::FileExt;
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use bytes::{Buf, BufMut};
+use lsm_tree::GlobalTableId;
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::format::Span;
+use crate::EngineError;
+use crate::error::{corrupt, read_error};
+use crate::lsm::key_index::Indexing;
+
+/// What the value files of one engine have in common.
+#[derive(Clone)]
+pub(crate) struct Folder {
+    pub(crate) path: PathBuf,
+    /// Tables and value files share the limit for open files.
+    pub(crate) indexing: Arc<Indexing>,
+}
+
+/// Frames with consecutive addresses, up to the offset of the next extent.
+#[derive(Clone, Copy)]
+pub(super) struct Extent {
+    pub(super) address: u64,
+    pub(super) offset: u64,
+}
+
+/// What the list stores about a file.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Entry {
+    pub(super) id: u64,
+    pub(super) first_address: u64,
+    pub(super) frame_bytes: u64,
+    pub(super) file_bytes: u64,
+    /// The XXH3-128 of the whole file.
+    pub(crate) checksum: u128,
+}
+
+pub(crate) struct ValueFile {
+    pub(crate) entry: Entry,
+    pub(crate) path: PathBuf,
+    indexing: Arc<Indexing>,
+    /// They are read at the first use, so that a start reads no value file.
+    extents: OnceLock<Box<[Extent]>>,
+    /// Whether the list on disk may name the file. Otherwise, dropping it deletes the file.
+    is_listed: AtomicBool,
+}
+
+impl ValueFile {
+    pub(super) fn new(folder: &Folder, entry: Entry, is_listed: bool) -> Self {
+        Self {
+            entry,
+            path: folder.path.join(format!("{:016x}", entry.id)),
+            indexing: Arc::clone(&folder.indexing),
+            extents: OnceLock::new(),
+            is_listed: is_listed.into(),
+        }
+    }
+
+    pub(super) fn set_listed(&self, is_listed: bool) {
+        self.is_listed.store(is_listed, Ordering::Relaxed);
+    }
+
+    pub(super) fn check_length(&self) -> Result<(), EngineError> {
+        let bytes = fs::metadata(&self.path).map_err(|error| read_error(&self.path, error))?.len();
+        if bytes == self.entry.file_bytes {
+            return Ok(());
+        }
+        let what = format!("the file has {bytes} bytes instead of {}", self.entry.file_bytes);
+        Err(corrupt(&self.path, &what))
+    }
+
+    fn descriptor_id(&self) -> GlobalTableId {
+        (self.indexing.tree, self.entry.id).into()
+    }
+
+    pub(crate) fn open(&self) -> Result<Arc<File>, EngineError> {
+        if let Some(file) = self.indexing.files.access_for_blob_file(&self.descriptor_id()) {
+            return Ok(file);
+        }
+        let file = Arc::new(File::open(&self.path).map_err(|error| read_error(&self.path, error))?);
+        self.indexing.files.insert_for_blob_file(self.descriptor_id(), Arc::clone(&file));
+        Ok(file)
+    }
+
+    /// Replaces the content of `out` by a part of the file.
+    pub(super) fn read(
+        &self,
+        offset: u64,
+        bytes: u64,
+        out: &mut Vec<u8>,
+    ) -> Result<(), EngineError> {
+        out.resize(usize::try_from(bytes).map_err(std::io::Error::other)?, 0);
+        self.open()?.read_exact_at(out, offset).map_err(|error| read_error(&self.path, error))
+    }
+
+    /// Returns the position of a frame, if the file contains it.
+    pub(super) fn offset_of(&self, address: u64) -> Result<Option<u64>, EngineError> {
+        Ok(self.find(self.extents()?, address))
+    }
+
+    /// Keeps only the frames that the file contains.
+    pub(super) fn retain_stored(&self, spans: &mut Vec<Span>) -> Result<(), EngineError> {
+        let extents = self.extents()?;
+        spans.retain(|span| self.find(extents, span.address).is_some());
+        Ok(())
+    }
+
+    fn find(&self, extents: &[Extent], address: u64) -> Option<u64> {
+        let (before, after) = extents.split_at(extents.partition_point(|it| it.address <= address));
+        let end = after.first().map_or(self.entry.frame_bytes, |next| next.offset);
+        let offset = before.last().map(|it| it.offset.saturating_add(address - it.address));
+        offset.filter(|offset| *offset < end)
+    }
+
+    fn extents(&self) -> Result<&[Extent], EngineError> {
+        if let Some(extents) = self.extents.get() {
+            return Ok(extents);
+        }
+        let (offset, mut stored) = (self.entry.frame_bytes, Vec::new());
+        self.read(offset, self.entry.file_bytes.saturating_sub(offset), &mut stored)?;
+        let extents = decode_extents(&stored).ok_or_else(|| self.damage("index", offset))?;
+        Ok(self.extents.get_or_init(|| extents))
+    }
+
+    pub(super) fn damage(&self, part: &str, offset: u64) -> EngineError {
+        corrupt(&self.path, &format!("the {part} at byte {offset} has a wrong checksum"))
+    }
+}
+
+impl Drop for ValueFile {
+    fn drop(&mut self) {
+        self.indexing.files.remove_for_blob_file(&self.descriptor_id());
+        if !*self.is_listed.get_mut() {
+            // After an error, the next start deletes the file.
+            fs::remove_file(&self.path).ok();
+        }
+    }
+}
+
+pub(super) fn encode_extents(extents: &[Extent]) -> Vec<u8> {
+    let numbers = extents.iter().flat_map(|extent| [extent.address, extent.offset]);
+    let mut stored: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
+    stored.put_u64_le(xxh3_64(&stored));
+    stored
+}
+
+fn decode_extents(stored: &[u8]) -> Option<Box<[Extent]>> {
+    let (extents, checksum) = stored.split_last_chunk()?;
+    let decode = |mut it: &[u8]| Extent { address: it.get_u64_le(), offset: it.get_u64_le() };
+    (xxh3_64(extents) == u64::from_le_bytes(*checksum))
+        .then(|| extents.chunks_exact(2 * size_of::<u64>()).map(decode).collect())
+}

@@ -1,0 +1,87 @@
+//! The encoding of a large value, and of the row that refers to it.
+//!
+//! ```text
+//! reference  4 bytes ff "ref", u32 length of the frame, u64 address, u64 tag
+//! frame      u64 XXH3-64 of the rest with the address as seed,
+//!            u32 length of the value if it is compressed with LZ4 or else 0, the value
+//! ```
+
+use std::io;
+
+use bytes::{Buf, BufMut};
+use lsm_tree::Slice;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use crate::lsm::block_rows::Lz4;
+
+const MAGIC: &[u8] = b"\xffref";
+const REFERENCE_BYTES: usize = 24;
+const HEADER_BYTES: usize = 12;
+
+/// The addresses of one frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Span {
+    pub(crate) address: u64,
+    pub(crate) bytes: u32,
+}
+
+/// What a table stores instead of a large value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Reference {
+    pub(crate) span: Span,
+    /// See [`crate::RowSink::put_large`].
+    pub(crate) tag: u64,
+}
+
+impl Reference {
+    /// Returns `None` for an ordinary value.
+    #[inline]
+    pub(crate) fn decode(row: &[u8]) -> Option<Self> {
+        let mut row = <&[u8; REFERENCE_BYTES]>::try_from(row).ok()?.strip_prefix(MAGIC)?;
+        let span = Span { bytes: row.get_u32_le(), address: row.get_u64_le() };
+        Some(Self { span, tag: row.get_u64_le() })
+    }
+
+    pub(crate) fn encode(self) -> [u8; REFERENCE_BYTES] {
+        let mut row = [0; REFERENCE_BYTES];
+        let mut out = row.as_mut_slice();
+        out.put_slice(MAGIC);
+        out.put_u32_le(self.span.bytes);
+        out.put_u64_le(self.span.address);
+        out.put_u64_le(self.tag);
+        row
+    }
+}
+
+/// Replaces the content of `frame`.
+pub(super) fn encode_frame(address: u64, value: &[u8], frame: &mut Vec<u8>) -> io::Result<()> {
+    frame.resize(HEADER_BYTES + lz4_flex::block::get_maximum_output_size(value.len()), 0);
+    let (_, body) = frame.split_at_mut(HEADER_BYTES);
+    let compressed_bytes = lz4_flex::compress_into(value, body)
+        .map_err(|error| io::Error::other(error.to_string()))?;
+    let original_bytes = if compressed_bytes < value.len() {
+        frame.truncate(HEADER_BYTES + compressed_bytes);
+        u32::try_from(value.len()).map_err(io::Error::other)?
+    } else {
+        frame.truncate(HEADER_BYTES);
+        frame.extend_from_slice(value);
+        0
+    };
+    let (mut checksum, rest) = frame.split_at_mut(size_of::<u64>());
+    (&mut *rest).put_u32_le(original_bytes);
+    checksum.put_u64_le(xxh3_64_with_seed(rest, address));
+    Ok(())
+}
+
+pub(super) fn is_intact(address: u64, mut frame: &[u8]) -> bool {
+    frame.try_get_u64_le().is_ok_and(|checksum| checksum == xxh3_64_with_seed(frame, address))
+}
+
+/// Returns the value in a frame that [`is_intact`].
+pub(super) fn decode_frame(frame: &[u8]) -> Option<Slice> {
+    let mut rest = frame.get(size_of::<u64>()..)?;
+    match rest.try_get_u32_le().ok()? {
+        0 => Some(Slice::new(rest)),
+        bytes => Slice::from_reader(&mut Lz4(rest), bytes as usize).ok(),
+    }
+}

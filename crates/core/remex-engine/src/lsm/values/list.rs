@@ -1,0 +1,116 @@
+//! The list of all value files. Its encoding is empty until the store gets its first large value.
+//!
+//! ```text
+//! u8 version = 1, u64 next address, u8 highest first byte of a key with a reference,
+//! for each file: u64 id, u64 first address, u64 length of its frames, u64 its length, u128 its XXH3-128
+//! ```
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::{fs, io};
+
+use bytes::{Buf, BufMut};
+
+use super::file::{Entry, Folder, ValueFile};
+use crate::EngineError;
+use crate::error::corrupt;
+
+const VERSION: u8 = 1;
+
+#[derive(Clone, Default)]
+pub(crate) struct FileList {
+    /// Ordered by their addresses.
+    pub(crate) files: Vec<Arc<ValueFile>>,
+    pub(super) next_address: u64,
+    /// No key with a higher first byte has a reference, so a sweep ends there.
+    pub(super) first_byte_max: u8,
+}
+
+impl FileList {
+    /// Checks that the listed files exist, and deletes all others.
+    pub(crate) fn open(folder: &Folder, row: &[u8]) -> Result<Self, EngineError> {
+        let list = if row.is_empty() { Some(Self::default()) } else { Self::decode(folder, row) };
+        let list =
+            list.ok_or_else(|| corrupt(&folder.path, "the list of value files is invalid"))?;
+        list.files.iter().try_for_each(|file| file.check_length())?;
+        let entries = match fs::read_dir(&folder.path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(list),
+            entries => entries?,
+        };
+        let listed: BTreeSet<_> = list.files.iter().map(|file| file.entry.id).collect();
+        for entry in entries {
+            let entry = entry?;
+            let id = entry.file_name().to_str().and_then(|name| u64::from_str_radix(name, 16).ok());
+            if id.is_some_and(|id| !listed.contains(&id)) {
+                fs::remove_file(entry.path())?;
+            }
+        }
+        Ok(list)
+    }
+
+    fn decode(folder: &Folder, row: &[u8]) -> Option<Self> {
+        let mut row = row.strip_prefix(&[VERSION])?;
+        let (next_address, first_byte_max) = (row.try_get_u64_le().ok()?, row.try_get_u8().ok()?);
+        let mut files = Vec::new();
+        while !row.is_empty() {
+            let entry = Entry {
+                id: row.try_get_u64_le().ok()?,
+                first_address: row.try_get_u64_le().ok()?,
+                frame_bytes: row.try_get_u64_le().ok()?,
+                file_bytes: row.try_get_u64_le().ok()?,
+                checksum: row.try_get_u128_le().ok()?,
+            };
+            files.push(Arc::new(ValueFile::new(folder, entry, true)));
+        }
+        Some(Self { files, next_address, first_byte_max })
+    }
+
+    pub(crate) fn encode(&self) -> Vec<u8> {
+        if self.is_unused() {
+            return Vec::new();
+        }
+        let mut row = vec![VERSION];
+        row.put_u64_le(self.next_address);
+        row.put_u8(self.first_byte_max);
+        for file in &self.files {
+            let Entry { id, first_address, frame_bytes, file_bytes, checksum } = file.entry;
+            for number in [id, first_address, frame_bytes, file_bytes] {
+                row.put_u64_le(number);
+            }
+            row.put_u128_le(checksum);
+        }
+        row
+    }
+
+    /// Returns whether the store has never had a large value.
+    pub(super) fn is_unused(&self) -> bool {
+        self.next_address == 0
+    }
+
+    pub(crate) fn disk_bytes(&self) -> u64 {
+        self.files.iter().map(|file| file.entry.file_bytes).sum()
+    }
+
+    /// Returns the position of the only file that may contain an address.
+    pub(super) fn position(&self, address: u64) -> Option<usize> {
+        self.files.partition_point(|file| file.entry.first_address <= address).checked_sub(1)
+    }
+
+    /// Returns the file and the offset of a frame, unless a sweep has removed it.
+    pub(crate) fn locate(&self, address: u64) -> Result<Option<(&ValueFile, u64)>, EngineError> {
+        let file = self.position(address).and_then(|position| self.files.get(position));
+        let Some(file) = file else { return Ok(None) };
+        Ok(file.offset_of(address)?.map(|offset| (&**file, offset)))
+    }
+
+    /// Keeps the files on disk, because this list may become the valid one.
+    pub(crate) fn keep(&self) {
+        self.files.iter().for_each(|file| file.set_listed(true));
+    }
+
+    /// Deletes the files that the list on disk does not name, once no read uses them.
+    pub(crate) fn delete_except(&self, valid: &Self) {
+        let listed: BTreeSet<_> = valid.files.iter().map(|file| file.entry.id).collect();
+        self.files.iter().for_each(|file| file.set_listed(listed.contains(&file.entry.id)));
+    }
+}

@@ -1,0 +1,31 @@
+//! Keeps large values in files of their own, so that compaction moves only small [`Reference`]s.
+//!
+//! Each value gets an *address*: its position in the sequence of all bytes that the store has ever appended to value
+//! files. A file holds some ranges of this sequence, and never changes. To free space, `sweep` copies the needed values of
+//! adjacent files to a new one. They keep their addresses, so no row changes, and several rows can share a value.
+//!
+//! Invariants:
+//!
+//! - The [`FileList`] is the value of the last row of each sorted run, so rows and files change in one atomic step.
+//! - A file is durable before a list names it. It is deleted when no view lists it, or at the next start.
+//! - An address is never used twice, and the addresses of two listed files do not overlap.
+//! - A value is removed only if each row with its address is replaced or accepted by the drop filter. So reads skip a
+//!   row whose value was removed, as if compaction had already dropped it.
+
+#![warn(clippy::indexing_slicing)]
+
+mod file;
+mod format;
+mod list;
+mod plan;
+mod reader;
+mod sweep;
+mod writer;
+
+pub(super) use self::file::{Folder, ValueFile};
+pub(super) use self::format::Reference;
+pub(super) use self::list::FileList;
+pub(super) use self::plan::Thoroughness;
+pub(super) use self::reader::{read_value, with_values};
+pub(super) use self::sweep::Sweeper;
+pub(super) use self::writer::Appender;

@@ -1,0 +1,121 @@
+//! Decides which value files a sweep replaces.
+
+use std::collections::VecDeque;
+
+use super::format::Span;
+
+/// A file is small below this fraction of the usual size (1/32). So many small files in a row become one.
+const SMALL_FILE_PART: u64 = 32;
+const SMALL_FILES_MAX: usize = 8;
+
+/// How much of a file must be unneeded, so that the rest is copied.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Thoroughness {
+    /// Copies about one byte for each freed one.
+    Regular,
+    /// For a disk that is almost full.
+    Tight,
+    /// Leaves no unneeded value on the disk.
+    Complete,
+}
+
+impl Thoroughness {
+    fn unneeded_percent_max(self) -> u64 {
+        match self {
+            Self::Regular => 45,
+            Self::Tight => 4,
+            Self::Complete => 0,
+        }
+    }
+}
+
+/// Adjacent files, which a single file with their needed frames can replace.
+#[derive(Debug, Default)]
+pub(super) struct Group {
+    pub(super) ids: Vec<u64>,
+    /// Ordered by their addresses.
+    pub(super) needed: Vec<Span>,
+    pub(super) needed_bytes: u64,
+    pub(super) unneeded_bytes: u64,
+}
+
+impl Group {
+    pub(super) fn of_file(id: u64, frame_bytes: u64, needed: Vec<Span>) -> Self {
+        let needed_bytes = needed.iter().map(|span| u64::from(span.bytes)).sum();
+        let unneeded_bytes = frame_bytes.saturating_sub(needed_bytes);
+        Self { ids: vec![id], needed, needed_bytes, unneeded_bytes }
+    }
+
+    fn bytes(&self) -> u64 {
+        self.needed_bytes + self.unneeded_bytes
+    }
+
+    fn join(mut self, next: Self) -> Self {
+        self.ids.extend(next.ids);
+        self.needed.extend(next.needed);
+        self.needed_bytes += next.needed_bytes;
+        self.unneeded_bytes += next.unneeded_bytes;
+        self
+    }
+}
+
+/// Returns the groups to replace, with those first that free the most for each copied byte. `files` has a group for each
+/// file, in order. Files without a needed frame must be removed first, because a later group may enclose their addresses.
+pub(super) fn choose(
+    files: Vec<Group>,
+    thoroughness: Thoroughness,
+    file_bytes: u64,
+) -> VecDeque<Group> {
+    let is_sparse = |file: &Group| {
+        file.unneeded_bytes * 100 > file.bytes() * thoroughness.unneeded_percent_max()
+    };
+    let may_move = |file: &Group| is_sparse(file) || file.bytes() < file_bytes / SMALL_FILE_PART;
+    let (empty, used): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| it.needed.is_empty());
+    let (mut used, mut groups) = (used.into_iter().peekable(), Vec::new());
+    while let Some(mut group) = used.find(may_move) {
+        let mut has_sparse_file = is_sparse(&group);
+        while let Some(next) =
+            used.next_if(|it| may_move(it) && group.needed_bytes + it.needed_bytes <= file_bytes)
+        {
+            has_sparse_file |= is_sparse(&next);
+            group = group.join(next);
+        }
+        if has_sparse_file || group.ids.len() >= SMALL_FILES_MAX {
+            groups.push(group);
+        }
+    }
+    groups.sort_by_key(|group| group.needed_bytes * 100 / group.bytes().max(1));
+    empty.into_iter().chain(groups).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Each file is its size and the size of its needed frames.
+    fn chosen(files: &[(u64, u32)], thoroughness: Thoroughness) -> Vec<Vec<u64>> {
+        let file = |(id, &(size, bytes))| {
+            Group::of_file(
+                id,
+                size,
+                Vec::from_iter((bytes > 0).then_some(Span { address: id, bytes })),
+            )
+        };
+        let groups = choose((0..).zip(files).map(file).collect(), thoroughness, 100);
+        groups.into_iter().map(|group| group.ids).collect()
+    }
+
+    #[test]
+    fn group_never_encloses_a_file_that_stays() {
+        let files = [50, 0, 40, 30, 90, 10, 100, 99].map(|needed| (100, needed));
+        assert_eq!(chosen(&files, Thoroughness::Regular), [&[1][..], &[5], &[3], &[0, 2]]);
+        assert_eq!(chosen(&files, Thoroughness::Tight).concat(), [1, 3, 0, 2, 4, 5]);
+        assert_eq!(chosen(&files, Thoroughness::Complete).concat(), [1, 3, 0, 2, 4, 5, 7]);
+    }
+
+    #[test]
+    fn only_many_small_files_are_joined() {
+        assert!(chosen(&[(1, 1); SMALL_FILES_MAX - 1], Thoroughness::Regular).is_empty());
+        assert_eq!(chosen(&[(1, 1); SMALL_FILES_MAX], Thoroughness::Regular).len(), 1);
+    }
+}

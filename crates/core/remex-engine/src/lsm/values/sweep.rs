@@ -1,0 +1,181 @@
+//! Frees the space of large values that no row needs.
+//!
+//! A sweep reads all references of one view, and plans which files to replace. Later steps carry out the plan, while
+//! sorted runs continue. The plan stays correct, because a run can only share a value that is still needed.
+//! Nothing of a sweep is stored, so a crash leaves no counter wrong.
+
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use lsm_tree::AbstractTree;
+
+use super::file::{Folder, ValueFile};
+use super::format::{Reference, Span};
+use super::list::FileList;
+use super::plan::{Group, Thoroughness, choose};
+use super::reader::Window;
+use super::writer::FileWriter;
+use crate::EngineError;
+use crate::lsm::cursor::Versions;
+use crate::lsm::view::View;
+use crate::lsm::{LsmEngine, PENDING_RUNS_MAX};
+
+/// A sweep is due after changes of this fraction of the value files (1/20). Because it reads the tables, the changes must
+/// also reach their size.
+const CHANGED_PART: u64 = 20;
+
+/// A sweep is also due after this many sorted runs, because small runs let history expire too, and add small files.
+const RUNS_MAX: u64 = 64;
+
+/// The state of the sweeps of one engine.
+pub(crate) struct Sweeper {
+    /// Only the thread that compacts uses it.
+    plan: Mutex<VecDeque<Group>>,
+    /// The space that the rest of the plan frees, and the unneeded space that it leaves.
+    planned_bytes: AtomicU64,
+    left_bytes: AtomicU64,
+    /// The sorted runs since the last plan.
+    runs: AtomicU64,
+    changed_bytes: AtomicU64,
+}
+
+impl Sweeper {
+    /// The first sorted run makes a sweep due, so that restarts do not postpone it.
+    pub(crate) fn new() -> Self {
+        let (plan, planned_bytes, left_bytes, changed_bytes) = Default::default();
+        Self { plan, planned_bytes, left_bytes, runs: (RUNS_MAX - 1).into(), changed_bytes }
+    }
+
+    /// Counts a sorted run that has written or replaced large values of this size.
+    pub(crate) fn count_run(&self, changed_bytes: u64) {
+        self.runs.fetch_add(1, Ordering::Relaxed);
+        self.changed_bytes.fetch_add(changed_bytes, Ordering::Relaxed);
+    }
+
+    pub(crate) fn planned_bytes(&self) -> u64 {
+        self.planned_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Estimates the size of the unneeded values.
+    pub(crate) fn unneeded_bytes(&self) -> u64 {
+        let parts = [&self.planned_bytes, &self.left_bytes, &self.changed_bytes];
+        parts.iter().map(|bytes| bytes.load(Ordering::Relaxed)).sum()
+    }
+
+    fn is_due(&self, view: &View) -> bool {
+        let bytes_min = view.table_bytes().max(view.value_bytes / CHANGED_PART);
+        self.plan.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
+            && (self.runs.load(Ordering::Relaxed) >= RUNS_MAX
+                || self.changed_bytes.load(Ordering::Relaxed) > bytes_min)
+    }
+}
+
+/// The caller of these functions holds the lock `compacting`.
+impl LsmEngine {
+    /// Replaces the plan.
+    pub(crate) fn plan_sweep(&self, thoroughness: Thoroughness) -> Result<(), EngineError> {
+        let Sweeper { plan, planned_bytes, left_bytes, runs, changed_bytes } = &self.sweeper;
+        runs.store(0, Ordering::Relaxed);
+        changed_bytes.store(0, Ordering::Relaxed);
+        let view = self.views.current();
+        let needed = self.find_needed(&view)?;
+        let files: Vec<_> = std::iter::zip(&view.values.files, needed)
+            .map(|(file, needed)| Group::of_file(file.entry.id, file.entry.frame_bytes, needed))
+            .collect();
+        let all_bytes = unneeded_bytes(&files);
+        let groups = choose(files, thoroughness, self.options.table_bytes);
+        planned_bytes.store(unneeded_bytes(&groups), Ordering::Relaxed);
+        left_bytes.store(all_bytes - unneeded_bytes(&groups), Ordering::Relaxed);
+        *plan.lock().unwrap_or_else(PoisonError::into_inner) = groups;
+        Ok(())
+    }
+
+    /// Starts a sweep if it is due, and then calls [`Self::continue_sweep`].
+    pub(crate) fn sweep(&self, copied_bytes_max: u64) -> Result<bool, EngineError> {
+        if self.sweeper.is_due(&self.views.current()) {
+            self.plan_sweep(Thoroughness::Regular)?;
+        }
+        self.continue_sweep(copied_bytes_max)
+    }
+
+    /// Replaces the next group of the plan, and further ones within the limit. Returns whether there was one.
+    pub(crate) fn continue_sweep(&self, copied_bytes_max: u64) -> Result<bool, EngineError> {
+        let mut plan = self.sweeper.plan.lock().unwrap_or_else(PoisonError::into_inner);
+        if plan.is_empty() {
+            return Ok(false);
+        }
+        let mut copied_bytes = 0;
+        let fitting = plan.iter().take_while(|group| {
+            copied_bytes += group.needed_bytes;
+            copied_bytes <= copied_bytes_max
+        });
+        let count = fitting.count().max(1);
+        let mut copies = Vec::new();
+        for group in plan.range(..count) {
+            copies.extend(copy(&self.folder, &self.views.current().values, &group.needed)?);
+        }
+        let ids = plan.range(..count).flat_map(|group| &group.ids).copied().collect();
+        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0)? {}
+        self.write_run(|run| {
+            run.values.replace(&ids, copies);
+            Ok(())
+        })?;
+        plan.drain(..count);
+        self.sweeper.planned_bytes.store(unneeded_bytes(&*plan), Ordering::Relaxed);
+        Ok(true)
+    }
+
+    /// Returns for each value file the frames to which needed rows refer.
+    fn find_needed(&self, view: &View) -> Result<Vec<Vec<Span>>, EngineError> {
+        let (list, filter) = (&view.values, self.hooks.drop_filter());
+        let mut needed = vec![Vec::new(); list.files.len()];
+        if needed.is_empty() {
+            return Ok(needed);
+        }
+        let locate = |error| self.locate_damage(error);
+        let (mut versions, mut key) = (Versions::uncached(view).map_err(locate)?, Vec::new());
+        while let Some(version) =
+            versions.first().filter(|it| it.key.first() <= Some(&list.first_byte_max))
+        {
+            if version.key != key {
+                key.clone_from(&version.key);
+                let row = version.value.clone().and_then(|place| version.data.get(place));
+                if let Some(Reference { span, .. }) = row.and_then(Reference::decode)
+                    && !filter.as_ref().is_some_and(|drops| drops(&key, &[]))
+                    && let Some(spans) =
+                        list.position(span.address).and_then(|it| needed.get_mut(it))
+                {
+                    spans.push(span);
+                }
+            }
+            versions.advance(view).map_err(locate)?;
+        }
+        for (file, spans) in list.files.iter().zip(&mut needed) {
+            spans.sort_unstable();
+            spans.dedup();
+            // Before the drop filter is set, rows seem needed whose values an earlier sweep has removed.
+            file.retain_stored(spans)?;
+        }
+        Ok(needed)
+    }
+}
+
+fn unneeded_bytes<'a>(groups: impl IntoIterator<Item = &'a Group>) -> u64 {
+    groups.into_iter().map(|group| group.unneeded_bytes).sum()
+}
+
+/// Writes a file with these frames, if there are any.
+fn copy(
+    folder: &Folder,
+    list: &FileList,
+    spans: &[Span],
+) -> Result<Option<Arc<ValueFile>>, EngineError> {
+    let Some(first) = spans.first() else { return Ok(None) };
+    let (mut writer, mut window) = (FileWriter::create(folder, first.address)?, Window::default());
+    for &span in spans {
+        let (file, offset) = list.locate(span.address)?.expect("only this plan removes frames");
+        writer.push(span.address, window.frame(file, offset, span)?)?;
+    }
+    Ok(Some(writer.finish()?))
+}

@@ -1,0 +1,143 @@
+//! Writes value files.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::hash::{BuildHasher, RandomState};
+use std::io::{self, Write};
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::Xxh3Default;
+
+use super::file::{Entry, Extent, Folder, ValueFile, encode_extents};
+use super::format::{Span, encode_frame};
+use super::list::FileList;
+use crate::EngineError;
+use crate::lsm::sync_parent;
+use crate::lsm::writeback::Steps;
+
+/// Frames are collected until they have this size.
+const WRITE_BYTES: usize = 256 * 1024;
+
+/// Writes one file. Dropping the writer deletes it.
+pub(super) struct FileWriter {
+    out: File,
+    file: ValueFile,
+    unwritten: Vec<u8>,
+    extents: Vec<Extent>,
+    next_address: Option<u64>,
+    hasher: Box<Xxh3Default>,
+    steps: Steps,
+    synced_bytes: u64,
+}
+
+impl FileWriter {
+    pub(super) fn create(folder: &Folder, first_address: u64) -> io::Result<Self> {
+        // A scan can outlive its engine. With random names, it never deletes a file of the next engine in this folder.
+        let id = RandomState::new().hash_one(first_address);
+        let file = ValueFile::new(folder, Entry { id, first_address, ..Entry::default() }, true);
+        let out = File::create_new(&file.path)?;
+        file.set_listed(false);
+        let (unwritten, extents, next_address, hasher, steps, synced_bytes) = Default::default();
+        Ok(Self { out, file, unwritten, extents, next_address, hasher, steps, synced_bytes })
+    }
+
+    pub(super) fn push(&mut self, address: u64, frame: &[u8]) -> io::Result<()> {
+        assert!(self.next_address <= Some(address), "the addresses in a file ascend");
+        if self.next_address != Some(address) {
+            self.extents.push(Extent { address, offset: self.file.entry.frame_bytes });
+        }
+        self.next_address = Some(address + frame.len() as u64);
+        self.file.entry.frame_bytes += frame.len() as u64;
+        self.unwritten.extend_from_slice(frame);
+        if self.unwritten.len() >= WRITE_BYTES {
+            self.write()?;
+            if self.file.entry.file_bytes - self.synced_bytes >= self.steps.bytes() {
+                self.synced_bytes = self.file.entry.file_bytes;
+                self.steps.sync(|| self.out.sync_data())?;
+            }
+        }
+        Ok(())
+    }
+
+    fn write(&mut self) -> io::Result<()> {
+        self.hasher.update(&self.unwritten);
+        self.out.write_all(&self.unwritten)?;
+        self.file.entry.file_bytes += self.unwritten.len() as u64;
+        self.unwritten.clear();
+        Ok(())
+    }
+
+    /// Syncs the content of the file, but not its folder.
+    pub(super) fn finish(mut self) -> io::Result<Arc<ValueFile>> {
+        self.unwritten.extend(encode_extents(&self.extents));
+        self.write()?;
+        self.out.sync_all()?;
+        self.file.entry.checksum = self.hasher.digest128();
+        Ok(Arc::new(self.file))
+    }
+}
+
+/// Makes the changes of the value files that belong to one sorted run.
+pub(crate) struct Appender<'a> {
+    folder: &'a Folder,
+    file_bytes: u64,
+    list: FileList,
+    writer: Option<FileWriter>,
+    has_new_files: bool,
+    frame: Vec<u8>,
+}
+
+impl<'a> Appender<'a> {
+    /// A new file ends when it has reached `file_bytes`.
+    pub(crate) fn new(folder: &'a Folder, list: FileList, file_bytes: u64) -> Self {
+        Self { folder, file_bytes, list, writer: None, has_new_files: false, frame: Vec::new() }
+    }
+
+    pub(crate) fn append(&mut self, value: &[u8]) -> Result<Span, EngineError> {
+        if self.list.files.is_empty() && !self.has_new_files {
+            fs::create_dir_all(&self.folder.path)?;
+            sync_parent(&self.folder.path)?;
+        }
+        self.has_new_files = true;
+        let address = self.list.next_address;
+        encode_frame(address, value, &mut self.frame)?;
+        let bytes = u32::try_from(self.frame.len()).map_err(io::Error::other)?;
+        let writer = match &mut self.writer {
+            Some(writer) => writer,
+            None => self.writer.insert(FileWriter::create(self.folder, address)?),
+        };
+        writer.push(address, &self.frame)?;
+        self.list.next_address += u64::from(bytes);
+        if writer.file.entry.frame_bytes >= self.file_bytes {
+            self.end_file()?;
+        }
+        Ok(Span { address, bytes })
+    }
+
+    /// Records that the row with this key has a reference.
+    pub(crate) fn add_key(&mut self, key: &[u8]) {
+        self.list.first_byte_max = self.list.first_byte_max.max(key.first().copied().unwrap_or(0));
+    }
+
+    /// Replaces the files with some ids by the copies of their needed values.
+    pub(super) fn replace(&mut self, ids: &BTreeSet<u64>, copies: Vec<Arc<ValueFile>>) {
+        self.has_new_files |= !copies.is_empty();
+        self.list.files.retain(|file| !ids.contains(&file.entry.id));
+        self.list.files.extend(copies);
+        self.list.files.sort_by_key(|file| file.entry.first_address);
+    }
+
+    fn end_file(&mut self) -> io::Result<()> {
+        self.list.files.extend(self.writer.take().map(FileWriter::finish).transpose()?);
+        Ok(())
+    }
+
+    /// Makes the new files durable, and returns the list with them.
+    pub(crate) fn finish(mut self) -> io::Result<FileList> {
+        self.end_file()?;
+        if self.has_new_files {
+            File::open(&self.folder.path)?.sync_all()?;
+        }
+        Ok(self.list)
+    }
+}

@@ -87,6 +87,11 @@ impl<E: Engine> State<E> {
         self.layers.buffers().map(|buffer| buffer.bytes).sum()
     }
 
+    /// Returns the size of the values since the start that are large enough for value files.
+    pub fn large_bytes_written(&self) -> u64 {
+        self.layers.large_bytes_written
+    }
+
     /// Returns whether a frozen buffer is not in the engine yet.
     pub fn is_flushing(&self) -> bool {
         self.layers.lower.frozen.is_some()

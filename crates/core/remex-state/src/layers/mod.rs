@@ -13,6 +13,7 @@ pub(crate) mod past;
 pub(crate) mod prefetch;
 pub(crate) mod record;
 mod record_cache;
+pub(crate) mod record_sink;
 pub(crate) mod rows;
 
 use std::collections::BTreeMap;
@@ -20,7 +21,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use remex_engine::{Direction, Engine};
+use remex_engine::{Direction, Engine, LsmOptions};
 use remex_model::{KeyRange, Order, Revision};
 
 use self::buffer::{Buffer, Effect, Lookup, ValueArena, Version};
@@ -51,6 +52,7 @@ pub(crate) struct Layers<E> {
     pub(crate) flush_bytes: usize,
     pub(crate) buffer_bytes_max: usize,
     pub(crate) spare: SpareBuffer,
+    pub(crate) large_bytes_written: u64,
 }
 
 impl<E: Engine> Layers<E> {
@@ -71,6 +73,7 @@ impl<E: Engine> Layers<E> {
             flush_bytes,
             buffer_bytes_max,
             spare: SpareBuffer::default(),
+            large_bytes_written: 0,
         }
     }
 
@@ -184,6 +187,9 @@ impl<E: Engine> Layers<E> {
         })?;
         let (effect, record) = effect.zip(written).expect("a put always makes a version");
         self.lower.record_cache.put(key, &record);
+        if record.value.bytes.len() >= LsmOptions::LARGE_BYTES_MIN {
+            self.large_bytes_written += record.value.bytes.len() as u64;
+        }
         Ok((effect, record))
     }
 

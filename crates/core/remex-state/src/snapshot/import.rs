@@ -9,6 +9,9 @@ use remex_model::Membership;
 
 use super::reader::Reader;
 use super::{SnapshotError, Summary};
+use crate::layers::record::StoredRecord;
+use crate::layers::record_sink::RecordSink;
+use crate::layers::rows;
 use crate::tables::meta::Meta;
 
 /// Writes the rows of a snapshot to an empty engine as one atomic run. After success, the state is
@@ -49,6 +52,7 @@ fn copy_rows<R: Read>(
     sink: &mut dyn RowSink,
     mut membership: Option<Arc<Membership>>,
 ) -> Result<(), SnapshotError> {
+    let mut sink = RecordSink::new(sink, reader.header().membership.version());
     while let Some((key, value)) = reader.next_row()? {
         // The first row is `meta`. The reader has checked it.
         match membership.take() {
@@ -56,9 +60,14 @@ fn copy_rows<R: Read>(
                 let meta = Meta::decode(value)?;
                 // The stored data may need the cluster version, for example leases.
                 Arc::make_mut(&mut membership).raise_version(meta.membership.version());
-                Meta { membership, ..meta }.fill(sink)?;
+                Meta { membership, ..meta }.fill(sink.rows)?;
             }
-            None => sink.put(&key, &value)?,
+            None if matches!(key[..], [rows::CURRENT | rows::HISTORY, ..])
+                && sink.is_large(&value) =>
+            {
+                sink.put(&key, &StoredRecord::decode("current or history", value)?)?;
+            }
+            None => sink.rows.put(&key, &value)?,
         }
     }
     Ok(())

@@ -19,6 +19,7 @@ use super::{Tables, change_log, lease_keys, stamps};
 use crate::layers::buffer::{Buffer, Chain, Version};
 use crate::layers::prefetch::prefetch;
 use crate::layers::record::StoredRecord;
+use crate::layers::record_sink::RecordSink;
 use crate::layers::rows;
 
 /// The changes of the tables that are not in the write buffer, and the limits of the history at the same entry.
@@ -88,32 +89,32 @@ impl Unwritten {
     /// Writes the tables `current` and `history`.
     fn fill_records(&self, buffer: &Buffer, sink: &mut dyn RowSink) -> Result<(), EngineError> {
         let (mut key, mut value) = (Vec::new(), Vec::new());
+        let mut sink = RecordSink::new(sink, self.meta.membership.version());
         // History that has expired while it was in the buffer is not written.
         let oldest = self.meta.history.oldest();
         let chains: Vec<_> = buffer.chains(..).collect();
         for (name, chain) in prefetched(&chains, |chain| chain.latest.record()) {
             rows::current_key(name, &mut key);
             match &chain.latest {
-                Version::Put(record) => {
-                    record.encode(&mut value);
-                    sink.put(&key, &value)?;
-                }
-                Version::Deleted(_) if chain.base.is_some() => sink.delete(&key)?,
+                Version::Put(record) => sink.put(&key, record)?,
+                Version::Deleted(_) if chain.base.is_some() => sink.rows.delete(&key)?,
                 // The key was created and deleted within this buffer, so the engine does not
                 // contain it.
                 Version::Deleted(_) => {}
             }
         }
         for stamp in buffer.stamps.iter().filter(|stamp| stamp.last >= oldest) {
-            stamps::fill(stamp, &mut value, sink)?;
+            stamps::fill(stamp, &mut value, sink.rows)?;
         }
         for (name, chain) in prefetched(&chains, |chain| chain.base.as_ref()) {
             let limited = oldest_of_key(&self.prefix_limits, name).unwrap_or_default();
             let oldest = oldest.max(limited).max(self.forgotten.until(name));
             for (record, superseded) in chain.superseded().filter(|(_, by)| *by > oldest) {
                 rows::history_key(name, superseded, &mut key);
-                record.encode(&mut value);
-                sink.put(&key, &value)?;
+                match chain.base.as_ref().is_some_and(|base| std::ptr::eq(base, record)) {
+                    true => sink.put_again(&key, name, record)?,
+                    false => sink.put(&key, record)?,
+                }
             }
         }
         Ok(())

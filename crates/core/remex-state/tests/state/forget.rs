@@ -25,7 +25,7 @@ pub(crate) fn batch(time: BatchTime, command: &ExtendedCommand) -> Bytes {
     batch.finish().into()
 }
 
-fn forget(state: &mut State<impl Engine>, key: &str) {
+pub(crate) fn forget(state: &mut State<impl Engine>, key: &str) {
     let time = BatchTime { wall_ms: state.time_ms(), steady_ms: 0 };
     let batch = batch(time, &ExtendedCommand::forget(key.into()));
     state.apply(state.applied().next(), Term(1), batch).unwrap();

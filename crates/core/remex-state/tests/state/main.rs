@@ -26,6 +26,7 @@ mod sessions;
 mod settings;
 mod snapshot;
 mod transactions;
+mod value_files;
 
 use bytes::Bytes;
 use remex_model::{

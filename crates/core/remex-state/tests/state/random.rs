@@ -216,10 +216,11 @@ impl<E: Engine> Run<'_, E> {
     fn change_members(&mut self) {
         let mut change = || {
             let id = self.rng.u64(1..6);
-            match self.rng.u8(..4) {
+            match self.rng.u8(..5) {
                 0 => MemberChange::Add(member(id)),
                 1 => MemberChange::Promote(NodeId(id)),
                 2 => MemberChange::Demote(NodeId(id)),
+                3 => MemberChange::RaiseVersion(ClusterVersion::VALUE_FILES),
                 _ => MemberChange::Remove(NodeId(id)),
             }
         };
@@ -469,6 +470,11 @@ fn state_on_disk_equals_the_model() {
 }
 
 fn open(directory: &Path) -> LsmEngine {
-    let options = LsmOptions { pending_tables_max: 3, table_bytes: 2_000, ..LsmOptions::default() };
+    let options = LsmOptions {
+        pending_tables_max: 3,
+        table_bytes: 2_000,
+        large_bytes_min: 8,
+        ..LsmOptions::default()
+    };
     LsmEngine::open(directory, options).unwrap()
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Instant;
 
 use remex_testkit::cluster::Cluster;
+use remex_testkit::wait;
 use tempfile::TempDir;
 
 use crate::fault_injection::run::{
@@ -116,7 +117,14 @@ fn start_after_kill(folder: &TempDir) -> Start {
     let node = cluster.node(0);
     node.start().unwrap();
     node.wait_ready().unwrap();
+    // A time of day raises the cluster version, so that these runs also write and sweep value files.
+    let schedule = serde_json::json!({"to": folder.path(), "at": "03:00"}).to_string();
+    for (method, body) in [("PUT", schedule.as_bytes()), ("DELETE", &[])] {
+        let reply = node.client().request(method, "/v1/backups/schedule", &[], body).unwrap();
+        assert!(reply.status < 300, "{}", reply.text());
+    }
     load(node, &mut writers, STEPS);
+    wait::until("a value file", || node.data_directory().join("engine/values").exists());
     node.kill().unwrap();
     let data = folder.path().join("data");
     copy(node.data_directory(), &data);

@@ -36,6 +36,7 @@ use crate::requests::cluster_settings::store_first_values;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::requests::lease_cleanup::clean_up_leases;
+use crate::requests::value_files::enable_value_files;
 use crate::shared::driver_inbox::Input;
 use crate::shared::status::PublishedStatus;
 use crate::shared::watch_hub::{Hub, run_hub};
@@ -377,8 +378,9 @@ async fn send_own_requests(node_context: Arc<NodeContext>, backups: Arc<BackupSe
     let audit = record_in_background(Arc::clone(&node_context));
     let leases = clean_up_leases(&node_context);
     let users = monitor::security::warn_without_users(Arc::clone(&node_context));
+    let values = enable_value_files(&node_context);
     tokio::select! {
-        ((), (), (), ()) = async { tokio::join!(settings, audit, leases, users) } => {}
+        ((), (), (), (), ()) = async { tokio::join!(settings, audit, leases, users, values) } => {}
         () = node_context.requests.continue_deletes() => {}
         () = backup::runner::run(&backups) => {}
         () = backups.access.test_regularly(&*backups) => {}

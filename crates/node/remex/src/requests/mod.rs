@@ -28,5 +28,6 @@ pub(crate) mod tables;
 #[cfg(test)]
 mod tests;
 pub(crate) mod users;
+pub(crate) mod value_files;
 pub(crate) mod watcher;
 mod write;

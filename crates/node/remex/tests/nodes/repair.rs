@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use remex::offline;
-use remex_model::{MemberRole, MetricValue};
+use remex_model::{ClusterVersion, MemberRole, MetricValue};
 use remex_testkit::embedded::Cluster;
 use remex_testkit::wait;
 
@@ -139,6 +139,31 @@ async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
     until_equal(&cluster, damaged, "meanwhile", "1").await;
     until_equal(&cluster, damaged, "much/0000", &"v".repeat(15_000)).await;
     assert_eq!(cluster.node(damaged).admin().node().id, id, "its log still contains its votes");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn many_large_values_lead_to_value_files_whose_loss_is_repaired() {
+    let names = ["n1", "n2", "n3"];
+    let mut cluster = Cluster::new(&names);
+    for name in names {
+        cluster.start_with(cluster.default_config(name)).await;
+    }
+    cluster.until_voters("n1", &names).await;
+    let (service, large) = (cluster.service("n1"), "v".repeat(1 << 20));
+    for _ in 0..63 {
+        put(&service, "large", &large).await;
+    }
+    assert!(cluster.view("n1").version < ClusterVersion::VALUE_FILES);
+    put(&service, "large", &large).await;
+    cluster.until("n2", "value files", |view| view.version >= ClusterVersion::VALUE_FILES).await;
+    put(&service, "large", &large).await;
+    // This call flushes the write buffer.
+    cluster.node("n2").admin().defragment(&context()).await.unwrap();
+    cluster.stop("n2").await;
+    fs::remove_dir_all(cluster.directory("n2").join("engine").join("values")).unwrap();
+    cluster.start_with(cluster.default_config("n2")).await;
+    assert_eq!(until_repairing(&cluster, "n2", "engine").await, MetricValue::Number(1.0));
+    until_equal(&cluster, "n2", "large", &large).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

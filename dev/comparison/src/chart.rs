@@ -13,7 +13,7 @@ const ROW_HEIGHT: f64 = 36.0;
 const BAR_HEIGHT: f64 = 13.0;
 
 /// The chart has its own background, so it stays readable if a page has another theme than the system.
-const STYLE: &str = "\
+pub(crate) const STYLE: &str = "\
 svg{--back:#fff;--text:#1f2328;--grid:#d8dee4;--grpc:#0b62c4;--http:#e08a1e}
 @media(prefers-color-scheme:dark){svg{--back:#0d1117;--text:#e6edf3;--grid:#30363d;--grpc:#4493f8;--http:#f0b35a}}
 text{font:13px system-ui,sans-serif;fill:var(--text)}
@@ -23,22 +23,29 @@ text{font:13px system-ui,sans-serif;fill:var(--text)}
 
 const SERIES: [(Target, &str); 2] = [(Target::Grpc, "grpc"), (Target::Http, "http")];
 
+const SUSTAINED: [(&str, &str); 2] = [
+    ("sustained-large.rate", "sustained put, 4 KiB"),
+    ("sustained-small.rate", "sustained put, 256 bytes"),
+];
+
 const TITLE: &str = "Rate of Remex as a multiple of etcd's rate (higher is better)";
 
 pub(crate) fn draw(results: &Results) -> String {
-    let ratios = RATES.map(|(load, _)| {
-        let figure = format!("{load}.rate");
-        SERIES.map(|(target, _)| {
-            let median = results.ratio(&figure, target, &figure)?;
-            Some((median, results.spread(&figure, target, &figure).unwrap_or((median, median))))
-        })
-    });
-    let highest = ratios.as_flattened().iter().flatten().map(|(_, (_, high))| *high);
+    let bars = |figure| {
+        let bar = |(target, class)| {
+            let median = results.ratio(figure, target)?;
+            Some((class, median, results.spread(figure, target).unwrap_or((median, median))))
+        };
+        SERIES.into_iter().filter_map(bar).collect::<Vec<_>>()
+    };
+    let rows: Vec<_> =
+        SUSTAINED.into_iter().chain(RATES).map(|(figure, label)| (label, bars(figure))).collect();
+    let highest = rows.iter().flat_map(|(_, bars)| bars).map(|(_, _, (_, high))| *high);
     let highest = highest.fold(2.0, f64::max);
     let step = (highest / 10.0).ceil();
     let end = (highest / step).ceil() * step;
     let x = |ratio: f64| LEFT + (RIGHT - LEFT) * ratio / end;
-    let bottom = TOP + ROW_HEIGHT * RATES.len() as f64;
+    let bottom = TOP + ROW_HEIGHT * rows.len() as f64;
     let line = |class: &str, x: f64| {
         format!(r#"<line class="{class}" x1="{x:.1}" x2="{x:.1}" y1="{TOP}" y2="{bottom}"/>"#)
     };
@@ -67,14 +74,15 @@ pub(crate) fn draw(results: &Results) -> String {
         parts.push(line("grid", x(tick)));
         parts.push(text("middle", x(tick), bottom + 18.0, &format!("{tick}×")));
     }
-    for (row, ((_, label), ratios)) in RATES.into_iter().zip(ratios).enumerate() {
+    for (row, (label, bars)) in rows.iter().enumerate() {
         let middle = TOP + ROW_HEIGHT * (row as f64 + 0.5);
         parts.push(text("end", LEFT - 10.0, middle + 4.0, label));
-        for (top, ((_, class), ratio)) in
-            [middle - BAR_HEIGHT, middle + 1.0].into_iter().zip(SERIES.into_iter().zip(ratios))
-        {
-            let (median, (low, high)) = ratio.unwrap_or_default();
-            let value = ratio.map_or("not measured".to_owned(), |_| format!("{median:.1}×"));
+        if bars.is_empty() {
+            parts.push(text("value", x(1.0) + 5.0, middle + 4.0, "not measured"));
+        }
+        for (position, &(class, median, (low, high))) in bars.iter().enumerate() {
+            let top = middle + (BAR_HEIGHT + 1.0) * (position as f64 - bars.len() as f64 / 2.0);
+            let value = format!("{median:.1}×");
             parts.push(rectangle(class, LEFT, top, x(median) - LEFT, BAR_HEIGHT));
             parts.push(rectangle("spread", x(low), top + 6.0, x(high) - x(low), 1.0));
             // The text must not cross the line of etcd.
@@ -85,10 +93,10 @@ pub(crate) fn draw(results: &Results) -> String {
     parts.join("\n")
 }
 
-fn text(class: &str, x: f64, y: f64, content: &str) -> String {
+pub(crate) fn text(class: &str, x: f64, y: f64, content: &str) -> String {
     format!(r#"<text class="{class}" x="{x:.1}" y="{y}">{content}</text>"#)
 }
 
-fn rectangle(class: &str, x: f64, y: f64, width: f64, height: f64) -> String {
+pub(crate) fn rectangle(class: &str, x: f64, y: f64, width: f64, height: f64) -> String {
     format!(r#"<rect class="{class}" x="{x:.1}" y="{y}" width="{width:.1}" height="{height}"/>"#)
 }

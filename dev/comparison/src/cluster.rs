@@ -1,4 +1,4 @@
-//! Three nodes of Remex or of etcd with default settings. Dropping the cluster kills them, and removes their data.
+//! Three nodes of Remex with default settings, or of etcd. Dropping the cluster kills them, and removes their data.
 
 use std::fs::{self, File};
 use std::io;
@@ -14,11 +14,14 @@ use remex_testkit::cluster::{self, Node, Plan};
 use remex_testkit::http::HttpClient;
 use serde_json::json;
 
-use crate::process::{allocated_bytes, files, output, processor_time, size_mb, sync_file_system};
+use crate::process::{allocated_bytes, files, processor_time, size_mb, sync_file_system};
 use crate::slow_disk::SlowDisk;
 use crate::wait;
 
 pub(crate) const NODES: usize = 3;
+
+/// By default, etcd never drops its history, and refuses writes at 2 GiB. 8 GiB is its largest recommended quota.
+pub(crate) const ETCD_OPTIONS: &str = "--auto-compaction-mode periodic --auto-compaction-retention 1m --quota-backend-bytes 8589934592";
 
 const START_TIMEOUT: Duration = Duration::from_secs(90);
 const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
@@ -29,8 +32,8 @@ const QUIET_INTERVAL: Duration = Duration::from_millis(400);
 /// A quiet node of Remex flushes a write buffer of this size within seconds (`maintenance.rs` of `remex-replica`).
 const FLUSH_BYTES_MIN: u64 = 4 << 20;
 
-/// After the fill of the largest store, compaction needs up to a minute.
-const SETTLE_TIME_MAX: Duration = Duration::from_secs(120);
+/// Keeps a store that never becomes quiet from delaying the run.
+const SETTLE_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Store {
@@ -115,11 +118,10 @@ impl Cluster {
                 "serve --listen {client} --peer-listen {peer} --expect {NODES} --join {}",
                 peers(|it| it.peer_address().to_string())
             ),
-            // The default quota of 2 GB is too small for some parts.
             Store::Etcd => format!(
                 "--listen-client-urls http://{client} --advertise-client-urls http://{client} \
                  --listen-peer-urls http://{peer} --initial-advertise-peer-urls http://{peer} \
-                 --quota-backend-bytes 8589934592 --log-level error --initial-cluster {}",
+                 {ETCD_OPTIONS} --log-level error --initial-cluster {}",
                 peers(|it| format!("{}=http://{}", it.name(), it.peer_address()))
             ),
         };
@@ -177,19 +179,6 @@ impl Cluster {
             })
         };
         wait::until("a leader", START_TIMEOUT, || Ok(self.processes.nodes().iter().position(leads)))
-    }
-
-    /// Lets Remex keep no replaced values.
-    pub(crate) fn turn_off_history(&self) -> anyhow::Result<()> {
-        let mut command = Command::new(&self.program);
-        command.args([
-            "settings",
-            "history-revisions",
-            "1",
-            "-e",
-            &self.processes.nodes()[0].address().to_string(),
-        ]);
-        output(&mut command).map(drop)
     }
 
     /// Lets the work that earlier loads have caused end, so that it does not count for the next load.

@@ -10,14 +10,16 @@ mod cluster;
 mod failover;
 mod heartbeats;
 mod kubernetes;
-mod listing;
 mod loads;
 mod process;
+mod report;
 mod results;
 mod rounds;
 mod run;
 mod slow_disk;
+mod sustained;
 mod tables;
+mod usage;
 mod wait;
 
 use std::path::{Path, PathBuf};
@@ -27,6 +29,7 @@ use std::{env, fs};
 
 use anyhow::{Context, bail, ensure};
 
+use cluster::ETCD_OPTIONS;
 use process::{field, output, size_mb};
 use results::Results;
 use run::Run;
@@ -40,24 +43,33 @@ const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
   --page FILE        where to write the tables, and the chart beside them
                      [default: docs/performance.md; with --quick, without etcd or if parts
                      lack results, in target/comparison]
-The data is in TMPDIR [default: /var/tmp], and needs 25 GB. The parts are:";
+The data is in TMPDIR [default: /var/tmp], and needs 20 GB. The parts are:";
 
 /// Has the results as JSON, and the page of a run that is not for the documentation.
 const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 9] = [
-    ("kubernetes", kubernetes::measure),
-    ("memory", loads::memory),
+const PARTS: [Part; 8] = [
+    ("sustained-large", sustained::large_values),
+    ("sustained-small", sustained::small_values),
+    ("heartbeats", heartbeats::measure),
     ("small-values", loads::small_values),
     ("large-values", loads::large_values),
     ("slow-disk", loads::slow_disk),
-    ("heartbeats", heartbeats::measure),
+    ("kubernetes", kubernetes::measure),
     ("failover", failover::measure),
-    ("listing", listing::measure),
-    ("sizes", loads::sizes),
 ];
+
+/// Also accepts the names of subjects that have no part of their own.
+fn part_name(name: &str) -> String {
+    match name {
+        "memory" | "sizes" => "sustained-small",
+        "listing" => "large-values",
+        other => other,
+    }
+    .to_owned()
+}
 
 #[derive(Debug, Default)]
 struct Options {
@@ -79,7 +91,7 @@ impl Options {
                 "--etcd" => options.etcd = Some(value()?.into()),
                 "--api-server" => options.api_server = Some(value()?.into()),
                 "--page" => options.page = Some(value()?.into()),
-                "--only" => options.only = Some(value()?.split(',').map(str::to_owned).collect()),
+                "--only" => options.only = Some(value()?.split(',').map(part_name).collect()),
                 "--quick" => options.is_quick = true,
                 _ => bail!("unknown option {flag}\n{}", usage()),
             }
@@ -162,7 +174,7 @@ fn prepare(options: &Options) -> anyhow::Result<Run> {
     Ok(Run { remex, etcd, api_server, is_quick, directory, begin, results })
 }
 
-/// Names the programs and the machine.
+/// Names the programs, their settings and the machine.
 fn describe(
     remex: &Path,
     etcd: Option<&Path>,
@@ -176,9 +188,12 @@ fn describe(
         anyhow::Ok(version.unwrap_or("of an unknown version").to_owned())
     };
     let etcd = etcd.map(version).transpose()?.map(|it| format!(" and etcd {it}"));
+    let settings = etcd
+        .as_ref()
+        .map(|_| format!("\nRemex has its default settings, and etcd runs with `{ETCD_OPTIONS}`."));
     let file_system = output(Command::new("df").arg("--output=fstype").arg(data))?;
     Ok(format!(
-        "{}Remex {}{} on {} cores ({}) with {:.0} GB of memory, {} and Linux {}.",
+        "{}Remex {}{} on {} cores ({}) with {:.0} GB of memory, {} and Linux {}.{}",
         if is_quick { "**Quick run: the figures mean nothing.** " } else { "" },
         version(remex)?,
         etcd.unwrap_or_default(),
@@ -187,6 +202,7 @@ fn describe(
         size_mb("/proc/meminfo", "MemTotal")? / 1e3,
         file_system.lines().last().unwrap_or_default(),
         output(Command::new("uname").arg("-r"))?.split('-').next().unwrap_or_default(),
+        settings.unwrap_or_default(),
     ))
 }
 

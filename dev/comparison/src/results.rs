@@ -23,6 +23,8 @@ struct Part {
     name: String,
     /// The value of each figure in each round.
     figures: BTreeMap<String, Vec<f64>>,
+    /// Errors of a store, and other remarks on the figures.
+    notes: BTreeSet<String>,
     failures: BTreeSet<String>,
 }
 
@@ -62,7 +64,7 @@ impl Results {
         self.current().figures.entry(key(figure, target)).or_default().push(value);
     }
 
-    pub(crate) fn rounds(&self, figure: &str, target: Target) -> &[f64] {
+    fn rounds(&self, figure: &str, target: Target) -> &[f64] {
         let values = self.parts.iter().find_map(|part| part.figures.get(&key(figure, target)));
         values.map_or(&[], Vec::as_slice)
     }
@@ -74,17 +76,25 @@ impl Results {
         values.get(values.len() / 2).copied()
     }
 
-    /// Returns a figure as a multiple of a figure of etcd.
-    pub(crate) fn ratio(&self, figure: &str, target: Target, of_etcd: &str) -> Option<f64> {
-        Some(self.get(figure, target)? / self.get(of_etcd, Target::Etcd).filter(|it| *it > 0.0)?)
+    /// Returns a figure as a multiple of etcd's.
+    pub(crate) fn ratio(&self, figure: &str, target: Target) -> Option<f64> {
+        Some(self.get(figure, target)? / self.get(figure, Target::Etcd).filter(|it| *it > 0.0)?)
     }
 
     /// Returns the lowest and the highest of these multiples in a single round. `None` if the numbers of rounds differ.
-    pub(crate) fn spread(&self, figure: &str, target: Target, of_etcd: &str) -> Option<(f64, f64)> {
-        let (own, etcd) = (self.rounds(figure, target), self.rounds(of_etcd, Target::Etcd));
+    pub(crate) fn spread(&self, figure: &str, target: Target) -> Option<(f64, f64)> {
+        let (own, etcd) = (self.rounds(figure, target), self.rounds(figure, Target::Etcd));
         let ratios = own.iter().zip(etcd).map(|(own, etcd)| own / etcd);
         let spread = ratios.clone().reduce(f64::min).zip(ratios.reduce(f64::max));
         spread.filter(|_| own.len() == etcd.len())
+    }
+
+    pub(crate) fn add_note(&mut self, note: String) {
+        self.current().notes.insert(note);
+    }
+
+    pub(crate) fn notes(&self, parts: &[&str]) -> impl Iterator<Item = &String> {
+        self.parts.iter().filter(|part| parts.contains(&&*part.name)).flat_map(|part| &part.notes)
     }
 
     pub(crate) fn add_failure(&mut self, what: &str) {
@@ -110,10 +120,10 @@ mod tests {
             results.add("rate", Target::Grpc, remex);
             results.add("rate", Target::Etcd, etcd);
         }
-        assert_eq!(results.ratio("rate", Target::Grpc, "rate"), Some(3.0));
-        assert_eq!(results.spread("rate", Target::Grpc, "rate"), Some((1.0, 9.0)));
-        assert_eq!(results.ratio("rate", Target::Http, "rate"), None);
+        assert_eq!(results.ratio("rate", Target::Grpc), Some(3.0));
+        assert_eq!(results.spread("rate", Target::Grpc), Some((1.0, 9.0)));
+        assert_eq!(results.ratio("rate", Target::Http), None);
         results.add("rate", Target::Etcd, 40.0);
-        assert_eq!(results.spread("rate", Target::Grpc, "rate"), None);
+        assert_eq!(results.spread("rate", Target::Grpc), None);
     }
 }

@@ -6,20 +6,24 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use remex_testkit::cluster::{Logs, Process};
-use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::cluster::{Cluster, Store, Target};
 use crate::process::sync_file_system;
+use crate::report::Report;
 use crate::results::Results;
 use crate::slow_disk::SlowDisk;
+use crate::usage::Usage;
 use crate::wait;
 
 /// `--quick` divides the numbers of keys and the rates by this number.
 const QUICK_DIVISOR: u64 = 100;
 
-/// Rates, heartbeats and failovers are measured this many times.
-const ROUNDS: usize = 5;
+/// With `--quick`, no warm-up or measurement takes longer.
+const QUICK_TIME_MAX: Duration = Duration::from_secs(1);
+
+/// Short loads and failovers are measured this many times.
+const ROUNDS: usize = 3;
 
 /// Time limit for one request of a load.
 const REQUEST_TIMEOUT: &str = "60s";
@@ -39,32 +43,6 @@ pub(crate) struct Run {
     pub(crate) results: Results,
 }
 
-/// The output of `remex bench`.
-#[derive(Debug)]
-pub(crate) struct Report {
-    json: Value,
-    /// Processor time of all nodes during the measurement.
-    pub(crate) processor_time: Duration,
-}
-
-impl Report {
-    pub(crate) fn figure(&self, pointer: &str) -> anyhow::Result<f64> {
-        let figure = self.json.pointer(pointer).and_then(Value::as_f64);
-        figure.with_context(|| format!("the report has no {pointer}"))
-    }
-
-    /// Fails unless all requests have succeeded, and have found their keys.
-    pub(crate) fn check(&self) -> anyhow::Result<()> {
-        let Self { json, .. } = self;
-        let missing = json["heartbeats"]["missing_events"].as_u64().unwrap_or(0);
-        anyhow::ensure!(json["errors"] == serde_json::json!({}), "errors: {}", json["errors"]);
-        anyhow::ensure!(json["ops"] != 0, "no request has ended");
-        anyhow::ensure!(json["not_found"] == 0, "{} reads have missed keys", json["not_found"]);
-        anyhow::ensure!(missing == 0, "the watcher has missed {missing} events");
-        Ok(())
-    }
-}
-
 impl Run {
     pub(crate) fn stores(&self) -> Vec<Store> {
         [Store::Remex].into_iter().chain(self.etcd.as_ref().map(|_| Store::Etcd)).collect()
@@ -80,7 +58,8 @@ impl Run {
     }
 
     pub(crate) fn time(&self, seconds: u64) -> Duration {
-        Duration::from_secs(seconds) / if self.is_quick { 5 } else { 1 }
+        let time = Duration::from_secs(seconds);
+        if self.is_quick { QUICK_TIME_MAX.min(time / 5) } else { time }
     }
 
     pub(crate) fn show(&self, text: &str) {
@@ -93,6 +72,32 @@ impl Run {
         self.results.add(figure, target, value);
     }
 
+    /// Adds a remark below the table of the current part.
+    pub(crate) fn note(&mut self, target: Target, text: &str) {
+        let note = format!("{}: {text}", target.name());
+        self.show(&format!("  {note}"));
+        self.results.add_note(note);
+    }
+
+    /// Records the rate, the latencies and the errors of a long load.
+    pub(crate) fn record_requests(
+        &mut self,
+        name: &str,
+        target: Target,
+        report: &Report,
+    ) -> anyhow::Result<()> {
+        let errors: u64 = report.errors().map(|(_, count)| count).sum();
+        self.record(&format!("{name}.errors"), target, errors as f64);
+        report.problems().iter().for_each(|problem| self.note(target, problem));
+        report.check()?;
+        for (figure, pointer) in
+            [("rate", "/ops_per_s"), ("p99", "/latency_ms/p99"), ("p99-9", "/latency_ms/p99_9")]
+        {
+            self.record(&format!("{name}.{figure}"), target, report.figure(pointer)?);
+        }
+        Ok(())
+    }
+
     /// Reports the failure of a step, so that the run can continue without its figures.
     pub(crate) fn attempt(
         &mut self,
@@ -100,8 +105,9 @@ impl Run {
         step: impl FnOnce(&mut Self) -> anyhow::Result<()>,
     ) {
         if let Err(error) = wait::check_interrupt().and_then(|()| step(self)) {
-            self.show(&format!("  FAILED: {what}: {error:#}"));
-            self.results.add_failure(what);
+            let failure = format!("{what}: {error:#}");
+            self.show(&format!("  FAILED: {failure}"));
+            self.results.add_failure(failure.lines().next().unwrap_or(what));
         }
     }
 
@@ -111,20 +117,12 @@ impl Run {
         step: impl Fn(&mut Self, &mut Cluster) -> anyhow::Result<()>,
     ) {
         for store in self.stores() {
-            self.on_store(store, &step);
+            self.attempt(&format!("{store:?}"), |run| {
+                let mut cluster = run.start(store, None)?;
+                let result = step(run, &mut cluster);
+                cluster.check_running().and(result)
+            });
         }
-    }
-
-    pub(crate) fn on_store(
-        &mut self,
-        store: Store,
-        step: impl FnOnce(&mut Self, &mut Cluster) -> anyhow::Result<()>,
-    ) {
-        self.attempt(&format!("{store:?}"), |run| {
-            let mut cluster = run.start(store, None)?;
-            let result = step(run, &mut cluster);
-            cluster.check_running().and(result)
-        });
     }
 
     pub(crate) fn start(&self, store: Store, disk: Option<&SlowDisk>) -> anyhow::Result<Cluster> {
@@ -140,20 +138,11 @@ impl Run {
     /// Writes the keys in the largest batches that the store accepts, and waits until it is quiet.
     pub(crate) fn fill(&self, cluster: &Cluster, keys: &str) -> anyhow::Result<()> {
         let target = if cluster.store == Store::Remex { Target::Http } else { Target::Etcd };
-        self.write_keys(cluster, target, keys)?;
-        cluster.settle()
-    }
-
-    pub(crate) fn write_keys(
-        &self,
-        cluster: &Cluster,
-        target: Target,
-        keys: &str,
-    ) -> anyhow::Result<()> {
         self.show(&format!("  filling {:?}: {keys}", cluster.store));
         // `remex bench` prints no report if it cannot write all keys.
         let load = format!("get --fill {keys}");
-        self.bench(cluster, target, &load, Duration::ZERO, Duration::from_millis(1)).map(drop)
+        self.bench(cluster, target, &load, Duration::ZERO, Duration::from_millis(1))?;
+        cluster.settle()
     }
 
     /// Runs `remex bench`. The leader is the first endpoint, so a single client uses it.
@@ -179,12 +168,13 @@ impl Run {
         let directory = TempDir::new_in(&self.directory)?;
         let logs = Logs::new(directory.path(), "bench");
         let mut bench = Process::launch(command, &logs)?;
-        let before = wait::sleep(warmup).and_then(|()| cluster.processor_time())?;
-        let after = wait::sleep(duration).and_then(|()| cluster.processor_time())?;
+        wait::sleep(warmup)?;
+        let usage = Usage::measure(cluster, duration)?;
         let status = wait::until(&format!("`{line}`"), LOAD_TIMEOUT, || bench.exit_status())?;
-        let errors = logs.stderr()?;
+        let stderr = logs.stderr()?;
         let json = serde_json::from_str(&logs.stdout()?).ok();
-        let json = json.with_context(|| format!("`{line}`: {status}: {}", errors.trim()))?;
-        Ok(Report { json, processor_time: after - before })
+        let json =
+            json.with_context(|| format!("`remex bench {load}`: {status}: {}", stderr.trim()))?;
+        Ok(Report { json, stderr, usage })
     }
 }

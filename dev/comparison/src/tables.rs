@@ -3,58 +3,46 @@
 use crate::cluster::Target;
 use crate::results::Results;
 
-const TARGETS: [Target; 3] = [Target::Etcd, Target::Grpc, Target::Http];
-
-/// The loads whose rates the first tables and the chart compare.
-pub(crate) const RATES: [(&str, &str); 13] = [
-    ("put-100k", "put, 100,000 keys"),
-    ("put-1m", "put, 1,000,000 keys"),
-    ("get-1m", "get, 1,000,000 keys"),
-    ("put-large", "put, large values"),
-    ("put-one", "put, one client"),
-    ("list-small", "list 100 keys"),
-    ("list-large", "list 500 large values"),
-    ("list-overwritten", "list 500 large values, after puts"),
-    ("list-uncached", "list 500 large values, not cached"),
-    ("watch", "events for 1,000 watchers"),
-    ("slow-put", "put on a slow disk"),
-    ("slow-put-large", "put on a slow disk, large values"),
-    ("slow-put-one", "put on a slow disk, one client"),
-];
-
-/// The loads of [`RATES`] that are repeated with less work for the engine.
-const LIMITS: [(&str, &str); 3] = [
-    ("put-100k", "put, 100 keys, no history"),
-    ("put-large", "put, large values, no history"),
-    ("get-1m", "get, 100 keys"),
-];
-
-const SIZES: [(&str, &str); 3] =
-    [("put-100k", "100,000 keys"), ("put-1m", "1,000,000 keys"), ("put-10m", "10,000,000 keys")];
-
 /// The figure and the label of a row.
 type Row = (&'static str, &'static str);
 
-const HEARTBEATS: [Row; 4] = [
-    ("heartbeat.rate", "updates per second"),
-    ("heartbeat.p99", "p99 latency of an update, ms"),
-    ("heartbeat.delivery", "p99 latency of its delivery, ms"),
-    ("heartbeat.highest", "highest sustained rate, per second"),
+/// The short loads.
+pub(crate) const RATES: [Row; 8] = [
+    ("get.rate", "get"),
+    ("list-small.rate", "list 100 keys"),
+    ("list-cached.rate", "list 500 large values, cached"),
+    ("list-uncached.rate", "list 500 large values, not cached"),
+    ("watch.rate", "events for 1,000 watchers"),
+    ("put-one.rate", "put, one client"),
+    ("slow-put.rate", "put on a slow disk"),
+    ("slow-put-one.rate", "put on a slow disk, one client"),
 ];
 
-const LISTING: [Row; 5] = [
-    ("listing.time", "duration, ms"),
-    ("listing.memory", "peak memory, MB"),
-    ("listing.memory-before", "memory before the listing, MB"),
-    ("listing.put-median", "median latency of a put, ms"),
-    ("listing.put-longest", "highest latency of a put, ms"),
+const SUSTAINED: [Row; 8] = [
+    ("rate", "**puts per second**"),
+    ("p99", "p99 latency, ms"),
+    ("p99-9", "p99.9 latency, ms"),
+    ("errors", "failed requests"),
+    ("written", "bytes written on a node, per byte of value"),
+    ("disk", "peak disk space of a node, MB"),
+    ("memory", "peak memory of a node, MB"),
+    ("cpu", "CPU time of a put on all nodes, µs"),
 ];
 
-const FOOTPRINT: [Row; 4] = [
-    ("memory", "memory after writing 100,000 keys, MB"),
-    ("idle.memory", "memory with idle Kubernetes, MB"),
-    ("idle.cpu", "CPU time with idle Kubernetes, ms per second"),
-    ("idle.disk", "disk space with idle Kubernetes, MB"),
+const HEARTBEATS: [Row; 7] = [
+    ("seconds", "duration of the load, s"),
+    ("rate", "updates per second"),
+    ("p99", "p99 latency of an update, ms"),
+    ("p99-9", "p99.9 latency of an update, ms"),
+    ("delivery", "p99 latency of its delivery, ms"),
+    ("errors", "failed requests"),
+    ("backlog", "updates still unsent at the end"),
+];
+
+const FOOTPRINT: [Row; 3] = [
+    ("idle.memory", "memory, MB"),
+    ("idle.cpu", "CPU time, ms per second"),
+    ("idle.disk", "disk space, MB"),
 ];
 
 const FAILURES: [Row; 3] = [
@@ -64,19 +52,22 @@ const FAILURES: [Row; 3] = [
 ];
 
 /// Returns the name and the text of each generated block of the page.
-pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 8] {
+pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 7] {
+    let long_load = |part, title, rows: &[Row]| {
+        (part, figures(results, title, &format!("{part}."), rows) + &notes(results, &[part]))
+    };
     [
         ("setup", setup(results)),
-        ("rates", rates(results, &RATES, "")),
-        ("limits", rates(results, &LIMITS, "limit.")),
-        ("sizes", TARGETS.map(|target| sizes(results, target)).join("\n")),
-        (
-            "heartbeats",
-            figures(results, "with 10,000 updates due per second", &TARGETS, &HEARTBEATS),
+        long_load("sustained-large", "values of 4 KiB, 100,000 keys, 64 clients", &SUSTAINED),
+        long_load(
+            "sustained-small",
+            "values of 256 bytes, 1,000,000 keys, 128 clients",
+            &SUSTAINED,
         ),
-        ("listing", figures(results, "listing 1 GB", &TARGETS, &LISTING)),
-        ("footprint", figures(results, "one node", &TARGETS, &FOOTPRINT)),
-        ("failures", figures(results, "time without writes, ms", &TARGETS[..2], &FAILURES)),
+        long_load("heartbeats", "10,000 updates due per second", &HEARTBEATS),
+        ("rates", rates(results) + &notes(results, &["small-values", "large-values", "slow-disk"])),
+        ("footprint", figures(results, "one node", "", &FOOTPRINT)),
+        ("failures", figures(results, "time without writes, ms", "", &FAILURES)),
     ]
 }
 
@@ -92,87 +83,51 @@ pub(crate) fn insert(page: &str, name: &str, text: &str) -> String {
 
 fn setup(results: &Results) -> String {
     let mut text = format!("{}\n", results.setup);
-    if let Some(probe) = results.get("slow.probe", Target::Grpc) {
-        let [etcd, remex] =
-            [Target::Etcd, Target::Grpc].map(|it| number(results.get("slow.sync", it)));
-        text += &format!(
-            "A sync of the slow disk takes {probe:.1} ms. Under load, etcd measures {etcd} ms and Remex {remex} ms.\n"
-        );
-    }
     if !results.failures().is_empty() {
         text += &format!("\n**These parts have failed:** {}.\n", results.failures().join(", "));
     }
     text
 }
 
-/// Returns one table for each API of Remex. The figures of Remex have this prefix, and those of etcd have none.
-fn rates(results: &Results, loads: &[(&str, &str)], prefix: &str) -> String {
-    [Target::Grpc, Target::Http].map(|target| rates_of(results, target, loads, prefix)).join("\n")
-}
-
-fn rates_of(results: &Results, target: Target, loads: &[(&str, &str)], prefix: &str) -> String {
-    let rows = loads.iter().map(|(load, label)| {
-        let figure = format!("{load}.rate");
-        let own = format!("{prefix}{figure}");
-        let (lowest, highest) = results.spread(&own, target, &figure).unzip();
-        let cells = [
-            number(results.get(&figure, Target::Etcd)),
-            number(results.get(&own, target)),
-            format!("**{}**", multiple(results.ratio(&own, target, &figure))),
-            multiple(lowest),
-            multiple(highest),
-        ];
-        row(label, &cells)
-    });
-    let names =
-        ["etcd", target.name(), "multiple of etcd's rate", "lowest multiple", "highest multiple"];
-    heading("rate per second", &names) + &rows.collect::<String>()
-}
-
-/// Returns the table of one target, with a column for each size of the store.
-fn sizes(results: &Results, target: Target) -> String {
-    let cells = |value: &dyn Fn(usize) -> Option<f64>| [0, 1, 2].map(|size| number(value(size)));
-    let get =
-        |figure: &str, size: usize| results.get(&format!("{}.{figure}", SIZES[size].0), target);
-    let kept = |size: usize| Some(100.0 * get("rate", size)? / get("rate", size.checked_sub(1)?)?);
-    let mut text = heading(target.name(), &SIZES.map(|(_, label)| label));
-    text += &row("puts per second", &cells(&|size| get("rate", size)));
-    text += &row("rate, % of the next smaller store", &cells(&kept));
-    // Both APIs of Remex use the same cluster, whose resources are in the table of gRPC.
-    if target == Target::Http {
-        return text;
+fn rates(results: &Results) -> String {
+    let names = ["etcd", Target::Grpc.name(), "times etcd", Target::Http.name(), "times etcd"];
+    let mut text = heading("rate per second", &names);
+    for (figure, label) in RATES {
+        let mut cells = vec![number(results.get(figure, Target::Etcd))];
+        for target in [Target::Grpc, Target::Http] {
+            cells.push(number(results.get(figure, target)));
+            cells.push(multiple(results.ratio(figure, target)));
+        }
+        text += &row(label, &cells);
     }
-    let gap = |size: usize| {
-        results.rounds(&format!("{}.gap", SIZES[size].0), target).iter().copied().reduce(f64::max)
-    };
-    text += &row("longest time without a response, ms", &cells(&gap));
-    for (figure, label) in [
-        ("cpu", "CPU time for each put, µs"),
-        ("memory", "peak memory, MB"),
-        ("disk", "disk space, MB"),
-    ] {
-        text += &row(label, &cells(&|size| get(figure, size)));
+    if let Some(probe) = results.get("slow.probe", Target::Grpc) {
+        let [etcd, remex] =
+            [Target::Etcd, Target::Grpc].map(|it| number(results.get("slow.sync", it)));
+        text += &format!(
+            "\nA sync of the slow disk takes {probe:.1} ms. Under load, etcd measures {etcd} ms and Remex {remex} ms.\n"
+        );
     }
     text
 }
 
-fn figures(results: &Results, title: &str, targets: &[Target], rows: &[Row]) -> String {
-    let mut names: Vec<&str> = targets.iter().map(|target| target.name()).collect();
-    if let [_, remex] = &mut names[..] {
-        *remex = "Remex";
-    }
+/// Returns a table with a column for each store. The names of its figures begin with `prefix`.
+fn figures(results: &Results, title: &str, prefix: &str, rows: &[Row]) -> String {
     let rows = rows.iter().map(|(figure, label)| {
-        let cells: Vec<_> = targets.iter().map(|&it| number(results.get(figure, it))).collect();
-        row(label, &cells)
+        let figure = format!("{prefix}{figure}");
+        row(label, &[Target::Etcd, Target::Grpc].map(|it| number(results.get(&figure, it))))
     });
-    heading(title, &names) + &rows.collect::<String>()
+    heading(title, &["etcd", "Remex"]) + &rows.collect::<String>()
 }
 
-fn heading(title: &str, names: &[&str]) -> String {
+fn notes(results: &Results, parts: &[&str]) -> String {
+    results.notes(parts).map(|note| format!("\n{note}.\n")).collect()
+}
+
+pub(crate) fn heading(title: &str, names: &[&str]) -> String {
     format!("{title} | {}\n---{}\n", names.join(" | "), "|--:".repeat(names.len()))
 }
 
-fn row(label: &str, cells: &[String]) -> String {
+pub(crate) fn row(label: &str, cells: &[String]) -> String {
     format!("{label} | {}\n", cells.join(" | "))
 }
 
@@ -181,9 +136,9 @@ fn multiple(value: Option<f64>) -> String {
 }
 
 /// Rounds to three digits, and separates the thousands. A dash stands for a missing figure.
-fn number(value: Option<f64>) -> String {
+pub(crate) fn number(value: Option<f64>) -> String {
     let Some(value) = value else { return "–".to_owned() };
-    if value > 0.0 && value < 9.95 {
+    if value > 0.0 && value < 9.95 && value.fract() > 0.0 {
         return format!("{value:.1}");
     }
     let unit = 10_f64.powf((value.log10().floor() - 2.0).max(0.0));
@@ -208,9 +163,29 @@ mod tests {
     }
 
     #[test]
+    fn page_has_a_place_for_each_block() {
+        let page = include_str!("../../../docs/performance.md");
+        for (name, _) in blocks(&Results::default()) {
+            assert!(page.contains(&format!("<!--/{name}-->")), "{name}");
+        }
+    }
+
+    #[test]
+    fn errors_of_a_store_appear_in_and_below_its_table() {
+        let mut results = Results::default();
+        results.begin_part("sustained-large");
+        results.add("sustained-large.errors", Target::Etcd, 2.0);
+        results.add_note("etcd: overloaded".to_owned());
+        for (name, text) in blocks(&results) {
+            let found = ["failed requests | 2 | –", "etcd: overloaded"].map(|it| text.contains(it));
+            assert_eq!(found, [name == "sustained-large"; 2], "{text}");
+        }
+    }
+
+    #[test]
     fn numbers_have_three_digits() {
-        let numbers = [0.0, 3.04, 9.96, 186.4, 999.7, 40_049.0, 1_234_567.0];
-        let expected = ["0", "3.0", "10", "186", "1,000", "40,000", "1,230,000"];
+        let numbers = [0.0, 2.0, 3.04, 9.96, 186.4, 999.7, 40_049.0, 1_234_567.0];
+        let expected = ["0", "2", "3.0", "10", "186", "1,000", "40,000", "1,230,000"];
         assert_eq!(numbers.map(|it| number(Some(it))), expected);
     }
 }

@@ -133,6 +133,8 @@ impl Compactor {
             self.engine.mark_unneeded(FIRST_EXPIRING_ROW)?;
             self.marked = durable;
         }
+        // If the disk has no space for this work, the next call marks again, because more may be unneeded by then.
+        self.is_cleaning = false;
         self.is_cleaning = self.reclaim(0)?;
         if !self.is_cleaning {
             self.clean_bytes = self.engine.disk_bytes();

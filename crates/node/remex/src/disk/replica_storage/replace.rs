@@ -21,7 +21,9 @@ pub(crate) fn import_engine(
     membership: Option<Membership>,
 ) -> Result<LsmEngine, snapshot::SnapshotError> {
     fs::create_dir_all(folder)?;
-    let engine = LsmEngine::open(folder, LsmOptions::default())?;
+    // A sweep needs space for the copy of a value file, so a small disk needs small files.
+    let table_bytes = capacity(folder)?.table(LsmOptions::default().table_bytes);
+    let engine = LsmEngine::open(folder, LsmOptions { table_bytes, ..LsmOptions::default() })?;
     snapshot::import(&engine, reader, membership)?;
     Ok(engine)
 }

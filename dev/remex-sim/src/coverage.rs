@@ -78,6 +78,8 @@ coverage! {
     segments_removed,
     /// Flushes of changes from memory to the engine.
     flushes,
+    /// Flushes to an engine that has real value files.
+    flushes_with_value_files,
     /// Flushes that failed because the disk was full.
     flushes_without_space,
     /// Calls of `Replica::turn` while the replica was blocked until a flush ended.

@@ -66,6 +66,8 @@ settings! {
         updates: bool = compacts && !sessions,
         /// Whether two more clients send all kinds of operations as users. This choice takes no random number either.
         users: bool = leases && seed % 3 == 1,
+        /// Whether the engines also write real files, which is slow. Only clusters with users have the version for value files.
+        engine_files: bool = users && seed % 10 == 1,
         /// The kinds that these clients send in addition to writes and changes of the rules.
         user_ops: Vec<OpKind> = OpKind::ALL.iter().copied()
             .filter(|kind| users && match kind {

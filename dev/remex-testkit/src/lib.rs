@@ -35,6 +35,8 @@ pub mod script;
 pub mod shim;
 pub mod wait;
 
+pub use tempfile::TempDir;
+
 /// Returns random letters and digits, which the storage engine cannot compress. Tests need many megabytes of them, and
 /// this crate is optimized also in the dev profile.
 pub fn random_text(random: &mut fastrand::Rng, bytes: usize) -> String {

@@ -67,7 +67,8 @@ impl Node {
 
     /// Replaces the disk by an empty one.
     pub(crate) fn lose_disk(&mut self) {
-        let empty = SimulatedStorage::empty(&mut self.rng);
+        let engine = self.storage.files().engine.to_empty();
+        let empty = SimulatedStorage::empty(engine, &mut self.rng);
         self.replace_storage(empty);
         self.reset();
     }

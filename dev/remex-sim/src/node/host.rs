@@ -5,13 +5,13 @@ use std::sync::{Arc, PoisonError};
 
 use remex_command::{Applied, Index, Key, NodeId, Proposal, Receipt};
 use remex_consensus::{ChangeRefusal, Core, Entry, HardState, Marks, Message, RaftMessage, Role};
-use remex_engine::MemoryEngine;
 use remex_replica::{
     AppliedEntry, Bug, Difference, EntryEffect, Host, Job, LogRequest, LogWrite, NeededLog,
     Response, SharedState, Space, StorageJob,
 };
 use remex_state::AppliedMembership;
 
+use super::engine::SimulatedEngine;
 use super::process::{PendingRequest, Process, Requester, RetriedMessage, reply};
 use super::storage::duration;
 use super::{Hub, NodeEvent, SimulatedStorage, hub};
@@ -25,7 +25,7 @@ const LONGEST_ENTRY: u64 = 8_000;
 
 pub(super) struct SimulatedHost<'a> {
     pub(super) process: &'a mut Process,
-    pub(super) state: &'a SharedState<MemoryEngine>,
+    pub(super) state: &'a SharedState<SimulatedEngine>,
     pub(super) hub: &'a Hub,
     pub(super) storage: &'a SimulatedStorage,
     pub(super) env: &'a mut Environment,

@@ -7,6 +7,7 @@
 mod altered_proposals;
 mod clock;
 mod disk_faults;
+mod engine;
 mod exit;
 mod false_reports;
 mod host;
@@ -27,6 +28,7 @@ use remex_model::{Index, MemberChange, NodeId};
 use remex_replica::{Input, PeerRefusal, Step, StorageJob, VITALS_TAG};
 
 use self::disk_faults::Backup;
+use self::engine::SimulatedEngine;
 pub(crate) use self::exit::ExitReason;
 pub(crate) use self::hub::{Flag, Hub};
 pub(crate) use self::running::{Running, TICK_US};
@@ -97,12 +99,12 @@ pub(crate) struct Node {
 }
 
 impl Node {
-    pub(crate) fn new(machine: usize, mut rng: Rng) -> Self {
+    pub(crate) fn new(machine: usize, has_engine_files: bool, mut rng: Rng) -> Self {
         Self {
             machine,
             step: Step::Run,
             scheduled: 0,
-            storage: SimulatedStorage::empty(&mut rng),
+            storage: SimulatedStorage::empty(SimulatedEngine::new(has_engine_files), &mut rng),
             backup: None,
             saved_marks: Default::default(),
             has_log: false,

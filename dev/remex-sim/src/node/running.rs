@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use remex_command::{Index, MemberChange, NodeId, Touch};
 use remex_consensus::Core;
-use remex_engine::MemoryEngine;
 use remex_log::Disk as _;
 use remex_log::memory_disk::MemoryDisk;
 use remex_replica::{Damaged, Ending, Input, LogRequest, LogWriter, Now, Replica, SharedState};
 use remex_state::State;
 
 use super::clock::Clock;
+use super::engine::SimulatedEngine;
 use super::host::SimulatedHost;
 use super::process::{PendingRequest, Process, Requester, reply};
 use super::{ExitReason, Hub, NodeEvent, NodeInput, SimulatedStorage, altered_proposals};
@@ -44,7 +44,7 @@ const SPARE_FILES: u64 = 2;
 pub(crate) struct Running {
     pub(crate) replica: Replica<SimulatedStorage, Requester>,
     pub(crate) process: Process,
-    pub(super) state: SharedState<MemoryEngine>,
+    pub(super) state: SharedState<SimulatedEngine>,
     pub(crate) hub: Arc<Hub>,
     pub(crate) clock: Clock,
     /// A buffer that is reused for the inputs of `Replica::turn`.
@@ -65,7 +65,7 @@ impl Running {
         self.replica.core()
     }
 
-    pub(crate) fn state(&self) -> RwLockReadGuard<'_, State<MemoryEngine>> {
+    pub(crate) fn state(&self) -> RwLockReadGuard<'_, State<SimulatedEngine>> {
         self.state.read().unwrap_or_else(PoisonError::into_inner)
     }
 

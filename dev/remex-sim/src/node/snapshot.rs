@@ -184,7 +184,6 @@ impl Node {
 
     /// Removes a damaged engine. It could look intact and newer than the fetched snapshot.
     pub(crate) fn remove_engine(&mut self) {
-        let mut files = self.storage.files();
-        (files.engine, files.engine_corrupt) = (std::sync::Arc::default(), false);
+        self.storage.files().remove_engine();
     }
 }

@@ -7,13 +7,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use bytes::buf::{Buf as _, Reader};
-use remex_engine::{Direction, Engine as _, EngineError, MemoryEngine};
+use remex_engine::{Direction, Engine as _, EngineError};
 use remex_log::Disk as _;
 use remex_log::memory_disk::MemoryDisk;
 use remex_model::Membership;
 use remex_replica::{Capacity, Damaged, Ending, Input, Sha256, Storage, StorageDone, StorageJob};
 use remex_state::snapshot::{self, SnapshotError};
 
+use super::engine::SimulatedEngine;
 use super::running::Running;
 use super::snapshot::OutgoingSnapshot;
 use super::{ExitReason, Node};
@@ -50,7 +51,7 @@ pub(crate) struct SimulatedStorage {
 /// All data except the log, and the faults of the disk.
 #[derive(Debug, Default)]
 pub(super) struct Files {
-    pub(super) engine: Arc<MemoryEngine>,
+    pub(super) engine: Arc<SimulatedEngine>,
     /// The received part of a snapshot. It is not synced.
     pub(super) partial: PartialSnapshot,
     /// A complete and checked snapshot that will replace the engine. It is synced.
@@ -84,6 +85,10 @@ pub(super) struct PartialSnapshot {
 }
 
 impl Files {
+    pub(super) fn remove_engine(&mut self) {
+        (self.engine, self.engine_corrupt) = (Arc::new(self.engine.to_empty()), false);
+    }
+
     /// Fails if a power failure is planned for this durable step.
     fn step(&mut self) -> io::Result<()> {
         if self.steps_left == Some(0) {
@@ -96,8 +101,9 @@ impl Files {
 }
 
 impl SimulatedStorage {
-    pub(super) fn empty(rng: &mut Rng) -> Self {
-        Self { log: MemoryDisk::new(rng.number()), files: Arc::default() }
+    pub(super) fn empty(engine: SimulatedEngine, rng: &mut Rng) -> Self {
+        let files = Files { engine: Arc::new(engine), ..Files::default() };
+        Self { log: MemoryDisk::new(rng.number()), files: Arc::new(Mutex::new(files)) }
     }
 
     /// Returns a copy of the data that would survive a power failure.
@@ -211,7 +217,7 @@ impl SimulatedStorage {
 
 impl Storage for SimulatedStorage {
     type Disk = MemoryDisk;
-    type Engine = MemoryEngine;
+    type Engine = SimulatedEngine;
     type Snapshot = Reader<Bytes>;
 
     fn quarantine(&self) -> io::Result<()> {
@@ -219,11 +225,12 @@ impl Storage for SimulatedStorage {
             self.log.remove(&name)?;
         }
         let mut files = self.files();
-        (files.engine, files.engine_corrupt, files.snapshot) = (Arc::default(), false, None);
+        files.remove_engine();
+        files.snapshot = None;
         self.log.sync_dir()
     }
 
-    fn engine(&self) -> Result<Arc<MemoryEngine>, EngineError> {
+    fn engine(&self) -> Result<Arc<SimulatedEngine>, EngineError> {
         let mut files = self.files();
         if files.engine_corrupt {
             return Err(EngineError::Corrupt("a bit has flipped".to_owned()));
@@ -262,12 +269,12 @@ impl Storage for SimulatedStorage {
         }
         files.step()?;
         let freed_bytes = files.engine.disk_bytes();
-        (files.engine, files.engine_corrupt) = (Arc::default(), false);
+        files.remove_engine();
         files.step()?;
         if files.is_full && bytes > freed_bytes {
             return Err(io::Error::from(io::ErrorKind::StorageFull).into());
         }
-        let engine = MemoryEngine::new();
+        let engine = files.engine.to_empty();
         snapshot::import(&engine, snapshot, files.wrong_members.clone())?;
         match files.bug {
             Some(PlantedBug::RequestsLeftOut) => {
@@ -300,7 +307,7 @@ impl Storage for SimulatedStorage {
 /// Changes the first row of the engine, which describes the whole state. Returns false if the
 /// engine is empty.
 fn change_first_row(
-    engine: &MemoryEngine,
+    engine: &SimulatedEngine,
     change: impl FnOnce(&mut [u8]),
 ) -> Result<bool, EngineError> {
     let Some(row) = engine.scan(Unbounded, Unbounded, Direction::Forward).next() else {
@@ -313,7 +320,7 @@ fn change_first_row(
     Ok(true)
 }
 
-fn remove_table(engine: &MemoryEngine, table: &[u8]) -> Result<(), EngineError> {
+fn remove_table(engine: &SimulatedEngine, table: &[u8]) -> Result<(), EngineError> {
     let mut rows: Vec<_> =
         engine.scan(Unbounded, Unbounded, Direction::Forward).collect::<Result<_, _>>()?;
     rows.retain(|(key, _)| key.starts_with(table));
@@ -368,7 +375,11 @@ impl Running {
         }
         let coverage = &mut env.coverage;
         match &done {
-            StorageDone::Flushed(_) => coverage.flushes += 1,
+            StorageDone::Flushed(_) => {
+                coverage.flushes += 1;
+                coverage.flushes_with_value_files +=
+                    u64::from(self.storage.files().engine.has_value_files());
+            }
             StorageDone::NotFlushed(_) => coverage.flushes_without_space += 1,
             StorageDone::SegmentMade(Some(_)) => coverage.spare_segments += 1,
             StorageDone::SegmentRemoved(Some(_)) => coverage.segments_removed += 1,

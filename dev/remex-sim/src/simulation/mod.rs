@@ -114,7 +114,11 @@ impl Simulation {
         let settings = Settings::random(&mut rng, seed);
         let network = Network::new(settings.machines, settings.network.clone(), rng.fork());
         let node_ids = NodeIds::new(settings.initial_nodes, settings.machines);
-        let nodes = (0..settings.machines).map(|machine| Node::new(machine, rng.fork())).collect();
+        // The files would only slow down the search for a planted bug.
+        let has_files = settings.engine_files && bug.is_none();
+        let nodes = (0..settings.machines)
+            .map(|machine| Node::new(machine, has_files, rng.fork()))
+            .collect();
         let mut initial_membership = node_ids.initial_membership(settings.initial_nodes);
         if settings.leases {
             initial_membership.raise_version(ClusterVersion::LEASES);

@@ -12,7 +12,8 @@ use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 
 use crate::cluster::{
-    FILLER_KEYS, get, node_id, put, start, start_small, wait_for_log_line, write_filler_keys,
+    FILLER_KEYS, defragment, enable_value_files, get, node_id, put, start, start_small,
+    wait_for_log_line, write_filler_keys,
 };
 
 /// Size of a block in bytes. In a log segment, the header and each group of log records start at a new block: see
@@ -238,6 +239,34 @@ fn engine_damage_is_repaired_in_cluster_but_stops_single_node() {
     let log = log_of_failed_start(alone.node(0));
     let error = log.lines().last().unwrap_or_default();
     assert!(error.contains("/engine/tables/") && error.contains("at byte "), "{log}");
+}
+
+#[test]
+fn changed_truncated_or_missing_value_files_are_repaired_with_their_history() {
+    let mut cluster = start_small(3);
+    enable_value_files(&cluster.nodes()[0]);
+    let values = ["old", "new"].map(|word| word.repeat(1_000));
+    values.iter().for_each(|value| put(&cluster.nodes()[0], "large", value));
+    let victim = (cluster.wait_leader().unwrap() + 1) % 3;
+    let damages: [fn(&Path) -> std::io::Result<()>; 3] = [
+        |path| fs::File::options().write(true).open(path)?.write_all_at(b"damage", 20),
+        |path| fs::File::options().write(true).open(path)?.set_len(20),
+        |path| fs::remove_file(path),
+    ];
+    for damage in damages {
+        let node = cluster.node(victim);
+        assert_eq!(get(node, "large"), values[1]);
+        defragment(node);
+        node.kill().unwrap();
+        for file in fs::read_dir(node.data_directory().join("engine/values")).unwrap() {
+            damage(&file.unwrap().path()).unwrap();
+        }
+        node.start().unwrap();
+        wait_repaired(&mut cluster, victim, "engine");
+        let node = &cluster.nodes()[victim];
+        assert_eq!(["large?rev=2", "large"].map(|target| get(node, target)), values);
+        wait_for_log_line(&[node], &["/engine/values/"]);
+    }
 }
 
 /// Starts a node, and waits until it exits with an error. Returns what it logged.

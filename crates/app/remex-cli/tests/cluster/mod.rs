@@ -76,7 +76,9 @@ mod watch;
 use std::fs;
 use std::path::Path;
 
-use remex_testkit::cluster::{Cluster, CommandOutput, Node, Plan, new_command, wait_for_log_line};
+use remex_testkit::cluster::{
+    Cluster, CommandOutput, Node, Plan, TEST_TIMEOUT, new_command, wait_for_log_line,
+};
 use remex_testkit::http::{HttpClient, Reply};
 use remex_testkit::wait;
 
@@ -138,8 +140,28 @@ fn expect_success(output: CommandOutput) -> String {
 }
 
 /// Waits until a new cluster has stored its first settings. It then has the cluster version for sessions.
-fn wait_for_settings(node: &Node) {
+pub(crate) fn wait_for_settings(node: &Node) {
     wait::until("first settings", || node.get("/v1/settings/max-key-chars").unwrap().status == 200);
+}
+
+/// Raises the cluster version to that of value files, without a new revision. A backup at a time of day needs the same one.
+pub(crate) fn enable_value_files(node: &Node) {
+    wait_for_settings(node);
+    let folder = node.data_directory().with_extension("backups");
+    expect_success(backups::backup(
+        node,
+        &format!("schedule --to {} --at 03:00", folder.display()),
+    ));
+    backups::wait_for_state(node, "ok");
+    let reply = send(&mut node.client(), "DELETE", "/v1/backups/schedule", &[]);
+    assert!(reply.status < 300, "{}", reply.text());
+}
+
+/// Makes a node flush its changes and rewrite its engine.
+fn defragment(node: &Node) {
+    let mut client = HttpClient::new(node.address(), TEST_TIMEOUT);
+    let reply = client.request("POST", "/v3/maintenance/defragment", &[], b"{}").unwrap();
+    assert_eq!(reply.status, 200, "{}", reply.text());
 }
 
 /// Kills all nodes, starts them again, and waits until they are ready.

@@ -13,7 +13,7 @@ use remex_testkit::cluster::{Cluster, Plan, SECRET};
 use remex_testkit::wait;
 use tokio::runtime::Builder;
 
-use crate::cluster::{binary, plan, run, start};
+use crate::cluster::{binary, defragment, get, plan, put, run, start};
 
 /// Documented time limit of a graceful stop.
 const EXIT_LIMIT: Duration = Duration::from_secs(10);
@@ -136,8 +136,60 @@ fn rolling_restart_fails_no_request() {
 #[test]
 #[ignore = "needs another build of Remex in REMEX_PREVIOUS; run it with: cargo xtask upgrade COMMIT"]
 fn upgrade_and_downgrade_fail_no_request() {
-    let previous =
-        PathBuf::from(std::env::var_os("REMEX_PREVIOUS").expect("REMEX_PREVIOUS is set"));
+    let previous = previous_release();
     let mut cluster = Cluster::start(&Plan { binary: previous.clone(), ..plan(3) }).unwrap();
     restart_under_load(&mut cluster, &[binary(), &previous, binary()]);
+}
+
+#[test]
+#[ignore = "needs another build of Remex in REMEX_PREVIOUS; run it with: cargo xtask upgrade COMMIT"]
+fn upgrade_and_downgrade_keep_large_values() {
+    let previous = previous_release();
+    let mut cluster = Cluster::start(&Plan { binary: previous.clone(), ..plan(3) }).unwrap();
+    let [first, second, filler] = ["1", "2", "f"].map(|letter| letter.repeat(512 << 10));
+    // These 64 MiB make the leader raise the cluster version, if all members support value files.
+    let fill =
+        |cluster: &Cluster| (0..128).for_each(|_| put(&cluster.nodes()[0], "filler", &filler));
+    let restart = |cluster: &mut Cluster, nodes: &[usize], program: &Path| {
+        for &node in nodes {
+            let node = cluster.node(node);
+            node.terminate().unwrap();
+            node.wait_exit(EXIT_LIMIT).unwrap();
+            node.set_binary(program);
+            node.start().unwrap();
+            node.wait_ready().unwrap();
+            assert!(get(node, "kept") == first);
+            let repairs = node.metric("remex_repairs_total", "engine").unwrap();
+            assert!(repairs < Some(1.0), "the node could not read its own files");
+        }
+    };
+    put(&cluster.nodes()[0], "replaced", &first);
+    put(&cluster.nodes()[0], "kept", &first);
+    restart(&mut cluster, &[0, 1], binary());
+    // The member with the earlier release stops last, so that an upgraded one leads.
+    restart(&mut cluster, &[2], &previous);
+    fill(&cluster);
+    restart(&mut cluster, &[0], &previous);
+
+    restart(&mut cluster, &[0, 1, 2], binary());
+    fill(&cluster);
+    let node = &cluster.nodes()[0];
+    wait::until("the cluster version of value files", || {
+        put(node, "filler", &filler);
+        node.get("/v1/cluster").unwrap().json().unwrap()["cluster_version"].as_u64() >= Some(7)
+    });
+    put(node, "replaced", &second);
+    for node in cluster.nodes() {
+        assert!(get(node, "replaced") == second);
+        defragment(node);
+        assert!(node.data_directory().join("engine/values").exists());
+    }
+    restart(&mut cluster, &[0, 1, 2], binary());
+    for node in cluster.nodes() {
+        assert!(get(node, "replaced?rev=2") == first && get(node, "replaced") == second);
+    }
+}
+
+fn previous_release() -> PathBuf {
+    std::env::var_os("REMEX_PREVIOUS").expect("REMEX_PREVIOUS is set").into()
 }

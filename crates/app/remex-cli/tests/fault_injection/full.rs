@@ -10,6 +10,7 @@ use remex_testkit::cluster::{Cluster, Node, Plan, TEST_TIMEOUT, wait_for_log_lin
 use remex_testkit::http::HttpClient;
 use remex_testkit::wait::{self, Deadline};
 
+use crate::cluster::enable_value_files;
 use crate::fault_injection::disks::{Kind, Mount};
 use crate::fault_injection::run::{self, Context, verify_present};
 use crate::fault_injection::settings::{binary, print};
@@ -181,13 +182,19 @@ fn fill_disk_of_one_node(kind: Kind, disk_mib: u64) {
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn deletes_on_full_disk_free_space_for_puts() {
-    delete_on_full_disk("in order", 1);
+    delete_on_full_disk("in order", 1, |_| {});
 }
 
 #[test]
 #[ignore = "needs root to mount a file system"]
 fn scattered_deletes_on_full_disk_free_space_for_puts() {
-    delete_on_full_disk("scattered", 7_919);
+    delete_on_full_disk("scattered", 7_919, |_| {});
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
+fn deletes_on_full_disk_free_space_in_value_files() {
+    delete_on_full_disk("scattered over value files", 7_919, enable_value_files);
 }
 
 /// Starts the first node on a disk of 128 MiB, of which another file takes a part.
@@ -243,7 +250,7 @@ fn history_yields_to_the_snapshot_for_a_new_member() {
 
 /// The error about a full disk advises to delete keys. So deletes must free disk space, although a node keeps old
 /// revisions for some time. The test then writes the same keys again.
-fn delete_on_full_disk(order: &str, factor: usize) {
+fn delete_on_full_disk(order: &str, factor: usize, configure: fn(&Node)) {
     let key = |number| number * factor % 100_003;
     let mut cluster = prepare(1);
     let data = cluster.nodes()[0].data_directory().to_owned();
@@ -252,6 +259,7 @@ fn delete_on_full_disk(order: &str, factor: usize) {
     let node = cluster.node(0);
     node.start().unwrap();
     node.wait_ready().unwrap();
+    configure(node);
     let mut writers = [Writer::new(0)];
     for round in 1..=2 {
         let successful_puts = fill_keys(node, &mut writers[0], key);

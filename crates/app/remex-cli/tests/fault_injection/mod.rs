@@ -3,6 +3,7 @@
 //! - `points`: kills a node before or during each system call that changes its files
 //! - `snapshots`: does the same while a node fetches and installs a snapshot
 //! - `faults`: system calls fail with `EIO` or `ENOSPC`, or write only a part of the data
+//! - `value_files`: both kinds of faults hit a node that writes and sweeps its first value files
 //! - `power`: the file system of a node loses power
 //! - `unsynced`: the power fails during or after a command, and unsynced data is lost
 //! - `sync_order`: commands sync and rename their files in the expected order
@@ -28,4 +29,5 @@ mod settings;
 mod snapshots;
 mod sync_order;
 mod unsynced;
+mod value_files;
 mod writer;

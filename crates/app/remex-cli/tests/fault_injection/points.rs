@@ -12,6 +12,7 @@ use remex_testkit::cluster::Cluster;
 use remex_testkit::wait;
 use tempfile::TempDir;
 
+use crate::cluster::enable_value_files;
 use crate::fault_injection::run::{
     Context, JOBS, SMALL_LIMITS, STEPS, copy, in_parallel, load, prepare, restart_and_verify,
     run_with_faults, writers,
@@ -111,18 +112,13 @@ fn first_start_with_separate_directories_can_be_killed_at_any_call() {
     assert_eq!(reached, all, "a first start makes fewer than {FIRST_START_CALLS} calls");
 }
 
-/// Runs a node under load and kills it. Returns its data directory for further runs.
+/// Runs a node with value files under load, and kills it. Returns its data directory for further runs.
 fn start_after_kill(folder: &TempDir) -> Start {
     let (mut cluster, mut writers) = (prepare(1), writers());
     let node = cluster.node(0);
     node.start().unwrap();
     node.wait_ready().unwrap();
-    // A time of day raises the cluster version, so that these runs also write and sweep value files.
-    let schedule = serde_json::json!({"to": folder.path(), "at": "03:00"}).to_string();
-    for (method, body) in [("PUT", schedule.as_bytes()), ("DELETE", &[])] {
-        let reply = node.client().request(method, "/v1/backups/schedule", &[], body).unwrap();
-        assert!(reply.status < 300, "{}", reply.text());
-    }
+    enable_value_files(node);
     load(node, &mut writers, STEPS);
     wait::until("a value file", || node.data_directory().join("engine/values").exists());
     node.kill().unwrap();

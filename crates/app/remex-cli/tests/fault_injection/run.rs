@@ -99,6 +99,16 @@ pub(crate) fn run_with_faults(
     shim: &Shim,
     faults: Faults,
 ) -> RunResult {
+    run_work_with_faults(cluster, shim, faults, |node| load(node, writers, STEPS))
+}
+
+/// Like [`run_with_faults`], with other requests than the usual load.
+pub(crate) fn run_work_with_faults(
+    cluster: &mut Cluster,
+    shim: &Shim,
+    faults: Faults,
+    work: impl FnOnce(&Node),
+) -> RunResult {
     let path = cluster.directory().join("trace");
     let node = cluster.node(0);
     let mut variables = shim.variables(node.data_directory(), &path, faults);
@@ -108,7 +118,7 @@ pub(crate) fn run_with_faults(
     node.set_variables(variables);
     node.start().unwrap();
     let exit_status = wait_ready_or_exit(node).unwrap_or_else(|| {
-        load(node, writers, STEPS);
+        work(node);
         let had_fault = !Trace::read(&path).faults().is_empty();
         if !had_fault || !faults.is_fatal() {
             node.terminate().unwrap();

@@ -8,6 +8,7 @@ use std::time::Instant;
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT, wait_for_log_line};
 use remex_testkit::http::Reply;
 
+use crate::cluster::enable_value_files;
 use crate::fault_injection::run::{
     Context, in_parallel, load, prepare, verify, wait_ready_or_exit, wait_reply_or_exit, writers,
 };
@@ -29,7 +30,7 @@ const VICTIM: usize = 2;
 struct TestCluster {
     cluster: Cluster,
     writers: Vec<Writer>,
-    /// Whether the third node loses its data each time that the test stops it.
+    /// Whether the third node loses its data each time that the test stops it. Only this cluster has value files.
     wipe: bool,
 }
 
@@ -40,6 +41,9 @@ impl TestCluster {
             node.start().unwrap();
         }
         cluster.wait_ready().unwrap();
+        if wipe {
+            enable_value_files(&cluster.nodes()[0]);
+        }
         Self { cluster, writers: writers(), wipe }
     }
 
@@ -113,6 +117,7 @@ fn node_killed_while_installing_snapshot_recovers() {
         let mut test = TestCluster::start(*wipe);
         let trace = test.round(&shim, None);
         check_sync_order(&trace);
+        assert_eq!(trace.paths().any(|path| path.starts_with("/engine.new/values/")), *wipe);
         let calls = trace.calls();
         wait_for_log_line(&[&test.cluster.nodes()[VICTIM]], &["installed a snapshot"]);
         let (mut reached, points) = (0, spread(calls, wanted));

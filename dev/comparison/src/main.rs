@@ -17,6 +17,7 @@ mod results;
 mod rounds;
 mod run;
 mod slow_disk;
+mod soak;
 mod sustained;
 mod tables;
 mod usage;
@@ -110,6 +111,7 @@ fn usage() -> String {
 fn main() -> anyhow::Result<()> {
     let arguments: Vec<String> = env::args().skip(1).collect();
     match &arguments[..] {
+        [first, rest @ ..] if first == soak::COMMAND => return soak::run(rest),
         [first, directory] if first == slow_disk::PROBE => {
             return slow_disk::print_sync_times(Path::new(directory));
         }

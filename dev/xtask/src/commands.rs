@@ -79,14 +79,14 @@ pub fn sim(arguments: &[&str]) -> anyhow::Result<()> {
 }
 
 /// Runs a benchmark of the package `comparison`. Builds `remex` with full optimization, unless the arguments
-/// have `--program`.
+/// have `--program` or need no program.
 ///
 /// # Errors
 /// Fails if the build or the benchmark fails.
 pub fn benchmark(name: &str, arguments: &[&str]) -> anyhow::Result<()> {
     let binary = ["--package", "comparison", "--bin", name];
     let run = [&["run", "--release", "--locked"], &binary[..], &["--"], arguments].concat();
-    if arguments.contains(&"--program") || arguments.contains(&"--help") {
+    if ["--program", "--help", "--draw"].iter().any(|option| arguments.contains(option)) {
         return cargo(name, &run, &[]);
     }
     let program = build_release()?.display().to_string();

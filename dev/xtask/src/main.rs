@@ -12,6 +12,7 @@ const USAGE: &str = "usage: cargo xtask COMMAND
   sim SEED              replay one seed in the simulator
   sim --seeds N         run N seeds in the simulator; accepts all its options
   throughput [ARGS]     measure Remex beside etcd, and write the figures of docs/performance.md; --help lists the options
+  soak [ARGS]           run an hour of mixed load with killed nodes, and draw memory, disk, open files and p99; see --help
   range-delete [ARGS]   measure the latency of puts while many keys are deleted (--keys N)
   nightly [--short] [STEP...]  run the checks that are too slow for CI; see docs/explanation/testing.md
   crash [TEST] [ARGS]   run fault injection tests; see docs/explanation/testing.md
@@ -37,6 +38,7 @@ fn main() -> anyhow::Result<()> {
         ["golden", rest @ ..] => commands::golden(rest),
         ["sim", rest @ ..] if !rest.is_empty() => commands::sim(rest),
         ["throughput", rest @ ..] => commands::benchmark("comparison", rest),
+        ["soak", ..] => commands::benchmark("comparison", &arguments),
         ["range-delete", rest @ ..] => commands::benchmark("range_delete", rest),
         ["crash", rest @ ..] => long_tests::crash(rest),
         ["acceptance", rest @ ..] => long_tests::acceptance(rest),

@@ -164,7 +164,11 @@ mod tests {
 
     #[test]
     fn page_has_a_place_for_each_block() {
-        let page = include_str!("../../../docs/performance.md");
+        let page = std::fs::read_to_string(concat!(
+            env!("CARGO_MANIFEST_DIR"),
+            "/../../docs/performance.md"
+        ))
+        .unwrap();
         for (name, _) in blocks(&Results::default()) {
             assert!(page.contains(&format!("<!--/{name}-->")), "{name}");
         }

@@ -30,8 +30,11 @@ pub enum Direction {
 /// some rows in any order. The filter must be fast and must not call the engine. After it has
 /// returned `true` for a row, it must never return `false` for this row. It may remove only rows
 /// whose key was written once, because otherwise an older value of the key could reappear. For
-/// a row of [`RowSink::put_large`] or [`RowSink::share`], it may get an empty value.
+/// a value that is stored apart from its key, it gets an empty one.
 pub type DropFilter = dyn Fn(&[u8], &[u8]) -> bool + Send + Sync;
+
+/// Gets each key of a scan in order, and returns whether the caller needs its value.
+pub type ValueFilter = dyn FnMut(&[u8]) -> bool + Send;
 
 /// Receives the rows of a sorted run in strictly ascending order of their keys.
 pub trait RowSink {
@@ -43,6 +46,15 @@ pub trait RowSink {
     /// # Panics
     /// Panics if `key` is not larger than the previous key, or if an [`Engine`] does not allow it.
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError>;
+
+    /// Like [`RowSink::put`], for a row that is rarely read and never replaced. The engine may store its value apart from
+    /// its key, as in [`RowSink::put_large`], so that compaction does not rewrite it.
+    ///
+    /// # Errors
+    /// See [`RowSink::put`].
+    fn put_cold(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        self.put(key, value)
+    }
 
     /// Returns whether [`RowSink::put_large`] is cheaper than [`RowSink::put`] for a value of this size.
     fn is_large(&self, _value_bytes: usize) -> bool {
@@ -88,6 +100,7 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
 
     /// Tells the engine that [`Engine::get`] is mostly called for keys below `bound`. The engine may use
     /// some bytes of memory for each such key to find and scan it faster. Only the first call counts.
+    /// The [`DropFilter`] must keep such a key if it has a large value.
     fn expect_gets_below(&self, _bound: &[u8]) {}
 
     /// Tells the engine that [`Engine::get`] will soon be called for these keys. Does not wait for the disk.
@@ -104,6 +117,17 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
         end: Bound<&[u8]>,
         direction: Direction,
         _deleted_cost_max: u64,
+    ) -> Rows {
+        self.scan(start, end, direction)
+    }
+
+    /// Like [`Engine::scan`], but a value that the caller does not need may be empty, which can save a read.
+    fn scan_sparse(
+        &self,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+        _needs_value: Box<ValueFilter>,
     ) -> Rows {
         self.scan(start, end, direction)
     }
@@ -125,7 +149,7 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// keeps all rows.
     fn set_drop_filter(&self, filter: Box<DropFilter>);
 
-    /// Runs one step of compaction if it is due. A step processes at most some hundred megabytes.
+    /// Runs one step of compaction if it is due. A step usually processes some hundred megabytes.
     /// Returns whether more steps may be due.
     ///
     /// # Errors

@@ -27,8 +27,8 @@ mod gaps;
 mod lsm;
 mod memory;
 
-pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
+pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub, ValueFilter};
 pub use error::EngineError;
 pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
-pub use lsm::{LsmEngine, LsmOptions};
+pub use lsm::{LsmEngine, LsmOptions, Pace};
 pub use memory::MemoryEngine;

@@ -87,9 +87,9 @@ impl<E: Engine> State<E> {
         self.layers.buffers().map(|buffer| buffer.bytes).sum()
     }
 
-    /// Returns the size of the values since the start that are large enough for value files.
-    pub fn large_bytes_written(&self) -> u64 {
-        self.layers.large_bytes_written
+    /// Returns the size of the keys and values of all puts since the start.
+    pub fn written_bytes(&self) -> u64 {
+        self.layers.written_bytes
     }
 
     /// Returns whether a frozen buffer is not in the engine yet.

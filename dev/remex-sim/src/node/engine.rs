@@ -70,7 +70,7 @@ impl DiskEngine {
             cache_bytes: 1 << 20,
             pending_tables_max: 4,
             table_bytes: 16 << 10,
-            ..LsmOptions::default()
+            large_bytes_min: 128,
         };
         let engine = LsmEngine::open(folder.path(), options)?;
         Ok(Self { engine, folder, steps: AtomicU64::new(0) })
@@ -180,13 +180,22 @@ impl RowSink for BothSinks<'_> {
         self.disk.put(key, value)
     }
 
+    fn put_cold(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        self.memory.put_cold(key, value)?;
+        self.disk.put_cold(key, value)
+    }
+
     fn is_large(&self, value_bytes: usize) -> bool {
         self.memory.is_large(value_bytes)
     }
 
     fn put_large(&mut self, key: &[u8], value: &[u8], tag: u64) -> Result<(), EngineError> {
         self.memory.put_large(key, value, tag)?;
-        self.disk.put_large(key, value, tag)
+        // Almost all simulated values count as large, so packs get those that no row will share.
+        match key >= FIRST_EXPIRING_ROW {
+            true => self.disk.put_cold(key, value),
+            false => self.disk.put_large(key, value, tag),
+        }
     }
 
     fn share(&mut self, key: &[u8], source: &[u8], tag: u64) -> Result<bool, EngineError> {

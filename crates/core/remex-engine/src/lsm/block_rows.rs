@@ -5,7 +5,7 @@
 //! with only one row, as most values from 4 KiB on have. Such a block is not read if a newer run has replaced its row.
 
 use std::fs::File;
-use std::io::{self, Read};
+use std::io;
 use std::ops::{Bound, Range, RangeBounds};
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::Ordering;
@@ -18,6 +18,7 @@ use lsm_tree::{CompressionType, Slice};
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::key_index::{IndexedTable, Indexing, data_block, write_key};
+use super::lz4::Lz4;
 use super::version::Version;
 
 /// The first read of a long range has this size, because the scan may stop early. Each further read is twice as long as
@@ -189,16 +190,6 @@ fn decompress(mut stored: &[u8]) -> Option<Block> {
     let data =
         Slice::from_reader(&mut Lz4(compressed), header.uncompressed_length as usize).ok()?;
     Some(Block { header, data })
-}
-
-/// Compressed bytes, which a single read must take.
-pub(super) struct Lz4<'a>(pub(super) &'a [u8]);
-
-impl Read for Lz4<'_> {
-    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
-        lz4_flex::decompress_into(std::mem::take(&mut self.0), out)
-            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
-    }
 }
 
 #[cfg(test)]

@@ -83,12 +83,13 @@ impl Versions {
             order.remove(0);
             return Ok(());
         }
-        // Most rows are in one of a few large runs, so this loop ends soon.
-        for next in 1..order.len() {
-            if cursors[first].compare(&cursors[order[next]], *direction).is_le() {
-                break;
-            }
-            order.swap(next - 1, next);
+        let is_earlier =
+            |other: &usize| cursors[*other].compare(&cursors[first], *direction).is_lt();
+        // Most rows are in one of a few large runs, so the cursor often stays the first.
+        if order.get(1).is_some_and(is_earlier) {
+            let end = 2 + order[2..].partition_point(is_earlier);
+            order.copy_within(1..end, 0);
+            order[end - 1] = first;
         }
         Ok(())
     }

@@ -1,8 +1,9 @@
-//! Frees the space of large values that were written to the tables before the store had value files.
+//! Frees the space of values in the tables whose successors are in value files, for example after an upgrade.
 //!
 //! Compaction merges a level down only when it is full. References are so small that this may never happen again, and
-//! the values that they replace would stay in the lowest level. So all levels are merged down once the new large values
+//! the values that they replace would stay in the lowest level. So all levels are merged down once the new value files
 //! have the size of the tables. The interval doubles each time, which limits the cost if there is nothing to free.
+//! Flushes may have to wait for a step, so it runs only while the writes are calm.
 
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 
@@ -13,7 +14,7 @@ use crate::EngineError;
 #[derive(Default)]
 pub(super) struct Descents {
     finished: AtomicU32,
-    /// The size of the large values that have changed since the last one.
+    /// The size of the values that have changed since the last one.
     changed_bytes: AtomicU64,
 }
 

@@ -16,7 +16,7 @@ use lsm_tree::table::block::{BlockType, Header};
 use lsm_tree::table::data_block::DataBlockParsedItem;
 use lsm_tree::table::filter::standard_bloom::Builder;
 use lsm_tree::table::{Block, BlockHandle, BlockOffset, DataBlock};
-use lsm_tree::{Cache, DescriptorTable, GlobalTableId, InternalValue, Table, TreeId};
+use lsm_tree::{Cache, DescriptorTable, GlobalTableId, InternalValue, Slice, Table, TreeId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::NEWEST;
@@ -54,7 +54,41 @@ struct KeyIndex {
     /// The start of each block, and the end of the last one.
     offsets: Box<[u64]>,
     starts: Option<BlockStarts>,
-    has_references: bool,
+    references: Option<Box<References>>,
+}
+
+/// The rows of a table that refer to value files. They are in memory, so that a large value also needs only one read.
+struct References {
+    /// Each of its blocks is a part of `rows`.
+    index: KeyIndex,
+    /// Each encoded reference, followed by its key.
+    rows: Box<[u8]>,
+}
+
+impl References {
+    fn get(&self, key: &[u8], hash: u64) -> Option<Reference> {
+        self.index.blocks(hash).find_map(|place| {
+            let row = &self.rows[usize::try_from(*place.offset()).ok()?..][..place.size() as usize];
+            Reference::decode(row.strip_suffix(key)?)
+        })
+    }
+}
+
+/// What a table has for a key.
+pub(super) enum Stored {
+    Value(Slice),
+    Reference(Reference),
+    Deleted,
+}
+
+impl From<InternalValue> for Stored {
+    fn from(row: InternalValue) -> Self {
+        match Reference::decode(&row.value) {
+            _ if row.is_tombstone() => Self::Deleted,
+            Some(reference) => Self::Reference(reference),
+            None => Self::Value(row.value),
+        }
+    }
 }
 
 impl KeyIndex {
@@ -64,13 +98,8 @@ impl KeyIndex {
         let block_mask = blocks.next_power_of_two() - 1;
         // A search ends at an empty slot, so one must remain.
         let slots = vec![0; keys.len() + keys.len() / 2 + 1].into();
-        let mut index = Self {
-            slots,
-            block_mask,
-            offsets: offsets.into(),
-            starts: None,
-            has_references: false,
-        };
+        let mut index =
+            Self { slots, block_mask, offsets: offsets.into(), starts: None, references: None };
         for &(hash, block) in keys {
             let empty = index.positions(hash).find(|position| index.slots[*position] == 0)?;
             index.slots[empty] = index.tag(hash) | block;
@@ -124,8 +153,11 @@ impl IndexedTable {
 
     /// Builds the index if it is missing. Returns whether the table had to be read.
     pub(super) fn build_index(&self, indexing: &Indexing) -> bool {
-        let has_keys = indexing.hash(self.table.metadata.key_range.min()).is_some();
-        if !has_keys || self.index.get().is_some() {
+        if indexing.bound.get().is_none() || self.index.get().is_some() {
+            return false;
+        }
+        if indexing.hash(self.table.metadata.key_range.min()).is_none() {
+            self.index.set(KeyIndex::new(&[], vec![0])).ok();
             return false;
         }
         // `get_or_init` would make a flush wait for the compaction thread, which has a low priority.
@@ -138,7 +170,7 @@ impl IndexedTable {
         let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
         let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
-        let mut has_references = false;
+        let (mut large_keys, mut row_ends, mut rows) = (Vec::new(), vec![0], Vec::new());
         'blocks: for (number, _) in (1..=u32::MAX).zip(0..metadata.data_block_count) {
             let block = Block::from_reader(&mut file, metadata.data_block_compression)?;
             end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
@@ -151,14 +183,32 @@ impl IndexedTable {
                 starts.push(&key, position == 0, is_single);
                 keys.push((hash, number));
                 let value = row.value.map(|value| &block.as_slice()[value.0..value.1]);
-                has_references |= value.and_then(Reference::decode).is_some();
+                if let Some(reference) = value.filter(|value| Reference::decode(value).is_some()) {
+                    large_keys.push((hash, u32::try_from(row_ends.len()).unwrap_or(u32::MAX)));
+                    rows.extend_from_slice(reference);
+                    rows.extend_from_slice(&key);
+                    row_ends.push(rows.len() as u64);
+                }
             }
         }
+        let references = KeyIndex::new(&large_keys, row_ends).filter(|_| !rows.is_empty());
         Ok(KeyIndex::new(&keys, offsets).map(|index| KeyIndex {
             starts: starts.finish(),
-            has_references,
+            references: references.map(|index| Box::new(References { index, rows: rows.into() })),
             ..index
         }))
+    }
+
+    /// Returns the size of the hash table, once it was built.
+    pub(super) fn slot_count(&self) -> Option<usize> {
+        Some(self.index()?.slots.len())
+    }
+
+    /// Returns the [`short_hash`] of each key, if the index has kept so many bits.
+    pub(super) fn short_hashes(&self, bits: u32) -> Option<impl Iterator<Item = usize>> {
+        let index = self.index().filter(|index| index.block_mask.leading_zeros() >= bits)?;
+        let used = index.slots.iter().filter(|slot| **slot != 0);
+        Some(used.map(move |slot| short_hash((*slot).into(), bits)))
     }
 
     /// Reads the slots in which most searches for a key end, to load them into the processor cache. The result has no meaning.
@@ -174,38 +224,30 @@ impl IndexedTable {
         key: &[u8],
         hash: Option<u64>,
         indexing: &Indexing,
-    ) -> lsm_tree::Result<Option<InternalValue>> {
+    ) -> lsm_tree::Result<Option<Stored>> {
         let Some((hash, index)) = hash.zip(self.index()) else {
             return match self.table.metadata.key_range.contains_key(key) {
-                true => self.table.get(key, NEWEST, Builder::get_hash(key)),
+                true => Ok(self.table.get(key, NEWEST, Builder::get_hash(key))?.map(Stored::from)),
                 false => Ok(None),
             };
         };
-        // The caller caches the row, so the block is not cached. But a reference leads to a second read, and its block
-        // stands for many values.
-        let (cache, id) = (&indexing.cache, self.id(indexing));
         for handle in index.blocks(hash) {
-            let cached =
-                index.has_references.then(|| cache.get_block(id, handle.offset())).flatten();
-            let (is_cached, compression) =
-                (cached.is_some(), self.table.metadata.data_block_compression);
-            let block = data_block(match cached {
-                Some(block) => block,
-                None => Block::from_file(&*self.file(indexing)?, handle, compression)?,
-            })?;
+            if let Some(reference) = self.reference(key, hash) {
+                return Ok(Some(Stored::Reference(reference)));
+            }
+            // The caller caches the row, so the block is not cached.
+            let compression = self.table.metadata.data_block_compression;
+            let block = data_block(Block::from_file(&*self.file(indexing)?, handle, compression)?)?;
             if let Some(row) = block.point_read(key, NEWEST) {
-                if !is_cached && Reference::decode(&row.value).is_some() {
-                    cache.insert_block(id, handle.offset(), block.inner);
-                }
-                return Ok(Some(row));
+                return Ok(Some(row.into()));
             }
         }
         Ok(None)
     }
 
-    /// Returns whether the index has a key with a large value.
-    pub(super) fn has_references(&self) -> bool {
-        self.index().is_some_and(|index| index.has_references)
+    /// Returns the reference of a key, if the index has it.
+    pub(super) fn reference(&self, key: &[u8], hash: u64) -> Option<Reference> {
+        self.index()?.references.as_ref()?.get(key, hash)
     }
 
     /// Returns the block that most likely contains a key.
@@ -251,6 +293,12 @@ impl IndexedTable {
         indexing.files.insert_for_table(id, Arc::clone(&file));
         Ok(file)
     }
+}
+
+/// Returns the highest bits of the part of a hash that a slot keeps.
+pub(super) fn short_hash(hash: u64, bits: u32) -> usize {
+    let [a, b, c, d, ..] = hash.to_le_bytes();
+    (u32::from_le_bytes([a, b, c, d]) >> (u32::BITS - bits)) as usize
 }
 
 /// Replaces `key` by the key of a row in a block.

@@ -11,9 +11,9 @@
 //! earlier runs. Reads always use the latest state, so compaction removes every overwritten row.
 //! A table therefore has one version of a key, and the first run with a key has its newest version.
 //! A scan keeps its files until it is dropped. Reads use the tables of a `view`, so they take no lock
-//! of the library. `tombstones` lets scans skip deleted keys. `key_index` and `read_ahead` speed up
+//! of the library. `tombstones` lets scans skip deleted keys. `key_index`, `run_filter` and `read_ahead` speed up
 //! reads of single keys. Scans merge the tables with `cursor`, find their blocks with `block_starts`, and
-//! read them with `block_rows`. Large values are not in the tables, but in the files of `values`.
+//! read them with `block_rows`. Large and cold values are not in the tables, but in the files of `values`.
 //!
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
@@ -31,11 +31,15 @@ mod cursor;
 mod damage;
 mod descent;
 mod failed_writes;
+mod hooks;
 mod key_index;
+mod lz4;
 mod manifest;
+mod merging;
 mod read_ahead;
 mod reclaim;
 mod run;
+mod run_filter;
 mod scan;
 mod scrub;
 #[cfg(test)]
@@ -50,15 +54,13 @@ mod writeback;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::ops::Bound;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, Once, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use lsm_tree::compaction::Leveled;
-use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
@@ -68,17 +70,16 @@ use lsm_tree::{
 use self::damage::{check_table, convert_error, locate_damage};
 use self::descent::Descents;
 use self::failed_writes::FailedWrites;
+use self::hooks::Hooks;
 use self::key_index::Indexing;
 use self::manifest::Manifest;
+pub use self::merging::Pace;
 use self::read_ahead::ReadAhead;
-use self::scan::Scan;
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
-use self::values::{Folder, Reference, Sweeper, Thoroughness, with_values};
+use self::values::{Folder, Sweeper, Thoroughness, with_values};
 use self::view::Views;
-use self::writeback::Writeback;
-use crate::engine::END;
-use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub};
+use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub, ValueFilter};
 
 /// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
 /// it too, so that it removes all overwritten rows and the library releases unused files
@@ -93,9 +94,6 @@ const RESTART_INTERVAL: u8 = 2;
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
 
-/// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
-const LEVEL_RATIO: f32 = 5.0;
-
 /// Maximum number of tables and value files that stay open for reads.
 const OPEN_FILES_MAX: usize = 256;
 
@@ -103,7 +101,7 @@ const OPEN_FILES_MAX: usize = 256;
 const INDEXED_TABLES_MAX: usize = 64;
 
 /// One step of compaction copies large values with the size of at most this many tables.
-const SWEPT_TABLES_MAX: u64 = 4;
+const SWEPT_TABLES_MAX: u64 = 2;
 
 type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
@@ -118,12 +116,8 @@ pub struct LsmOptions {
     /// Size of the tables that compaction writes, and of value files.
     pub table_bytes: u64,
     /// See [`RowSink::is_large`]. Smaller values share blocks, so they compress better and are listed faster.
+    /// Cold values from a sixteenth of this size on are stored in packs of twice this size.
     pub large_bytes_min: usize,
-}
-
-impl LsmOptions {
-    /// The default of [`Self::large_bytes_min`].
-    pub const LARGE_BYTES_MIN: usize = 2048;
 }
 
 impl Default for LsmOptions {
@@ -132,7 +126,7 @@ impl Default for LsmOptions {
             cache_bytes: 64 << 20,
             pending_tables_max: 12,
             table_bytes: 32 << 20,
-            large_bytes_min: Self::LARGE_BYTES_MIN,
+            large_bytes_min: 2048,
         }
     }
 }
@@ -145,6 +139,8 @@ pub struct LsmEngine {
     folder: Folder,
     sweeper: Sweeper,
     descents: Descents,
+    /// How many runs the scans have opened since the new tables became many.
+    scanned_runs: AtomicU64,
     stored_gaps_found: Once,
     indexing: Arc<Indexing>,
     read_ahead: ReadAhead,
@@ -208,6 +204,7 @@ impl LsmEngine {
             folder,
             sweeper: Sweeper::new(),
             descents: Descents::default(),
+            scanned_runs: AtomicU64::new(0),
             stored_gaps_found: Once::new(),
             tree,
             indexing,
@@ -232,24 +229,13 @@ impl LsmEngine {
     ///
     /// # Errors
     /// See [`Engine::maintain`].
-    pub fn maintain_staggered(&self, position: usize) -> Result<bool, EngineError> {
+    pub fn maintain_staggered(&self, position: usize, pace: Pace) -> Result<bool, EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         self.stored_gaps_found.call_once(|| find_stored_gaps(&self.views));
-        let merged = self.descend()? || self.merge_tables(position)?;
+        let merged = self.merge_tables(position, pace)? || pace == Pace::Calm && self.descend()?;
         let indexed = self.views.current().build_indexes(INDEXED_TABLES_MAX);
-        let swept = self.sweep(SWEPT_TABLES_MAX * self.options.table_bytes)?;
+        let swept = self.sweep(SWEPT_TABLES_MAX * self.options.table_bytes, pace)?;
         Ok(merged || indexed || swept)
-    }
-
-    fn merge_tables(&self, position: usize) -> Result<bool, EngineError> {
-        let tables = self.options.pending_tables_max;
-        let more_tables = [0, tables / 4, tables / 2][position % 3];
-        let strategy = Leveled::default()
-            .with_l0_threshold(tables.saturating_add(more_tables))
-            .with_table_target_size(self.options.table_bytes)
-            .with_level_ratio_policy(vec![LEVEL_RATIO]);
-        self.pack_levels()?;
-        self.compact_with(Arc::new(strategy))
     }
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
@@ -322,7 +308,7 @@ impl Engine for LsmEngine {
     }
 
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
-        with_values(Scan::new(self.views.current(), start, end, direction))
+        with_values(self.start_scan(start, end, direction), |_| true)
     }
 
     fn scan_limited(
@@ -332,7 +318,17 @@ impl Engine for LsmEngine {
         direction: Direction,
         deleted_cost_max: u64,
     ) -> Rows {
-        with_values(Scan::new(self.views.current(), start, end, direction).limit(deleted_cost_max))
+        with_values(self.start_scan(start, end, direction).limit(deleted_cost_max), |_| true)
+    }
+
+    fn scan_sparse(
+        &self,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+        needs_value: Box<ValueFilter>,
+    ) -> Rows {
+        with_values(self.start_scan(start, end, direction), needs_value)
     }
 
     fn ingest(
@@ -362,14 +358,14 @@ impl Engine for LsmEngine {
     }
 
     fn maintain(&self) -> Result<bool, EngineError> {
-        self.maintain_staggered(0)
+        self.maintain_staggered(0, Pace::Calm)
     }
 
     fn reclaim(&self) -> Result<bool, EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
         // A scan that has ended may have kept replaced files.
         self.views.refresh(&self.tree);
-        match self.sweep(0) {
+        match self.sweep(0, Pace::Calm) {
             Ok(false) => self.reclaim_step(),
             // The tables may free the space that the sweep needs.
             Err(error) if error.is_full() && self.reclaim_step()? => Ok(true),
@@ -390,13 +386,24 @@ impl Engine for LsmEngine {
 
     fn compact(&self) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.plan_sweep(Thoroughness::Complete)?;
-        while self.continue_sweep(SWEPT_TABLES_MAX * self.options.table_bytes)? {}
+        let sweep = |thoroughness| {
+            self.plan_sweep(thoroughness)?;
+            while self.continue_sweep(SWEPT_TABLES_MAX * self.options.table_bytes)? {}
+            Ok(())
+        };
+        // This frees space for the new tables.
+        sweep(Thoroughness::Regular)?;
         self.rewrite(|| {
+            // A pack keeps its unneeded values as long as it has a needed one.
+            let unpack =
+                |view| *self.hooks.unpacked.write().unwrap_or_else(PoisonError::into_inner) = view;
+            unpack(Some(self.views.current()));
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
             let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
+            unpack(None);
             compacted.map_err(|error| self.locate_damage(error))
-        })
+        })?;
+        sweep(Thoroughness::Complete)
     }
 
     fn scrub(&self) -> Scrub {
@@ -420,58 +427,5 @@ impl Engine for LsmEngine {
     fn unmerged_bytes(&self) -> u64 {
         self.views.current().level_bytes.iter().rev().skip(1).sum::<u64>()
             + self.sweeper.planned_bytes()
-    }
-}
-
-/// The functions that the storage library calls for each row of a compaction. The state machine
-/// sets the drop filter later, because it must read the store first.
-#[derive(Default)]
-struct Hooks {
-    filter: RwLock<Option<Arc<DropFilter>>>,
-    directory: PathBuf,
-    /// The running compaction writes tables with this or a higher number.
-    first_table: AtomicU64,
-}
-
-impl Hooks {
-    fn drop_filter(&self) -> Option<Arc<DropFilter>> {
-        self.filter.read().unwrap_or_else(PoisonError::into_inner).clone()
-    }
-}
-
-/// Asks the drop filter about a row of a table.
-fn is_unneeded(filter: &DropFilter, key: &[u8], row: &[u8]) -> bool {
-    filter(key, if Reference::decode(row).is_some() { &[] } else { row }) && key < END
-}
-
-impl Factory for Hooks {
-    fn name(&self) -> &'static str {
-        "remex"
-    }
-
-    fn make_filter(&self, _: &Context) -> Box<dyn CompactionFilter> {
-        let filter = self.drop_filter();
-        let writeback = Writeback::new(&self.directory, self.first_table.load(Ordering::Relaxed));
-        Box::new(Filter { filter, writeback })
-    }
-}
-
-struct Filter {
-    filter: Option<Arc<DropFilter>>,
-    writeback: Writeback,
-}
-
-impl CompactionFilter for Filter {
-    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> lsm_tree::Result<Verdict> {
-        let value = item.value()?;
-        self.writeback.add(item.key().len() + value.len());
-        let Some(filter) = &self.filter else { return Ok(Verdict::Keep) };
-        // `Destroy` removes the row without a tombstone. This is correct because its key was
-        // written only once.
-        Ok(if is_unneeded(&**filter, item.key(), &value) {
-            Verdict::Destroy
-        } else {
-            Verdict::Keep
-        })
     }
 }

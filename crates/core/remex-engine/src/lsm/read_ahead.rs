@@ -7,6 +7,7 @@
 use std::fs::File;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
+use super::values::Reference;
 use super::view::View;
 
 /// After a block was missing in the page cache, the blocks of this many keys are requested.
@@ -31,14 +32,12 @@ impl ReadAhead {
     }
 }
 
-/// Calls [`request`] for the block of a key, and then for its large value. Errors are left to the read of the row.
+/// Calls [`request`] for the block of a key, or for its large value. Errors are left to the read of the row.
 fn request_row(view: &View, key: &[u8]) -> Option<bool> {
     let (table, block) = view.block(key)?;
-    let is_cached = request(&*table.file(&view.indexing).ok()?, *block.offset(), block.size());
-    if !is_cached || !table.has_references() {
-        return Some(is_cached);
-    }
-    let span = view.reference(key).ok()??.span;
+    let Some(Reference { span, .. }) = table.reference(key, view.indexing.hash(key)?) else {
+        return Some(request(&*table.file(&view.indexing).ok()?, *block.offset(), block.size()));
+    };
     let (file, offset) = view.values.locate(span.address).ok()??;
     Some(request(&*file.open().ok()?, offset, span.bytes))
 }

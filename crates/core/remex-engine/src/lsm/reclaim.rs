@@ -16,8 +16,9 @@ use lsm_tree::table::Writer;
 use lsm_tree::{AbstractTree, CompressionType, InternalValue, KeyRange, Table, UserKey};
 
 use super::damage::convert_error;
+use super::hooks::is_unneeded;
 use super::values::Thoroughness;
-use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy, is_unneeded};
+use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy};
 use crate::{Engine, EngineError};
 
 /// The lowest level of the store, the level above it, and a spare level that is used only while

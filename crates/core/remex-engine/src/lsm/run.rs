@@ -1,20 +1,32 @@
 //! Writes one sorted run, with its tables and its value files.
 
+use std::io;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
-use lsm_tree::{AbstractTree, AnyIngestion};
+use lsm_tree::{AbstractTree, AnyIngestion, UserKey};
 
 use super::LsmEngine;
 use super::damage::convert_error;
 use super::failed_writes::is_list_unchanged;
 use super::tombstones::GapChanges;
-use super::values::{Appender, Reference};
+use super::values::{Appender, Content, Reference};
 use super::view::{View, Views};
 use super::view_gaps::ViewGaps;
 use super::writeback::Writeback;
 use crate::engine::{END, assert_key};
 use crate::{EngineError, RowSink};
+
+/// The first cold values of a run stay in its table, up to this fraction of a table (1/256). So a quiet store gets no tiny files.
+const UNPACKED_PART: u64 = 256;
+
+/// Consecutive cold rows, whose values will share one frame. So they compress as well as in a block of a table.
+#[derive(Default)]
+struct Pack {
+    /// Each key with the length of its value.
+    keys: Vec<(UserKey, u32)>,
+    values: Vec<u8>,
+}
 
 pub(super) struct Run<'a> {
     ingestion: AnyIngestion<'a>,
@@ -23,6 +35,8 @@ pub(super) struct Run<'a> {
     views: &'a Views,
     pub(super) values: Appender<'a>,
     large_bytes_min: usize,
+    pack: Pack,
+    unpacked_bytes_left: u64,
     appended_bytes: u64,
     shared_bytes: u64,
 }
@@ -43,6 +57,8 @@ impl LsmEngine {
                 views: &self.views,
                 values: Appender::new(&self.folder, files, self.options.table_bytes),
                 large_bytes_min: self.options.large_bytes_min,
+                pack: Pack::default(),
+                unpacked_bytes_left: self.options.table_bytes / UNPACKED_PART,
                 appended_bytes: 0,
                 shared_bytes: 0,
             };
@@ -52,6 +68,7 @@ impl LsmEngine {
     }
 
     fn commit(&self, mut run: Run<'_>) -> Result<Arc<View>, EngineError> {
+        run.end_pack()?;
         let files = run.values.finish()?;
         // Every sorted run ends with this row, which reads never return. The storage library
         // merges a table down only if the next level has tables before and after it. Without
@@ -79,12 +96,13 @@ impl LsmEngine {
 }
 
 impl Run<'_> {
-    /// Returns the size of the large values that the run has changed. An overwrite appends one value and shares another.
+    /// Returns the size of the frames that the run has changed. An overwrite appends one value and shares another.
     pub(super) fn changed_bytes(&self) -> u64 {
         self.appended_bytes.max(self.shared_bytes)
     }
 
     fn write(&mut self, key: &[u8], row: &[u8]) -> Result<(), EngineError> {
+        self.end_pack()?;
         assert_key(key);
         self.writeback.add(key.len() + row.len());
         self.gap_changes.put(key);
@@ -94,6 +112,29 @@ impl Run<'_> {
     fn write_reference(&mut self, key: &[u8], reference: Reference) -> Result<(), EngineError> {
         self.values.add_key(key);
         self.write(key, &reference.encode())
+    }
+
+    /// Writes the rows of the pack. If they are few, they keep their values.
+    fn end_pack(&mut self) -> Result<(), EngineError> {
+        if self.pack.keys.is_empty() {
+            return Ok(());
+        }
+        let mut pack = std::mem::take(&mut self.pack);
+        let gets_frame = pack.values.len() >= self.large_bytes_min / 2;
+        let span = gets_frame.then(|| self.values.append(&pack.values)).transpose()?;
+        self.appended_bytes += span.map_or(0, |span| u64::from(span.bytes));
+        let mut start = 0;
+        for (key, bytes) in pack.keys.drain(..) {
+            let content = Content::Part { start, bytes };
+            match span {
+                Some(span) => self.write_reference(&key, Reference { span, content })?,
+                None => self.write(&key, &pack.values[start as usize..][..bytes as usize])?,
+            }
+            start += bytes;
+        }
+        pack.values.clear();
+        self.pack = pack;
+        Ok(())
     }
 }
 
@@ -106,6 +147,19 @@ impl RowSink for Run<'_> {
         }
     }
 
+    fn put_cold(&mut self, key: &[u8], value: &[u8]) -> Result<(), EngineError> {
+        self.unpacked_bytes_left = self.unpacked_bytes_left.saturating_sub(value.len() as u64);
+        if self.unpacked_bytes_left > 0
+            || value.len() < self.large_bytes_min / 16
+            || Reference::decode(value).is_some()
+        {
+            return self.put(key, value);
+        }
+        self.pack.keys.push((key.into(), u32::try_from(value.len()).map_err(io::Error::other)?));
+        self.pack.values.extend_from_slice(value);
+        if self.pack.values.len() >= 2 * self.large_bytes_min { self.end_pack() } else { Ok(()) }
+    }
+
     fn is_large(&self, value_bytes: usize) -> bool {
         value_bytes >= self.large_bytes_min
     }
@@ -113,17 +167,20 @@ impl RowSink for Run<'_> {
     fn put_large(&mut self, key: &[u8], value: &[u8], tag: u64) -> Result<(), EngineError> {
         let span = self.values.append(value)?;
         self.appended_bytes += u64::from(span.bytes);
-        self.write_reference(key, Reference { span, tag })
+        self.write_reference(key, Reference { span, content: Content::Whole { tag } })
     }
 
     fn share(&mut self, key: &[u8], source: &[u8], tag: u64) -> Result<bool, EngineError> {
         let reference = self.views.current().reference(source)?;
-        let Some(reference) = reference.filter(|it| it.tag == tag) else { return Ok(false) };
+        let Some(reference) = reference.filter(|it| it.content == Content::Whole { tag }) else {
+            return Ok(false);
+        };
         self.shared_bytes += u64::from(reference.span.bytes);
         self.write_reference(key, reference).map(|()| true)
     }
 
     fn delete(&mut self, key: &[u8]) -> Result<(), EngineError> {
+        self.end_pack()?;
         assert_key(key);
         self.gap_changes.delete(key);
         self.ingestion.write_tombstone(key).map_err(convert_error)

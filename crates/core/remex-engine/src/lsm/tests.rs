@@ -49,7 +49,7 @@ fn delete(engine: &LsmEngine, keys: impl IntoIterator<Item = u32>) {
 fn scan(engine: &LsmEngine, keys: Range<u32>, direction: Direction) -> (Vec<u32>, u64) {
     let (start, end) = (keys.start.to_be_bytes(), keys.end.to_be_bytes());
     let (start, end) = (Bound::Included(&start[..]), Bound::Excluded(&end[..]));
-    let mut scan = Scan::new(engine.views.current(), start, end, direction);
+    let mut scan = engine.start_scan(start, end, direction);
     let number = |row: crate::Row| u32::from_be_bytes(row.unwrap().0[..].try_into().unwrap());
     let mut found: Vec<_> = scan.by_ref().map(number).collect();
     if direction == Direction::Backward {
@@ -107,7 +107,12 @@ fn indexed_scans_find_the_newest_rows_with_no_some_or_all_blocks_in_the_cache() 
 fn check_indexed_scans(cache_bytes: u64) {
     let (mut rng, mut expected) = (fastrand::Rng::with_seed(1), BTreeMap::new());
     let directory = tempfile::tempdir().unwrap();
-    let options = LsmOptions { cache_bytes, pending_tables_max: 4, table_bytes: 300_000 };
+    let options = LsmOptions {
+        cache_bytes,
+        pending_tables_max: 4,
+        table_bytes: 300_000,
+        ..LsmOptions::default()
+    };
     let engine = LsmEngine::open(directory.path(), options).unwrap();
     engine.expect_gets_below(&900_u32.to_be_bytes());
     for _ in 0..10 {

@@ -14,7 +14,8 @@ use lsm_tree::table::BlockHandle;
 use lsm_tree::{AbstractTree, AnyTree, Slice, Table};
 
 use super::damage::{convert_error, locate_damage};
-use super::key_index::{IndexedTable, Indexing};
+use super::key_index::{IndexedTable, Indexing, Stored};
+use super::run_filter::RunFilters;
 use super::values::{FileList, Folder, Reference, read_value};
 use super::view_gaps::ViewGaps;
 use crate::EngineError;
@@ -26,6 +27,7 @@ pub(crate) struct View {
     number: u64,
     /// The sorted runs, newest first. The tables of a run are ordered by their keys.
     pub(super) runs: Vec<Vec<Arc<IndexedTable>>>,
+    filters: RunFilters,
     pub(super) indexing: Arc<Indexing>,
     /// The size of each level in bytes.
     pub(super) level_bytes: Vec<u64>,
@@ -45,9 +47,11 @@ impl View {
         };
         let version = tree.current_version();
         let runs = version.iter_levels().flat_map(|level| level.iter());
+        let runs: Vec<Vec<_>> = runs.map(|run| run.iter().map(indexed).collect()).collect();
         Arc::new(Self {
             number: version.id(),
-            runs: runs.map(|run| run.iter().map(indexed).collect()).collect(),
+            filters: self.filters.next(&runs[..version.l0().run_count()]),
+            runs,
             indexing: Arc::clone(&self.indexing),
             level_bytes: version.iter_levels().map(|level| level.size()).collect(),
             gaps,
@@ -76,53 +80,62 @@ impl View {
         }
     }
 
-    /// Returns the table of each run that may contain a key, newest first.
-    fn candidates<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = &'a Arc<IndexedTable>> {
-        self.runs.iter().filter_map(move |run| {
+    /// Returns the table of each run that may contain a key, newest first. Loads their slots for its hash into the processor cache.
+    fn candidates<'a>(
+        &'a self,
+        key: &'a [u8],
+        hash: Option<u64>,
+    ) -> impl Iterator<Item = &'a Arc<IndexedTable>> {
+        let mut absent = hash.map_or(0, |hash| self.filters.absent(hash));
+        let mut runs = self.runs.iter();
+        let runs = std::iter::from_fn(move || {
+            let skipped = absent.trailing_ones();
+            absent = absent.unbounded_shr(skipped + 1);
+            runs.nth(skipped as usize)
+        });
+        let tables = runs.filter_map(move |run| {
             let (last, others) = run.split_last()?;
             let next = others.partition_point(|it| &it.table.metadata.key_range.max()[..] < key);
             Some(others.get(next).unwrap_or(last))
-        })
-    }
-
-    /// Returns the hash of a key, if indexes contain such keys, and loads its slots into the processor cache.
-    fn prefetch(&self, key: &[u8]) -> Option<u64> {
-        let hash = self.indexing.hash(key)?;
-        // In this short loop, the processor waits for all cache misses at the same time.
-        black_box(self.candidates(key).fold(0, |sum, table| sum ^ table.touch(hash)));
-        Some(hash)
+        });
+        if let Some(hash) = hash {
+            // In this short loop, the processor waits for all cache misses at the same time.
+            black_box(tables.clone().fold(0, |sum, table| sum ^ table.touch(hash)));
+        }
+        tables
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
-        let Some(row) = self.row(key)? else { return Ok(None) };
-        match Reference::decode(&row) {
-            Some(reference) => read_value(self, reference.span),
-            None => Ok(Some(to_bytes(&row, 0..row.len()))),
+        match self.row(key)? {
+            Stored::Value(value) => Ok(Some(to_bytes(&value, 0..value.len()))),
+            Stored::Reference(reference) => read_value(self, key, reference),
+            Stored::Deleted => Ok(None),
         }
     }
 
     /// Returns the reference of a key with a large value.
     pub(super) fn reference(&self, key: &[u8]) -> Result<Option<Reference>, EngineError> {
-        Ok(self.row(key)?.and_then(|row| Reference::decode(&row)))
+        let Stored::Reference(reference) = self.row(key)? else { return Ok(None) };
+        Ok(Some(reference))
     }
 
     /// Returns what the tables store for a key.
-    fn row(&self, key: &[u8]) -> Result<Option<Slice>, EngineError> {
-        let hash = self.prefetch(key);
-        for candidate in self.candidates(key) {
+    fn row(&self, key: &[u8]) -> Result<Stored, EngineError> {
+        let hash = self.indexing.hash(key);
+        for candidate in self.candidates(key, hash) {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
             if let Some(row) = row.map_err(locate)? {
-                return Ok((!row.is_tombstone()).then_some(row.value));
+                return Ok(row);
             }
         }
-        Ok(None)
+        Ok(Stored::Deleted)
     }
 
     /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
     pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockHandle)> {
-        let hash = self.prefetch(key)?;
-        self.candidates(key).find_map(|it| Some((&**it, it.block(hash)?)))
+        let hash = self.indexing.hash(key)?;
+        self.candidates(key, Some(hash)).find_map(|it| Some((&**it, it.block(hash)?)))
     }
 }
 
@@ -151,11 +164,12 @@ pub(super) struct Publisher<'a> {
 
 impl Views {
     pub(super) fn open(tree: &AnyTree, folder: &Folder) -> Result<Self, EngineError> {
-        let (runs, level_bytes, gaps, values) = Default::default();
+        let (runs, filters, level_bytes, gaps, values) = Default::default();
         let indexing = Arc::clone(&folder.indexing);
-        let empty = View { number: 0, runs, indexing, level_bytes, gaps, values, value_bytes: 0 };
+        let empty =
+            View { number: 0, runs, filters, indexing, level_bytes, gaps, values, value_bytes: 0 };
         let tables = empty.next(tree, ViewGaps::default(), Arc::default());
-        let values = FileList::open(folder, &tables.row(END)?.unwrap_or_default())?;
+        let values = FileList::open(folder, &tables.get(END)?.unwrap_or_default())?;
         let current = RwLock::new(tables.next(tree, ViewGaps::default(), Arc::new(values)));
         Ok(Self { current, replaced: Mutex::default() })
     }

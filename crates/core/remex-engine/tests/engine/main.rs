@@ -4,6 +4,8 @@
 
 mod damage;
 mod full;
+mod merging;
+mod packs;
 mod values;
 
 use std::collections::BTreeMap;
@@ -64,6 +66,7 @@ fn ingest(engine: &dyn Engine, run: &BTreeMap<Vec<u8>, Option<Vec<u8>>>) {
                     Some(value) if sink.is_large(value.len()) && value.len() % 2 == 1 => {
                         sink.put_large(key, value, 0)?
                     }
+                    Some(value) if value.len() % 2 == 1 => sink.put_cold(key, value)?,
                     Some(value) => sink.put(key, value)?,
                     None => sink.delete(key)?,
                 }

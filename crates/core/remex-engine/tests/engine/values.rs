@@ -282,3 +282,15 @@ fn value_that_looks_like_a_reference_is_kept() {
     engine.compact().unwrap();
     assert_eq!(engine.get(&[7]).unwrap().unwrap(), value);
 }
+
+#[test]
+fn current_row_without_its_value_is_damage() {
+    let directory = tempfile::tempdir().unwrap();
+    let (engine, _) = sparse(directory.path());
+    // This filter breaks its contract.
+    engine.set_drop_filter(Box::new(|_, _| true));
+    assert!(engine.reclaim().unwrap());
+    assert!(matches!(engine.get(&[CURRENT, 0]), Err(EngineError::Corrupt(_))));
+    let first = engine.scan(Unbounded, Unbounded, Direction::Forward).next();
+    assert!(matches!(first, Some(Err(EngineError::Corrupt(_)))));
+}

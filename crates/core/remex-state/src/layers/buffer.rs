@@ -277,6 +277,8 @@ pub(crate) struct Buffer {
     /// The number of deletes of keys that a lower layer contains, and that of the previous buffer.
     pub(crate) deletes: usize,
     pub(crate) deletes_before: usize,
+    /// The number of lines in `log` that are puts of existing keys.
+    overwrites: usize,
     /// The keys that each revision has changed, in the order of their first writes.
     pub(crate) log: Vec<ChangeLine>,
     /// The times and users of the revisions, in order.
@@ -306,6 +308,11 @@ impl Buffer {
         log.clear();
         bases.clear();
         Self { chains, log, bases, ..Self::default() }
+    }
+
+    /// Estimates the part of [`Self::bytes`] that belongs to puts of existing keys.
+    pub(crate) fn overwritten_bytes(&self) -> usize {
+        self.bytes / self.log.len().max(1) * self.overwrites
     }
 
     /// Returns the versions of a key, if the buffer contains the key.
@@ -369,6 +376,7 @@ impl Buffer {
                 "the change log is ordered by revision"
             );
             self.log.push(ChangeLine { revision, key: line_key, kind });
+            self.overwrites += usize::from(kind == ChangeKind::Put && previous.is_some());
             self.bytes += LINE_BYTES;
         }
         Ok(Some(Effect { previous, is_repeated }))

@@ -21,7 +21,7 @@ use std::ops::Bound;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use remex_engine::{Direction, Engine, LsmOptions};
+use remex_engine::{Direction, Engine};
 use remex_model::{KeyRange, Order, Revision};
 
 use self::buffer::{Buffer, Effect, Lookup, ValueArena, Version};
@@ -52,7 +52,7 @@ pub(crate) struct Layers<E> {
     pub(crate) flush_bytes: usize,
     pub(crate) buffer_bytes_max: usize,
     pub(crate) spare: SpareBuffer,
-    pub(crate) large_bytes_written: u64,
+    pub(crate) written_bytes: u64,
 }
 
 impl<E: Engine> Layers<E> {
@@ -64,7 +64,7 @@ impl<E: Engine> Layers<E> {
         seed: u64,
     ) -> Self {
         engine.expect_gets_below(&[rows::HISTORY]);
-        let flush_bytes = flush_bytes(buffer_bytes_max, engine.disk_bytes());
+        let flush_bytes = flush_bytes(buffer_bytes_max, engine.disk_bytes(), 0);
         let record_cache = RecordCache::new(cache_bytes_max, seed);
         Self {
             active: Buffer::default().reserved(flush_bytes),
@@ -73,7 +73,7 @@ impl<E: Engine> Layers<E> {
             flush_bytes,
             buffer_bytes_max,
             spare: SpareBuffer::default(),
-            large_bytes_written: 0,
+            written_bytes: 0,
         }
     }
 
@@ -187,9 +187,7 @@ impl<E: Engine> Layers<E> {
         })?;
         let (effect, record) = effect.zip(written).expect("a put always makes a version");
         self.lower.record_cache.put(key, &record);
-        if record.value.bytes.len() >= LsmOptions::LARGE_BYTES_MIN {
-            self.large_bytes_written += record.value.bytes.len() as u64;
-        }
+        self.written_bytes += (key.len() + record.value.bytes.len()) as u64;
         Ok((effect, record))
     }
 
@@ -231,7 +229,9 @@ impl<E: Engine> Layers<E> {
     /// Starts a new write buffer, and returns the previous one.
     pub(crate) fn freeze(&mut self) -> Arc<Buffer> {
         let spare = self.spare.lock().unwrap_or_else(PoisonError::into_inner).take();
-        self.flush_bytes = flush_bytes(self.buffer_bytes_max, self.engine().disk_bytes());
+        let store_bytes = self.engine().disk_bytes();
+        self.flush_bytes =
+            flush_bytes(self.buffer_bytes_max, store_bytes, self.active.overwritten_bytes());
         let empty = spare.unwrap_or_default().reserved(self.flush_bytes);
         let buffer = Arc::new(std::mem::replace(&mut self.active, empty));
         self.active.deletes_before = buffer.deletes;
@@ -239,8 +239,9 @@ impl<E: Engine> Layers<E> {
     }
 }
 
-/// Returns the size of a full write buffer. It grows with the store, in which each flush causes more compaction.
-fn flush_bytes(bytes_max: usize, store_bytes: u64) -> usize {
+/// Returns the size of a full write buffer. It grows with the store, in which each flush causes more compaction. It also
+/// grows while overwrites fill it, because a key that is still in the buffer needs no read and one row less.
+fn flush_bytes(bytes_max: usize, store_bytes: u64, overwritten_bytes: usize) -> usize {
     let share = usize::try_from(store_bytes / 6).unwrap_or(usize::MAX);
-    share.max(BUFFER_BYTES_MIN).min(bytes_max)
+    share.max(2 * overwritten_bytes).max(BUFFER_BYTES_MIN).min(bytes_max)
 }

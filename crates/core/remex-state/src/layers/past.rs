@@ -89,7 +89,7 @@ impl<E: Engine> StoredHistory<E> {
             Bound::Included(key) => Bound::Included(after(key)),
             Bound::Excluded(key) => Bound::Excluded(before(key)),
         };
-        let rows = scan(&*engine, &start, &end, direction).peekable();
+        let rows = scan(&*engine, &start, &end, direction, at).peekable();
         Self { engine, at, direction, start, end, rows }
     }
 
@@ -118,6 +118,8 @@ impl<E: Engine> StoredHistory<E> {
                 first = Some((superseded, value));
             }
         }
+        // If the wanted row was erased, this is a later one without its value.
+        let first = first.filter(|(_, value)| !value.is_empty());
         let record = first.map(|(_, value)| StoredRecord::decode("history", value)).transpose()?;
         let record = record.filter(|record| record.mod_revision <= at);
         Ok((key, record.map_or(Lookup::Unknown, Lookup::Record)))
@@ -131,7 +133,7 @@ impl<E: Engine> StoredHistory<E> {
             }
             Direction::Backward => self.end = Bound::Excluded(prefix.to_vec()),
         }
-        self.rows = scan(&*self.engine, &self.start, &self.end, self.direction).peekable();
+        self.rows = scan(&*self.engine, &self.start, &self.end, self.direction, self.at).peekable();
     }
 }
 
@@ -144,13 +146,24 @@ impl<E: Engine> Iterator for StoredHistory<E> {
     }
 }
 
+/// Only the first row of each key after `at` needs its value.
 fn scan<E: Engine>(
     engine: &E,
     start: &Bound<Vec<u8>>,
     end: &Bound<Vec<u8>>,
     direction: Direction,
+    at: Revision,
 ) -> Rows {
-    engine.scan(slice(start), slice(end), direction)
+    let mut found = Vec::new();
+    let needs_value = move |row_key: &[u8]| {
+        let Some((prefix, _)) = row_key.split_last_chunk::<8>() else { return true };
+        let is_needed = rows::superseded(row_key) > Some(at) && found != prefix;
+        if is_needed && direction == Direction::Forward {
+            prefix.clone_into(&mut found);
+        }
+        is_needed
+    };
+    engine.scan_sparse(slice(start), slice(end), direction, Box::new(needs_value))
 }
 
 fn slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {

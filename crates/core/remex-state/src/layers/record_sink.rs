@@ -31,7 +31,20 @@ impl<'a> RecordSink<'a> {
         }
     }
 
-    /// Like [`Self::put`], for the record that an earlier flush has written as the current one of `key`.
+    /// Like [`Self::put`], for a record that has just become history, and so expires together with its neighbors.
+    pub(crate) fn put_replaced(
+        &mut self,
+        row_key: &[u8],
+        record: &StoredRecord,
+    ) -> Result<(), EngineError> {
+        if !self.has_value_files || self.is_large(&record.value.bytes) {
+            return self.put(row_key, record);
+        }
+        record.encode(&mut self.encoded);
+        self.rows.put_cold(row_key, &self.encoded)
+    }
+
+    /// Like [`Self::put_replaced`], for the record that an earlier flush has written as the current one of `key`.
     pub(crate) fn put_again(
         &mut self,
         row_key: &[u8],
@@ -44,6 +57,6 @@ impl<'a> RecordSink<'a> {
                 return Ok(());
             }
         }
-        self.put(row_key, record)
+        self.put_replaced(row_key, record)
     }
 }

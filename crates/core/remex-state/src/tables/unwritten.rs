@@ -113,7 +113,7 @@ impl Unwritten {
                 rows::history_key(name, superseded, &mut key);
                 match chain.base.as_ref().is_some_and(|base| std::ptr::eq(base, record)) {
                     true => sink.put_again(&key, name, record)?,
-                    false => sink.put(&key, record)?,
+                    false => sink.put_replaced(&key, record)?,
                 }
             }
         }

@@ -34,6 +34,7 @@ fn value(seed: u64) -> String {
 }
 
 /// Returns how often the value files contain each of the first values.
+#[expect(clippy::disallowed_methods, reason = "the test examines the files of the engine")]
 fn copies(directory: &Path) -> [usize; 4] {
     let files = fs::read_dir(directory.join("values")).into_iter().flatten();
     let bytes: Vec<u8> = files.flat_map(|it| fs::read(it.unwrap().path()).unwrap()).collect();
@@ -62,7 +63,7 @@ fn values_are_stored_once_from_their_cluster_version_on_until_they_are_erased() 
     raise(&mut state, ClusterVersion::BACKUPS);
     (0..2).for_each(|seed| write(&mut state, seed));
     assert_eq!([copies(directory.path()), copies_after_import(&engine)], [[0; 4]; 2]);
-    assert_eq!(state.large_bytes_written(), 2 * 4096);
+    assert_eq!(state.written_bytes(), 2 * (1 + 4096 + 1 + 5));
 
     raise(&mut state, ClusterVersion::VALUE_FILES);
     (2..4).for_each(|seed| write(&mut state, seed));

@@ -13,7 +13,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use remex_engine::{Engine, EngineError, LsmEngine};
+use remex_engine::{Engine, EngineError, LsmEngine, Pace};
 use remex_model::{Index, NodeId, Revision};
 use remex_replica::{Capacity, SharedState, snapshot_bytes_max};
 use remex_state::FIRST_EXPIRING_ROW;
@@ -36,6 +36,9 @@ const QUOTA_GROWTH_PART: u64 = 8;
 /// A history below this fraction of the engine (1/16) is not dropped for a snapshot.
 const SNAPSHOT_HISTORY_PART: u64 = 16;
 
+/// From this rate of keys and values on, the engine may postpone work.
+const BUSY_BYTES_PER_SECOND: u64 = 512 << 10;
+
 #[derive(Debug)]
 pub(crate) struct Compactor {
     node: NodeId,
@@ -56,6 +59,26 @@ pub(crate) struct Compactor {
     dropped_before: Revision,
     reported_for_quota: Revision,
     warned_at: Option<Instant>,
+    write_rate: WriteRate,
+}
+
+/// Measures whether clients write at least [`BUSY_BYTES_PER_SECOND`].
+#[derive(Debug)]
+struct WriteRate {
+    since: Instant,
+    written_bytes: u64,
+    pace: Pace,
+}
+
+impl WriteRate {
+    fn pace(&mut self, now: Instant, written_bytes: u64) -> Pace {
+        let seconds = (now - self.since).as_secs();
+        if let Some(rate) = written_bytes.saturating_sub(self.written_bytes).checked_div(seconds) {
+            let pace = if rate >= BUSY_BYTES_PER_SECOND { Pace::Busy } else { Pace::Calm };
+            *self = Self { since: now, written_bytes, pace };
+        }
+        self.pace
+    }
 }
 
 impl Compactor {
@@ -80,6 +103,7 @@ impl Compactor {
             dropped_before: Revision(0),
             reported_for_quota: Revision(0),
             warned_at: None,
+            write_rate: WriteRate { since: Instant::now(), written_bytes: 0, pace: Pace::Calm },
         }
     }
 
@@ -94,7 +118,10 @@ impl Compactor {
             Ok(false) | Err(_) => {}
         }
         let position = self.status.membership().voters().position(|voter| voter == self.node);
-        self.engine.maintain_staggered(position.unwrap_or(0))
+        let pace = self.write_rate.pace(Instant::now(), read(&self.state).written_bytes());
+        let has_ample_space = self.disk().is_some_and(|disk| disk.unmerged_bytes_max().is_none());
+        let pace = if has_ample_space { pace } else { Pace::Calm };
+        self.engine.maintain_staggered(position.unwrap_or(0), pace)
     }
 
     fn free_space(&mut self) -> Result<bool, EngineError> {
@@ -215,6 +242,17 @@ fn prevents_snapshot(history_bytes: u64, engine_bytes: u64, disk: Capacity) -> b
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn pace_follows_the_writes_of_at_least_one_second() {
+        let since = Instant::now();
+        let mut rate = WriteRate { since, written_bytes: 0, pace: Pace::Calm };
+        let is_busy = |(ms, mib): (u64, u64)| {
+            rate.pace(since + Duration::from_millis(ms), mib << 20) == Pace::Busy
+        };
+        let samples = [(50, 9), (1000, 9), (1050, 9), (2000, 9), (9000, 10)];
+        assert_eq!(samples.map(is_busy), [false, true, true, false, false]);
+    }
 
     #[test]
     fn history_stays_if_a_snapshot_fits_with_it_or_does_not_fit_without_it() {

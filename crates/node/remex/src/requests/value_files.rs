@@ -1,4 +1,4 @@
-//! Raises the cluster version once clients write so many large values that value files are worth it.
+//! Raises the cluster version once clients write so much that value files are worth it.
 
 use std::time::{Duration, Instant};
 
@@ -7,7 +7,7 @@ use remex_model::{ClusterVersion, Context};
 use crate::requests::context::NodeContext;
 use crate::unpoisoned::read;
 
-/// The leader makes one attempt for each such amount of large values. A cluster with less can still return to an earlier
+/// The leader makes one attempt for each such amount of keys and values. A cluster with less can still return to an earlier
 /// release.
 const ATTEMPT_BYTES: u64 = 64 << 20;
 
@@ -21,7 +21,7 @@ pub(crate) async fn enable_value_files(node_context: &NodeContext) {
     while node_context.status.membership().version() < version {
         tokio::time::sleep(PAUSE).await;
         let Some(replica) = requests.ready_replica() else { continue };
-        let due = read(&replica.state).large_bytes_written() / ATTEMPT_BYTES;
+        let due = read(&replica.state).written_bytes() / ATTEMPT_BYTES;
         let leads = replica.cluster.leader() == Some(replica.cluster.local_member.id);
         if std::mem::replace(&mut attempts, due) < due && leads {
             let context = Context::of_node(Instant::now() + TIMEOUT);

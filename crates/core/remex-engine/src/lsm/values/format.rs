@@ -1,20 +1,23 @@
-//! The encoding of a large value, and of the row that refers to it.
+//! The encoding of a frame, and of a row that refers to it. A frame has one large value, or a pack of small ones.
 //!
 //! ```text
 //! reference  4 bytes ff "ref", u32 length of the frame, u64 address, u64 tag
+//!         or 4 bytes ff "par", u32 length of the frame, u64 address, u32 start and u32 length of a part of its value
 //! frame      u64 XXH3-64 of the rest with the address as seed,
 //!            u32 length of the value if it is compressed with LZ4 or else 0, the value
 //! ```
 
 use std::io;
+use std::ops::Range;
 
-use bytes::{Buf, BufMut};
+use bytes::{Buf, BufMut, Bytes};
 use lsm_tree::Slice;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::lsm::block_rows::Lz4;
+use crate::lsm::lz4::Lz4;
 
-const MAGIC: &[u8] = b"\xffref";
+const WHOLE: &[u8; 4] = b"\xffref";
+const PART: &[u8; 4] = b"\xffpar";
 const REFERENCE_BYTES: usize = 24;
 const HEADER_BYTES: usize = 12;
 
@@ -25,31 +28,54 @@ pub(crate) struct Span {
     pub(crate) bytes: u32,
 }
 
-/// What a table stores instead of a large value.
+/// What a table stores instead of a value.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Reference {
     pub(crate) span: Span,
+    pub(crate) content: Content,
+}
+
+/// What a row takes from its frame.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Content {
     /// See [`crate::RowSink::put_large`].
-    pub(crate) tag: u64,
+    Whole { tag: u64 },
+    /// See [`crate::RowSink::put_cold`].
+    Part { start: u32, bytes: u32 },
 }
 
 impl Reference {
     /// Returns `None` for an ordinary value.
     #[inline]
     pub(crate) fn decode(row: &[u8]) -> Option<Self> {
-        let mut row = <&[u8; REFERENCE_BYTES]>::try_from(row).ok()?.strip_prefix(MAGIC)?;
+        let (kind, mut row) = <&[u8; REFERENCE_BYTES]>::try_from(row).ok()?.split_first_chunk()?;
         let span = Span { bytes: row.get_u32_le(), address: row.get_u64_le() };
-        Some(Self { span, tag: row.get_u64_le() })
+        let content = match kind {
+            WHOLE => Content::Whole { tag: row.get_u64_le() },
+            PART => Content::Part { start: row.get_u32_le(), bytes: row.get_u32_le() },
+            _ => return None,
+        };
+        Some(Self { span, content })
     }
 
     pub(crate) fn encode(self) -> [u8; REFERENCE_BYTES] {
+        let (kind, content) = match self.content {
+            Content::Whole { tag } => (WHOLE, tag),
+            Content::Part { start, bytes } => (PART, u64::from(start) | u64::from(bytes) << 32),
+        };
         let mut row = [0; REFERENCE_BYTES];
         let mut out = row.as_mut_slice();
-        out.put_slice(MAGIC);
+        out.put_slice(kind);
         out.put_u32_le(self.span.bytes);
         out.put_u64_le(self.span.address);
-        out.put_u64_le(self.tag);
+        out.put_u64_le(content);
         row
+    }
+
+    /// Returns the place of the value in its pack, if it is in one.
+    pub(crate) fn part(self) -> Option<Range<usize>> {
+        let Content::Part { start, bytes } = self.content else { return None };
+        Some(start as usize..start.saturating_add(bytes) as usize)
     }
 }
 
@@ -84,4 +110,14 @@ pub(super) fn decode_frame(frame: &[u8]) -> Option<Slice> {
         0 => Some(Slice::new(rest)),
         bytes => Slice::from_reader(&mut Lz4(rest), bytes as usize).ok(),
     }
+}
+
+/// Like [`decode_frame`], but does not copy a value that is not compressed.
+pub(super) fn into_value(frame: Vec<u8>) -> Option<Bytes> {
+    if frame.get(size_of::<u64>()..HEADER_BYTES)? != [0; 4] {
+        return decode_frame(&frame).map(Bytes::from_owner);
+    }
+    let mut value = Bytes::from(frame);
+    value.advance(HEADER_BYTES);
+    Some(value)
 }

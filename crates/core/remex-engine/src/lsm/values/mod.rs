@@ -1,4 +1,4 @@
-//! Keeps large values in files of their own, so that compaction moves only small [`Reference`]s.
+//! Keeps large values and packs of cold ones in files of their own, so that compaction moves only small [`Reference`]s.
 //!
 //! Each value gets an *address*: its position in the sequence of all bytes that the store has ever appended to value
 //! files. A file holds some ranges of this sequence, and never changes. To free space, `sweep` copies the needed values of
@@ -9,7 +9,7 @@
 //! - The [`FileList`] is the value of the last row of each sorted run, so rows and files change in one atomic step.
 //! - A file is durable before a list names it. It is deleted when no view lists it, or at the next start.
 //! - An address is never used twice, and the addresses of two listed files do not overlap.
-//! - A value is removed only if each row with its address is replaced or accepted by the drop filter. So reads skip a
+//! - A value is removed only if each row with its address is replaced or accepted by the drop filter. So reads may skip a
 //!   row whose value was removed, as if compaction had already dropped it.
 
 #![warn(clippy::indexing_slicing)]
@@ -23,7 +23,7 @@ mod sweep;
 mod writer;
 
 pub(super) use self::file::{Folder, ValueFile};
-pub(super) use self::format::Reference;
+pub(super) use self::format::{Content, Reference};
 pub(super) use self::list::FileList;
 pub(super) use self::plan::Thoroughness;
 pub(super) use self::reader::{read_value, with_values};

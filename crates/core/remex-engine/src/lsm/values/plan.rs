@@ -4,8 +4,8 @@ use std::collections::VecDeque;
 
 use super::format::Span;
 
-/// A file is small below this fraction of the usual size (1/32). So many small files in a row become one.
-const SMALL_FILE_PART: u64 = 32;
+/// A file is small below this fraction of the usual size (1/8). So many small files in a row become one.
+const SMALL_FILE_PART: u64 = 8;
 const SMALL_FILES_MAX: usize = 8;
 
 /// How much of a file must be unneeded, so that the rest is copied.
@@ -22,7 +22,7 @@ pub(crate) enum Thoroughness {
 impl Thoroughness {
     fn unneeded_percent_max(self) -> u64 {
         match self {
-            Self::Regular => 45,
+            Self::Regular => 40,
             Self::Tight => 4,
             Self::Complete => 0,
         }

@@ -8,7 +8,7 @@ use lsm_tree::table::{Block, BlockOffset};
 use lsm_tree::{Checksum, Slice, TableId};
 
 use super::file::ValueFile;
-use super::format::{Reference, Span, decode_frame, is_intact};
+use super::format::{Reference, Span, decode_frame, into_value, is_intact};
 use crate::lsm::block_rows::{READ_BYTES_MAX, admits};
 use crate::lsm::scan::Scan;
 use crate::lsm::view::View;
@@ -58,53 +58,92 @@ impl Window {
         value.ok_or_else(|| file.damage("value", offset))
     }
 
-    fn cached_value(&mut self, view: &View, span: Span) -> Result<Option<Slice>, EngineError> {
-        let Some((file, offset)) = view.values.locate(span.address)? else { return Ok(None) };
+    /// Reads a value through the cache, unless a sweep has removed it.
+    fn cached_value(
+        &mut self,
+        view: &View,
+        reference: Reference,
+    ) -> Result<Option<Bytes>, EngineError> {
+        let (span, part) = (reference.span, reference.part());
         let (cache, table) = (&view.indexing.cache, (view.indexing.tree, CACHED_TABLE).into());
-        if let Some(block) = cache.get_block(table, BlockOffset(span.address)) {
-            return Ok(Some(block.data));
-        }
-        let value = self.value(file, offset, span)?;
-        if admits(&view.indexing) {
-            let header = Header {
-                block_type: BlockType::Data,
-                checksum: Checksum::from_raw(0),
-                data_length: span.bytes,
-                uncompressed_length: u32::try_from(value.len()).unwrap_or(u32::MAX),
-            };
-            cache.insert_block(
-                table,
-                BlockOffset(span.address),
-                Block { header, data: value.clone() },
-            );
-        }
-        Ok(Some(value))
+        let value = match cache.get_block(table, BlockOffset(span.address)) {
+            Some(block) => block.data,
+            None => {
+                let Some((file, offset)) = view.values.locate(span.address)? else {
+                    return Ok(None);
+                };
+                let value = self.value(file, offset, span)?;
+                // A scan soon needs the other values of a pack.
+                if part.is_some() || admits(&view.indexing) {
+                    cache.insert_block(table, BlockOffset(span.address), to_block(span, &value));
+                }
+                value
+            }
+        };
+        let Some(part) = part else { return Ok(Some(Bytes::from_owner(value))) };
+        Ok(Some(Bytes::copy_from_slice(value.get(part).ok_or_else(|| missing(span))?)))
     }
 }
 
-/// Reads one value without the cache, unless a sweep has removed it.
-pub(crate) fn read_value(view: &View, span: Span) -> Result<Option<Bytes>, EngineError> {
-    let Some((file, offset)) = view.values.locate(span.address)? else { return Ok(None) };
-    Ok(Some(Bytes::from_owner(Window::default().value(file, offset, span)?)))
+fn to_block(span: Span, value: &Slice) -> Block {
+    let header = Header {
+        block_type: BlockType::Data,
+        checksum: Checksum::from_raw(0),
+        data_length: span.bytes,
+        uncompressed_length: u32::try_from(value.len()).unwrap_or(u32::MAX),
+    };
+    Block { header, data: value.clone() }
 }
 
-/// Replaces the references in the rows of a scan by their values.
-pub(crate) fn with_values(mut scan: Scan) -> Rows {
+fn missing(span: Span) -> EngineError {
+    EngineError::Corrupt(format!("no value file has the value at address {}", span.address))
+}
+
+/// Checks that a sweep was allowed to remove the value of a key. Otherwise, the key would silently be lost.
+fn check_removed(view: &View, key: &[u8], span: Span) -> Result<(), EngineError> {
+    view.indexing.hash(key).map_or(Ok(()), |_| Err(missing(span)))
+}
+
+/// Reads the value of one key, unless a sweep has removed it. The caller caches large values.
+pub(crate) fn read_value(
+    view: &View,
+    key: &[u8],
+    reference: Reference,
+) -> Result<Option<Bytes>, EngineError> {
+    let (mut window, span) = (Window::default(), reference.span);
+    if reference.part().is_some() {
+        return window.cached_value(view, reference);
+    }
+    let Some((file, offset)) = view.values.locate(span.address)? else {
+        return check_removed(view, key, span).map(|()| None);
+    };
+    window.frame(file, offset, span)?;
+    into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
+}
+
+/// Replaces the references in the rows of a scan by their values. See [`crate::Engine::scan_sparse`] for `needs_value`.
+pub(crate) fn with_values(
+    mut scan: Scan,
+    mut needs_value: impl FnMut(&[u8]) -> bool + Send + 'static,
+) -> Rows {
     if scan.view.values.is_unused() {
         return Box::new(scan);
     }
     let (view, mut window) = (Arc::clone(&scan.view), Window::default());
+    let mut resolve = move |(key, row): (Bytes, Bytes)| {
+        let value = match (Reference::decode(&row), needs_value(&key)) {
+            (None, _) => row,
+            (Some(_), false) => Bytes::new(),
+            (Some(reference), true) => match window.cached_value(&view, reference)? {
+                Some(value) => value,
+                None => return check_removed(&view, &key, reference.span).map(|()| None),
+            },
+        };
+        Ok(Some((key, value)))
+    };
     Box::new(std::iter::from_fn(move || {
-        loop {
-            let (key, row) = match scan.next()? {
-                Ok(row) => row,
-                Err(error) => return Some(Err(error)),
-            };
-            let Some(reference) = Reference::decode(&row) else { return Some(Ok((key, row))) };
-            if let Some(value) = window.cached_value(&view, reference.span).transpose() {
-                scan.has_ended = value.is_err();
-                return Some(value.map(|value| (key, Bytes::from_owner(value))));
-            }
-        }
+        let row = scan.find_map(|row| row.and_then(&mut resolve).transpose())?;
+        scan.has_ended = row.is_err();
+        Some(row)
     }))
 }

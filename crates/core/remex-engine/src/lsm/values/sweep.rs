@@ -18,6 +18,7 @@ use super::reader::Window;
 use super::writer::FileWriter;
 use crate::EngineError;
 use crate::lsm::cursor::Versions;
+use crate::lsm::merging::Pace;
 use crate::lsm::view::View;
 use crate::lsm::{LsmEngine, PENDING_RUNS_MAX};
 
@@ -27,6 +28,9 @@ const CHANGED_PART: u64 = 20;
 
 /// A sweep is also due after this many sorted runs, because small runs let history expire too, and add small files.
 const RUNS_MAX: u64 = 64;
+
+/// If the tables are larger than the value files, a sweep waits for up to this many times as many runs.
+const RARITY_MAX: u64 = 8;
 
 /// The state of the sweeps of one engine.
 pub(crate) struct Sweeper {
@@ -47,7 +51,7 @@ impl Sweeper {
         Self { plan, planned_bytes, left_bytes, runs: (RUNS_MAX - 1).into(), changed_bytes }
     }
 
-    /// Counts a sorted run that has written or replaced large values of this size.
+    /// Counts a sorted run that has appended or replaced values of this size.
     pub(crate) fn count_run(&self, changed_bytes: u64) {
         self.runs.fetch_add(1, Ordering::Relaxed);
         self.changed_bytes.fetch_add(changed_bytes, Ordering::Relaxed);
@@ -63,11 +67,12 @@ impl Sweeper {
         parts.iter().map(|bytes| bytes.load(Ordering::Relaxed)).sum()
     }
 
-    fn is_due(&self, view: &View) -> bool {
+    fn is_due(&self, view: &View, pace: Pace) -> bool {
         let bytes_min = view.table_bytes().max(view.value_bytes / CHANGED_PART);
+        let rarity = (view.table_bytes() / view.value_bytes.max(1)).clamp(1, RARITY_MAX);
         self.plan.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
-            && (self.runs.load(Ordering::Relaxed) >= RUNS_MAX
-                || self.changed_bytes.load(Ordering::Relaxed) > bytes_min)
+            && (self.changed_bytes.load(Ordering::Relaxed) > bytes_min
+                || pace == Pace::Calm && self.runs.load(Ordering::Relaxed) >= RUNS_MAX * rarity)
     }
 }
 
@@ -92,8 +97,8 @@ impl LsmEngine {
     }
 
     /// Starts a sweep if it is due, and then calls [`Self::continue_sweep`].
-    pub(crate) fn sweep(&self, copied_bytes_max: u64) -> Result<bool, EngineError> {
-        if self.sweeper.is_due(&self.views.current()) {
+    pub(crate) fn sweep(&self, copied_bytes_max: u64, pace: Pace) -> Result<bool, EngineError> {
+        if self.sweeper.is_due(&self.views.current(), pace) {
             self.plan_sweep(Thoroughness::Regular)?;
         }
         self.continue_sweep(copied_bytes_max)
@@ -105,25 +110,37 @@ impl LsmEngine {
         if plan.is_empty() {
             return Ok(false);
         }
-        let mut copied_bytes = 0;
+        // Files without a needed value go first and alone, because their space may be needed for the copies.
+        let has_empty_files = plan.front().is_some_and(|group| group.needed.is_empty());
+        let (mut copied_bytes, copied_bytes_max) =
+            (0, if has_empty_files { 0 } else { copied_bytes_max });
         let fitting = plan.iter().take_while(|group| {
             copied_bytes += group.needed_bytes;
             copied_bytes <= copied_bytes_max
         });
         let count = fitting.count().max(1);
+        let replaced = self.replace_files(&Vec::from_iter(plan.drain(..count)));
+        if replaced.is_err() {
+            // On a full disk, the next plan may find files that need no copy.
+            plan.clear();
+            self.sweeper.runs.store(RUNS_MAX * RARITY_MAX, Ordering::Relaxed);
+        }
+        self.sweeper.planned_bytes.store(unneeded_bytes(&*plan), Ordering::Relaxed);
+        replaced.map(|()| true)
+    }
+
+    fn replace_files(&self, groups: &[Group]) -> Result<(), EngineError> {
         let mut copies = Vec::new();
-        for group in plan.range(..count) {
+        for group in groups {
             copies.extend(copy(&self.folder, &self.views.current().values, &group.needed)?);
         }
-        let ids = plan.range(..count).flat_map(|group| &group.ids).copied().collect();
-        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0)? {}
+        let ids = groups.iter().flat_map(|group| &group.ids).copied().collect();
+        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0, Pace::Calm)? {}
         self.write_run(|run| {
             run.values.replace(&ids, copies);
             Ok(())
-        })?;
-        plan.drain(..count);
-        self.sweeper.planned_bytes.store(unneeded_bytes(&*plan), Ordering::Relaxed);
-        Ok(true)
+        })
+        .map(drop)
     }
 
     /// Returns for each value file the frames to which needed rows refer.
@@ -145,6 +162,7 @@ impl LsmEngine {
                     && !filter.as_ref().is_some_and(|drops| drops(&key, &[]))
                     && let Some(spans) =
                         list.position(span.address).and_then(|it| needed.get_mut(it))
+                    && spans.last() != Some(&span)
                 {
                     spans.push(span);
                 }

@@ -15,7 +15,7 @@ use crate::EngineError;
 use crate::lsm::sync_parent;
 use crate::lsm::writeback::Steps;
 
-/// Frames are collected until they have this size.
+/// Writes are multiples of this size, so that Linux caches the file in large units, which cost less.
 const WRITE_BYTES: usize = 256 * 1024;
 
 /// Writes one file. Dropping the writer deletes it.
@@ -50,7 +50,7 @@ impl FileWriter {
         self.file.entry.frame_bytes += frame.len() as u64;
         self.unwritten.extend_from_slice(frame);
         if self.unwritten.len() >= WRITE_BYTES {
-            self.write()?;
+            self.write(self.unwritten.len() / WRITE_BYTES * WRITE_BYTES)?;
             if self.file.entry.file_bytes - self.synced_bytes >= self.steps.bytes() {
                 self.synced_bytes = self.file.entry.file_bytes;
                 self.steps.sync(|| self.out.sync_data())?;
@@ -59,18 +59,18 @@ impl FileWriter {
         Ok(())
     }
 
-    fn write(&mut self) -> io::Result<()> {
-        self.hasher.update(&self.unwritten);
-        self.out.write_all(&self.unwritten)?;
-        self.file.entry.file_bytes += self.unwritten.len() as u64;
-        self.unwritten.clear();
+    fn write(&mut self, bytes: usize) -> io::Result<()> {
+        let written = self.unwritten.drain(..bytes);
+        self.hasher.update(written.as_slice());
+        self.out.write_all(written.as_slice())?;
+        self.file.entry.file_bytes += bytes as u64;
         Ok(())
     }
 
     /// Syncs the content of the file, but not its folder.
     pub(super) fn finish(mut self) -> io::Result<Arc<ValueFile>> {
         self.unwritten.extend(encode_extents(&self.extents));
-        self.write()?;
+        self.write(self.unwritten.len())?;
         self.out.sync_all()?;
         self.file.entry.checksum = self.hasher.digest128();
         Ok(Arc::new(self.file))

@@ -1,0 +1,13 @@
+//! Decompresses into the memory of a `Slice`, which can be filled only from a reader.
+
+use std::io::{self, Read};
+
+/// Compressed bytes, which a single read must take.
+pub(super) struct Lz4<'a>(pub(super) &'a [u8]);
+
+impl Read for Lz4<'_> {
+    fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {
+        lz4_flex::decompress_into(std::mem::take(&mut self.0), out)
+            .map_err(|error| io::Error::new(io::ErrorKind::InvalidData, error.to_string()))
+    }
+}

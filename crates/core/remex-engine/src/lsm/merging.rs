@@ -1,0 +1,68 @@
+//! Decides when new tables are merged.
+//!
+//! A merge rewrites the whole level below them, so it is cheaper for each put if it waits for more tables. Reads of single
+//! keys hardly notice these (`run_filter`), but a scan must open each one. So under heavy writes, merges wait longer, unless
+//! scans have paid too much for that.
+
+use std::ops::Bound;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use lsm_tree::AbstractTree;
+use lsm_tree::compaction::Leveled;
+
+use super::LsmEngine;
+use super::scan::Scan;
+use crate::{Direction, EngineError};
+
+/// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
+const LEVEL_RATIO: f32 = 5.0;
+
+/// Under heavy writes, a merge waits for this many times the usual number of tables.
+const BUSY_FACTOR: u8 = 4;
+
+/// Each run that a scan opens justifies merging this many bytes. That costs more time than the scan has lost, but no client
+/// waits for it.
+const BYTES_PER_SCANNED_RUN: u64 = 16 << 10;
+
+/// How fast clients write at the moment.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Pace {
+    /// The engine does all work that is due.
+    Calm,
+    /// The engine postpones work that is cheaper in larger steps, and needs more disk space meanwhile.
+    Busy,
+}
+
+impl LsmEngine {
+    pub(super) fn start_scan(
+        &self,
+        start: Bound<&[u8]>,
+        end: Bound<&[u8]>,
+        direction: Direction,
+    ) -> Scan {
+        let view = self.views.current();
+        self.scanned_runs.fetch_add(view.runs.len() as u64, Ordering::Relaxed);
+        Scan::new(view, start, end, direction)
+    }
+
+    /// Runs one merge if it is due. See [`Self::maintain_staggered`] for `position`.
+    pub(super) fn merge_tables(&self, position: usize, pace: Pace) -> Result<bool, EngineError> {
+        let usual = self.options.pending_tables_max;
+        if self.tree.l0_run_count() < usize::from(usual) / 2 {
+            self.scanned_runs.store(0, Ordering::Relaxed);
+        }
+        let merged_bytes: u64 =
+            self.views.current().level_bytes.iter().filter(|it| **it > 0).take(2).sum();
+        let may_wait = pace == Pace::Busy
+            && self.scanned_runs.load(Ordering::Relaxed) <= merged_bytes / BYTES_PER_SCANNED_RUN;
+        let tables = if may_wait { usual.saturating_mul(BUSY_FACTOR) } else { usual };
+        let more_tables = [0, tables / 4, tables / 2][position % 3];
+        let strategy = Leveled::default()
+            .with_l0_threshold(tables.saturating_add(more_tables))
+            .with_table_target_size(self.options.table_bytes)
+            .with_level_ratio_policy(vec![LEVEL_RATIO]);
+        self.pack_levels()?;
+        self.compact_with(Arc::new(strategy))
+    }
+}

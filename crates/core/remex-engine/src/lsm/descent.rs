@@ -11,6 +11,9 @@ use super::LsmEngine;
 use super::reclaim::ABOVE;
 use crate::EngineError;
 
+/// A descent ends early if flushes would have to wait for the split of more than this many tables.
+const SPLIT_TABLES_MAX: u64 = 8;
+
 #[derive(Default)]
 pub(super) struct Descents {
     finished: AtomicU32,
@@ -35,7 +38,12 @@ impl LsmEngine {
         }
         // Until the descent ends, it stays due even if the tables grow.
         changed_bytes.store(u64::MAX / 2, Ordering::Relaxed);
-        let merged = self.reclaim_step().and_then(|merged| self.pack_levels().map(|()| merged));
+        let upper_bytes: u64 = self.views.current().level_bytes.iter().rev().skip(1).sum();
+        let merged =
+            match self.must_split() && upper_bytes > SPLIT_TABLES_MAX * self.options.table_bytes {
+                true => Ok(false),
+                false => self.reclaim_step().and_then(|merged| self.pack_levels().map(|()| merged)),
+            };
         if !matches!(merged, Ok(true)) || !self.is_filled(ABOVE) {
             finished.fetch_add(1, Ordering::Relaxed);
             changed_bytes.store(0, Ordering::Relaxed);

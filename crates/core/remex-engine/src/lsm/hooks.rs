@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 
-use super::values::{Reference, read_value};
+use super::values::Reference;
 use super::view::View;
 use super::writeback::Writeback;
 use crate::engine::END;
@@ -66,7 +66,7 @@ impl CompactionFilter for Filter {
         }
         if let Some(view) = &self.unpacked
             && let Some(reference) = Reference::decode(&value).filter(|it| it.part().is_some())
-            && let Some(value) = read_value(view, item.key(), reference).map_err(to_io_error)?
+            && let Some(value) = view.reader().read(item.key(), reference).map_err(to_io_error)?
         {
             self.writeback.add(value.len());
             return Ok(Verdict::ReplaceValue(value[..].into()));

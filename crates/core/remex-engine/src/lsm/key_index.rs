@@ -4,7 +4,8 @@
 //! cache. In a large store, each of these steps misses the processor cache several times, and they
 //! cost three times as much as reading the block. So the engine keeps a hash table for each table,
 //! which needs 7 bytes for each key. It is not stored: the engine reads a table once to build it.
-//! Until then, the storage library serves the reads. The same pass collects the [`BlockStarts`] for scans.
+//! Until then, the storage library serves the reads. The same pass collects the [`BlockStarts`] for scans,
+//! and the [`References`] to large values.
 
 use std::fs::File;
 use std::io::BufReader;

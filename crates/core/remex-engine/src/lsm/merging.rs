@@ -11,15 +11,19 @@ use std::sync::atomic::Ordering;
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::Leveled;
 
-use super::LsmEngine;
 use super::scan::Scan;
+use super::{LsmEngine, PENDING_RUNS_MAX};
 use crate::{Direction, EngineError};
 
 /// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
 const LEVEL_RATIO: f32 = 5.0;
 
-/// Under heavy writes, a merge waits for this many times the usual number of tables.
-const BUSY_FACTOR: u8 = 4;
+/// Under heavy writes, a merge waits for this many times the usual number of tables. The storage library then lets each level
+/// grow by the same factor.
+pub(super) const BUSY_FACTOR: u8 = 4;
+
+/// A merge with the size of this many tables waits no longer, because it needs disk space for its copy.
+const WAITING_TABLES_MAX: u64 = 48;
 
 /// Each run that a scan opens justifies merging this many bytes. That costs more time than the scan has lost, but no client
 /// waits for it.
@@ -46,15 +50,19 @@ impl LsmEngine {
         Scan::new(view, start, end, direction)
     }
 
+    /// The caller holds the lock `compacting`.
+    pub(super) fn make_room_for_run(&self) -> Result<(), EngineError> {
+        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0, Pace::Calm)? {}
+        Ok(())
+    }
+
     /// Runs one merge if it is due. See [`Self::maintain_staggered`] for `position`.
     pub(super) fn merge_tables(&self, position: usize, pace: Pace) -> Result<bool, EngineError> {
         let usual = self.options.pending_tables_max;
-        if self.tree.l0_run_count() < usize::from(usual) / 2 {
-            self.scanned_runs.store(0, Ordering::Relaxed);
-        }
         let merged_bytes: u64 =
             self.views.current().level_bytes.iter().filter(|it| **it > 0).take(2).sum();
         let may_wait = pace == Pace::Busy
+            && merged_bytes < WAITING_TABLES_MAX * self.options.table_bytes
             && self.scanned_runs.load(Ordering::Relaxed) <= merged_bytes / BYTES_PER_SCANNED_RUN;
         let tables = if may_wait { usual.saturating_mul(BUSY_FACTOR) } else { usual };
         let more_tables = [0, tables / 4, tables / 2][position % 3];
@@ -63,6 +71,11 @@ impl LsmEngine {
             .with_table_target_size(self.options.table_bytes)
             .with_level_ratio_policy(vec![LEVEL_RATIO]);
         self.pack_levels()?;
-        self.compact_with(Arc::new(strategy))
+        let runs = self.tree.l0_run_count();
+        let has_merged = self.compact_with(Arc::new(strategy))?;
+        if self.tree.l0_run_count() < runs.max(usize::from(usual) / 2) {
+            self.scanned_runs.store(0, Ordering::Relaxed);
+        }
+        Ok(has_merged)
     }
 }

@@ -75,9 +75,10 @@ use self::key_index::Indexing;
 use self::manifest::Manifest;
 pub use self::merging::Pace;
 use self::read_ahead::ReadAhead;
+use self::scan::with_values;
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
-use self::values::{Folder, Sweeper, Thoroughness, with_values};
+use self::values::{Folder, Sweeper, Thoroughness};
 use self::view::Views;
 use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub, ValueFilter};
 
@@ -335,7 +336,10 @@ impl Engine for LsmEngine {
         &self,
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.maintain()? {}
+        if self.tree.l0_run_count() >= PENDING_RUNS_MAX {
+            let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+            self.make_room_for_run()?;
+        }
         let mut changed_bytes = 0;
         let view = self.write_run(|run| fill(run).map(|()| changed_bytes = run.changed_bytes()))?;
         self.sweeper.count_run(changed_bytes);

@@ -20,6 +20,8 @@ pub(super) struct ReadAhead {
 
 impl ReadAhead {
     pub(super) fn start(&self, view: &View, keys: &mut dyn Iterator<Item = Vec<u8>>) {
+        let keys = Vec::from_iter(keys);
+        view.prefetch(&keys);
         let mut left = self.keys_left.load(Ordering::Relaxed);
         for key in keys {
             let is_cached = request_row(view, &key).unwrap_or(true);

@@ -84,6 +84,12 @@ impl LsmEngine {
         Ok(())
     }
 
+    /// Returns whether the next [`Self::reclaim_step`] splits tables, for which sorted runs must wait.
+    pub(super) fn must_split(&self) -> bool {
+        let lowest = self.tables(LOWEST);
+        !self.tables(ABOVE).iter().any(|table| is_narrow(table, &lowest, self.options.table_bytes))
+    }
+
     /// Merges a part of the level above the lowest one into the lowest level.
     fn merge_above(&self) -> Result<bool, EngineError> {
         let (above, lowest) = (self.tables(ABOVE), self.tables(LOWEST));

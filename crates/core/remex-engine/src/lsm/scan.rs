@@ -10,25 +10,26 @@ use lsm_tree::UserKey;
 use super::cursor::Versions;
 use super::damage::{convert_error, locate_damage};
 use super::key_index::IndexedTable;
+use super::values::{Reference, Window};
 use super::view::View;
 use crate::engine::{END, is_empty};
-use crate::{Direction, EngineError, Row, SEEK_COST, range_through, row_cost};
+use crate::{Direction, EngineError, Row, Rows, SEEK_COST, range_through, row_cost};
 
 /// A sequence of tombstones becomes a gap if reading it has cost this much.
 const GAP_COST_MIN: u64 = 4 * SEEK_COST;
 
 /// An iterator that ends after the first read error, because the storage library does not define
 /// what follows. The error contains the name of the damaged file.
-pub(crate) struct Scan {
+pub(super) struct Scan {
     /// The rows of the tables. They are opened at the first read, and again after each gap. This
     /// field is dropped before the view, so it never holds the last reference to a table.
     versions: Option<Versions>,
-    pub(super) view: Arc<View>,
+    view: Arc<View>,
     /// The keys that remain to be read.
     start: Bound<Vec<u8>>,
     end: Bound<Vec<u8>>,
     direction: Direction,
-    pub(super) has_ended: bool,
+    has_ended: bool,
     /// The scan fails after deleted rows with this cost.
     deleted_cost_left: u64,
     /// The sum of the [`row_cost`] of all rows that were passed. An unread value costs nothing.
@@ -165,4 +166,28 @@ impl Iterator for Scan {
         self.has_ended = !matches!(row, Some(Ok(_)));
         row
     }
+}
+
+/// Replaces the references in the rows of a scan by their values. See [`crate::Engine::scan_sparse`] for `needs_value`.
+pub(super) fn with_values(
+    mut scan: Scan,
+    mut needs_value: impl FnMut(&[u8]) -> bool + Send + 'static,
+) -> Rows {
+    if scan.view.values.is_unused() {
+        return Box::new(scan);
+    }
+    let (view, mut window) = (Arc::clone(&scan.view), Window::default());
+    let mut resolve = move |(key, row): (Bytes, Bytes)| {
+        let value = match (Reference::decode(&row), needs_value(&key)) {
+            (None, _) => Some(row),
+            (Some(_), false) => Some(Bytes::new()),
+            (Some(reference), true) => view.reader().read_cached(&key, reference, &mut window)?,
+        };
+        Ok(value.map(|value| (key, value)))
+    };
+    Box::new(std::iter::from_fn(move || {
+        let row = scan.find_map(|row| row.and_then(&mut resolve).transpose())?;
+        scan.has_ended = row.is_err();
+        Some(row)
+    }))
 }

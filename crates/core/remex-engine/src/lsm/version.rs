@@ -5,7 +5,14 @@ use std::ops::Range;
 use bytes::Bytes;
 use lsm_tree::{InternalValue, Slice};
 
-use super::view::to_bytes;
+/// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
+pub(super) fn to_bytes(block: &Slice, value: Range<usize>) -> Bytes {
+    const SHARED_BYTES_MIN: usize = 3 * 1024;
+    match value.len() < SHARED_BYTES_MIN {
+        true => Bytes::copy_from_slice(&block[value]),
+        false => Bytes::from_owner(block.clone()).slice(value),
+    }
+}
 
 /// A row or a tombstone in one table.
 #[derive(Default)]

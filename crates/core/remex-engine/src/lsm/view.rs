@@ -6,17 +6,17 @@
 
 use std::collections::BTreeMap;
 use std::hint::black_box;
-use std::ops::Range;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
 use lsm_tree::table::BlockHandle;
-use lsm_tree::{AbstractTree, AnyTree, Slice, Table};
+use lsm_tree::{AbstractTree, AnyTree, Table};
 
 use super::damage::{convert_error, locate_damage};
 use super::key_index::{IndexedTable, Indexing, Stored};
 use super::run_filter::RunFilters;
-use super::values::{FileList, Folder, Reference, read_value};
+use super::values::{FileList, Folder, Reader, Reference};
+use super::version::to_bytes;
 use super::view_gaps::ViewGaps;
 use crate::EngineError;
 use crate::engine::END;
@@ -60,6 +60,10 @@ impl View {
         })
     }
 
+    pub(super) fn reader(&self) -> Reader<'_> {
+        Reader { files: &self.values, indexing: &self.indexing }
+    }
+
     pub(super) fn table_bytes(&self) -> u64 {
         self.level_bytes.iter().sum()
     }
@@ -80,12 +84,12 @@ impl View {
         }
     }
 
-    /// Returns the table of each run that may contain a key, newest first. Loads their slots for its hash into the processor cache.
+    /// Returns the table of each run that may contain a key, newest first.
     fn candidates<'a>(
         &'a self,
         key: &'a [u8],
         hash: Option<u64>,
-    ) -> impl Iterator<Item = &'a Arc<IndexedTable>> {
+    ) -> impl Iterator<Item = &'a Arc<IndexedTable>> + Clone {
         let mut absent = hash.map_or(0, |hash| self.filters.absent(hash));
         let mut runs = self.runs.iter();
         let runs = std::iter::from_fn(move || {
@@ -93,22 +97,30 @@ impl View {
             absent = absent.unbounded_shr(skipped + 1);
             runs.nth(skipped as usize)
         });
-        let tables = runs.filter_map(move |run| {
+        runs.filter_map(move |run| {
             let (last, others) = run.split_last()?;
             let next = others.partition_point(|it| &it.table.metadata.key_range.max()[..] < key);
             Some(others.get(next).unwrap_or(last))
+        })
+    }
+
+    /// Loads the parts of the filters and indexes for these keys into the processor cache, many at the same time.
+    pub(super) fn prefetch(&self, keys: &[Vec<u8>]) {
+        let hashed: Vec<_> =
+            keys.iter().filter_map(|key| Some((key, self.indexing.hash(key)?))).collect();
+        black_box(hashed.iter().fold(0, |sum, (_, hash)| sum ^ self.filters.absent(*hash)));
+        let tables = hashed.iter().flat_map(|&(key, hash)| {
+            self.candidates(key, Some(hash)).map(move |table| (table, hash))
         });
-        if let Some(hash) = hash {
-            // In this short loop, the processor waits for all cache misses at the same time.
-            black_box(tables.clone().fold(0, |sum, table| sum ^ table.touch(hash)));
-        }
-        tables
+        black_box(
+            Vec::from_iter(tables).iter().fold(0, |sum, (table, hash)| sum ^ table.touch(*hash)),
+        );
     }
 
     pub(super) fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
         match self.row(key)? {
             Stored::Value(value) => Ok(Some(to_bytes(&value, 0..value.len()))),
-            Stored::Reference(reference) => read_value(self, key, reference),
+            Stored::Reference(reference) => self.reader().read(key, reference),
             Stored::Deleted => Ok(None),
         }
     }
@@ -122,7 +134,12 @@ impl View {
     /// Returns what the tables store for a key.
     fn row(&self, key: &[u8]) -> Result<Stored, EngineError> {
         let hash = self.indexing.hash(key);
-        for candidate in self.candidates(key, hash) {
+        let candidates = self.candidates(key, hash);
+        // In this short loop, the processor waits for all cache misses at the same time.
+        black_box(
+            hash.map(|hash| candidates.clone().fold(0, |sum, table| sum ^ table.touch(hash))),
+        );
+        for candidate in candidates {
             let row = candidate.get(key, hash, &self.indexing);
             let locate = |error| locate_damage(convert_error(error), [&candidate.table]);
             if let Some(row) = row.map_err(locate)? {
@@ -136,15 +153,6 @@ impl View {
     pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockHandle)> {
         let hash = self.indexing.hash(key)?;
         self.candidates(key, Some(hash)).find_map(|it| Some((&**it, it.block(hash)?)))
-    }
-}
-
-/// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
-pub(super) fn to_bytes(block: &Slice, value: Range<usize>) -> Bytes {
-    const SHARED_BYTES_MIN: usize = 3 * 1024;
-    match value.len() < SHARED_BYTES_MIN {
-        true => Bytes::copy_from_slice(&block[value]),
-        false => Bytes::from_owner(block.clone()).slice(value),
     }
 }
 

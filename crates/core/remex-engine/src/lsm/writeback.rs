@@ -15,6 +15,10 @@ use lsm_tree::TableId;
 /// Number of bytes between two syncs. A disk with 100 MB/s writes them in 10 ms.
 const STEP_BYTES: u64 = 1 << 20;
 
+/// A pause after each quarter of a step. On a busy machine, a request would otherwise wait for a whole time slice of this
+/// thread, at each switch between the threads that serve it.
+const PAUSE: Duration = Duration::from_micros(200);
+
 /// The time in which such a disk writes one step.
 const STEP_TIME: Duration = Duration::from_millis(10);
 
@@ -47,6 +51,7 @@ impl Writeback {
         self.row_bytes += row_bytes as u64;
         if self.row_bytes >= STEP_BYTES / 4 {
             self.row_bytes = 0;
+            std::thread::sleep(PAUSE);
             for path in self.grown_tables() {
                 // Errors are ignored, because the storage library syncs each complete table again.
                 self.steps.sync(|| File::open(&path)?.sync_data()).ok();

@@ -83,7 +83,7 @@ impl FileList {
     }
 
     /// Returns whether the store has never had a large value.
-    pub(super) fn is_unused(&self) -> bool {
+    pub(crate) fn is_unused(&self) -> bool {
         self.next_address == 0
     }
 

@@ -26,6 +26,6 @@ pub(super) use self::file::{Folder, ValueFile};
 pub(super) use self::format::{Content, Reference};
 pub(super) use self::list::FileList;
 pub(super) use self::plan::Thoroughness;
-pub(super) use self::reader::{read_value, with_values};
+pub(super) use self::reader::{Reader, Window};
 pub(super) use self::sweep::Sweeper;
 pub(super) use self::writer::Appender;

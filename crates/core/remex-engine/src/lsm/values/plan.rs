@@ -11,7 +11,7 @@ const SMALL_FILES_MAX: usize = 8;
 /// How much of a file must be unneeded, so that the rest is copied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Thoroughness {
-    /// Copies about one byte for each freed one.
+    /// Copies less than two bytes for each freed one.
     Regular,
     /// For a disk that is almost full.
     Tight,
@@ -22,7 +22,7 @@ pub(crate) enum Thoroughness {
 impl Thoroughness {
     fn unneeded_percent_max(self) -> u64 {
         match self {
-            Self::Regular => 40,
+            Self::Regular => 37,
             Self::Tight => 4,
             Self::Complete => 0,
         }

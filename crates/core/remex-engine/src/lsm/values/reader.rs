@@ -1,7 +1,5 @@
 //! Reads the values to which rows refer.
 
-use std::sync::Arc;
-
 use bytes::Bytes;
 use lsm_tree::table::block::{BlockType, Header};
 use lsm_tree::table::{Block, BlockOffset};
@@ -9,17 +7,17 @@ use lsm_tree::{Checksum, Slice, TableId};
 
 use super::file::ValueFile;
 use super::format::{Reference, Span, decode_frame, into_value, is_intact};
+use super::list::FileList;
+use crate::EngineError;
 use crate::lsm::block_rows::{READ_BYTES_MAX, admits};
-use crate::lsm::scan::Scan;
-use crate::lsm::view::View;
-use crate::{EngineError, Rows};
+use crate::lsm::key_index::Indexing;
 
 /// The block cache keeps values as the blocks of this table, with their addresses as offsets.
 const CACHED_TABLE: TableId = TableId::MAX;
 
 /// The part of a file that was read last. It grows while the caller asks for one frame after the other.
 #[derive(Default)]
-pub(super) struct Window {
+pub(crate) struct Window {
     file: u64,
     start: u64,
     stored: Vec<u8>,
@@ -57,24 +55,46 @@ impl Window {
         }
         value.ok_or_else(|| file.damage("value", offset))
     }
+}
 
-    /// Reads a value through the cache, unless a sweep has removed it.
-    fn cached_value(
-        &mut self,
-        view: &View,
+/// Reads the values of one view. A result is `None` if a sweep has removed the value.
+pub(crate) struct Reader<'a> {
+    pub(crate) files: &'a FileList,
+    pub(crate) indexing: &'a Indexing,
+}
+
+impl Reader<'_> {
+    /// Reads the value of a single key. The caller caches large values.
+    pub(crate) fn read(
+        &self,
+        key: &[u8],
         reference: Reference,
     ) -> Result<Option<Bytes>, EngineError> {
+        let mut window = Window::default();
+        if reference.part().is_some() {
+            return self.read_cached(key, reference, &mut window);
+        }
+        let Some((file, offset)) = self.locate(key, reference.span)? else { return Ok(None) };
+        window.frame(file, offset, reference.span)?;
+        into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
+    }
+
+    /// Reads a value for a scan, through the block cache.
+    pub(crate) fn read_cached(
+        &self,
+        key: &[u8],
+        reference: Reference,
+        window: &mut Window,
+    ) -> Result<Option<Bytes>, EngineError> {
         let (span, part) = (reference.span, reference.part());
-        let (cache, table) = (&view.indexing.cache, (view.indexing.tree, CACHED_TABLE).into());
+        let (cache, table) = (&self.indexing.cache, (self.indexing.tree, CACHED_TABLE).into());
         let value = match cache.get_block(table, BlockOffset(span.address)) {
             Some(block) => block.data,
             None => {
-                let Some((file, offset)) = view.values.locate(span.address)? else {
-                    return Ok(None);
-                };
-                let value = self.value(file, offset, span)?;
-                // A scan soon needs the other values of a pack.
-                if part.is_some() || admits(&view.indexing) {
+                let Some((file, offset)) = self.locate(key, span)? else { return Ok(None) };
+                let value = window.value(file, offset, span)?;
+                // The scan soon needs the other values of a pack.
+                if part.is_some() || admits(self.indexing) {
                     cache.insert_block(table, BlockOffset(span.address), to_block(span, &value));
                 }
                 value
@@ -82,6 +102,14 @@ impl Window {
         };
         let Some(part) = part else { return Ok(Some(Bytes::from_owner(value))) };
         Ok(Some(Bytes::copy_from_slice(value.get(part).ok_or_else(|| missing(span))?)))
+    }
+
+    fn locate(&self, key: &[u8], span: Span) -> Result<Option<(&ValueFile, u64)>, EngineError> {
+        match self.files.locate(span.address)? {
+            // The drop filter keeps the indexed keys. Without this error, such a key would silently be lost.
+            None if self.indexing.hash(key).is_some() => Err(missing(span)),
+            place => Ok(place),
+        }
     }
 }
 
@@ -97,53 +125,4 @@ fn to_block(span: Span, value: &Slice) -> Block {
 
 fn missing(span: Span) -> EngineError {
     EngineError::Corrupt(format!("no value file has the value at address {}", span.address))
-}
-
-/// Checks that a sweep was allowed to remove the value of a key. Otherwise, the key would silently be lost.
-fn check_removed(view: &View, key: &[u8], span: Span) -> Result<(), EngineError> {
-    view.indexing.hash(key).map_or(Ok(()), |_| Err(missing(span)))
-}
-
-/// Reads the value of one key, unless a sweep has removed it. The caller caches large values.
-pub(crate) fn read_value(
-    view: &View,
-    key: &[u8],
-    reference: Reference,
-) -> Result<Option<Bytes>, EngineError> {
-    let (mut window, span) = (Window::default(), reference.span);
-    if reference.part().is_some() {
-        return window.cached_value(view, reference);
-    }
-    let Some((file, offset)) = view.values.locate(span.address)? else {
-        return check_removed(view, key, span).map(|()| None);
-    };
-    window.frame(file, offset, span)?;
-    into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
-}
-
-/// Replaces the references in the rows of a scan by their values. See [`crate::Engine::scan_sparse`] for `needs_value`.
-pub(crate) fn with_values(
-    mut scan: Scan,
-    mut needs_value: impl FnMut(&[u8]) -> bool + Send + 'static,
-) -> Rows {
-    if scan.view.values.is_unused() {
-        return Box::new(scan);
-    }
-    let (view, mut window) = (Arc::clone(&scan.view), Window::default());
-    let mut resolve = move |(key, row): (Bytes, Bytes)| {
-        let value = match (Reference::decode(&row), needs_value(&key)) {
-            (None, _) => row,
-            (Some(_), false) => Bytes::new(),
-            (Some(reference), true) => match window.cached_value(&view, reference)? {
-                Some(value) => value,
-                None => return check_removed(&view, &key, reference.span).map(|()| None),
-            },
-        };
-        Ok(Some((key, value)))
-    };
-    Box::new(std::iter::from_fn(move || {
-        let row = scan.find_map(|row| row.and_then(&mut resolve).transpose())?;
-        scan.has_ended = row.is_err();
-        Some(row)
-    }))
 }

@@ -8,8 +8,6 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use lsm_tree::AbstractTree;
-
 use super::file::{Folder, ValueFile};
 use super::format::{Reference, Span};
 use super::list::FileList;
@@ -17,10 +15,10 @@ use super::plan::{Group, Thoroughness, choose};
 use super::reader::Window;
 use super::writer::FileWriter;
 use crate::EngineError;
+use crate::lsm::LsmEngine;
 use crate::lsm::cursor::Versions;
-use crate::lsm::merging::Pace;
+use crate::lsm::merging::{BUSY_FACTOR, Pace};
 use crate::lsm::view::View;
-use crate::lsm::{LsmEngine, PENDING_RUNS_MAX};
 
 /// A sweep is due after changes of this fraction of the value files (1/20). Because it reads the tables, the changes must
 /// also reach their size.
@@ -34,7 +32,7 @@ const RARITY_MAX: u64 = 8;
 
 /// The state of the sweeps of one engine.
 pub(crate) struct Sweeper {
-    /// Only the thread that compacts uses it.
+    /// It is used only under the lock `compacting`.
     plan: Mutex<VecDeque<Group>>,
     /// The space that the rest of the plan frees, and the unneeded space that it leaves.
     planned_bytes: AtomicU64,
@@ -45,7 +43,7 @@ pub(crate) struct Sweeper {
 }
 
 impl Sweeper {
-    /// The first sorted run makes a sweep due, so that restarts do not postpone it.
+    /// The first sorted run makes a sweep due if most data is in value files, so that restarts do not postpone it.
     pub(crate) fn new() -> Self {
         let (plan, planned_bytes, left_bytes, changed_bytes) = Default::default();
         Self { plan, planned_bytes, left_bytes, runs: (RUNS_MAX - 1).into(), changed_bytes }
@@ -70,9 +68,10 @@ impl Sweeper {
     fn is_due(&self, view: &View, pace: Pace) -> bool {
         let bytes_min = view.table_bytes().max(view.value_bytes / CHANGED_PART);
         let rarity = (view.table_bytes() / view.value_bytes.max(1)).clamp(1, RARITY_MAX);
+        let factor = if pace == Pace::Busy { BUSY_FACTOR } else { 1 };
         self.plan.lock().unwrap_or_else(PoisonError::into_inner).is_empty()
             && (self.changed_bytes.load(Ordering::Relaxed) > bytes_min
-                || pace == Pace::Calm && self.runs.load(Ordering::Relaxed) >= RUNS_MAX * rarity)
+                || self.runs.load(Ordering::Relaxed) >= RUNS_MAX * rarity * u64::from(factor))
     }
 }
 
@@ -135,7 +134,7 @@ impl LsmEngine {
             copies.extend(copy(&self.folder, &self.views.current().values, &group.needed)?);
         }
         let ids = groups.iter().flat_map(|group| &group.ids).copied().collect();
-        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0, Pace::Calm)? {}
+        self.make_room_for_run()?;
         self.write_run(|run| {
             run.values.replace(&ids, copies);
             Ok(())

@@ -80,7 +80,7 @@ impl<E: Engine> KeySearch<E> {
                     }
                     Some((_, Lookup::Absent | Lookup::Unknown)) => {}
                     None => {
-                        self.phase = Phase::History(Replaced::new(&*self.engine, &selection.range));
+                        self.phase = Phase::History(Replaced::new(&*self.engine, selection));
                     }
                 },
                 Phase::History(replaced) => match replaced.search_row(&*self.engine, selection)? {
@@ -145,14 +145,20 @@ struct Replaced {
 }
 
 impl Replaced {
-    fn new(engine: &impl Engine, range: &KeyRange) -> Self {
+    fn new(engine: &impl Engine, selection: &Selection) -> Self {
+        let range = &selection.range;
         let (mut start, mut end) = (Vec::new(), vec![rows::HISTORY + 1]);
         // The rows of the empty key are stamps.
         rows::history_bound(if range.start.is_empty() { &[0] } else { &range.start }, &mut start);
         if let Some(key) = &range.end {
             rows::history_bound(key, &mut end);
         }
-        let rows = engine.scan(Bound::Included(&start), Bound::Excluded(&end), Direction::Backward);
+        let rows = engine.scan_sparse(
+            Bound::Included(&start),
+            Bound::Excluded(&end),
+            Direction::Backward,
+            selection.needs_value(),
+        );
         Self { start, rows, key: Bytes::new(), useless_cost: 0, bytes: 0 }
     }
 
@@ -189,8 +195,12 @@ impl Replaced {
                 self.offer(rows::parse_history_key(&row_key)?.1, value, selection)?;
             }
         }
-        self.rows =
-            engine.scan(Bound::Included(&self.start), Bound::Included(&end), Direction::Backward);
+        self.rows = engine.scan_sparse(
+            Bound::Included(&self.start),
+            Bound::Included(&end),
+            Direction::Backward,
+            selection.needs_value(),
+        );
         Ok(Some(cost + SEEK_COST))
     }
 

@@ -60,7 +60,7 @@ impl ClusterVersion {
     /// The first version in which the cluster finishes a large delete by itself.
     pub const QUEUED_DELETES: Self = Self(7);
 
-    /// The first version in which nodes store large values in files of their own.
+    /// The first version in which nodes store large values and history in files of their own.
     pub const VALUE_FILES: Self = Self(7);
 
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.

@@ -101,6 +101,8 @@ impl PeerSender {
                 let mut state = lock(&self.state);
                 loop {
                     if state.queue.is_empty() {
+                        // The queue for a peer that has lagged once would otherwise keep its largest size.
+                        state.queue = BytesMut::new();
                         return Ok(());
                     }
                     match stream.try_write(&state.queue) {
@@ -112,5 +114,26 @@ impl PeerSender {
             }
             stream.writable().await?;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncReadExt;
+    use tokio::net::TcpListener;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn queue_frees_its_memory_when_the_peer_has_caught_up() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let stream = Arc::new(TcpStream::connect(listener.local_addr().unwrap()).await.unwrap());
+        let (sender, mut frames) = (PeerSender::default(), vec![7; QUEUE_BYTES_MAX]);
+        sender.connect(Arc::clone(&stream), None);
+        sender.send(&frames);
+        assert!(!lock(&sender.state).queue.is_empty());
+        let (mut peer, _) = listener.accept().await.unwrap();
+        tokio::try_join!(sender.flush(&stream), peer.read_exact(&mut frames)).unwrap();
+        assert!(!lock(&sender.state).queue.try_reclaim(1 << 20));
     }
 }

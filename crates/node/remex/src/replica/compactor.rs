@@ -39,6 +39,9 @@ const SNAPSHOT_HISTORY_PART: u64 = 16;
 /// From this rate of keys and values on, the engine may postpone work.
 const BUSY_BYTES_PER_SECOND: u64 = 512 << 10;
 
+/// A shorter pause of the writes, such as an election, does not start the postponed work.
+const CALM_SECONDS: u64 = 3;
+
 #[derive(Debug)]
 pub(crate) struct Compactor {
     node: NodeId,
@@ -75,7 +78,9 @@ impl WriteRate {
         let seconds = (now - self.since).as_secs();
         if let Some(rate) = written_bytes.saturating_sub(self.written_bytes).checked_div(seconds) {
             let pace = if rate >= BUSY_BYTES_PER_SECOND { Pace::Busy } else { Pace::Calm };
-            *self = Self { since: now, written_bytes, pace };
+            if pace == Pace::Busy || seconds >= CALM_SECONDS {
+                *self = Self { since: now, written_bytes, pace };
+            }
         }
         self.pace
     }
@@ -244,13 +249,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pace_follows_the_writes_of_at_least_one_second() {
+    fn pace_follows_the_writes_but_ignores_a_short_pause() {
         let since = Instant::now();
         let mut rate = WriteRate { since, written_bytes: 0, pace: Pace::Calm };
         let is_busy = |(ms, mib): (u64, u64)| {
             rate.pace(since + Duration::from_millis(ms), mib << 20) == Pace::Busy
         };
-        let samples = [(50, 9), (1000, 9), (1050, 9), (2000, 9), (9000, 10)];
+        let samples = [(50, 9), (1000, 9), (3000, 9), (4000, 9), (9000, 10)];
         assert_eq!(samples.map(is_busy), [false, true, true, false, false]);
     }
 

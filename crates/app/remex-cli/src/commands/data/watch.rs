@@ -21,8 +21,8 @@ use crate::terminal::output::{self, Format};
 /// Print the changes of keys, or run a command for each change
 #[derive(Debug, Args)]
 #[command(after_help = "\
-Prints each change once and in order until you press Ctrl-C, or until --timeout. If the connection is
-lost, the watch continues on any node of --endpoint.
+Prints each change once and in order until you press Ctrl-C, or until --timeout. If the connection
+is lost, the watch continues on any node of --endpoint.
 
 With --exec, a shell runs CMD for each change, one at a time. Its standard input is the new value,
 byte for byte. Its variables are REMEX_WATCH_TYPE (put, delete or expire), REMEX_WATCH_KEY,

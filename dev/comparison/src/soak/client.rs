@@ -47,6 +47,26 @@ fn select(keys: &Range<usize>) -> Request {
 pub(super) struct Client(pub(super) Connection);
 
 impl Client {
+    /// Sends the puts at the same time, and passes on each successful one with its revision.
+    pub(super) fn put_all(
+        &mut self,
+        writes: &[Write],
+        acknowledge: impl Fn(Write),
+    ) -> anyhow::Result<()> {
+        let encode =
+            |it: &Write| Request::default().bytes(1, key_name(it.key)).bytes(2, value_of(it.id));
+        self.0.call_all(
+            "KV/Put",
+            &Vec::from_iter(writes.iter().map(encode)),
+            |position, response| {
+                acknowledge(Write {
+                    revision: Message(&response).part(1).number(3),
+                    ..writes[position]
+                });
+            },
+        )
+    }
+
     /// Returns the revision of the put. The lease 0 means no lease.
     pub(super) fn put(&mut self, key: &str, value: &str, lease: u64) -> anyhow::Result<u64> {
         let request = Request::default().bytes(1, key).bytes(2, value).number(3, lease);

@@ -1,14 +1,16 @@
-//! A blocking gRPC connection with one call at a time, and the fields of protobuf. It shares no code with the product.
+//! A blocking gRPC connection, and the fields of protobuf. It shares no code with the product.
 //!
 //! It does not decode headers, so a call that ends without a message has failed for an unknown reason. It ignores the
-//! server's flow control, because one short request always fits into the window of a node.
+//! server's flow control, because a few short requests always fit into the window of a node.
 
+use std::collections::BTreeMap;
 use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context, bail, ensure};
 
+const FAILED: &str = "the node has responded with an error";
 const TIMEOUT: Duration = Duration::from_secs(20);
 const WINDOW_BYTES: u32 = 4 << 20;
 
@@ -29,10 +31,11 @@ const INITIAL_WINDOW_SIZE: [u8; 2] = [0, 4];
 pub(super) struct Connection {
     socket: BufReader<TcpStream>,
     output: Vec<u8>,
-    /// The part of the response that the caller has not taken.
-    body: Vec<u8>,
+    /// For the stream of each current call, the part of the response that the caller has not taken.
+    bodies: BTreeMap<u32, Vec<u8>>,
+    /// The last stream, and the number of responses that have not ended.
     stream: u32,
-    has_ended: bool,
+    open_calls: usize,
     /// Received since the last `WINDOW_UPDATE`.
     received_bytes: u32,
 }
@@ -46,9 +49,9 @@ impl Connection {
         let mut connection = Self {
             socket: BufReader::with_capacity(64 << 10, socket),
             output: b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n".to_vec(),
-            body: Vec::new(),
+            bodies: BTreeMap::new(),
             stream: 1,
-            has_ended: true,
+            open_calls: 0,
             received_bytes: 0,
         };
         let window = WINDOW_BYTES.to_be_bytes();
@@ -59,11 +62,27 @@ impl Connection {
 
     /// Calls a method of etcd that has one response, such as `KV/Put`.
     pub(super) fn call(&mut self, method: &str, request: &Request) -> anyhow::Result<Vec<u8>> {
-        self.send(method, request, END_STREAM)?;
-        while !self.has_ended {
-            self.read_frame()?;
+        let mut response = Vec::new();
+        self.call_all(method, std::slice::from_ref(request), |_, it| response = it)?;
+        Ok(response)
+    }
+
+    /// Makes several calls at the same time, and passes on each response with its position, also if another call fails.
+    pub(super) fn call_all(
+        &mut self,
+        method: &str,
+        requests: &[Request],
+        mut respond: impl FnMut(usize, Vec<u8>),
+    ) -> anyhow::Result<()> {
+        requests.iter().try_for_each(|request| self.send(method, request, END_STREAM))?;
+        let mut result = Ok(());
+        while self.open_calls > 0 && result.is_ok() {
+            result = self.read_frame();
         }
-        self.receive()
+        for (position, body) in std::mem::take(&mut self.bodies).values_mut().enumerate() {
+            result = result.and(take_message(body).map(|it| respond(position, it)).context(FAILED));
+        }
+        result
     }
 
     /// Begins a call whose responses the caller takes with [`Self::receive`].
@@ -73,20 +92,17 @@ impl Connection {
 
     pub(super) fn receive(&mut self) -> anyhow::Result<Vec<u8>> {
         loop {
-            if let Some(([_, length @ ..], rest)) = self.body.split_first_chunk::<5>()
-                && let Some(message) = rest.get(..u32::from_be_bytes(*length) as usize)
-            {
-                let message = message.to_vec();
-                self.body.drain(..5 + message.len());
+            if let Some(message) = self.bodies.get_mut(&self.stream).and_then(take_message) {
                 return Ok(message);
             }
-            ensure!(!self.has_ended, "the node has responded with an error");
+            ensure!(self.open_calls > 0, FAILED);
             self.read_frame()?;
         }
     }
 
     fn send(&mut self, method: &str, request: &Request, flags: u8) -> anyhow::Result<()> {
-        (self.stream, self.has_ended) = (self.stream + 2, false);
+        (self.stream, self.open_calls) = (self.stream + 2, self.open_calls + 1);
+        self.bodies.insert(self.stream, Vec::new());
         // RFC 7541: `:method: POST` and `:scheme: http`, then the values of `:path`, `:authority` and `content-type`.
         let mut headers = vec![0x83, 0x86];
         let path = format!("/etcdserverpb.{method}");
@@ -118,16 +134,18 @@ impl Connection {
         let length = u32::from_be_bytes([0, high, middle, low]);
         let mut payload = vec![0; length as usize];
         self.socket.read_exact(&mut payload)?;
+        let body = self.bodies.get_mut(&u32::from_be_bytes(stream));
+        if matches!(kind, DATA | HEADERS) && flags & END_STREAM != 0 {
+            self.open_calls = self.open_calls.saturating_sub(1);
+        }
         match kind {
             DATA => {
-                self.has_ended = flags & END_STREAM != 0;
-                self.body.append(&mut payload);
+                body.context("the node has responded to an unknown call")?.append(&mut payload);
                 self.received_bytes += length;
             }
-            HEADERS => self.has_ended = flags & END_STREAM != 0,
             SETTINGS if flags & ACK == 0 => self.queue(SETTINGS, ACK, 0, &[]),
             PING if flags & ACK == 0 => self.queue(PING, ACK, 0, &payload),
-            RST_STREAM if stream == self.stream.to_be_bytes() => {
+            RST_STREAM if body.is_some() => {
                 bail!("the node has reset the call")
             }
             GOAWAY => bail!("the node has closed the connection"),
@@ -140,6 +158,14 @@ impl Connection {
         }
         Ok(())
     }
+}
+
+/// Removes the first message from a body, if it is complete.
+fn take_message(body: &mut Vec<u8>) -> Option<Vec<u8>> {
+    let ([_, length @ ..], rest) = body.split_first_chunk::<5>()?;
+    let message = rest.get(..u32::from_be_bytes(*length) as usize)?.to_vec();
+    body.drain(..5 + message.len());
+    Some(message)
 }
 
 /// An encoded message. It must fit into one frame of 16 KiB.

@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::client::{Client, key_name, value_of};
+use super::client::{Client, value_of};
 use super::grpc::Connection;
 use super::ledger::{Ledger, Write};
 use super::record::Counts;
@@ -19,8 +19,10 @@ use crate::cluster::NODES;
 /// The first one watches all keys, and each other one a hundredth of them.
 pub(super) const WATCHERS: usize = 10;
 pub(super) const LISTING_KEYS: usize = 500;
-const WRITERS: usize = 96;
-const READERS: usize = 12;
+const WRITERS: usize = 36;
+/// So many puts are due at once and share a connection. With a thread for each put, the clients would overload the cores.
+const PUTS_AT_ONCE: usize = 8;
+const READERS: usize = 24;
 const PUTS_PER_GET: f64 = 10.0;
 const LEASE_HOLDERS: usize = 30;
 const LEASE_TIME: Duration = Duration::from_secs(5);
@@ -84,7 +86,7 @@ impl Load {
     pub(super) fn send(&self, rate: f64, compact_interval: Duration) {
         type Step = fn(&Load, &mut Route<'_>, usize, Instant) -> Option<()>;
         let kinds: [(Step, usize, f64); 3] = [
-            (Self::put, WRITERS, rate),
+            (Self::put, WRITERS, rate / PUTS_AT_ONCE as f64),
             (Self::get, READERS, rate / PUTS_PER_GET),
             (Self::list, NODES, 1.0),
         ];
@@ -120,15 +122,18 @@ impl Load {
 
     fn put(&self, route: &mut Route<'_>, number: usize, due: Instant) -> Option<()> {
         // The first puts create the keys.
-        let key = if number < self.keys { number } else { fastrand::usize(..self.keys) };
-        let write = route.retry(|client| {
-            let id = self.next_id.fetch_add(1, Relaxed);
-            Ok(Write { revision: client.put(&key_name(key), &value_of(id), 0)?, key, id })
+        let choose_key = |put| if put < self.keys { put } else { fastrand::usize(..self.keys) };
+        route.retry(|client| {
+            let writes: [Write; PUTS_AT_ONCE] = std::array::from_fn(|it| Write {
+                revision: 0,
+                key: choose_key(number * PUTS_AT_ONCE + it),
+                id: self.next_id.fetch_add(1, Relaxed),
+            });
+            client.put_all(&writes, |write| self.observations().ledger.acknowledge(write))
         })?;
         let (time, mut observations) = (due.elapsed(), self.observations());
-        observations.put_times.push(time);
-        observations.counts.puts += 1;
-        observations.ledger.acknowledge(write);
+        observations.put_times.extend([time; PUTS_AT_ONCE]);
+        observations.counts.puts += PUTS_AT_ONCE as u64;
         Some(())
     }
 

@@ -5,7 +5,7 @@
 //! have the size of the tables. The interval doubles each time, which limits the cost if there is nothing to free.
 //! Flushes may have to wait for a step, so it runs only while the writes are calm.
 
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 
 use super::LsmEngine;
 use super::reclaim::ABOVE;
@@ -19,6 +19,8 @@ pub(super) struct Descents {
     finished: AtomicU32,
     /// The size of the values that have changed since the last one.
     changed_bytes: AtomicU64,
+    /// Until a descent ends, it stays due even if the tables grow.
+    is_running: AtomicBool,
 }
 
 impl Descents {
@@ -30,15 +32,16 @@ impl Descents {
 impl LsmEngine {
     /// Merges some tables into the lowest level if that is due. Returns whether the store has changed.
     pub(super) fn descend(&self) -> Result<bool, EngineError> {
-        let Descents { finished, changed_bytes } = &self.descents;
+        let Descents { finished, changed_bytes, is_running } = &self.descents;
         let factor = 2_u64.saturating_pow(finished.load(Ordering::Relaxed));
         let due_bytes = self.views.current().table_bytes().saturating_mul(factor);
-        if changed_bytes.load(Ordering::Relaxed) <= due_bytes || !self.is_filled(ABOVE) {
+        let is_due =
+            is_running.load(Ordering::Relaxed) || changed_bytes.load(Ordering::Relaxed) > due_bytes;
+        if !is_due || !self.is_filled(ABOVE) {
             return Ok(false);
         }
-        // Until the descent ends, it stays due even if the tables grow.
-        changed_bytes.store(u64::MAX / 2, Ordering::Relaxed);
-        let upper_bytes: u64 = self.views.current().level_bytes.iter().rev().skip(1).sum();
+        is_running.store(true, Ordering::Relaxed);
+        let upper_bytes = self.views.current().upper_bytes();
         let merged =
             match self.must_split() && upper_bytes > SPLIT_TABLES_MAX * self.options.table_bytes {
                 true => Ok(false),
@@ -47,6 +50,7 @@ impl LsmEngine {
         if !matches!(merged, Ok(true)) || !self.is_filled(ABOVE) {
             finished.fetch_add(1, Ordering::Relaxed);
             changed_bytes.store(0, Ordering::Relaxed);
+            is_running.store(false, Ordering::Relaxed);
         }
         merged
     }

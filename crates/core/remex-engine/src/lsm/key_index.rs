@@ -41,9 +41,14 @@ pub(crate) struct Indexing {
 }
 
 impl Indexing {
+    /// Returns whether indexes contain such keys.
+    pub(super) fn contains(&self, key: &[u8]) -> bool {
+        self.bound.get().is_some_and(|bound| key < &bound[..])
+    }
+
     /// Returns the hash of a key, if indexes contain such keys.
     pub(super) fn hash(&self, key: &[u8]) -> Option<u64> {
-        (key < &self.bound.get()?[..]).then(|| xxh3_64_with_seed(key, self.seed))
+        self.contains(key).then(|| xxh3_64_with_seed(key, self.seed))
     }
 }
 
@@ -157,7 +162,7 @@ impl IndexedTable {
         if indexing.bound.get().is_none() || self.index.get().is_some() {
             return false;
         }
-        if indexing.hash(self.table.metadata.key_range.min()).is_none() {
+        if !indexing.contains(self.table.metadata.key_range.min()) {
             self.index.set(KeyIndex::new(&[], vec![0])).ok();
             return false;
         }

@@ -429,7 +429,6 @@ impl Engine for LsmEngine {
     }
 
     fn unmerged_bytes(&self) -> u64 {
-        self.views.current().level_bytes.iter().rev().skip(1).sum::<u64>()
-            + self.sweeper.planned_bytes()
+        self.views.current().upper_bytes() + self.sweeper.planned_bytes()
     }
 }

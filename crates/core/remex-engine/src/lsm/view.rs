@@ -68,6 +68,11 @@ impl View {
         self.level_bytes.iter().sum()
     }
 
+    /// Returns the size of all levels above the lowest one.
+    pub(super) fn upper_bytes(&self) -> u64 {
+        self.level_bytes.iter().rev().skip(1).sum()
+    }
+
     pub(super) fn tables(&self) -> impl Iterator<Item = &Arc<IndexedTable>> {
         self.runs.iter().flatten()
     }

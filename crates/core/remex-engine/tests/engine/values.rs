@@ -143,6 +143,51 @@ fn space_stays_limited_under_overwrites_also_after_values_in_tables() {
     }
 }
 
+/// Returns a store whose first file has five values for each of these: unneeded, replaced in round 3, in round 4, and current.
+fn aging(directory: &Path) -> (LsmEngine, Model) {
+    let (engine, mut model) = (open(directory), Model::default());
+    model.put(&engine, 0..20).unwrap();
+    (0..3).for_each(|first| model.put(&engine, (first..20).step_by(4)).unwrap());
+    // The order of the rounds must survive a merge of their tables.
+    engine.compact().unwrap();
+    model.keep(&engine, 2);
+    (engine, model)
+}
+
+#[test]
+fn copied_history_expires_without_a_second_copy() {
+    let directory = tempfile::tempdir().unwrap();
+    let (engine, mut model) = aging(directory.path());
+    engine.compact().unwrap();
+    drop(engine);
+    let engine = open(directory.path());
+    for rounds in [1, 0] {
+        let before = value_files(directory.path());
+        model.check(&engine);
+        model.keep(&engine, rounds);
+        engine.compact().unwrap();
+        let after = value_files(directory.path());
+        assert!(after.iter().all(|file| before.contains(file)), "a value was copied again");
+        assert_eq!(after.len(), before.len() - 1);
+    }
+    model.check(&engine);
+}
+
+#[test]
+fn crash_in_a_copy_from_or_to_several_files_loses_nothing() {
+    let directory = tempfile::tempdir().unwrap();
+    let (engine, mut model) = aging(directory.path());
+    for deleted in [[CURRENT, 3], [CURRENT, 7]] {
+        engine.ingest(&mut |sink| sink.delete(&deleted)).unwrap();
+        model.rows.remove(&deleted[..]);
+        engine.mark_unneeded(&[HISTORY]).unwrap();
+        let before = value_files(directory.path());
+        check_crashes(directory.path(), &mut model, |_| assert!(engine.reclaim().unwrap()));
+        let after = value_files(directory.path());
+        assert_eq!(after.iter().filter(|file| !before.contains(file)).count(), 3);
+    }
+}
+
 #[test]
 fn sweeps_beside_writes_lose_no_value() {
     let directory = tempfile::tempdir().unwrap();

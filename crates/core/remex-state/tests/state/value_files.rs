@@ -78,3 +78,30 @@ fn values_are_stored_once_from_their_cluster_version_on_until_they_are_erased() 
     engine.compact().unwrap();
     assert_eq!(copies(directory.path()), [0, 0, 0, 1]);
 }
+
+#[test]
+fn restored_store_rewinds_to_a_large_value_and_keeps_the_undone_one() {
+    let [source, target] = [(); 2].map(|()| tempfile::tempdir().unwrap());
+    let (engine, members) = (open(source.path()), Membership::initial([member(1)]));
+    let mut state = State::open(Arc::clone(&engine), Options::default(), Some(members)).unwrap();
+    raise(&mut state, ClusterVersion::VALUE_FILES);
+    for seed in 0..2 {
+        apply_at(&mut state, 1, [put("a", &value(seed))]);
+        state.flush().unwrap();
+    }
+    let (restored, mut file) = (open(target.path()), Vec::new());
+    snapshot::export(&*engine, ClusterId(1), &mut file).unwrap();
+    let members = Some(Membership::initial([member(2)]));
+    snapshot::import(&*restored, snapshot::Reader::new(&file[..]).unwrap(), members).unwrap();
+
+    let mut state = crate::history::open(&restored);
+    state.skip_revisions(Revision(100)).unwrap();
+    assert_eq!(state.rewind(Revision(2)).unwrap().keys, 1);
+    restored.compact().unwrap();
+    assert_eq!(copies(target.path()), [2, 1, 0, 0]);
+    let state = crate::history::open(&restored);
+    for (revision, seed) in [(2, 0), (3, 1), (100, 1), (101, 0)] {
+        let found = state.get(&"a".into(), Some(Revision(revision))).unwrap().record.unwrap();
+        assert_eq!(found.value.bytes, value(seed), "{revision}");
+    }
+}

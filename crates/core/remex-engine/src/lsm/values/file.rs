@@ -7,6 +7,7 @@
 //! ```
 
 use std::fs::{self, File};
+use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,7 +17,6 @@ use bytes::{Buf, BufMut};
 use lsm_tree::GlobalTableId;
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::format::Span;
 use crate::EngineError;
 use crate::error::{corrupt, read_error};
 use crate::lsm::key_index::Indexing;
@@ -40,6 +40,7 @@ pub(super) struct Extent {
 #[derive(Clone, Copy, Default)]
 pub(crate) struct Entry {
     pub(super) id: u64,
+    /// No frame has a lower address. Siblings have the same one.
     pub(super) first_address: u64,
     pub(super) frame_bytes: u64,
     pub(super) file_bytes: u64,
@@ -107,21 +108,21 @@ impl ValueFile {
 
     /// Returns the position of a frame, if the file contains it.
     pub(super) fn offset_of(&self, address: u64) -> Result<Option<u64>, EngineError> {
-        Ok(self.find(self.extents()?, address))
-    }
-
-    /// Keeps only the frames that the file contains.
-    pub(super) fn retain_stored(&self, spans: &mut Vec<Span>) -> Result<(), EngineError> {
         let extents = self.extents()?;
-        spans.retain(|span| self.find(extents, span.address).is_some());
-        Ok(())
-    }
-
-    fn find(&self, extents: &[Extent], address: u64) -> Option<u64> {
         let (before, after) = extents.split_at(extents.partition_point(|it| it.address <= address));
         let end = after.first().map_or(self.entry.frame_bytes, |next| next.offset);
         let offset = before.last().map(|it| it.offset.saturating_add(address - it.address));
-        offset.filter(|offset| *offset < end)
+        Ok(offset.filter(|offset| *offset < end))
+    }
+
+    /// Returns the addresses of each extent, in ascending order.
+    pub(super) fn addresses(&self) -> Result<impl Iterator<Item = Range<u64>>, EngineError> {
+        let extents = self.extents()?;
+        let ends = extents.iter().skip(1).map(|next| next.offset).chain([self.entry.frame_bytes]);
+        Ok(extents
+            .iter()
+            .zip(ends)
+            .map(|(it, end)| it.address..it.address.saturating_add(end.saturating_sub(it.offset))))
     }
 
     fn extents(&self) -> Result<&[Extent], EngineError> {

@@ -22,7 +22,7 @@ const REFERENCE_BYTES: usize = 24;
 const HEADER_BYTES: usize = 12;
 
 /// The addresses of one frame.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Span {
     pub(crate) address: u64,
     pub(crate) bytes: u32,

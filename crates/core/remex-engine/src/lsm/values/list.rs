@@ -91,16 +91,15 @@ impl FileList {
         self.files.iter().map(|file| file.entry.file_bytes).sum()
     }
 
-    /// Returns the position of the only file that may contain an address.
-    pub(super) fn position(&self, address: u64) -> Option<usize> {
-        self.files.partition_point(|file| file.entry.first_address <= address).checked_sub(1)
-    }
-
     /// Returns the file and the offset of a frame, unless a sweep has removed it.
     pub(crate) fn locate(&self, address: u64) -> Result<Option<(&ValueFile, u64)>, EngineError> {
-        let file = self.position(address).and_then(|position| self.files.get(position));
-        let Some(file) = file else { return Ok(None) };
-        Ok(file.offset_of(address)?.map(|offset| (&**file, offset)))
+        let end = self.files.partition_point(|file| file.entry.first_address <= address);
+        for file in siblings(self.files.split_at(end).0).next_back().unwrap_or_default() {
+            if let Some(offset) = file.offset_of(address)? {
+                return Ok(Some((file, offset)));
+            }
+        }
+        Ok(None)
     }
 
     /// Keeps the files on disk, because this list may become the valid one.
@@ -113,4 +112,11 @@ impl FileList {
         let listed: BTreeSet<_> = valid.files.iter().map(|file| file.entry.id).collect();
         self.files.iter().for_each(|file| file.set_listed(listed.contains(&file.entry.id)));
     }
+}
+
+/// Groups the files of a list by their first address.
+pub(super) fn siblings(
+    files: &[Arc<ValueFile>],
+) -> impl DoubleEndedIterator<Item = &[Arc<ValueFile>]> {
+    files.chunk_by(|a, b| a.entry.first_address == b.entry.first_address)
 }

@@ -2,18 +2,20 @@
 //!
 //! Each value gets an *address*: its position in the sequence of all bytes that the store has ever appended to value
 //! files. A file holds some ranges of this sequence, and never changes. To free space, `sweep` copies the needed values of
-//! adjacent files to a new one. They keep their addresses, so no row changes, and several rows can share a value.
+//! adjacent files. They keep their addresses, so no row changes, and several rows can share a value. A `copy` may consist
+//! of several files, which are *siblings*: the list has the same first address for all of them.
 //!
 //! Invariants:
 //!
 //! - The [`FileList`] is the value of the last row of each sorted run, so rows and files change in one atomic step.
 //! - A file is durable before a list names it. It is deleted when no view lists it, or at the next start.
-//! - An address is never used twice, and the addresses of two listed files do not overlap.
+//! - An address is never used twice, and is in at most one listed file. Only the addresses of siblings interleave.
 //! - A value is removed only if each row with its address is replaced or accepted by the drop filter. So reads may skip a
 //!   row whose value was removed, as if compaction had already dropped it.
 
 #![warn(clippy::indexing_slicing)]
 
+mod copy;
 mod file;
 mod format;
 mod list;

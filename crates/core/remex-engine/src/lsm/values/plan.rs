@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 
+use lsm_tree::SeqNo;
+
 use super::format::Span;
 
 /// A file is small below this fraction of the usual size (1/8). So many small files in a row become one.
@@ -11,7 +13,7 @@ const SMALL_FILES_MAX: usize = 8;
 /// How much of a file must be unneeded, so that the rest is copied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Thoroughness {
-    /// Copies less than two bytes for each freed one.
+    /// Keeps the files below 1.5 times the size of the needed values.
     Regular,
     /// For a disk that is almost full.
     Tight,
@@ -22,26 +24,33 @@ pub(crate) enum Thoroughness {
 impl Thoroughness {
     fn unneeded_percent_max(self) -> u64 {
         match self {
-            Self::Regular => 37,
+            Self::Regular => 30,
             Self::Tight => 4,
             Self::Complete => 0,
         }
     }
 }
 
-/// Adjacent files, which a single file with their needed frames can replace.
+/// A frame to which a needed row refers.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Needed {
+    pub(super) span: Span,
+    /// Frames with a lower number probably become unneeded earlier. A wrong guess costs only another copy.
+    pub(super) expiry: SeqNo,
+}
+
+/// Adjacent files, which a copy of their needed frames can replace.
 #[derive(Debug, Default)]
 pub(super) struct Group {
     pub(super) ids: Vec<u64>,
-    /// Ordered by their addresses.
-    pub(super) needed: Vec<Span>,
+    pub(super) needed: Vec<Needed>,
     pub(super) needed_bytes: u64,
     pub(super) unneeded_bytes: u64,
 }
 
 impl Group {
-    pub(super) fn of_file(id: u64, frame_bytes: u64, needed: Vec<Span>) -> Self {
-        let needed_bytes = needed.iter().map(|span| u64::from(span.bytes)).sum();
+    pub(super) fn of_file(id: u64, frame_bytes: u64, needed: Vec<Needed>) -> Self {
+        let needed_bytes = needed.iter().map(|frame| u64::from(frame.span.bytes)).sum();
         let unneeded_bytes = frame_bytes.saturating_sub(needed_bytes);
         Self { ids: vec![id], needed, needed_bytes, unneeded_bytes }
     }
@@ -60,9 +69,10 @@ impl Group {
 }
 
 /// Returns the groups to replace, with those first that free the most for each copied byte. `files` has a group for each
-/// file, in order. Files without a needed frame must be removed first, because a later group may enclose their addresses.
+/// file, in order, with siblings in one list. Files without a needed frame must be removed first, because a later group may
+/// enclose their addresses. For the same reason, siblings are only copied together.
 pub(super) fn choose(
-    files: Vec<Group>,
+    files: Vec<Vec<Group>>,
     thoroughness: Thoroughness,
     file_bytes: u64,
 ) -> VecDeque<Group> {
@@ -70,7 +80,11 @@ pub(super) fn choose(
         file.unneeded_bytes * 100 > file.bytes() * thoroughness.unneeded_percent_max()
     };
     let may_move = |file: &Group| is_sparse(file) || file.bytes() < file_bytes / SMALL_FILE_PART;
-    let (empty, used): (Vec<_>, Vec<_>) = files.into_iter().partition(|it| it.needed.is_empty());
+    let (mut empty, mut used) = (Vec::new(), Vec::new());
+    for mut siblings in files {
+        empty.extend(siblings.extract_if(.., |file| file.needed.is_empty()));
+        used.extend(siblings.into_iter().reduce(Group::join));
+    }
     let (mut used, mut groups) = (used.into_iter().peekable(), Vec::new());
     while let Some(mut group) = used.find(may_move) {
         let mut has_sparse_file = is_sparse(&group);
@@ -93,16 +107,25 @@ mod tests {
     use super::*;
 
     /// Each file is its size and the size of its needed frames.
-    fn chosen(files: &[(u64, u32)], thoroughness: Thoroughness) -> Vec<Vec<u64>> {
-        let file = |(id, &(size, bytes))| {
-            Group::of_file(
-                id,
-                size,
-                Vec::from_iter((bytes > 0).then_some(Span { address: id, bytes })),
-            )
+    fn chosen_of_siblings(files: &[&[(u64, u32)]], thoroughness: Thoroughness) -> Vec<Vec<u64>> {
+        let mut ids = 0..;
+        let mut file = |&(size, bytes)| {
+            let frame = Needed { span: Span { address: 0, bytes }, expiry: 0 };
+            Group::of_file(ids.next().unwrap(), size, Vec::from_iter((bytes > 0).then_some(frame)))
         };
-        let groups = choose((0..).zip(files).map(file).collect(), thoroughness, 100);
-        groups.into_iter().map(|group| group.ids).collect()
+        let files = files.iter().map(|siblings| siblings.iter().map(&mut file).collect()).collect();
+        choose(files, thoroughness, 100).into_iter().map(|group| group.ids).collect()
+    }
+
+    fn chosen(files: &[(u64, u32)], thoroughness: Thoroughness) -> Vec<Vec<u64>> {
+        chosen_of_siblings(&Vec::from_iter(files.chunks(1)), thoroughness)
+    }
+
+    #[test]
+    fn siblings_are_deleted_alone_and_copied_together() {
+        let siblings = [(20, 0), (20, 5), (60, 60)];
+        assert_eq!(chosen_of_siblings(&[&siblings], Thoroughness::Regular), [[0]]);
+        assert_eq!(chosen_of_siblings(&[&siblings], Thoroughness::Tight), [&[0][..], &[1, 2]]);
     }
 
     #[test]

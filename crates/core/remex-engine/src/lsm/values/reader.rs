@@ -107,7 +107,7 @@ impl Reader<'_> {
     fn locate(&self, key: &[u8], span: Span) -> Result<Option<(&ValueFile, u64)>, EngineError> {
         match self.files.locate(span.address)? {
             // The drop filter keeps the indexed keys. Without this error, such a key would silently be lost.
-            None if self.indexing.hash(key).is_some() => Err(missing(span)),
+            None if self.indexing.contains(key) => Err(missing(span)),
             place => Ok(place),
         }
     }

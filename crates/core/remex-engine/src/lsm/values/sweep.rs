@@ -8,12 +8,13 @@ use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use super::file::{Folder, ValueFile};
-use super::format::{Reference, Span};
-use super::list::FileList;
-use super::plan::{Group, Thoroughness, choose};
-use super::reader::Window;
-use super::writer::FileWriter;
+use lsm_tree::SeqNo;
+
+use super::copy::copy;
+use super::file::ValueFile;
+use super::format::Reference;
+use super::list::siblings;
+use super::plan::{Group, Needed, Thoroughness, choose};
 use crate::EngineError;
 use crate::lsm::LsmEngine;
 use crate::lsm::cursor::Versions;
@@ -84,10 +85,10 @@ impl LsmEngine {
         changed_bytes.store(0, Ordering::Relaxed);
         let view = self.views.current();
         let needed = self.find_needed(&view)?;
-        let files: Vec<_> = std::iter::zip(&view.values.files, needed)
-            .map(|(file, needed)| Group::of_file(file.entry.id, file.entry.frame_bytes, needed))
-            .collect();
-        let all_bytes = unneeded_bytes(&files);
+        let files = std::iter::zip(siblings(&view.values.files), needed)
+            .map(|(files, needed)| assign(files, needed))
+            .collect::<Result<Vec<_>, _>>()?;
+        let all_bytes = unneeded_bytes(files.iter().flatten());
         let groups = choose(files, thoroughness, self.options.table_bytes);
         planned_bytes.store(unneeded_bytes(&groups), Ordering::Relaxed);
         left_bytes.store(all_bytes - unneeded_bytes(&groups), Ordering::Relaxed);
@@ -118,7 +119,7 @@ impl LsmEngine {
             copied_bytes <= copied_bytes_max
         });
         let count = fitting.count().max(1);
-        let replaced = self.replace_files(&Vec::from_iter(plan.drain(..count)));
+        let replaced = self.replace_files(plan.drain(..count).collect());
         if replaced.is_err() {
             // On a full disk, the next plan may find files that need no copy.
             plan.clear();
@@ -128,10 +129,12 @@ impl LsmEngine {
         replaced.map(|()| true)
     }
 
-    fn replace_files(&self, groups: &[Group]) -> Result<(), EngineError> {
+    fn replace_files(&self, mut groups: Vec<Group>) -> Result<(), EngineError> {
         let mut copies = Vec::new();
-        for group in groups {
-            copies.extend(copy(&self.folder, &self.views.current().values, &group.needed)?);
+        for Group { needed, .. } in &mut groups {
+            needed.sort_by_key(|frame| frame.span.address);
+            let view = self.views.current();
+            copies.extend(copy(&self.folder, &view.values, needed, self.options.table_bytes)?);
         }
         let ids = groups.iter().flat_map(|group| &group.ids).copied().collect();
         self.make_room_for_run()?;
@@ -142,10 +145,12 @@ impl LsmEngine {
         .map(drop)
     }
 
-    /// Returns for each value file the frames to which needed rows refer.
-    fn find_needed(&self, view: &View) -> Result<Vec<Vec<Span>>, EngineError> {
+    /// Returns for each set of siblings the frames to which needed rows refer.
+    fn find_needed(&self, view: &View) -> Result<Vec<Vec<Needed>>, EngineError> {
         let (list, filter) = (&view.values, self.hooks.drop_filter());
-        let mut needed = vec![Vec::new(); list.files.len()];
+        let firsts = siblings(&list.files).filter_map(|files| files.first());
+        let starts: Vec<u64> = firsts.map(|file| file.entry.first_address).collect();
+        let mut needed = vec![Vec::<Needed>::new(); starts.len()];
         if needed.is_empty() {
             return Ok(needed);
         }
@@ -159,20 +164,18 @@ impl LsmEngine {
                 let row = version.value.clone().and_then(|place| version.data.get(place));
                 if let Some(Reference { span, .. }) = row.and_then(Reference::decode)
                     && !filter.as_ref().is_some_and(|drops| drops(&key, &[]))
-                    && let Some(spans) =
-                        list.position(span.address).and_then(|it| needed.get_mut(it))
-                    && spans.last() != Some(&span)
+                    && let Some(position) =
+                        starts.partition_point(|it| *it <= span.address).checked_sub(1)
+                    && let Some(frames) = needed.get_mut(position)
+                    && frames.last().is_none_or(|last| last.span != span)
                 {
-                    spans.push(span);
+                    // The drop filter keeps the indexed keys.
+                    let expiry =
+                        if view.indexing.contains(&key) { SeqNo::MAX } else { version.seqno };
+                    frames.push(Needed { span, expiry });
                 }
             }
             versions.advance(view).map_err(locate)?;
-        }
-        for (file, spans) in list.files.iter().zip(&mut needed) {
-            spans.sort_unstable();
-            spans.dedup();
-            // Before the drop filter is set, rows seem needed whose values an earlier sweep has removed.
-            file.retain_stored(spans)?;
         }
         Ok(needed)
     }
@@ -182,17 +185,18 @@ fn unneeded_bytes<'a>(groups: impl IntoIterator<Item = &'a Group>) -> u64 {
     groups.into_iter().map(|group| group.unneeded_bytes).sum()
 }
 
-/// Writes a file with these frames, if there are any.
-fn copy(
-    folder: &Folder,
-    list: &FileList,
-    spans: &[Span],
-) -> Result<Option<Arc<ValueFile>>, EngineError> {
-    let Some(first) = spans.first() else { return Ok(None) };
-    let (mut writer, mut window) = (FileWriter::create(folder, first.address)?, Window::default());
-    for &span in spans {
-        let (file, offset) = list.locate(span.address)?.expect("only this plan removes frames");
-        writer.push(span.address, window.frame(file, offset, span)?)?;
-    }
-    Ok(Some(writer.finish()?))
+/// Returns a group for each of some siblings, with the frames that it contains. Before the drop filter is set, frames seem
+/// needed that an earlier sweep has removed. No file contains these.
+fn assign(files: &[Arc<ValueFile>], mut frames: Vec<Needed>) -> Result<Vec<Group>, EngineError> {
+    frames.sort_unstable_by_key(|frame| frame.span.address);
+    frames.dedup_by_key(|frame| frame.span.address);
+    let group = |file: &Arc<ValueFile>| {
+        let mut ranges = file.addresses()?.peekable();
+        let stored = frames.iter().copied().filter(|Needed { span, .. }| {
+            while ranges.next_if(|range| range.end <= span.address).is_some() {}
+            ranges.peek().is_some_and(|range| range.start <= span.address)
+        });
+        Ok(Group::of_file(file.entry.id, file.entry.frame_bytes, stored.collect()))
+    };
+    files.iter().map(group).collect()
 }

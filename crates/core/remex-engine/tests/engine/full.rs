@@ -298,6 +298,28 @@ fn failed_run_or_sweep_of_large_values_can_be_retried() {
 
 #[test]
 #[ignore = "needs root to mount a file system"]
+fn failed_copy_to_several_files_leaves_none_of_them() {
+    let disk = TinyDisk::mount(2 << 20);
+    let (engine, model) = values::aging(disk.path());
+    let before = files(&disk.path().join("values"));
+    for left in (0..).step_by(4096) {
+        engine.mark_unneeded(&[0]).unwrap();
+        disk.fill(left);
+        let result = engine.maintain();
+        disk.free();
+        model.check(&engine);
+        let Err(error) = result else {
+            assert!(left > 45_000, "{left} bytes were enough");
+            break;
+        };
+        assert!(error.is_full(), "with {left} bytes left: {error}");
+        assert_eq!(files(&disk.path().join("values")), before, "with {left} bytes left");
+    }
+    assert_eq!(files(&disk.path().join("values")).len(), before.len() + 2);
+}
+
+#[test]
+#[ignore = "needs root to mount a file system"]
 fn large_values_are_reclaimed_with_space_for_two_files() {
     let disk = TinyDisk::mount(2 << 20);
     let (engine, mut model) = sparse(disk.path());

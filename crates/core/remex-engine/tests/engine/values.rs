@@ -144,7 +144,7 @@ fn space_stays_limited_under_overwrites_also_after_values_in_tables() {
 }
 
 /// Returns a store whose first file has five values for each of these: unneeded, replaced in round 3, in round 4, and current.
-fn aging(directory: &Path) -> (LsmEngine, Model) {
+pub(crate) fn aging(directory: &Path) -> (LsmEngine, Model) {
     let (engine, mut model) = (open(directory), Model::default());
     model.put(&engine, 0..20).unwrap();
     (0..3).for_each(|first| model.put(&engine, (first..20).step_by(4)).unwrap());

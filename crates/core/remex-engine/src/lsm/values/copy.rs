@@ -31,14 +31,20 @@ pub(super) fn copy(
     for expiry in first_expiries(frames, file_bytes / SIBLING_PART) {
         writers.insert(expiry, FileWriter::create(folder, first.span.address)?);
     }
-    let mut window = Window::default();
+    let (mut windows, mut source) = (BTreeMap::<u64, Window>::new(), 0);
     for &Needed { span, expiry } in frames {
         let (file, offset) = list.locate(span.address)?.expect("only this plan removes frames");
         let (_, writer) =
             writers.range_mut(..=expiry).next_back().expect("the earliest expiry starts a file");
+        // Only siblings are read at the same time.
+        if std::mem::replace(&mut source, file.entry.first_address) != source {
+            windows.clear();
+        }
+        let window = windows.entry(file.entry.id).or_default();
         writer.push(span.address, window.frame(file, offset, span)?)?;
     }
-    Ok(writers.into_values().map(FileWriter::finish).collect::<Result<_, _>>()?)
+    // Reads try siblings in this order, so the current values come first.
+    Ok(writers.into_values().rev().map(FileWriter::finish).collect::<Result<_, _>>()?)
 }
 
 /// Divides frames into files, and returns the earliest expiry in each. Only the last file may be smaller than `bytes_min`.

@@ -1,7 +1,7 @@
 //! The list of all value files. Its encoding is empty until the store gets its first large value.
 //!
 //! ```text
-//! u8 version = 1, u64 next address, u8 highest first byte of a key with a reference,
+//! u8 version = 2, u64 next address, u8 highest first byte of a key with a reference,
 //! for each file: u64 id, u64 first address, u64 length of its frames, u64 its length, u128 its XXH3-128
 //! ```
 
@@ -15,7 +15,8 @@ use super::file::{Entry, Folder, ValueFile};
 use crate::EngineError;
 use crate::error::corrupt;
 
-const VERSION: u8 = 1;
+/// Version 1 has the same encoding, but its readers know no siblings.
+const VERSION: u8 = 2;
 
 #[derive(Clone, Default)]
 pub(crate) struct FileList {
@@ -49,7 +50,7 @@ impl FileList {
     }
 
     fn decode(folder: &Folder, row: &[u8]) -> Option<Self> {
-        let mut row = row.strip_prefix(&[VERSION])?;
+        let (1..=VERSION, mut row) = row.split_first()? else { return None };
         let (next_address, first_byte_max) = (row.try_get_u64_le().ok()?, row.try_get_u8().ok()?);
         let mut files = Vec::new();
         while !row.is_empty() {

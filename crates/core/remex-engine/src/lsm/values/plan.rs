@@ -10,10 +10,10 @@ use super::format::Span;
 const SMALL_FILE_PART: u64 = 8;
 const SMALL_FILES_MAX: usize = 8;
 
-/// How much of a file must be unneeded, so that the rest is copied.
+/// How much of a file and its siblings must be unneeded, so that the rest is copied.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Thoroughness {
-    /// Keeps the files below 1.5 times the size of the needed values.
+    /// Leaves the files below 1.5 times the size of the needed values.
     Regular,
     /// For a disk that is almost full.
     Tight,

@@ -28,20 +28,6 @@ pub(super) struct Versions {
 
 impl Versions {
     pub(super) fn new(view: &View, bounds: Bounds, direction: Direction) -> lsm_tree::Result<Self> {
-        Self::open(view, bounds, direction, true)
-    }
-
-    /// Returns the versions of all keys, without displacing other blocks from the cache. None of them is unread.
-    pub(super) fn uncached(view: &View) -> lsm_tree::Result<Self> {
-        Self::open(view, (Bound::Unbounded, Bound::Unbounded), Direction::Forward, false)
-    }
-
-    fn open(
-        view: &View,
-        bounds: Bounds,
-        direction: Direction,
-        uses_cache: bool,
-    ) -> lsm_tree::Result<Self> {
         let (start, end) = as_slices(&bounds);
         let mut cursors = Vec::with_capacity(view.runs.len());
         for (run, tables) in view.runs.iter().enumerate() {
@@ -50,8 +36,7 @@ impl Versions {
             };
             let tables = tables.partition_point(|it| !overlaps(it, (start, Bound::Unbounded)))
                 ..tables.partition_point(|it| overlaps(it, (Bound::Unbounded, end)));
-            let mut cursor =
-                Cursor { run, tables, uses_cache, source: None, version: Version::default() };
+            let mut cursor = Cursor { run, tables, source: None, version: Version::default() };
             if cursor.advance(view, &bounds, direction)? {
                 cursors.push(cursor);
             }
@@ -104,7 +89,6 @@ struct Cursor {
     run: usize,
     /// The tables of the run that are not opened yet.
     tables: Range<usize>,
-    uses_cache: bool,
     source: Option<Source>,
     version: Version,
 }
@@ -112,7 +96,6 @@ struct Cursor {
 /// The remaining rows of a table.
 enum Source {
     Library(Box<dyn DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + Send>),
-    Uncached(Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>> + Send>),
     Blocks(usize, BlockRows),
 }
 
@@ -142,9 +125,6 @@ impl Cursor {
                 Some(Source::Library(rows)) => {
                     next(rows, direction).transpose()?.map(|row| version.set(row)).is_some()
                 }
-                Some(Source::Uncached(rows)) => {
-                    rows.next().transpose()?.map(|row| version.set(row)).is_some()
-                }
                 None => false,
             };
             if has_version {
@@ -157,7 +137,6 @@ impl Cursor {
                 Direction::Backward => None,
             };
             self.source = Some(match blocks {
-                _ if !self.uses_cache => Source::Uncached(Box::new(table.table.scan()?)),
                 Some(blocks) => Source::Blocks(position, BlockRows::new(blocks)),
                 None => Source::Library(Box::new(table.table.range(bounds.clone()))),
             });

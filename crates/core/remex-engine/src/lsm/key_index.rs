@@ -171,17 +171,25 @@ impl IndexedTable {
         true
     }
 
-    fn read_index(&self, indexing: &Indexing) -> lsm_tree::Result<Option<KeyIndex>> {
+    /// Reads all blocks in order, without displacing others from the cache.
+    pub(super) fn read_blocks(
+        &self,
+    ) -> lsm_tree::Result<impl Iterator<Item = lsm_tree::Result<DataBlock>>> {
         let metadata = &self.table.metadata;
         let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
+        let read =
+            move |_| data_block(Block::from_reader(&mut file, metadata.data_block_compression)?);
+        Ok((0..metadata.data_block_count).map(read))
+    }
+
+    fn read_index(&self, indexing: &Indexing) -> lsm_tree::Result<Option<KeyIndex>> {
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
         let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
         let (mut large_keys, mut row_ends, mut rows) = (Vec::new(), vec![0], Vec::new());
-        'blocks: for (number, _) in (1..=u32::MAX).zip(0..metadata.data_block_count) {
-            let block = Block::from_reader(&mut file, metadata.data_block_compression)?;
-            end += Header::serialized_len() as u64 + u64::from(block.header.data_length);
+        'blocks: for (number, block) in (1..=u32::MAX).zip(self.read_blocks()?) {
+            let block = block?;
+            end += Header::serialized_len() as u64 + u64::from(block.inner.header.data_length);
             offsets.push(end);
-            let block = data_block(block)?;
             let is_single = block.len() == 1;
             for (position, row) in block.iter().enumerate() {
                 write_key(&row, block.as_slice(), &mut key);

@@ -3,7 +3,7 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use lsm_tree::{InternalValue, SeqNo, Slice};
+use lsm_tree::{InternalValue, Slice};
 
 /// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
 pub(super) fn to_bytes(block: &Slice, value: Range<usize>) -> Bytes {
@@ -23,15 +23,13 @@ pub(super) struct Version {
     pub(super) data: Slice,
     /// Whether only the key is known.
     pub(super) is_unread: bool,
-    /// The number of the sorted run that has written the row. Only [`Self::set`] knows it.
-    pub(super) seqno: SeqNo,
 }
 
 impl Version {
     pub(super) fn set(&mut self, row: InternalValue) {
         row.key.user_key[..].clone_into(&mut self.key);
         self.value = (!row.is_tombstone()).then(|| 0..row.value.len());
-        (self.data, self.is_unread, self.seqno) = (row.value, false, row.key.seqno);
+        (self.data, self.is_unread) = (row.value, false);
     }
 
     pub(super) fn set_unread(&mut self, key: &[u8]) {

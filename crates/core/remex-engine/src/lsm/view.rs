@@ -154,6 +154,21 @@ impl View {
         Ok(Stored::Deleted)
     }
 
+    /// Returns whether a newer run has a row or a tombstone for a key of this table.
+    pub(super) fn is_replaced(
+        &self,
+        key: &[u8],
+        table: &Arc<IndexedTable>,
+    ) -> lsm_tree::Result<bool> {
+        let hash = self.indexing.hash(key);
+        for newer in self.candidates(key, hash).take_while(|it| !Arc::ptr_eq(it, table)) {
+            if newer.get(key, hash, &self.indexing)?.is_some() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
     pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockHandle)> {
         let hash = self.indexing.hash(key)?;

@@ -19,6 +19,7 @@ mod copy;
 mod file;
 mod format;
 mod list;
+mod needed;
 mod plan;
 mod reader;
 mod sweep;

@@ -6,18 +6,12 @@
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
-
-use lsm_tree::SeqNo;
+use std::sync::{Mutex, PoisonError};
 
 use super::copy::copy;
-use super::file::ValueFile;
-use super::format::Reference;
-use super::list::siblings;
-use super::plan::{Group, Needed, Thoroughness, choose};
+use super::plan::{Group, Thoroughness, choose};
 use crate::EngineError;
 use crate::lsm::LsmEngine;
-use crate::lsm::cursor::Versions;
 use crate::lsm::merging::{BUSY_FACTOR, Pace};
 use crate::lsm::view::View;
 
@@ -83,11 +77,7 @@ impl LsmEngine {
         let Sweeper { plan, planned_bytes, left_bytes, runs, changed_bytes } = &self.sweeper;
         runs.store(0, Ordering::Relaxed);
         changed_bytes.store(0, Ordering::Relaxed);
-        let view = self.views.current();
-        let needed = self.find_needed(&view)?;
-        let files = std::iter::zip(siblings(&view.values.files), needed)
-            .map(|(files, needed)| assign(files, needed))
-            .collect::<Result<Vec<_>, _>>()?;
+        let files = self.find_needed(&self.views.current())?;
         let all_bytes = unneeded_bytes(files.iter().flatten());
         let groups = choose(files, thoroughness, self.options.table_bytes);
         planned_bytes.store(unneeded_bytes(&groups), Ordering::Relaxed);
@@ -144,59 +134,8 @@ impl LsmEngine {
         })
         .map(drop)
     }
-
-    /// Returns for each set of siblings the frames to which needed rows refer.
-    fn find_needed(&self, view: &View) -> Result<Vec<Vec<Needed>>, EngineError> {
-        let (list, filter) = (&view.values, self.hooks.drop_filter());
-        let firsts = siblings(&list.files).filter_map(|files| files.first());
-        let starts: Vec<u64> = firsts.map(|file| file.entry.first_address).collect();
-        let mut needed = vec![Vec::<Needed>::new(); starts.len()];
-        if needed.is_empty() {
-            return Ok(needed);
-        }
-        let locate = |error| self.locate_damage(error);
-        let (mut versions, mut key) = (Versions::uncached(view).map_err(locate)?, Vec::new());
-        while let Some(version) =
-            versions.first().filter(|it| it.key.first() <= Some(&list.first_byte_max))
-        {
-            if version.key != key {
-                key.clone_from(&version.key);
-                let row = version.value.clone().and_then(|place| version.data.get(place));
-                if let Some(Reference { span, .. }) = row.and_then(Reference::decode)
-                    && !filter.as_ref().is_some_and(|drops| drops(&key, &[]))
-                    && let Some(position) =
-                        starts.partition_point(|it| *it <= span.address).checked_sub(1)
-                    && let Some(frames) = needed.get_mut(position)
-                    && frames.last().is_none_or(|last| last.span != span)
-                {
-                    // The drop filter keeps the indexed keys.
-                    let expiry =
-                        if view.indexing.contains(&key) { SeqNo::MAX } else { version.seqno };
-                    frames.push(Needed { span, expiry });
-                }
-            }
-            versions.advance(view).map_err(locate)?;
-        }
-        Ok(needed)
-    }
 }
 
 fn unneeded_bytes<'a>(groups: impl IntoIterator<Item = &'a Group>) -> u64 {
     groups.into_iter().map(|group| group.unneeded_bytes).sum()
-}
-
-/// Returns a group for each of some siblings, with the frames that it contains. Before the drop filter is set, frames seem
-/// needed that an earlier sweep has removed. No file contains these.
-fn assign(files: &[Arc<ValueFile>], mut frames: Vec<Needed>) -> Result<Vec<Group>, EngineError> {
-    frames.sort_unstable_by_key(|frame| frame.span.address);
-    frames.dedup_by_key(|frame| frame.span.address);
-    let group = |file: &Arc<ValueFile>| {
-        let mut ranges = file.addresses()?.peekable();
-        let stored = frames.iter().copied().filter(|Needed { span, .. }| {
-            while ranges.next_if(|range| range.end <= span.address).is_some() {}
-            ranges.peek().is_some_and(|range| range.start <= span.address)
-        });
-        Ok(Group::of_file(file.entry.id, file.entry.frame_bytes, stored.collect()))
-    };
-    files.iter().map(group).collect()
 }

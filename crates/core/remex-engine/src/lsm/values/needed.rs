@@ -1,0 +1,90 @@
+//! Finds the frames to which needed rows refer.
+//!
+//! It reads each table by itself, because merging dozens of runs would cost more than all the rest of a sweep. The indexes
+//! show whether an indexed key was replaced. Any other row keeps its frame until the drop filter accepts it or compaction
+//! removes it.
+
+use std::sync::Arc;
+
+use lsm_tree::SeqNo;
+
+use super::file::ValueFile;
+use super::format::Reference;
+use super::list::siblings;
+use super::plan::{Group, Needed};
+use crate::lsm::LsmEngine;
+use crate::lsm::key_index::{IndexedTable, write_key};
+use crate::lsm::view::View;
+use crate::{DropFilter, EngineError};
+
+impl LsmEngine {
+    /// Returns a group for each value file, with siblings in one list.
+    pub(super) fn find_needed(&self, view: &View) -> Result<Vec<Vec<Group>>, EngineError> {
+        let (files, filter) = (&view.values.files, self.hooks.drop_filter());
+        if files.is_empty() {
+            return Ok(Vec::new());
+        }
+        let firsts = siblings(files).filter_map(|files| files.first());
+        let starts: Vec<u64> = firsts.map(|file| file.entry.first_address).collect();
+        let mut needed = vec![Vec::<Needed>::new(); starts.len()];
+        let mut add = |frame: Needed| {
+            let position = starts.partition_point(|it| *it <= frame.span.address).checked_sub(1);
+            if let Some(frames) = position.and_then(|position| needed.get_mut(position))
+                && frames.last().is_none_or(|last| last.span != frame.span)
+            {
+                frames.push(frame);
+            }
+        };
+        for table in view.tables() {
+            read_table(view, table, filter.as_deref(), &mut add)
+                .map_err(|error| self.locate_damage(error))?;
+        }
+        siblings(files).zip(needed).map(|(files, frames)| assign(files, frames)).collect()
+    }
+}
+
+/// Calls `add` for each needed row of a table that has a reference.
+fn read_table(
+    view: &View,
+    table: &Arc<IndexedTable>,
+    filter: Option<&DropFilter>,
+    add: &mut impl FnMut(Needed),
+) -> lsm_tree::Result<()> {
+    let mut key = Vec::new();
+    for block in table.read_blocks()? {
+        let block = block?;
+        for row in block.iter() {
+            write_key(&row, block.as_slice(), &mut key);
+            if key.first() > Some(&view.values.first_byte_max) {
+                return Ok(());
+            }
+            let value = row.value.and_then(|value| block.as_slice().get(value.0..value.1));
+            let Some(Reference { span, .. }) = value.and_then(Reference::decode) else { continue };
+            if filter.is_some_and(|drops| drops(&key, &[])) {
+                continue;
+            }
+            if !view.indexing.contains(&key) {
+                add(Needed { span, expiry: table.table.global_seqno().saturating_add(row.seqno) });
+            } else if !view.is_replaced(&key, table)? {
+                add(Needed { span, expiry: SeqNo::MAX });
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Returns a group for each of some siblings, with the frames that it contains. Before the drop filter is set, frames seem
+/// needed that an earlier sweep has removed. No file contains these.
+fn assign(files: &[Arc<ValueFile>], mut frames: Vec<Needed>) -> Result<Vec<Group>, EngineError> {
+    frames.sort_unstable_by_key(|frame| frame.span.address);
+    frames.dedup_by_key(|frame| frame.span.address);
+    let group = |file: &Arc<ValueFile>| {
+        let mut ranges = file.addresses()?.peekable();
+        let stored = frames.iter().copied().filter(|Needed { span, .. }| {
+            while ranges.next_if(|range| range.end <= span.address).is_some() {}
+            ranges.peek().is_some_and(|range| range.start <= span.address)
+        });
+        Ok(Group::of_file(file.entry.id, file.entry.frame_bytes, stored.collect()))
+    };
+    files.iter().map(group).collect()
+}

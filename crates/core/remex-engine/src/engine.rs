@@ -100,7 +100,8 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
 
     /// Tells the engine that [`Engine::get`] is mostly called for keys below `bound`. The engine may use
     /// some bytes of memory for each such key to find and scan it faster. Only the first call counts.
-    /// The [`DropFilter`] must keep such a key if it has a large value.
+    /// The [`DropFilter`] must keep such a key if it has a large value. The large value of any other key can keep its space
+    /// until a compaction, although it was replaced or deleted.
     fn expect_gets_below(&self, _bound: &[u8]) {}
 
     /// Tells the engine that [`Engine::get`] will soon be called for these keys. Does not wait for the disk.

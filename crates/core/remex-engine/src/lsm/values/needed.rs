@@ -1,6 +1,6 @@
 //! Finds the frames to which needed rows refer.
 //!
-//! It reads each table by itself, because merging dozens of runs would cost more than all the rest of a sweep. The indexes
+//! It reads each table by itself, because merging dozens of runs would compare each key several times. The indexes
 //! show whether an indexed key was replaced. Any other row keeps its frame until the drop filter accepts it or compaction
 //! removes it.
 
@@ -73,7 +73,7 @@ fn read_table(
     Ok(())
 }
 
-/// Returns a group for each of some siblings, with the frames that it contains. Before the drop filter is set, frames seem
+/// Returns a group for each sibling, with the frames that it contains. Before the drop filter is set, frames seem
 /// needed that an earlier sweep has removed. No file contains these.
 fn assign(files: &[Arc<ValueFile>], mut frames: Vec<Needed>) -> Result<Vec<Group>, EngineError> {
     frames.sort_unstable_by_key(|frame| frame.span.address);

@@ -8,7 +8,7 @@
 //! | implemented trait | a `where` clause |
 //! | re-export | a `use` |
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use serde_json::Value;
@@ -49,6 +49,33 @@ pub(super) fn uses(folder: &Path) -> anyhow::Result<String> {
         lines.push("}".to_owned());
     }
     Ok(lines.join("\n") + "\n")
+}
+
+/// Removes the uses that `frozen` has for the same crate. In another crate, the same line means another item.
+pub(super) fn omit_frozen(all: &str, frozen: &str) -> String {
+    let frozen: BTreeSet<_> = assign_to_crates(frozen).collect();
+    let mut new = String::new();
+    for (owner, line) in assign_to_crates(all) {
+        if owner.is_none() || !frozen.contains(&(owner, line)) {
+            new.extend([line, "\n"]);
+        }
+    }
+    new
+}
+
+/// Returns each line with the crate whose item it uses. The lines around the uses have no crate.
+fn assign_to_crates(code: &str) -> impl Iterator<Item = (Option<&str>, &str)> {
+    let mut owner = None;
+    code.lines().map(move |line| {
+        if let Some(name) = line.strip_prefix("uses! { ") {
+            owner = Some(name);
+            return (None, line);
+        }
+        if line == "}" {
+            owner = None;
+        }
+        (owner, line)
+    })
 }
 
 fn use_item(syntax: &Syntax<'_>, export: &Export<'_>) -> Vec<String> {
@@ -230,4 +257,16 @@ fn implementations(syntax: &Syntax<'_>, name: &str, it: &Value) -> Vec<String> {
     let line =
         |body| format!("fn f() {{ #[derive(Debug)] struct S; impl {name} for S {{ {body}}} }}");
     bodies.iter().map(line).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn use_is_omitted_only_if_the_same_crate_has_frozen_it() {
+        let frozen = "// head\nuses! { a;\nold\n}\nuses! { b;\nother\n}\n";
+        let all = "// head\nuses! { a;\nold\nnew\n}\nuses! { b;\nold\nother\n}\n";
+        assert_eq!(omit_frozen(all, frozen), "// head\nuses! { a;\nnew\n}\nuses! { b;\nold\n}\n");
+    }
 }

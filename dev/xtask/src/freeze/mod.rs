@@ -2,7 +2,9 @@
 //!
 //! - `api`: a use of every public item
 //! - `programs`: the examples, and the programs in documents
-//! - `data`: a data directory and each kind of snapshot, and the responses that they must give
+//! - `data`: a data directory, an adopted one and each kind of snapshot, and the responses that they must give
+//!
+//! The tests compile the code of all releases, so `api` and `programs` omit what an earlier release has recorded.
 
 mod api;
 mod data;
@@ -28,10 +30,13 @@ pub fn run(part: &str, release: &str, from: Option<&str>) -> anyhow::Result<()> 
     let from = from.map(PathBuf::from);
     let folder = root().join(RELEASES).join(release);
     match part {
-        "api" => write(&folder, "api.rs", api::uses(&from.map_or_else(document, Ok)?)?),
+        "api" => {
+            let all = api::uses(&from.map_or_else(document, Ok)?)?;
+            write(&folder, "api.rs", api::omit_frozen(&all, &read_frozen("/api.rs")?))
+        }
         "programs" => {
             let tree = Tree::read(&from.unwrap_or_else(root))?;
-            write(&folder, "programs.rs", programs::collect(&tree))
+            write(&folder, "programs.rs", programs::collect(&tree, &read_frozen("/programs.rs")?))
         }
         "data" => {
             let files = data::record(&from.map_or_else(commands::build, Ok)?)?;
@@ -39,6 +44,13 @@ pub fn run(part: &str, release: &str, from: Option<&str>) -> anyhow::Result<()> 
         }
         _ => bail!("the part is `{part}`; it must be `api`, `programs` or `data`"),
     }
+}
+
+/// Returns one file of all frozen releases as one text.
+fn read_frozen(ending: &str) -> anyhow::Result<String> {
+    let tree = Tree::read(&root())?;
+    let frozen = tree.files_ending(ending).filter(|(path, _)| path.starts_with(RELEASES));
+    Ok(frozen.map(|(_, text)| text).collect())
 }
 
 /// Runs rustdoc, and returns the folder with its JSON.

@@ -2,14 +2,18 @@
 
 use crate::tidy::{PUBLIC_CRATES, Tree};
 
-pub(super) fn collect(tree: &Tree) -> String {
+/// Omits the programs that are a module of `frozen`, under any name.
+pub(super) fn collect(tree: &Tree, frozen: &str) -> String {
     let mut modules = vec!["// Written by `cargo xtask freeze programs`.\n".to_owned()];
     for (path, text) in tree.files() {
         let in_group = path.strip_prefix("crates/").and_then(|it| it.split_once('/'));
         let name = in_group.map_or(path, |it| it.1).rsplit_once('.').map_or(path, |it| it.0);
         let name = name.to_lowercase().replace(|it: char| !it.is_ascii_alphanumeric(), "_");
         for (number, program) in (1..).zip(programs(path, text)) {
-            modules.push(format!("mod {name}_{number} {{\n{program}}}\n"));
+            let body = format!("{{\n{program}}}\n");
+            if !frozen.contains(&body) {
+                modules.push(format!("mod {name}_{number} {body}"));
+            }
         }
     }
     modules.join("\n")
@@ -62,14 +66,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_rust_of_public_crates_and_documents_is_collected() {
+    fn only_new_rust_of_public_crates_and_documents_is_collected() {
         let comment = "/// ```text\n/// a\n/// ```\n/// ```\n/// # fn b() {}\n/// ```\n";
-        let collected = collect(&Tree::of(&[
+        let tree = Tree::of(&[
             ("README.md", "```console\n$ c\n```\n```rust,ignore\nd().await?;\n```\n"),
             ("crates/core/remex-log/examples/e.rs", "fn e() {}\n"),
             ("crates/node/remex/examples/f.rs", "fn f() {}\n"),
             ("crates/node/remex/src/lib.rs", comment),
-        ]));
+            ("crates/node/remex/examples/frozen.rs", "fn g() {}\n"),
+        ]);
+        let collected = collect(&tree, "mod earlier_name_1 {\nfn g() {}\n}\n");
         let modules: Vec<&str> = collected.split("\n\n").skip(1).collect();
         assert_eq!(modules.len(), 3, "{collected}");
         assert!(modules[0].starts_with("mod readme_1 {\nasync fn main()"), "{collected}");

@@ -17,6 +17,9 @@ const VARYING: &[&str] = &["remaining_ms", "cluster"];
 /// The releases that had neither backups nor the API of etcd.
 const WITHOUT_BACKUPS: [&str; 3] = ["e368541c", "e61fdbbc", "8e65259d"];
 
+/// The releases that could not adopt the directory of etcd.
+const WITHOUT_ADOPTION: [&str; 4] = ["e368541c", "e61fdbbc", "8e65259d", "172ec683"];
+
 /// Whether the node belongs to the recorded cluster. A restore creates a new cluster, which has no backup jobs.
 #[derive(Clone, Copy, PartialEq)]
 enum Identity {
@@ -49,6 +52,24 @@ fn backup_and_file_of_etcdctl_are_restored_whole() {
     }
 }
 
+#[test]
+fn adopted_directory_opens_whole() {
+    let is_new = |release: &&PathBuf| !WITHOUT_ADOPTION.iter().any(|old| release.ends_with(old));
+    for release in releases().iter().filter(is_new) {
+        let mut cluster = prepare();
+        let node = cluster.node(0);
+        unpack(&release.join("adopted.hex"), node.data_directory());
+        let client = format!("http://{}", node.address());
+        let peer = format!("http://{}", node.peer_address());
+        let mut command = new_command(PROGRAM);
+        command.args(["as", "etcd", "--name=n1", "--data-dir"]).arg(node.data_directory());
+        command.args(["--listen-client-urls", &client, "--advertise-client-urls", &client]);
+        command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
+        node.launch(command).unwrap();
+        compare(node, &release.join("adopted.ndjson"), Identity::Same);
+    }
+}
+
 fn check_restore(release: &Path, command: &str, source: &Path) {
     check(release, Identity::New, |directory| {
         let mut restore = new_command(PROGRAM);
@@ -62,21 +83,28 @@ fn releases() -> Vec<PathBuf> {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/releases");
     let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
     let releases: Vec<PathBuf> = paths.filter(|path| path.is_dir()).collect();
-    assert!(releases.len() >= 4, "a release is missing: {releases:?}");
+    assert!(releases.len() >= 5, "a release is missing: {releases:?}");
     releases
 }
 
 /// Starts a node in the data directory that `fill` creates, and compares its responses.
 fn check(release: &Path, identity: Identity, fill: impl FnOnce(&Path)) {
-    let plan = Plan { binary: PROGRAM.into(), nodes: 1, arguments: Vec::new() };
-    let mut cluster = Cluster::prepare(&plan).unwrap();
+    let mut cluster = prepare();
     let node = cluster.node(0);
     fill(node.data_directory());
     node.start().unwrap();
-    node.wait_ready().unwrap();
+    compare(node, &release.join("responses.ndjson"), identity);
+}
 
-    let lines = fs::read_to_string(release.join("responses.ndjson")).unwrap();
-    assert!(!lines.is_empty(), "{release:?} has no responses");
+fn prepare() -> Cluster {
+    Cluster::prepare(&Plan { binary: PROGRAM.into(), nodes: 1, arguments: Vec::new() }).unwrap()
+}
+
+/// Repeats the requests of a file, and compares the responses with the recorded ones.
+fn compare(node: &mut Node, file: &Path, identity: Identity) {
+    node.wait_ready().unwrap();
+    let lines = fs::read_to_string(file).unwrap();
+    assert!(!lines.is_empty(), "{file:?} has no responses");
     for line in lines.lines() {
         let mut recorded: Value = serde_json::from_str(line).unwrap();
         let is_job = recorded["path"].as_str().unwrap().starts_with("/v1/backups/jobs/");
@@ -84,7 +112,7 @@ fn check(release: &Path, identity: Identity, fill: impl FnOnce(&Path)) {
             recorded["response"] = json!({"code": "not_found"});
         }
         let response = send(node, &recorded);
-        assert!(contains(&response, &recorded["response"]), "{release:?}\n{line}\nnow: {response}");
+        assert!(contains(&response, &recorded["response"]), "{file:?}\n{line}\nnow: {response}");
     }
 }
 

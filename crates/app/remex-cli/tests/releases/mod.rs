@@ -1,7 +1,7 @@
 //! The promises to the users of each release: their programs compile, and their data opens whole.
 //!
-//! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, and `172ec683` is 0.3.
-//! `cargo xtask freeze` has written these files:
+//! Each release has a folder with the name of its commit: `e368541c` is 0.1, `8e65259d` is 0.2, `172ec683` is 0.3, and
+//! `a592fc25` is 0.4. `cargo xtask freeze` has written these files:
 //!
 //! | file | content |
 //! |---|---|
@@ -10,6 +10,9 @@
 //! | `directory.hex`, `backup.snapshot` | the data directory of a killed node, and a snapshot of it |
 //! | `remex-*.snapshot`, `etcdctl.snapshot` | its backup, and its file of `etcdctl snapshot save` |
 //! | `responses.ndjson` | requests, and what the release responded before it was killed |
+//! | `adopted.hex`, `adopted.ndjson` | a directory of etcd that the release has adopted, and its responses |
+//!
+//! From 0.4 on, `api.rs` and `programs.rs` have only what is new in their release.
 //!
 //! If one of these files no longer compiles or opens, fix the product and not the file. The only
 //! edits are the steps of docs/how-to/upgrade.md in `e368541c`: `programs.rs` marks each of them,
@@ -64,4 +67,16 @@ mod _8e65259d {
 mod _172ec683 {
     include!("172ec683/api.rs");
     include!("172ec683/programs.rs");
+}
+
+#[expect(clippy::allow_attributes, reason = "`expect` cannot cover all warnings")]
+#[allow(
+    warnings,
+    clippy::all,
+    clippy::restriction,
+    reason = "frozen code, which only has to compile"
+)]
+mod _a592fc25 {
+    include!("a592fc25/api.rs");
+    include!("a592fc25/programs.rs");
 }

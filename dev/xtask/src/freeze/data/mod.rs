@@ -3,6 +3,8 @@
 //! The same writes happen twice. Those below `engine/` reach the engine. Those below `log/` are
 //! only in the log, as after a crash: the fixture has the engine from before these writes.
 
+mod adopted;
+
 use std::fmt::Write;
 use std::fs::{self, File};
 use std::net::{SocketAddr, TcpListener};
@@ -34,12 +36,10 @@ const HASHED_PASSWORD: &str =
 /// so the schedule in the fixture can never write to the machine that runs the tests.
 const DESTINATION: &str = "/dev/stdin/backups";
 
-/// Returns the names and the content of the files of a fixture. Needs `curl` and `etcdctl`.
+/// Returns the names and the content of the files of a fixture. Needs `curl`, `etcd` and `etcdctl`.
 pub(super) fn record(program: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
-    let addresses = {
-        let free = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
-        [free[0].local_addr()?, free[1].local_addr()?]
-    };
+    let adopted = adopted::record(program)?;
+    let addresses = find_free_addresses()?;
     let folder = tempfile::tempdir()?;
     let data = folder.path().join("data");
     let mut client = Client { address: addresses[0], token: None, checks: Vec::new() };
@@ -50,6 +50,7 @@ pub(super) fn record(program: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     wait("the flush", || current() != before)?;
     drop(node);
     let is_engine = |path: &Path| path.starts_with("engine");
+    ensure!(!files(&data.join("engine/values"))?.is_empty(), "the engine has no value file");
     let engine = dump(&data, is_engine)?;
 
     let node = Node::start(program, &data, addresses)?;
@@ -65,12 +66,20 @@ pub(super) fn record(program: &Path) -> anyhow::Result<Vec<(String, Vec<u8>)>> {
     let files = [
         ("directory.hex", directory.into()),
         ("responses.ndjson", responses.into()),
+        ("adopted.hex", adopted.directory.into()),
+        ("adopted.ndjson", adopted.responses.into()),
         ("backup.snapshot", snapshot),
         // The name of a backup is a part of its format.
         (&backup.file_name().unwrap_or_default().to_string_lossy(), fs::read(&backup)?),
         ("etcdctl.snapshot", save_with_etcdctl(client.address, &folder.path().join("etcdctl"))?),
     ];
     Ok(files.map(|(name, content)| (name.to_owned(), content)).into())
+}
+
+/// Returns an address for clients and one for peers.
+fn find_free_addresses() -> anyhow::Result<[SocketAddr; 2]> {
+    let free = [TcpListener::bind("127.0.0.1:0")?, TcpListener::bind("127.0.0.1:0")?];
+    Ok([free[0].local_addr()?, free[1].local_addr()?])
 }
 
 fn save_with_etcdctl(address: SocketAddr, file: &Path) -> anyhow::Result<Vec<u8>> {
@@ -88,9 +97,13 @@ impl Node {
         command.args(["serve", "--name", "n1", "--data-dir"]).arg(data);
         command.stdin(File::open(data.parent().context("no folder for the backups")?)?);
         command.args([format!("--listen={listen}"), format!("--peer-listen={peer}")]);
-        let node =
-            Self(command.spawn().with_context(|| format!("starting {}", program.display()))?);
-        wait("the node", || curl(listen, &request("GET", "/readyz", "")).is_ok())?;
+        Self::launch(&mut command, listen, "/readyz")
+    }
+
+    /// Starts a server, and waits until a request for `ready_path` succeeds.
+    fn launch(command: &mut Command, listen: SocketAddr, ready_path: &str) -> anyhow::Result<Self> {
+        let node = Self(command.spawn().with_context(|| format!("starting {command:?}"))?);
+        wait("the node", || curl(listen, &request("GET", ready_path, "")).is_ok())?;
         Ok(node)
     }
 }
@@ -160,7 +173,21 @@ impl Client {
         self.write_keys(part)?;
         self.write_updates(part)?;
         self.write_through_etcd(part)?;
-        self.write_backups(part)
+        // The schedule raises the cluster version, without which a node writes no value files.
+        self.write_backups(part)?;
+        self.write_large_values(part)
+    }
+
+    /// Writes a current, a replaced and a deleted value for the value files of cluster version 7.
+    fn write_large_values(&mut self, part: &str) -> anyhow::Result<()> {
+        let kept = format!("/v1/kv/{part}/large/kept");
+        let deleted = format!("/v1/kv/{part}/large/deleted");
+        self.write("PUT", &kept, &"replaced ".repeat(300))?;
+        let before = &self.write("PUT", &deleted, &"deleted ".repeat(300))?["revision"];
+        self.write("PUT", &kept, &"current ".repeat(300))?;
+        self.write("DELETE", &deleted, "")?;
+        self.check(&format!("/v1/kv?prefix={part}/large/&rev={before}"));
+        Ok(())
     }
 
     /// Patches, reverts and forgets keys, which came with cluster version 5.
@@ -197,10 +224,13 @@ impl Client {
         Ok(())
     }
 
-    /// Writes a schedule and a job, which came with cluster version 6.
+    /// Writes a schedule and a job, which came with cluster version 6. The calendar needs version 7.
     fn write_backups(&mut self, part: &str) -> anyhow::Result<()> {
         let keep = if part == "engine" { 7 } else { 8 };
-        let schedule = json!({"to": DESTINATION, "every": "366d", "keep": keep});
+        let schedule = json!({
+            "to": DESTINATION, "every": "366d", "keep": keep,
+            "at": "03:00+02:00", "keep_daily": 3, "keep_weekly": 2,
+        });
         self.write("PUT", "/v1/backups/schedule", &schedule.to_string())?;
         let job = self.back_up()?;
         self.check(&job);
@@ -278,7 +308,7 @@ impl Client {
         self.write("PUT", &format!("/v1/quotas/{part}"), &quota.to_string()).map(drop)
     }
 
-    /// Sends the checks, and returns one line for each, with its request and its response.
+    /// Adds the checks of the whole store, and sends all checks.
     fn check_all(&mut self) -> anyhow::Result<String> {
         self.check("/v1/kv");
         let cluster = request("GET", "/v1/cluster", "");
@@ -287,7 +317,8 @@ impl Client {
         let backups = request("GET", "/v1/backups", "");
         let schedule = &self.send(&backups)?["schedule"];
         // A restore pauses the schedule.
-        let stable = ["to", "every_ms", "keep"].map(|field| (field, schedule[field].clone()));
+        let stable = ["to", "every_ms", "keep", "at", "keep_daily", "keep_weekly"];
+        let stable = stable.map(|field| (field, schedule[field].clone()));
         self.expect(backups, json!({"schedule": Value::from_iter(stable)}));
         for path in ["leases", "settings", "quotas", "auth/users", "auth/roles", "audit"] {
             self.check(&format!("/v1/{path}"));
@@ -297,6 +328,11 @@ impl Client {
             let login = json!({"user": user, "password": PASSWORD}).to_string();
             self.expect(request("POST", "/v1/auth/login", &login), json!({"user": user}));
         }
+        self.send_checks()
+    }
+
+    /// Returns one line for each check, with its request and its response.
+    fn send_checks(&self) -> anyhow::Result<String> {
         let mut lines = String::new();
         for check in &self.checks {
             let mut check = self.authorized(check.clone());

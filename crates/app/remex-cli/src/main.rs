@@ -17,11 +17,13 @@
 //! | [`session`] | the HTTP client of a command |
 //! | [`options`], [`runtime`], [`stop`] | the options of all commands, threads, and signals |
 //! | [`terminal`] | output, messages and exit codes |
+//! | [`private_file`] | files that other users cannot read |
 //! | [`version`] | the version and the commit of the program |
 
 mod cli;
 mod commands;
 mod options;
+mod private_file;
 mod runtime;
 mod s3;
 mod server;

@@ -2,7 +2,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use crate::{Disk, DiskFile};
@@ -66,6 +66,8 @@ impl Disk for FileDisk {
     fn create(&self, name: &str) -> io::Result<File> {
         let mut options = OpenOptions::new();
         options.read(true).write(true).create(true).truncate(true);
+        // The log contains all values, so other users of the machine must not read it.
+        options.mode(0o600);
         options.open(self.path.join(name))
     }
 

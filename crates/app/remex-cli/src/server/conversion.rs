@@ -1,6 +1,6 @@
 //! Converts the data of etcd to a snapshot of Remex, through a temporary node without ports.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -10,6 +10,7 @@ use remex_etcd::import::{Link, Summary};
 use remex_etcd::proto::PrepareImportRequest;
 use remex_model::{Command, Context, Limits, Setting, SettingId, Write};
 
+use crate::private_file;
 use crate::terminal::exit::{Exit, Failure};
 
 /// Time limit for the snapshot of the temporary node.
@@ -41,9 +42,8 @@ pub(crate) async fn create_snapshot(
         node.service().write(&context, command).await.map_err(failed)?;
     }
     let mut source = node.admin().snapshot(&context).await.map_err(failed)?;
-    File::create(&snapshot)
-        .and_then(|mut it| io::copy(&mut source.read, &mut it))
-        .map_err(failed)?;
+    let mut file = private_file::create(&snapshot).map_err(failed)?;
+    io::copy(&mut source.read, &mut file).map_err(failed)?;
     drop(source);
     Box::pin(node.shutdown()).await.map_err(failed)?;
     fs::remove_dir_all(&node_dir).map_err(failed)?;

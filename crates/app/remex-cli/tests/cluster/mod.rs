@@ -25,6 +25,7 @@ mod etcd_faults;
 mod events;
 mod exact_values;
 mod export;
+pub(crate) mod file_modes;
 mod first_start;
 mod forget;
 mod history;

@@ -11,6 +11,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use lsm_tree::{AbstractTree, AnyTree, Table, TableId};
 
 use super::manifest::Manifest;
+use super::private;
 use crate::EngineError;
 
 #[derive(Default)]
@@ -46,7 +47,7 @@ impl FailedWrites {
             }
             state.writers += 1;
         }
-        let result = write();
+        let result = private::close_after(tree, write);
         let mut state = self.lock();
         state.writers -= 1;
         state.failed |= result.is_err();

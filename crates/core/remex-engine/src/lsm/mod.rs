@@ -36,6 +36,7 @@ mod key_index;
 mod lz4;
 mod manifest;
 mod merging;
+mod private;
 mod read_ahead;
 mod reclaim;
 mod run;
@@ -185,6 +186,7 @@ impl LsmEngine {
             .open()
             .map_err(|error| open_error(error, manifest.as_ref()))?;
         if manifest.is_none() {
+            private::close_new_tree(&tree);
             sync_parent(directory)?;
         }
         seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));

@@ -4,10 +4,10 @@
 //! name begins with a dot, so a key can reach neither another directory nor the files of Git.
 
 use std::ffi::OsStr;
-use std::fs::{self, File, Metadata, Permissions};
+use std::fs::{self, DirBuilder, File, Metadata};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
@@ -176,7 +176,8 @@ impl DirectoryPlan {
     /// Fails if a file cannot be written or deleted. An import then refuses the directory until the next export.
     pub fn write(&self, mut progress: impl FnMut()) -> Result<(), Error> {
         let (root, marker) = (&self.root, self.root.join(INCOMPLETE));
-        fs::create_dir_all(root).map_err(|error| unwritable(root, &error))?;
+        let created = DirBuilder::new().recursive(true).mode(0o700).create(root);
+        created.map_err(|error| unwritable(root, &error))?;
         match File::create_new(&marker) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => {
                 return Err(unwritable(root, &error));
@@ -291,13 +292,12 @@ fn metadata(path: &Path) -> Result<Option<Metadata>, Error> {
 fn write_file(root: &Path, entry: &Entry, is_new: bool) -> io::Result<()> {
     for parent in parents(root, &entry.key) {
         if !parent.symlink_metadata().is_ok_and(|found| found.is_dir()) {
-            fs::create_dir(parent)?;
+            DirBuilder::new().mode(0o700).create(parent)?;
         }
     }
     let path = root.join(relative(&entry.key));
-    let mut builder = tempfile::Builder::new();
-    let mut file =
-        builder.prefix(".remex-").permissions(Permissions::from_mode(0o666)).tempfile_in(root)?;
+    // A new file keeps the mode 0600 of the temporary one, because a value can be a secret.
+    let mut file = tempfile::Builder::new().prefix(".remex-").tempfile_in(root)?;
     match path.symlink_metadata() {
         Ok(found) if found.is_dir() => remove_empty(&path)?,
         Ok(found) => file.as_file().set_permissions(found.permissions())?,

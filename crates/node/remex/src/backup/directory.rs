@@ -1,12 +1,12 @@
 //! Backups in a directory of this machine.
 
-use std::fs::{self, DirBuilder, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Read};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 use super::{Storage, partial_name};
 use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_file};
+use crate::disk::private;
 
 /// A file is synced after this many bytes. One large sync would delay the syncs of the log on the same disk.
 const SYNC_BYTES: u64 = 4 << 20;
@@ -30,7 +30,6 @@ impl Storage for DirectoryStorage {
 
     fn write(&self, name: &str, content: &mut dyn Read, bytes: u64) -> io::Result<()> {
         if !self.0.is_dir() {
-            DirBuilder::new().recursive(true).mode(0o700).create(&self.0)?;
             create_durably(&self.0)?;
         }
         let partial = self.0.join(partial_name(name));
@@ -52,7 +51,7 @@ impl Storage for DirectoryStorage {
 
 /// Creates a file that only this user can read, because a backup contains all secrets of the store.
 fn fill(path: &Path, content: &mut dyn Read, bytes: u64) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+    let mut file = private::file_options().write(true).create_new(true).open(path)?;
     let mut content = io::BufReader::with_capacity(1 << 18, content);
     let mut written = 0;
     while let count @ 1.. = io::copy(&mut content.by_ref().take(SYNC_BYTES), &mut file)? {

@@ -9,7 +9,7 @@
 //!
 //! Format: `RMXAPPL1`, u64 cluster, u64 term, u64 index, CRC-32C.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 use std::sync::Arc;
@@ -20,6 +20,7 @@ use remex_model::{ClusterId, Decoder, Encoder, Index, Term};
 
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{add_checksum, read_file, verify_checksum};
+use crate::disk::private;
 
 const NAME: &str = "applied";
 const MAGIC: &[u8; 8] = b"RMXAPPL1";
@@ -76,7 +77,7 @@ impl AppliedFile {
         }
         self.directory.check()?;
         // Opening a named pipe only for writing would block.
-        let mut options = OpenOptions::new();
+        let mut options = private::file_options();
         options.read(true).write(true).create(true).truncate(false);
         let file = self.file.insert(options.open(self.directory.path().join(NAME))?);
         file.write_all_at(&self.buffer, 0)?;

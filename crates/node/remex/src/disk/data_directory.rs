@@ -13,7 +13,8 @@
 //! snapshots/  snapshots that are created, downloaded or about to be installed
 //! ```
 
-use std::fs::{self, File, OpenOptions};
+use std::collections::BTreeSet;
+use std::fs::{self, File};
 use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 
@@ -28,6 +29,7 @@ use crate::disk::file_ops::{
 use crate::disk::folder_lock::FolderLock;
 use crate::disk::identity::Identity;
 use crate::disk::placement::{DataDirs, DataPart, ParentDirs, PriorUse};
+use crate::disk::private;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::directory";
@@ -69,8 +71,35 @@ impl Directory {
         let at = |source| OpenError::DataDir { path: path.to_owned(), source };
         create_durably(path).map_err(at)?;
         let lock = lock(path).map_err(|error| not_locked(path, error))?;
-        let data_dirs = DataDirs::open(path, configured, prior_use(path)?)?;
-        Ok(Self { path: path.to_owned(), data_dirs, lock })
+        let prior_use = prior_use(path)?;
+        let data_dirs = DataDirs::open(path, configured, prior_use)?;
+        let directory = Self { path: path.to_owned(), data_dirs, lock };
+        directory.close_to_others(prior_use).map_err(at)?;
+        Ok(directory)
+    }
+
+    /// Makes all folders private. An operator, a copy or a release before 0.5 may have created them with other modes.
+    fn close_to_others(&self, prior_use: PriorUse) -> io::Result<()> {
+        let parts = [DataPart::Log, DataPart::Engine, DataPart::Snapshots];
+        let mut directories = BTreeSet::from(parts.map(|part| self.data_dirs.parent_dir(part)));
+        directories.insert(&self.path);
+        let closed = private::close(&directories)?;
+        if let Some(file) = closed.exposed {
+            tracing::warn!(
+                target: LOG_TARGET,
+                file = %file.display(),
+                "all users of this machine can read data of this node, which cannot change the \
+                 permissions; as root, run `chmod -R o-rwx` on the folders of the node"
+            );
+        } else if closed.has_changed && prior_use != PriorUse::None {
+            tracing::info!(
+                target: LOG_TARGET,
+                path = %self.path.display(),
+                "closed the data directory to other users, with the modes 0700 and 0600; a backup \
+                 job without permission can use `remex snapshot save`"
+            );
+        }
+        Ok(())
     }
 
     /// Locks a data directory for reading, so that no node can start in it. The directory can be a copy from
@@ -226,7 +255,7 @@ fn lock(path: &Path) -> io::Result<FolderLock> {
     let mut lock = FolderLock::take(path, LOCK, File::try_lock)?;
     let name = path.join(LOCK);
     if_exists(open_file(&name))?;
-    let mut options = OpenOptions::new();
+    let mut options = private::file_options();
     let file = options.create(true).truncate(false).read(true).write(true).open(name)?;
     let file = lock.add_file(file, File::try_lock)?;
     file.set_len(0)?;

@@ -4,6 +4,8 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use crate::disk::private;
+
 /// Maximum size of a file that is read into memory at once.
 const SMALL_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
@@ -95,12 +97,12 @@ pub(crate) fn remove_files(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Creates a directory and its missing parents, and syncs them.
+/// Creates a private directory and its missing parents, and syncs them.
 pub(crate) fn create_durably(path: &Path) -> io::Result<()> {
     let absolute = std::path::absolute(path)?;
     let is_missing = |folder: &&Path| !folder.exists();
     let missing: Vec<&Path> = absolute.ancestors().take_while(is_missing).collect();
-    fs::create_dir_all(&absolute)?;
+    private::create_folder(&absolute)?;
     // An interrupted start may have created the directory without syncing its parent, so the parent of an
     // existing directory is synced too.
     let made = missing.into_iter().chain([absolute.as_path()]);
@@ -146,7 +148,7 @@ pub(crate) fn verify_checksum(bytes: &[u8]) -> Result<&[u8], &'static str> {
 /// Replaces a file atomically, and syncs it.
 pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     let new = folder.join(format!("{name}.new"));
-    let mut file = File::create(&new)?;
+    let mut file = private::create_file(&new)?;
     file.write_all(content)?;
     file.sync_all()?;
     fs::rename(&new, folder.join(name))?;

@@ -2,7 +2,7 @@
 //!
 //! The [`data_directory`] holds the [`identity`] of the node, its [`protections`], its [`peer_marks`] and its
 //! [`applied_file`]. The [`placement`] decides which directories hold the log, the engine and the snapshots, and
-//! [`replica_storage`] opens them for the replica. The [`probe`] tests their disks for `remex doctor`.
+//! [`replica_storage`] opens them for the replica. The [`probe`] tests their disks for `remex doctor`. All files are [`private`].
 
 pub(crate) mod applied_file;
 pub(crate) mod data_directory;
@@ -10,8 +10,10 @@ pub(crate) mod file_ops;
 pub(crate) mod first_peer;
 mod folder_lock;
 pub(crate) mod identity;
+pub(crate) mod names;
 pub(crate) mod peer_marks;
 pub(crate) mod placement;
+pub(crate) mod private;
 pub(crate) mod probe;
 pub(crate) mod protections;
 pub(crate) mod random;

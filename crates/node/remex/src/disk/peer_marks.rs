@@ -6,7 +6,7 @@
 //!
 //! Format: `RMXMEMB1`, membership, log positions, CRC-32C.
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Write};
 use std::path::Path;
 use std::sync::Arc;
@@ -18,6 +18,7 @@ use remex_model::{Decoder, Encoder, Membership, NodeId};
 
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{add_checksum, read_file, remove_file, verify_checksum};
+use crate::disk::private;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::peer_marks";
@@ -62,7 +63,7 @@ impl PeerMarks {
         add_checksum(&mut out);
         directory.check()?;
         let (new, path) = (directory.path().join("members.new"), directory.path().join("members"));
-        File::create(&new)?.write_all(&out)?;
+        private::create_file(&new)?.write_all(&out)?;
         fs::rename(new, path)
     }
 

@@ -1,41 +1,15 @@
 //! Finds files of other programs in a directory that will become a data directory.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
 
-use super::{RECOVERING, RECOVERY_SNAPSHOT};
-use crate::disk::data_directory::{DEFAULTS, RESTORED};
-use crate::disk::file_ops::{LOST_AND_FOUND, if_exists, open_file};
-use crate::disk::first_peer::FIRST_PEER;
-use crate::disk::protections::PROTECTIONS;
+use crate::disk::file_ops::{if_exists, open_file};
+use crate::disk::names::{RECOVERING, is_own};
 
 /// Start of an identity file of any version.
 const MAGIC: [u8; 7] = *b"remexid";
-
-/// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 19] = [
-    "lock",
-    "identity",
-    RECOVERING,
-    "places",
-    "owner",
-    "members",
-    FIRST_PEER,
-    DEFAULTS,
-    RESTORED,
-    "applied",
-    PROTECTIONS,
-    "log",
-    "engine",
-    "snapshots",
-    "tls",
-    "set-aside",
-    RECOVERY_SNAPSHOT,
-    "before-recovery.part",
-    LOST_AND_FOUND,
-];
 
 /// Returns the names of files and directories that do not belong to Remex, in alphabetical order. The result
 /// is empty if the directory belongs to a node or does not exist. Directories without files do not count.
@@ -62,11 +36,6 @@ pub fn foreign_files(data_dir: &Path) -> io::Result<Vec<OsString>> {
 fn is_identity(path: &Path) -> bool {
     let mut start = [0; MAGIC.len()];
     open_file(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == MAGIC
-}
-
-fn is_own(name: &OsStr) -> bool {
-    let name = name.to_str().unwrap_or_default();
-    OWN.contains(&name.strip_suffix(".new").unwrap_or(name))
 }
 
 /// Returns whether this is a directory without any file in it or its subdirectories.

@@ -44,16 +44,11 @@ use crate::disk::file_ops::{
     create_durably, holds_files, if_exists, open_file, remove_files, remove_folder,
 };
 use crate::disk::identity::{Identity, Phase};
+use crate::disk::names::{RECOVERING, RECOVERY_SNAPSHOT};
 use crate::disk::random;
 use crate::disk::replica_storage;
 use crate::replica::recovery;
 use crate::{Config, OpenError};
-
-/// Snapshot that an unfinished recovery keeps in the data directory.
-const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
-
-/// Name of the identity file during a recovery.
-const RECOVERING: &str = "identity.recovering";
 
 /// Returns whether a recovery of this data directory was interrupted.
 ///

@@ -24,6 +24,7 @@ use remex_model::{MemberRole, Term};
 
 use super::conversion::{failed, raise_limits};
 use super::settings::Server;
+use crate::private_file;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::{output, shell};
 
@@ -262,13 +263,13 @@ impl Adoption {
             return if has_guard { fs::remove_file(guard) } else { Ok(()) };
         };
         if !has_guard {
-            let mut file = File::create(guard)?;
+            let mut file = private_file::create(guard)?;
             file.write_all(GUARD_TEXT.as_bytes())?;
             file.sync_all()?;
             File::open(&self.data_dir)?.sync_all()?;
         }
         // Without this file, the next start is only slower.
-        fs::write(self.data_dir.join(COMPARED), time).ok();
+        private_file::write(self.data_dir.join(COMPARED), time).ok();
         Ok(())
     }
 

@@ -7,6 +7,7 @@ use remex::{Config, offline};
 use remex_input::address::Address;
 
 use super::EtcdSettings;
+use crate::private_file;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::shell::quoted;
 
@@ -65,10 +66,10 @@ pub(crate) fn update(settings: &EtcdSettings, config: &mut Config) -> Result<(),
 /// outdated. It counts again once an operator changes it.
 fn is_as_adopted(file: &Path, address: &str) -> io::Result<bool> {
     match &*fs::read_to_string(file).unwrap_or_default() {
-        "" => fs::write(file, address).map(|()| true),
+        "" => private_file::write(file, address).map(|()| true),
         CHANGED => Ok(false),
         adopted if adopted == address => Ok(true),
-        _ => fs::write(file, CHANGED).map(|()| false),
+        _ => private_file::write(file, CHANGED).map(|()| false),
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::hash::{BuildHasher, RandomState};
 use std::io::{self, Write};
+use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3Default;
@@ -35,7 +36,8 @@ impl FileWriter {
         // A scan can outlive its engine. With random names, it never deletes a file of the next engine in this folder.
         let id = RandomState::new().hash_one(first_address);
         let file = ValueFile::new(folder, Entry { id, first_address, ..Entry::default() }, true);
-        let out = File::create_new(&file.path)?;
+        let out =
+            File::options().read(true).write(true).create_new(true).mode(0o600).open(&file.path)?;
         file.set_listed(false);
         let (unwritten, extents, next_address, hasher, steps, synced_bytes) = Default::default();
         Ok(Self { out, file, unwritten, extents, next_address, hasher, steps, synced_bytes })
@@ -95,7 +97,7 @@ impl<'a> Appender<'a> {
 
     pub(crate) fn append(&mut self, value: &[u8]) -> Result<Span, EngineError> {
         if self.list.files.is_empty() && !self.has_new_files {
-            fs::create_dir_all(&self.folder.path)?;
+            fs::DirBuilder::new().recursive(true).mode(0o700).create(&self.folder.path)?;
             sync_parent(&self.folder.path)?;
         }
         self.has_new_files = true;

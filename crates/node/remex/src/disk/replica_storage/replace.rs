@@ -13,6 +13,7 @@ use remex_state::snapshot;
 use super::capacity;
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{folder_bytes, remove_folder};
+use crate::disk::private;
 
 /// Creates a directory with an engine that contains the data of a snapshot.
 pub(crate) fn import_engine(
@@ -20,7 +21,7 @@ pub(crate) fn import_engine(
     reader: snapshot::Reader<impl Read>,
     membership: Option<Membership>,
 ) -> Result<LsmEngine, snapshot::SnapshotError> {
-    fs::create_dir_all(folder)?;
+    private::create_folder(folder)?;
     // A sweep needs space for the copy of a value file, so a small disk needs small files.
     let table_bytes = capacity(folder)?.table(LsmOptions::default().table_bytes);
     let engine = LsmEngine::open(folder, LsmOptions { table_bytes, ..LsmOptions::default() })?;

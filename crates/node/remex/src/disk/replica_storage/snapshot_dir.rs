@@ -15,6 +15,7 @@ use remex_state::snapshot::{self, Reader, SnapshotError};
 use super::capacity;
 use crate::OpenError;
 use crate::disk::file_ops::remove_file;
+use crate::disk::private;
 use crate::unpoisoned::lock;
 
 /// Name of a complete, verified snapshot. The next recovery replaces the engine by it.
@@ -44,7 +45,7 @@ impl SnapshotDir {
     /// Opens the directory. Deletes snapshots for other members that an earlier process has left.
     pub(crate) fn open(folder: PathBuf) -> Result<Self, OpenError> {
         let at = |source| OpenError::DataDir { path: folder.clone(), source };
-        fs::create_dir_all(&folder).map_err(at)?;
+        private::create_folder(&folder).map_err(at)?;
         for entry in fs::read_dir(&folder).map_err(at)? {
             let entry = entry.map_err(at)?;
             if entry.file_name().to_string_lossy().starts_with(OUTGOING) {

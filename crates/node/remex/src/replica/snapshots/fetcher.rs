@@ -19,6 +19,7 @@ use crate::Security;
 use crate::config::timeouts::{SNAPSHOT_SILENCE_MAX, START_MAX};
 use crate::disk::data_directory::Directory;
 use crate::disk::file_ops::{open_file, remove_file};
+use crate::disk::private;
 use crate::disk::replica_storage::{self, SnapshotDir};
 use crate::peers::cluster::{Cause, Cluster, Obstacle};
 use crate::peers::protocol::connect::{Connection, connect};
@@ -301,7 +302,7 @@ impl PartialSnapshot {
             remove_file(&path)?;
         }
         let path = snapshot_dir.part(&sha256);
-        let mut options = OpenOptions::new();
+        let mut options = private::file_options();
         let file = options.read(true).write(true).create(true).truncate(true).open(path)?;
         Ok(Self { file: Arc::new(file), sha256, bytes: 0 })
     }

@@ -23,6 +23,7 @@ use tokio::io::AsyncReadExt;
 
 use crate::config::timeouts::{SNAPSHOT_PEER_MAX, VITALS_INTERVAL, millis};
 use crate::disk::file_ops::remove_file;
+use crate::disk::private;
 use crate::disk::replica_storage::SnapshotDir;
 use crate::peers::protocol::frame;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -116,7 +117,7 @@ pub(crate) fn export_to(
     bytes_max: u64,
     is_cancelled: &AtomicBool,
 ) -> Result<(snapshot::Summary, u64, Sha256), snapshot::SnapshotError> {
-    let file = File::create(path)?;
+    let file = private::create_file(path)?;
     let hashing = HashingWriter::new(LimitedFile { file, bytes_left: bytes_max, is_cancelled });
     let mut out = BufWriter::with_capacity(CHUNK_BYTES, hashing);
     let summary = snapshot::export_with(engine, cluster, expendable, &mut out)?;

@@ -1,6 +1,5 @@
 //! Finds and fetches the backups that a command names.
 
-use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::{self, Component, Path, PathBuf};
 use std::time::Duration;
@@ -15,6 +14,7 @@ use super::report::{api_time, local_time, spinner};
 use crate::commands::cluster::snapshot::verify::check_file;
 use crate::commands::dry_run::refused;
 use crate::options::Globals;
+use crate::private_file;
 use crate::s3;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -249,7 +249,7 @@ impl Found {
         }
         let (to, name, path) =
             (self.to.clone(), file.name.clone(), temporary.path().join(&file.name));
-        let mut out = BufWriter::new(File::create(&path).map_err(no_temporary_space)?);
+        let mut out = BufWriter::new(private_file::create(&path).map_err(no_temporary_space)?);
         let download = move || {
             io::copy(&mut backup::open(&to, s3::open)?.read(&name)?, &mut out)?;
             out.flush()

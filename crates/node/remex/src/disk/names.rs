@@ -1,0 +1,45 @@
+//! Tells the files of a node from other files in its directories.
+
+use std::ffi::OsStr;
+
+use crate::disk::data_directory::{DEFAULTS, RESTORED};
+use crate::disk::file_ops::LOST_AND_FOUND;
+use crate::disk::first_peer::FIRST_PEER;
+use crate::disk::protections::PROTECTIONS;
+
+/// Snapshot that an unfinished recovery keeps in the data directory.
+pub(crate) const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
+
+/// Name of the identity file during a recovery.
+pub(crate) const RECOVERING: &str = "identity.recovering";
+
+/// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
+const OWN: [&str; 22] = [
+    "lock",
+    "identity",
+    RECOVERING,
+    "places",
+    "owner",
+    "members",
+    FIRST_PEER,
+    DEFAULTS,
+    RESTORED,
+    "adopted",
+    "adopted-time",
+    "adopted-peer-option",
+    "applied",
+    PROTECTIONS,
+    "log",
+    "engine",
+    "snapshots",
+    "tls",
+    "set-aside",
+    RECOVERY_SNAPSHOT,
+    "before-recovery.part",
+    LOST_AND_FOUND,
+];
+
+pub(crate) fn is_own(name: &OsStr) -> bool {
+    let name = name.to_str().unwrap_or_default();
+    OWN.contains(&name.strip_suffix(".new").unwrap_or(name))
+}

@@ -192,5 +192,5 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: The {{ $labels.certificate }} certificate on {{ $labels.instance }} of {{ $labels.job }} expires within 30 days.
+          summary: The {{ $labels.certificate }} certificate on {{ $labels.instance }} of {{ $labels.job }} has expired, or expires within 30 days.
           description: Run `remex doctor`, which prints the expiry and the command that renews the certificate.

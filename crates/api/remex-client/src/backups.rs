@@ -38,7 +38,7 @@ pub struct BackupSchedule {
     /// Number of weeks whose last backup also stays.
     #[serde(default)]
     pub keep_weekly: u64,
-    /// `pending`, `ok`, `unpruned`, `late`, `failing`, or `paused` after a restore.
+    /// `pending`, `ok`, `unpruned`, `unreachable`, `late`, `failing`, or `paused` after a restore.
     pub state: String,
     /// When the next backup is due.
     pub next: Option<String>,

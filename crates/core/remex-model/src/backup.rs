@@ -7,12 +7,17 @@ pub use remex_command::backup::{
     TimeOfDay,
 };
 
-use crate::{Context, RequestKey, ResultFuture};
+use crate::{Context, LogTime, RequestKey, ResultFuture};
 
 /// The backups of a cluster. All methods that have a context need the role root.
 pub trait BackupAdmin: Send + Sync {
     /// Returns what this node has applied, without a quorum.
     fn known(&self) -> Arc<Backups>;
+
+    /// Like [`Backups::health_at`], but also considers whether the member with the last backup is reachable.
+    fn health(&self, backups: &Backups, now: LogTime) -> Option<Health> {
+        backups.health_at(now)
+    }
 
     /// Returns the schedule and the recent jobs.
     ///

@@ -110,6 +110,26 @@ fn schedule_continues_with_users_after_a_killed_leader_and_a_restart() {
 }
 
 #[test]
+fn backup_on_a_dead_or_removed_member_is_reported_until_the_next_one() {
+    let (mut cluster, _) = scheduled(3, "--keep 2");
+    let backups = state(&cluster.nodes()[0]);
+    let name = backups["schedule"]["last_success"]["member"].as_str().unwrap();
+    let dead = cluster.nodes().iter().position(|node| node.name() == name).unwrap();
+    cluster.node(dead).kill().unwrap();
+    let leader = cluster.wait_leader().unwrap();
+    let node = &cluster.nodes()[leader];
+    wait_for_state(node, "unreachable");
+
+    expect_success(run_on(node, &["cluster", "remove", name]));
+    assert_eq!(gauge(node, "unreachable"), 1.0);
+    let status = run_on(node, &["status", "-o", "table"]).stdout;
+    assert!(status.contains("! the last backup is on a member that is down"), "{status}");
+    assert!(run_on(node, &["doctor", "-o", "json"]).stdout.contains("backup_unreachable"));
+    expect_success(backup(node, "create"));
+    wait_for_state(node, "ok");
+}
+
+#[test]
 fn failed_backup_is_reported_and_deletes_nothing() {
     let (cluster, folder) = scheduled(1, "--keep 2");
     let node = &cluster.nodes()[0];

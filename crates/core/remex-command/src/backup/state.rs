@@ -167,6 +167,8 @@ pub enum Health {
     Failing,
     /// See [`Backups::is_paused`].
     Paused,
+    /// The last backup is in a directory of a member that is down or removed, so it may be lost.
+    Unreachable,
 }
 
 impl Health {
@@ -179,6 +181,7 @@ impl Health {
             Self::Late => "late",
             Self::Failing => "failing",
             Self::Paused => "paused",
+            Self::Unreachable => "unreachable",
         }
     }
 }

@@ -6,14 +6,15 @@ use std::sync::Arc;
 use remex_command::Op;
 use remex_model::auth::Need;
 use remex_model::backup::{
-    BackupAdmin, BackupChange, BackupFile, BackupWrite, Backups, Destination, Job, Schedule,
+    BackupAdmin, BackupChange, BackupFile, BackupWrite, Backups, Destination, Health, Job, Schedule,
 };
-use remex_model::{Context, Error, ErrorCode, RequestKey, ResultFuture, new_lease_id};
+use remex_model::{Context, Error, ErrorCode, LogTime, RequestKey, ResultFuture, new_lease_id};
 use tokio::sync::Notify;
 
 use super::access::BackupAccess;
 use crate::backup;
 use crate::membership::local::LocalNode;
+use crate::peers::cluster::Cause;
 use crate::requests::context::NodeContext;
 use crate::requests::handler::RequestHandler;
 use crate::shared::status::PublishedStatus;
@@ -37,6 +38,18 @@ impl BackupService {
             access: BackupAccess::new(Arc::clone(&node.directory)),
             requested: Notify::new(),
         }
+    }
+
+    /// Returns whether the file of a job may be lost with its member. Nothing shows that machines share a directory, so
+    /// each directory counts as local.
+    fn is_unreachable(&self, job: &Job) -> bool {
+        if job.to.as_s3().is_some() {
+            return false;
+        }
+        let Some(replica) = self.local.running_replica() else { return false };
+        let membership = replica.cluster.membership();
+        let Some((member, _)) = membership.named(&job.member) else { return true };
+        matches!(replica.cluster.cause(member.id), Some(Cause::Unreachable | Cause::NoData))
     }
 
     /// Returns the error for a client.
@@ -76,6 +89,15 @@ impl BackupAdmin for BackupService {
         match self.local.identity.cluster() {
             Some(cluster) if cluster == stored.cluster => stored,
             cluster => Arc::new(stored.for_cluster(cluster.unwrap_or_default())),
+        }
+    }
+
+    fn health(&self, backups: &Backups, now: LogTime) -> Option<Health> {
+        let is_unreachable =
+            backups.last_success.as_ref().is_some_and(|job| self.is_unreachable(job));
+        match backups.health_at(now)? {
+            Health::Ok | Health::Unpruned if is_unreachable => Some(Health::Unreachable),
+            health => Some(health),
         }
     }
 

@@ -157,7 +157,26 @@ impl ClientPort {
     }
 }
 
-/// Reloads the certificates when their files change, and warns once a day before they expire. Never returns.
+fn log_expiry(file: &std::path::Path, days_left: i64) {
+    let file = file.display();
+    if days_left < 0 {
+        tracing::error!(
+            target: LOG_TARGET,
+            %file,
+            "certificate has expired, so connections to this node fail; to replace it, see: \
+             remex cert rotate --help"
+        );
+    } else {
+        tracing::warn!(
+            target: LOG_TARGET,
+            %file, days_left,
+            "certificate expires soon, and then connections to this node fail; to replace it, see: \
+             remex cert rotate --help"
+        );
+    }
+}
+
+/// Reloads the certificates when their files change, and logs once a day that they expire or have expired. Never returns.
 pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
     let (mut failed_reads, mut warned_days) = (0_u32, None);
     loop {
@@ -166,12 +185,7 @@ pub(crate) async fn watch_certificates(tls: Arc<NodeTls>) {
         if days_left < EXPIRY_WARNING_DAYS && warned_days.replace(days_left) != Some(days_left) {
             let files = tls.files();
             let file = if expiry.ca_s < expiry.node_s { &files.cacert } else { &files.cert };
-            tracing::warn!(
-                target: LOG_TARGET,
-                file = %file.display(), days_left,
-                "certificate expires soon, and then connections to this node fail; to replace it, see: \
-                 remex cert rotate --help"
-            );
+            log_expiry(file, days_left);
         }
         tokio::time::sleep(RELOAD_INTERVAL).await;
         let tls = Arc::clone(&tls);

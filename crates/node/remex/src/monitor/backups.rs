@@ -17,7 +17,8 @@ pub(super) fn of_cluster(monitor: &Monitor) -> Option<Finding> {
     let member = last.map_or("", |job| &job.member);
     let error = last.and_then(|job| job.error()).unwrap_or_default();
     let retry = "remex backup create".to_owned();
-    let (code, title, detail, fix) = match backups.health_at(monitor.node.requests.clock.now())? {
+    let health = monitor.backups.health(&backups, monitor.node.requests.clock.now())?;
+    let (code, title, detail, fix) = match health {
         Health::Failing => (
             "backup_failing",
             "The last backup has failed",
@@ -30,6 +31,15 @@ pub(super) fn of_cluster(monitor: &Monitor) -> Option<Finding> {
             "backup_unpruned",
             "Old backups are not deleted",
             format!("{member} cannot delete them in {to}: {error}. Correct the cause, and retry:"),
+            retry,
+        ),
+        Health::Unreachable => (
+            "backup_unreachable",
+            "The last backup is on a member that is down or removed",
+            format!(
+                "It is in {to} on the machine of {member}, so it may be lost unless the machines \
+                 share that directory. To make a new one:"
+            ),
             retry,
         ),
         Health::Late => (

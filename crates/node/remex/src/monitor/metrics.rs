@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use remex_consensus::Role;
 use remex_engine::Engine;
-use remex_model::backup::{BackupAdmin, Backups, Job};
+use remex_model::backup::{BackupAdmin, Health, Job};
 use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
 use super::{Monitor, etcd_metrics, refusals};
@@ -58,25 +58,33 @@ pub(crate) fn collect(monitor: &Monitor) -> Vec<Metric> {
         "Client sessions that have not ended.",
         number(sessions as u64),
     ));
-    if let Some(expiry) = node_context.config.security.tls.as_ref().map(|tls| tls.expiry()) {
-        let series = [("node", expiry.node_s), ("ca", expiry.ca_s)].map(|(kind, time_s)| {
-            (vec![("certificate", kind.to_owned())], number(time_s.try_into().unwrap_or(0)))
-        });
-        metrics.push(labelled(
-            "remex_certificate_expiry_timestamp_seconds",
-            "Time at which the certificate expires, in seconds since 1970.",
-            MetricKind::Gauge,
-            series.into(),
-        ));
-    }
-    push_backups(&monitor.backups.known(), node_context.requests.clock.now(), &mut metrics);
+    push_expiry(node_context, &mut metrics);
+    push_backups(monitor, node_context.requests.clock.now(), &mut metrics);
     metrics.push(refusals::metric(monitor));
     metrics.extend(etcd_metrics::collect(node_context, &snapshot));
     process(node_context, &mut metrics);
     metrics
 }
 
-fn push_backups(backups: &Backups, now: LogTime, metrics: &mut Vec<Metric>) {
+fn push_expiry(node: &NodeContext, metrics: &mut Vec<Metric>) {
+    // With the options of etcd, the ports for clients have certificates of their own. The earlier end counts.
+    let all_tls = node.config.security.tls.iter().chain(node.security_options.client_port.tls());
+    let expiries: Vec<_> = all_tls.map(|tls| tls.expiry()).collect();
+    let Some(node_s) = expiries.iter().map(|expiry| expiry.node_s).min() else { return };
+    let Some(ca_s) = expiries.iter().map(|expiry| expiry.ca_s).min() else { return };
+    let series = [("node", node_s), ("ca", ca_s)].map(|(kind, time_s)| {
+        (vec![("certificate", kind.to_owned())], number(time_s.try_into().unwrap_or(0)))
+    });
+    metrics.push(labelled(
+        "remex_certificate_expiry_timestamp_seconds",
+        "Time at which the certificate expires, in seconds since 1970.",
+        MetricKind::Gauge,
+        series.into(),
+    ));
+}
+
+fn push_backups(monitor: &Monitor, now: LogTime, metrics: &mut Vec<Metric>) {
+    let backups = monitor.backups.known();
     let success = match backups.schedule {
         Some(_) => backups.last_success.as_ref(),
         None => backups.jobs.iter().rfind(|job| job.file().is_some()),
@@ -101,6 +109,11 @@ fn push_backups(backups: &Backups, now: LogTime, metrics: &mut Vec<Metric>) {
             "remex_backup_late",
             "1 if no scheduled backup has succeeded in time, or a restore has paused the schedule.",
             backups.is_late_at(now).into(),
+        ),
+        (
+            "remex_backup_unreachable",
+            "1 if backups are on time, but the last one is on a member that is down or removed.",
+            (monitor.backups.health(&backups, now) == Some(Health::Unreachable)).into(),
         ),
     ];
     metrics.extend(gauges.map(|(name, help, value)| Metric::gauge(name, help, number(value))));

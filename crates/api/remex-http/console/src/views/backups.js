@@ -4,7 +4,7 @@ import { call, get } from '../api.js';
 import { forThisNode } from '../cluster.js';
 import { h, refresh } from '../dom.js';
 import { count, duration, size, time } from '../format.js';
-import { badge, button, card, command, problem, table } from '../ui.js';
+import { badge, button, card, command, notice, problem, table } from '../ui.js';
 
 /** @import {Child} from '../dom.js' */
 
@@ -15,7 +15,7 @@ import { badge, button, card, command, problem, table } from '../ui.js';
 const REFRESH_MS = 2000;
 const JOBS_MAX = 5;
 /** @type {Record<string, string>} */
-const TONES = { ok: 'good', succeeded: 'good', failing: 'bad', failed: 'bad', late: 'warn', paused: 'warn', unpruned: 'warn' };
+const TONES = { ok: 'good', succeeded: 'good', failing: 'bad', failed: 'bad', late: 'warn', paused: 'warn', unpruned: 'warn', unreachable: 'bad' };
 
 /**
  * Returns a card that follows the backups until the signal aborts.
@@ -55,6 +55,8 @@ function showSchedule(schedule) {
   return [
     h('p', {}, badge(state, TONES[state]), ` Every ${duration(everyMs)}`, at && ` at ${at.replace('Z', ' UTC')}`, ' to ', h('code', {}, to),
       to.startsWith('/') && ' on the machine of the leader', `, keeping ${count(keep, 'backup')}`, periods && `, plus the last one of ${periods}`, '.'),
+    state === 'unreachable' && notice('warn', `The last backup is on the machine of ${success?.member}, which is down or removed. `,
+      'Unless the machines share this directory, it may be lost, so back up now.'),
     h('p', { class: 'muted' }, 'Last success: ', success ? time(success.started) : 'none', next && ['. Next: ', time(next)]),
   ];
 }

@@ -80,7 +80,7 @@ struct BackupScheduleBody {
     at: Option<String>,
     keep_daily: u64,
     keep_weekly: u64,
-    /// `pending`, `ok`, `unpruned`, `late`, `failing` or `paused`.
+    /// `pending`, `ok`, `unpruned`, `unreachable`, `late`, `failing` or `paused`.
     state: &'static str,
     /// When the next backup is due.
     next: Option<String>,
@@ -125,7 +125,7 @@ pub(super) struct BackupFilesBody {
 #[derive(Serialize)]
 #[cfg_attr(test, derive(utoipa::ToSchema))]
 pub(super) struct BackupSummaryBody {
-    /// `pending`, `ok`, `unpruned`, `late`, `failing` or `paused`.
+    /// `pending`, `ok`, `unpruned`, `unreachable`, `late`, `failing` or `paused`.
     state: &'static str,
     every_ms: u64,
     /// Whether the destination is a directory, which each member has on its own machine.
@@ -136,8 +136,8 @@ pub(super) struct BackupSummaryBody {
 }
 
 impl BackupsBody {
-    fn new(backups: &Backups, now: LogTime) -> Self {
-        let schedule = backups.schedule.as_ref().zip(backups.health_at(now));
+    fn new(admin: &dyn BackupAdmin, backups: &Backups, now: LogTime) -> Self {
+        let schedule = backups.schedule.as_ref().zip(admin.health(backups, now));
         let schedule = schedule.map(|(schedule, health)| BackupScheduleBody {
             to: schedule.to.to_string(),
             every_ms: schedule.every_ms,
@@ -191,11 +191,12 @@ impl From<&BackupFile> for BackupFileBody {
 
 /// Returns the summary of the schedule, if the cluster has one.
 pub(super) fn summary(shared: &NativeState) -> Option<BackupSummaryBody> {
-    let backups = shared.admin().backups()?.known();
+    let admin = shared.admin().backups()?;
+    let backups = admin.known();
     let (schedule, success) = (backups.schedule.as_ref()?, backups.last_success.as_ref());
     let now = shared.server.call(Caller::Anonymous).service().log_time();
     Some(BackupSummaryBody {
-        state: backups.health_at(now)?.as_str(),
+        state: admin.health(&backups, now)?.as_str(),
         every_ms: schedule.every_ms,
         local: schedule.to.as_s3().is_none(),
         last_success: success.and_then(|job| time_text(job.last_ms())),
@@ -221,7 +222,7 @@ pub(crate) async fn show(
     uri: Uri,
 ) -> HandlerResult {
     let backups = admin(&shared)?.read(&call.context()).await?;
-    response::info(&uri, &BackupsBody::new(&backups, call.service().log_time()))
+    response::info(&uri, &BackupsBody::new(admin(&shared)?, &backups, call.service().log_time()))
 }
 
 pub(crate) async fn job(
@@ -296,7 +297,7 @@ pub(crate) async fn set_schedule(
     if !dry_run {
         admin.set_schedule(&context, Some(schedule)).await?;
     }
-    let body = BackupsBody::new(&admin.known(), call.service().log_time());
+    let body = BackupsBody::new(admin, &admin.known(), call.service().log_time());
     Ok(response::json(StatusCode::OK, &body, is_pretty))
 }
 

@@ -348,12 +348,14 @@ fn show(path: &Path, globals: &Globals) -> Result<(), Failure> {
             "file": file, "kind": kind, "name": name, "hosts": hosts, "issuer": issuer,
             "expires": expires, "days_left": days_left,
         }));
+        let rest =
+            if days_left < 0 { "has expired".to_owned() } else { format!("{days_left} days left") };
         texts.push(output::fields([
             ("file", file),
             ("owner", format!("{name} ({kind})")),
             ("hosts", if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") }),
             ("issuer", issuer),
-            ("expires", format!("{expires} ({days_left} days left)")),
+            ("expires", format!("{expires} ({rest})")),
         ]));
     }
     if format == Format::Json {

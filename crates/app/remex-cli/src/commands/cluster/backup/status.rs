@@ -58,6 +58,7 @@ pub(super) fn problem(state: &str) -> Option<&'static str> {
     match state {
         "failing" => Some("the last backup has failed"),
         "late" => Some("the backup is late"),
+        "unreachable" => Some("the last backup is on a member that is down or removed"),
         "unpruned" => Some("old backups are not deleted"),
         "paused" => Some("backups are paused, because this cluster was restored"),
         _ => None,

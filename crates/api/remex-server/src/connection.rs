@@ -4,7 +4,9 @@
 //! timer operations for each request, starts only after the protocol is known, and ignores clients that do not
 //! read. Instead the server checks the [`Activity`] of each connection periodically.
 
+use std::error::Error;
 use std::fmt;
+use std::net::SocketAddr;
 use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,12 +18,13 @@ use hyper_util::rt::TokioExecutor;
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::Watcher;
 use remex_model::auth::Name;
+use remex_ops::refused_connections::Cause;
 use remex_tls::{Kind, Stream, Verified};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::dispatch::Dispatch;
-use crate::limits::activity::Activity;
+use crate::limits::activity::{Activity, Admission};
 use crate::limits::memory::STREAM_WINDOW_BYTES;
 use crate::limits::streams::WRITE_BYTES_MAX;
 use crate::log_target::CONNECTION;
@@ -124,11 +127,8 @@ impl Acceptor {
         let over_loopback =
             stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
         let address = stream.peer_addr().ok().map(|it| (it.ip().to_canonical(), it.port()).into());
-        let opening = timeout(self.head_timeout, open(stream, &dispatch, self.non_http.as_deref()));
-        let Ok(Some((stream, certificate))) = Box::pin(opening).await else {
-            tracing::debug!(target: CONNECTION, "closed a client connection before its first request");
-            return;
-        };
+        let opening = Box::pin(self.open_in_time(stream, address, &activity));
+        let Some((stream, certificate)) = opening.await else { return };
         let client =
             Client { address, over_loopback, certificate: certificate.as_ref().and_then(user_of) };
         let prefixes = Arc::clone(&self.unescaped);
@@ -151,13 +151,13 @@ impl Acceptor {
                 biased;
                 result = &mut connection => {
                     if let Err(error) = result {
-                        tracing::debug!(target: CONNECTION, error, "client connection ended with an error");
+                        self.record_error(address, &*error);
                     }
                     return;
                 }
                 () = &mut distrusted, if has_certificate => {
-                    tracing::debug!(target: CONNECTION, "closed the connection of a client whose certificate is no longer trusted");
-                    return;
+                    let reason = "the certificate of the client is no longer trusted";
+                    return self.record_refused(Cause::Authentication, address, reason);
                 }
                 () = &mut drained, if !is_draining => {
                     is_draining = true;
@@ -183,6 +183,38 @@ impl Acceptor {
                 }
             }
         }
+    }
+
+    /// Like [`open`], with the time limit for the first request.
+    async fn open_in_time(
+        &self,
+        socket: TcpStream,
+        address: Option<SocketAddr>,
+        activity: &Activity,
+    ) -> Option<(Stream, Option<Verified>)> {
+        if activity.admission == Admission::HealthChecks {
+            let reason = "the node or this address has too many connections, so only health checks are served";
+            self.record_refused(Cause::Limit, address, reason);
+        }
+        let opening = open(socket, address, &self.dispatch, self.non_http.as_deref());
+        timeout(self.head_timeout, opening).await.unwrap_or_else(|_elapsed| {
+            self.record_refused(Cause::Timeout, address, "the client sent no handshake in time");
+            None
+        })
+    }
+
+    fn record_error(&self, address: Option<SocketAddr>, error: &(dyn Error + 'static)) {
+        if error.downcast_ref().is_some_and(hyper::Error::is_parse) {
+            let reason =
+                format!("the request is not valid HTTP, or is TLS on a port without it: {error}");
+            self.record_refused(Cause::Protocol, address, &reason);
+        } else {
+            tracing::debug!(target: CONNECTION, error, "client connection ended with an error");
+        }
+    }
+
+    fn record_refused(&self, cause: Cause, address: Option<SocketAddr>, reason: &str) {
+        self.dispatch.server.traffic.record_refused(cause, address, reason);
     }
 }
 
@@ -210,6 +242,7 @@ fn user_of(certificate: &Verified) -> Option<Name> {
 /// another protocol, or its TLS handshake fails.
 async fn open(
     mut socket: TcpStream,
+    address: Option<SocketAddr>,
     dispatch: &Dispatch,
     non_http: Option<&dyn NonHttpProtocol>,
 ) -> Option<(Stream, Option<Verified>)> {
@@ -220,11 +253,13 @@ async fn open(
     let Some(tls) = server.tls().filter(|_| !dispatch.is_plain) else {
         return Some((socket.into(), None));
     };
-    let accepted = tokio::select! {
-        accepted = tls.accept(socket, dispatch.is_mixed, dispatch.protocols.default_conventions()) => accepted,
-        () = server.drained() => return None,
-    };
-    accepted.inspect_err(|error| tracing::debug!(target: CONNECTION, %error, "TLS handshake with a client failed")).ok()
+    let conventions = dispatch.protocols.default_conventions();
+    let report =
+        |reason: &str| server.traffic.record_refused(Cause::Authentication, address, reason);
+    tokio::select! {
+        accepted = tls.accept(socket, dispatch.is_mixed, conventions, report) => accepted,
+        () = server.drained() => None,
+    }
 }
 
 /// Detects the protocol of a connection without reading from it. Returns an HTTP connection. Returns `None` if

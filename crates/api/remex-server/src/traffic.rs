@@ -3,12 +3,16 @@
 //! Every request updates the metrics, so updates must be cheap: each thread has its own set of atomic counters. Reading
 //! the metrics adds up these sets. Labels have fixed values, and never contain a part of a request.
 
+use std::net::SocketAddr;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use http::{Method, StatusCode};
 use remex_model::{Metric, MetricKind, MetricValue, Series};
+use remex_ops::refused_connections::{Cause, Line, RefusedConnections};
+
+use crate::log_target::CONNECTION;
 
 /// Number of sets of counters. Additional threads share a set.
 const SHARDS: usize = 8;
@@ -48,6 +52,7 @@ pub(crate) struct Traffic {
     routes: [OnceLock<Route>; LABELS_MAX],
     /// Number of open connections.
     pub(crate) connections: AtomicU64,
+    refused: RefusedConnections,
 }
 
 /// The counters of the requests with one label.
@@ -84,6 +89,7 @@ impl Traffic {
         let traffic = Self {
             routes: [const { OnceLock::new() }; LABELS_MAX],
             connections: AtomicU64::new(0),
+            refused: RefusedConnections::default(),
         };
         for label in labels {
             traffic.route(label);
@@ -118,6 +124,20 @@ impl Traffic {
         durations.sum_ns.fetch_add(ns, Ordering::Relaxed);
     }
 
+    /// Counts a refused connection, and logs it at a bounded rate.
+    pub(crate) fn record_refused(&self, cause: Cause, address: Option<SocketAddr>, reason: &str) {
+        let line = self.refused.record(cause, address, reason, Instant::now());
+        let address = address.map_or_else(|| "local".to_owned(), |address| address.to_string());
+        match line {
+            Some(Line { reason, omitted, .. }) => {
+                tracing::warn!(target: CONNECTION, %address, reason, omitted, "refused a client connection");
+            }
+            None => {
+                tracing::debug!(target: CONNECTION, %address, reason, "refused a client connection")
+            }
+        }
+    }
+
     /// Returns all metrics. Series without any request are omitted.
     pub(crate) fn metrics(&self) -> Vec<Metric> {
         let connections = self.connections.load(Ordering::Relaxed);
@@ -135,6 +155,10 @@ impl Traffic {
                 series: self.durations(),
             },
             Metric::gauge("remex_http_connections", "Open client connections.", float(connections)),
+            self.refused.metric(
+                "remex_http_refused_connections_total",
+                "Refused client connections, by cause.",
+            ),
         ]
     }
 

@@ -17,6 +17,7 @@
 //! - [`range`]: reads a whole range, with a count, filters and a sort order.
 //! - [`watch`]: many watches of one client, and their progress.
 //! - [`pool`]: how users share a limit of a node or of the cluster.
+//! - [`refused_connections`]: the counters and the log lines of refused connections, for clients and for peers.
 //!
 //! Invariants:
 //! - This crate knows no protocol and no node. Its only way to the store is the service of a call.
@@ -46,6 +47,7 @@ mod past;
 pub mod patch;
 pub mod pool;
 pub mod range;
+pub mod refused_connections;
 pub mod revert;
 pub mod transaction;
 pub mod watch;

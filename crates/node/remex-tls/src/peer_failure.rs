@@ -23,6 +23,7 @@ pub fn explain_peer_failure(error: &io::Error, local: &str, remote: &str) -> Opt
             }
             other => format!("{local} refuses the certificate of {remote}: {other}"),
         },
+        Error::NoCertificatesPresented => format!("{remote} has sent no certificate"),
         Error::AlertReceived(AlertDescription::CertificateExpired) => {
             format!("the certificate of {local} has expired, or the clock of {remote} is wrong")
         }

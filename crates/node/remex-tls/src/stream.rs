@@ -5,6 +5,7 @@ use std::io::{self, IoSlice, Write};
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
+use std::time::Duration;
 
 use rustls::pki_types::{CertificateDer, ServerName};
 use rustls::{ClientConfig, Connection, ServerConfig};
@@ -14,6 +15,9 @@ use tokio_rustls::{TlsAcceptor, TlsConnector, TlsStream};
 
 /// Maximum number of bytes that a server discards after a failed handshake.
 const DISCARD_BYTES_MAX: u64 = 2 * 1024 * 1024;
+
+/// Time limit for that. A client that keeps its socket open must not keep the reason of the failure out of the log.
+const DISCARD_TIME_MAX: Duration = Duration::from_secs(1);
 
 /// A TCP connection with or without TLS. A writer must flush the stream.
 ///
@@ -56,7 +60,9 @@ impl Stream {
         };
         // Closing a socket with unread bytes resets the connection. The client would not get the TLS alert.
         socket.shutdown().await.ok();
-        tokio::io::copy(&mut socket.take(DISCARD_BYTES_MAX), &mut tokio::io::sink()).await.ok();
+        let mut unread = socket.take(DISCARD_BYTES_MAX);
+        let mut sink = tokio::io::sink();
+        tokio::time::timeout(DISCARD_TIME_MAX, tokio::io::copy(&mut unread, &mut sink)).await.ok();
         Err(error)
     }
 

@@ -37,25 +37,36 @@ pub struct ServerTls {
 }
 
 impl ServerTls {
-    /// Returns the stream of a new connection, and the certificate of its client.
+    /// Returns the stream of a new connection, and the certificate of its client. If it refuses the client, it calls
+    /// `report` with the reason.
     pub(crate) async fn accept(
         &self,
         socket: TcpStream,
         is_mixed: bool,
         conventions: &dyn Conventions,
-    ) -> io::Result<(Stream, Option<Verified>)> {
+        report: impl FnOnce(&str),
+    ) -> Option<(Stream, Option<Verified>)> {
         let mut first = [0];
-        socket.peek(&mut first).await?;
+        // A load balancer tests the port with connections that end before their first byte. These are not refused.
+        let Ok(1) = socket.peek(&mut first).await else { return None };
         if first == [HANDSHAKE_RECORD] {
             let requires_certificate = self.clients == TlsClients::WithCertificate;
-            return self.certificates.accept_client(socket, requires_certificate).await;
+            let accepted = self.certificates.accept_client(socket, requires_certificate).await;
+            return accepted.inspect_err(|error| report(&explain(error))).ok();
         }
         if is_mixed || self.clients == TlsClients::AlsoPlain {
-            return Ok((socket.into(), None));
+            return Some((socket.into(), None));
         }
-        refuse_plain(socket, conventions).await?;
-        Err(io::Error::other("the client does not use TLS"))
+        report("this port requires TLS, but the client does not use it");
+        // The client may have left already.
+        refuse_plain(socket, conventions).await.ok();
+        None
     }
+}
+
+fn explain(error: &io::Error) -> String {
+    let of_certificate = remex_tls::explain_peer_failure(error, "this node", "the client");
+    of_certificate.unwrap_or_else(|| format!("the TLS handshake has failed: {error}"))
 }
 
 async fn refuse_plain(mut socket: TcpStream, conventions: &dyn Conventions) -> io::Result<()> {

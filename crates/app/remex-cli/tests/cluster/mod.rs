@@ -52,6 +52,7 @@ mod partitions;
 mod prometheus;
 mod recovery;
 mod refusals;
+mod refused_connections;
 mod restore;
 mod revert;
 mod rolling_restart;

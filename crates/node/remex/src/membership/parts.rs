@@ -3,6 +3,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use remex_input::option_names::OptionNames;
+use remex_ops::refused_connections::RefusedConnections;
 
 use super::certificates::CertificateIssuer;
 use super::changes::client::LeaderClient;
@@ -36,6 +37,7 @@ pub(crate) struct MembershipParts {
     pub(super) claims: Arc<Claims>,
     pub(super) invitations: Arc<Invitations>,
     pub(super) replacement: ReplacementReporter,
+    pub(crate) refused_connections: RefusedConnections,
     pub(crate) report_source: OnceLock<Weak<dyn ReportSource>>,
 }
 
@@ -66,6 +68,7 @@ impl MembershipParts {
             claims,
             invitations,
             replacement: ReplacementReporter::new(node(), measurements),
+            refused_connections: RefusedConnections::default(),
             report_source: OnceLock::new(),
             local,
         }

@@ -61,6 +61,10 @@ pub(crate) fn collect(monitor: &Monitor) -> Vec<Metric> {
     push_expiry(node_context, &mut metrics);
     push_backups(monitor, node_context.requests.clock.now(), &mut metrics);
     metrics.push(refusals::metric(monitor));
+    metrics.push(node_context.membership.refused_connections.metric(
+        "remex_peer_refused_connections_total",
+        "Refused connections on the port for other nodes, by cause.",
+    ));
     metrics.extend(etcd_metrics::collect(node_context, &snapshot));
     process(node_context, &mut metrics);
     metrics

@@ -5,14 +5,15 @@ pub(super) mod dispatch;
 mod receive;
 mod strangers;
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use remex_model::{Error, ErrorCode};
+use remex_ops::refused_connections::{Cause, Line};
 use remex_tls::{Stream, Verified};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
@@ -21,19 +22,17 @@ use tokio::task::{AbortHandle, JoinSet};
 
 use self::receive::receive_on_driver_thread;
 use self::strangers::Opened;
-use crate::config::timeouts::START_MAX;
 use crate::membership::local::RunningReplica;
 use crate::membership::parts::MembershipParts;
 use crate::peers::cluster::{Cluster, Direction, Peer};
-use crate::peers::protocol::frame;
 use crate::peers::protocol::handshake::{
     Format, Handshake, HandshakeReply, Purpose, Refusal, RefusalCode,
 };
 use crate::peers::protocol::request::PeerRequest;
 use crate::peers::protocol::response::PeerResponse;
+use crate::peers::protocol::{authenticate, frame};
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::DriverInbox;
-use crate::unpoisoned::lock;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::listener";
@@ -45,12 +44,6 @@ const HANDSHAKES_MAX: usize = 64;
 /// Maximum number of requests from other nodes that are handled at a time. Some of them wait for a leader.
 const REQUESTS_MAX: usize = 64;
 
-/// Time after which the same reason for a refused connection is logged again.
-const REFUSAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
-
-/// Maximum number of different reasons that are logged within [`REFUSAL_LOG_INTERVAL`].
-const LOGGED_REFUSALS_MAX: usize = 64;
-
 /// Maximum number of requests with join tokens that are handled at a time.
 const ENROLLMENTS_MAX: usize = 4;
 
@@ -60,40 +53,27 @@ struct ListenerContext {
     membership: Arc<MembershipParts>,
     request_slots: Semaphore,
     enrollment_slots: Semaphore,
-    /// Recent reasons for refused connections, each with the time of the first refusal and whether a warning
-    /// was logged.
-    logged_refusals: Mutex<BTreeMap<String, (Instant, bool)>>,
 }
 
 impl ListenerContext {
-    /// Logs a refused connection at level INFO. If another node is refused for the same reason for longer
-    /// than a node needs to start, logs one WARN. Everything else has level DEBUG: other repetitions, because
-    /// the node retries every second, and all refusals while this node starts.
-    fn log_refusal(&self, address: SocketAddr, reason: String) {
-        let mut logged_refusals = lock(&self.logged_refusals);
-        logged_refusals.retain(|_, (since, _)| since.elapsed() < REFUSAL_LOG_INTERVAL);
-        let is_full = logged_refusals.len() >= LOGGED_REFUSALS_MAX;
-        match logged_refusals.get_mut(&reason) {
-            Some((since, warned)) if !*warned && since.elapsed() >= START_MAX => {
-                *warned = true;
-                tracing::warn!(
-                    target: LOG_TARGET,
-                    %address, %reason, "refused a connection from another node, which keeps retrying"
-                );
-            }
-            None if !is_full && self.membership.local.running_replica().is_some() => {
-                tracing::info!(
-                    target: LOG_TARGET,
-                    %address, %reason, "refused a connection from another node"
-                );
-                logged_refusals.insert(reason, (Instant::now(), false));
-            }
-            Some(_) | None => {
-                tracing::debug!(
-                    target: LOG_TARGET,
-                    %address, %reason, "refused a connection from another node"
-                )
-            }
+    /// Counts a refused connection, and logs it at a bounded rate. Nodes refuse each other while they start, so only a
+    /// lasting refusal by a running node is a warning.
+    fn record_refused(&self, cause: Cause, address: SocketAddr, reason: &str) {
+        let refused = &self.membership.refused_connections;
+        let is_running = self.membership.local.running_replica().is_some();
+        match refused.record(cause, Some(address), reason, Instant::now()) {
+            Some(Line { reason, omitted, is_lasting: true }) if is_running => tracing::warn!(
+                target: LOG_TARGET,
+                %address, reason, omitted, "refused a connection from another node, which keeps retrying"
+            ),
+            Some(Line { reason, omitted, .. }) => tracing::info!(
+                target: LOG_TARGET,
+                %address, reason, omitted, "refused a connection from another node"
+            ),
+            None => tracing::debug!(
+                target: LOG_TARGET,
+                %address, reason, "refused a connection from another node"
+            ),
         }
     }
 }
@@ -105,15 +85,13 @@ pub(crate) async fn run(
     mut passed_connections: mpsc::Receiver<TcpStream>,
     membership: Arc<MembershipParts>,
 ) {
-    let (request_slots, logged_refusals) = (Semaphore::new(REQUESTS_MAX), Mutex::default());
     let context = Arc::new(ListenerContext {
         membership,
-        request_slots,
+        request_slots: Semaphore::new(REQUESTS_MAX),
         enrollment_slots: Semaphore::new(ENROLLMENTS_MAX),
-        logged_refusals,
     });
     // Connections without a complete handshake, oldest first.
-    let mut handshakes: VecDeque<(Weak<Handshaking>, IpAddr, AbortHandle)> = VecDeque::new();
+    let mut handshakes: VecDeque<(Weak<Handshaking>, SocketAddr, AbortHandle)> = VecDeque::new();
     // Dropping this `JoinSet` stops the tasks of all connections, which closes the connections.
     let mut connections = JoinSet::new();
     loop {
@@ -130,15 +108,21 @@ pub(crate) async fn run(
             Ok((stream, address)) => {
                 let handshaking = Arc::new(Handshaking);
                 let incomplete = Arc::downgrade(&handshaking);
-                let context = Arc::clone(&context);
-                let task =
-                    connections.spawn(handle_connection(stream, address, context, handshaking));
+                let handling =
+                    handle_connection(stream, address, Arc::clone(&context), handshaking);
+                let task = connections.spawn(handling);
                 handshakes.retain(|(handshaking, ..)| handshaking.strong_count() > 0);
-                handshakes.push_back((incomplete, address.ip(), task));
+                handshakes.push_back((incomplete, address, task));
                 if handshakes.len() > HANDSHAKES_MAX
-                    && let Some(position) = first_of_most_frequent(handshakes.iter().map(|it| it.1))
-                    && let Some((.., oldest)) = handshakes.remove(position)
+                    && let Some(position) =
+                        first_of_most_frequent(handshakes.iter().map(|(_, from, _)| from.ip()))
+                    && let Some((_, from, oldest)) = handshakes.remove(position)
                 {
+                    context.record_refused(
+                        Cause::Limit,
+                        from,
+                        "too many handshakes are unfinished",
+                    );
                     oldest.abort();
                     // The connection keeps its file descriptor until its task has ended.
                     while !oldest.is_finished() {
@@ -211,10 +195,8 @@ async fn handle_connection(
         Ok(Ok(Some((accepted, certificate)))) => tokio::select! {
             () = serve(accepted, address, &context) => {}
             () = Verified::distrusted(certificate) => {
-                tracing::info!(
-                    target: LOG_TARGET,
-                    %address, "closed the connection of a node whose certificate is no longer trusted"
-                );
+                let reason = "the certificate of the other node is no longer trusted";
+                context.record_refused(Cause::Authentication, address, reason);
             }
         },
         Ok(Ok(None)) => {}
@@ -225,9 +207,16 @@ async fn handle_connection(
                 %address, "another node closed its connection before it sent a request"
             );
         }
-        Ok(Err(error)) => context.log_refusal(address, error.to_string()),
+        Ok(Err(error)) => {
+            let (cause, reason) = authenticate::explain_refusal(&error);
+            context.record_refused(cause, address, &reason);
+        }
         Err(_elapsed) => {
-            context.log_refusal(address, "the other node sent no handshake in time".to_owned());
+            context.record_refused(
+                Cause::Timeout,
+                address,
+                "the other node sent no handshake in time",
+            );
         }
     }
 }

@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 
 use super::ListenerContext;
 use crate::membership::local::LocalNode;
-use crate::peers::protocol::authenticate::{self, Authenticated, REFUSAL, check_name, is_sender};
+use crate::peers::protocol::authenticate::{self, Authenticated, check_name, denied, is_sender};
 use crate::peers::protocol::ca_request::CaRequest;
 use crate::peers::protocol::frame::{self, HANDSHAKE_BYTES_MAX};
 use crate::peers::protocol::handshake::{Handshake, Refusal};
@@ -32,21 +32,6 @@ pub(super) struct Opened {
 
 /// Authenticates a connection. Returns `None` after a request with a join token, which ends the connection.
 pub(super) async fn open(
-    socket: TcpStream,
-    context: &ListenerContext,
-) -> io::Result<Option<(Opened, Option<Verified>)>> {
-    try_open(socket, context).await.map_err(|error| {
-        let security = &context.membership.local.security;
-        if security.accepts_strangers() || error.kind() == io::ErrorKind::UnexpectedEof {
-            return error;
-        }
-        // The log reports each different reason, so a stranger must not choose the reason.
-        tracing::debug!(target: LOG_TARGET, reason = %error, "cannot authenticate another node");
-        io::Error::other(REFUSAL)
-    })
-}
-
-async fn try_open(
     mut socket: TcpStream,
     context: &ListenerContext,
 ) -> io::Result<Option<(Opened, Option<Verified>)>> {
@@ -79,13 +64,13 @@ async fn try_open(
 async fn enroll(mut stream: Stream, context: &ListenerContext) -> io::Result<()> {
     let payload = frame::read(&mut stream, &mut BytesMut::new(), HANDSHAKE_BYTES_MAX).await?;
     let Ok(PeerRequest::Ca(request @ CaRequest::Sign { .. })) = PeerRequest::decode(payload) else {
-        return Err(io::Error::other(REFUSAL));
+        return Err(denied());
     };
     let result = match context.enrollment_slots.try_acquire() {
         Ok(_permit) => context.membership.certificates.request(request).await,
         Err(_) => Err(Error::new(ErrorCode::NotReady, "too many nodes request certificates")),
     };
-    let outcome = if result.is_ok() { Ok(()) } else { Err(io::Error::other(REFUSAL)) };
+    let outcome = if result.is_ok() { Ok(()) } else { Err(denied()) };
     frame::write(&mut stream, |out| result.unwrap_or_else(PeerResponse::Error).encode(out)).await?;
     outcome
 }
@@ -116,7 +101,7 @@ pub(super) fn check_request(
         PeerRequest::Join { member, .. } if certificate.is_some() && !is_sender(member, from) => {
             Err(io::Error::other(format!("{from} asked to join as another node")))
         }
-        PeerRequest::Ca(_) if certificate.is_none() => Err(io::Error::other(REFUSAL)),
+        PeerRequest::Ca(_) if certificate.is_none() => Err(denied()),
         _ => Ok(()),
     }
 }

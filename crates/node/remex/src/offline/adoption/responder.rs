@@ -1,11 +1,13 @@
 //! Responds on the peer port while the node waits for the other members.
 
 use std::io;
+use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
 use remex_model::{Error, ErrorCode};
+use remex_ops::refused_connections::{Line, RefusedConnections};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
@@ -37,17 +39,22 @@ impl Responder {
     /// Never returns. Failed connections are normal, because members that still run the other store keep connecting.
     pub(super) async fn run(self: Arc<Self>, listener: TcpListener) {
         let mut connections = JoinSet::new();
+        let refused = Arc::new(RefusedConnections::default());
         loop {
             if connections.len() == CONNECTIONS_MAX {
                 connections.join_next().await;
             }
-            let Ok((socket, _)) = listener.accept().await else {
+            let Ok((socket, address)) = listener.accept().await else {
                 tokio::time::sleep(PAUSE).await;
                 continue;
             };
             let this = Arc::clone(&self);
+            let refused = Arc::clone(&refused);
             connections.spawn(async move {
-                frame::within(this.timeouts.handshake, Box::pin(this.respond(socket))).await
+                let responding = Box::pin(this.respond(socket));
+                if let Err(error) = frame::within(this.timeouts.handshake, responding).await {
+                    log_refused(&refused, address, &error);
+                }
             });
         }
     }
@@ -77,5 +84,13 @@ impl Responder {
             _ => PeerResponse::Error(Error::new(ErrorCode::NotReady, BUSY).retry_after(1000)),
         };
         frame::write(&mut stream, |out| response.encode(out)).await
+    }
+}
+
+fn log_refused(refused: &RefusedConnections, address: SocketAddr, error: &io::Error) {
+    let (cause, reason) = authenticate::explain_refusal(error);
+    let line = refused.record(cause, Some(address), &reason, Instant::now());
+    if let Some(Line { reason, omitted, .. }) = line {
+        tracing::info!(%address, reason, omitted, "refused a connection from another node, which may still run etcd");
     }
 }

@@ -14,6 +14,7 @@
 use std::io;
 
 use bytes::{Bytes, BytesMut};
+use remex_ops::refused_connections::Cause;
 use remex_tls::{NONCE_BYTES, NodeTls, PeerSecret, Side, Stream, Verified, nonce};
 use tokio::net::TcpStream;
 
@@ -135,7 +136,24 @@ pub(crate) async fn accept(
     }
     let refusal = HandshakeReply::Refused(Refusal::new(RefusalCode::Other, REFUSAL));
     frame::write(&mut socket, |out| refusal.encode(Format::Fixed, out)).await?;
-    Err(io::Error::other(REFUSAL))
+    Err(denied())
+}
+
+/// Returns the error for a stranger that has not proved its identity.
+pub(crate) fn denied() -> io::Error {
+    io::Error::new(io::ErrorKind::PermissionDenied, REFUSAL)
+}
+
+/// Returns the cause and the reason of an incoming connection that has failed, for the log of this node.
+pub(crate) fn explain_refusal(error: &io::Error) -> (Cause, String) {
+    if let Some(reason) = remex_tls::explain_peer_failure(error, "this node", "the other node") {
+        return (Cause::Authentication, format!("authentication failed: {reason}"));
+    }
+    let cause = match error.kind() {
+        io::ErrorKind::PermissionDenied => Cause::Authentication,
+        _ => Cause::Protocol,
+    };
+    (cause, error.to_string())
 }
 
 /// Replies to a request for this method, and returns the nonces of both ends. Returns `None` for other frames.

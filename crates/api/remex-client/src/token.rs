@@ -5,6 +5,8 @@ use std::hash::{Hash, Hasher};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use remex_input::lookup;
+
 use crate::Error;
 
 /// A token of a user. `Debug` does not print the token.
@@ -50,7 +52,9 @@ impl Token {
     pub fn with_file(self, path: impl AsRef<Path>) -> Self {
         // Symbolic links stay in the path, because Kubernetes replaces a secret by changing a link.
         match std::path::absolute(path) {
-            Ok(path) if path.is_file() => self.with_source(move || Self::read(&path).ok()),
+            Ok(path) if lookup::is_file(&path).unwrap_or(true) => {
+                self.with_source(move || Self::read(&path).ok())
+            }
             _ => self,
         }
     }

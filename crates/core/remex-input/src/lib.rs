@@ -10,6 +10,7 @@
 
 pub mod address;
 mod date;
+pub mod lookup;
 pub mod moment;
 mod number;
 pub mod option_names;

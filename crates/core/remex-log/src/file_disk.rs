@@ -54,9 +54,11 @@ impl Disk for FileDisk {
         let mut names = Vec::new();
         for item in fs::read_dir(&self.path)? {
             let item = item?;
+            let kind = item.file_type()?;
+            // A segment that an operator has replaced by a link must not count as lost.
+            let is_file = kind.is_file() || kind.is_symlink();
             // All files of the log have UTF-8 names.
-            if let (true, Ok(name)) = (item.file_type()?.is_file(), item.file_name().into_string())
-            {
+            if is_file && let Ok(name) = item.file_name().into_string() {
                 names.push(name);
             }
         }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use remex_input::lookup;
 use rustls::ClientConfig;
 use rustls::sign::SingleCertAndKey;
 
@@ -48,7 +49,9 @@ impl ClientFiles {
 
     /// Returns the paths for later reads. Returns `None` if a file can be read only once, like a pipe.
     pub(crate) fn for_later_reads(&self) -> Option<Self> {
-        let absolute = |path: &Path| std::path::absolute(path).ok().filter(|path| path.is_file());
+        let absolute = |path: &Path| {
+            std::path::absolute(path).ok().filter(|path| lookup::is_file(path).unwrap_or(true))
+        };
         let cacert = match &self.cacert {
             Some(cacert) => Some(absolute(cacert)?),
             None => None,

@@ -14,6 +14,7 @@ use std::{fmt, io};
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use remex_input::lookup;
 use ring::hmac;
 use tokio::net::TcpStream;
 
@@ -114,7 +115,7 @@ impl JoinToken {
     /// # Errors
     /// Fails if the file cannot be written, or contains only other CAs.
     pub fn store_trusted(&self, files: &Files) -> Result<(), Error> {
-        if !files.cacert.exists() {
+        if !lookup::may_exist(&files.cacert) {
             return files::write_chain(&files.cacert, &self.trusted);
         }
         if pem::read_chain(&files.cacert)?.iter().any(|ca| self.trusted.contains(ca)) {

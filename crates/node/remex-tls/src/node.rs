@@ -4,6 +4,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use std::{fmt, io};
 
+use remex_input::lookup;
 use rustls::client::Resumption;
 use rustls::pki_types::UnixTime;
 use rustls::server::danger::ClientCertVerifier;
@@ -172,7 +173,7 @@ impl NodeTls {
     /// # Errors
     /// Fails if the file with the key of the CA exists, and cannot sign certificates.
     pub fn try_authority(&self) -> Result<Option<Authority>, Error> {
-        let Some(key) = self.files.ca_key.as_ref().filter(|key| key.exists()) else {
+        let Some(key) = self.files.ca_key.as_ref().filter(|key| lookup::may_exist(key)) else {
             return Ok(None);
         };
         let authority = Authority::read(&self.files.cacert, key)?;

@@ -1,8 +1,9 @@
 //! Errors of starting and running a node.
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use remex_input::lookup::Inaccessible;
 use thiserror::Error;
 
 /// Why a node could not start. Each message is one line that ends with a solution.
@@ -12,8 +13,7 @@ pub enum OpenError {
     #[error("{0}")]
     Config(String),
     /// The data directory cannot be used.
-    #[error("cannot use the data directory {}: {source}; check its owner and permissions, or \
-        choose another directory with --data-dir", path.display())]
+    #[error("{}", describe_unusable(path, source))]
     DataDir {
         /// The directory.
         path: PathBuf,
@@ -54,4 +54,23 @@ pub enum OpenError {
     /// Another node in the `join` list has data of another cluster.
     #[error("{0}")]
     Conflict(String),
+}
+
+#[doc(hidden)]
+impl From<Inaccessible> for OpenError {
+    fn from(error: Inaccessible) -> Self {
+        Self::DataDir { path: error.path().to_owned(), source: error.into() }
+    }
+}
+
+/// The remedy is never another directory, because the node would start there without its data.
+fn describe_unusable(path: &Path, source: &std::io::Error) -> String {
+    if source.get_ref().is_some_and(|inner| inner.is::<Inaccessible>()) {
+        return source.to_string();
+    }
+    format!(
+        "cannot use the data directory {}: {source}; check its owner and permissions, and the \
+         path in --data-dir",
+        path.display()
+    )
 }

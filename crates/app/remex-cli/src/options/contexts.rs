@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File};
 use std::io::{self, Write};
-use std::os::unix::fs::DirBuilderExt;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use remex_client::Endpoint;
+use remex_input::lookup::{self, Inaccessible};
 use remex_input::path::expand_home;
 use remex_input::text::{self, Cause};
 use serde::Deserialize;
@@ -99,11 +100,31 @@ pub(crate) fn path() -> Option<PathBuf> {
     Some(folder.or_else(|| Some(home()?.join(".config")))?.join("remex/config.toml"))
 }
 
+/// A service often inherits a home directory that it cannot enter. The contexts in it are not its own.
+fn is_home_of_another_user(error: &Inaccessible, file: &Path) -> bool {
+    let is_folder_of_remex = file.parent() == Some(error.path());
+    // The file is `HOME/.config/remex/config.toml`.
+    let home = file.ancestors().nth(3).unwrap_or(file);
+    let user = rustix::process::geteuid().as_raw();
+    let is_own_home = home.metadata().is_ok_and(|home| home.uid() == user);
+    error.is_denied() && !is_folder_of_remex && !is_own_home
+}
+
 impl Contexts {
     /// Reads the file. A missing file has no contexts.
     pub(crate) fn read() -> Result<Self, Failure> {
-        // A service often runs with a home directory that it cannot enter.
-        let Some(path) = path().filter(|path| path.exists()) else { return Ok(Self::default()) };
+        let Some(path) = path() else { return Ok(Self::default()) };
+        match lookup::exists(&path) {
+            Ok(true) => {}
+            Ok(false) => return Ok(Self::default()),
+            Err(error) if is_home_of_another_user(&error, &path) => return Ok(Self::default()),
+            // Without the selected context, the command would go to another cluster.
+            Err(error) => {
+                return Err(
+                    Failure::usage(error).hint("until then, name the nodes with --endpoint")
+                );
+            }
+        }
         let text = match text::read_or_empty(&path, BYTES_MAX) {
             Err(error) if matches!(error.cause(), Cause::Io(_)) => {
                 return Err(Failure::from(error)

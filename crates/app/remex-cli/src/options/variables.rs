@@ -10,7 +10,8 @@ use remex_input::variable::unquoted;
 /// A path that exists as it is written stays the same, because a node may already have its data there.
 pub(crate) fn as_meant(text: &str) -> &str {
     let meant = unquoted(text.trim_end_matches('\r'));
-    if meant != text && Path::new(text).exists() { text } else { meant }
+    // Most values are no paths, so only a visible name counts, even that of a broken link.
+    if meant != text && Path::new(text).symlink_metadata().is_ok() { text } else { meant }
 }
 
 /// Returns the value of a variable. An empty variable counts as not set.

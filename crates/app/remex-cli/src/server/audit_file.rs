@@ -9,6 +9,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use remex_input::lookup;
 use remex_model::{Admin, Consistency, Context};
 use serde::Deserialize;
 use tokio::task::{JoinSet, spawn_blocking};
@@ -98,7 +99,10 @@ fn append(path: &Path, lines: &[u8], bytes_max: u64) -> io::Result<()> {
 
 /// Returns the last complete record in the file, or in the file before it. Removes an incomplete record at the end.
 fn find_position(path: &Path) -> io::Result<Option<Position>> {
-    for path in [path, &path.with_added_extension("1")].into_iter().filter(|path| path.is_file()) {
+    for path in [path, &path.with_added_extension("1")] {
+        if !lookup::is_file(path)? {
+            continue;
+        }
         let mut reader = BufReader::new(File::open(path)?);
         let (mut line, mut position, mut length) = (Vec::new(), None, 0);
         while reader.read_until(b'\n', &mut line)? > 0 && line.ends_with(b"\n") {

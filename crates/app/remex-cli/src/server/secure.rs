@@ -6,6 +6,7 @@ use std::time::Duration;
 use remex::{Config, ErrorCode, Security, SecurityOptions, offline};
 use remex_client::Endpoint;
 use remex_http::TlsClients;
+use remex_input::lookup::{self, Need};
 use remex_tls::{
     Authority, Certificate, Files, JoinToken, NewKey, NodeTls, PeerSecret, Subject, VALIDITY,
 };
@@ -43,7 +44,7 @@ pub(super) fn inspect(server: &Server) -> Result<Option<Security>, Failure> {
     };
     let name = node_name(server);
     let files = Files::of_node(&directory, &name);
-    if files.cert.exists() {
+    if lookup::exists(&files.cert)? {
         return load(Some(files), server).map(Some);
     }
     match &server.security.join_token {
@@ -79,7 +80,15 @@ fn locate(server: &Server) -> Option<Certificates> {
 }
 
 fn peer_secret(server: &Server) -> Result<Option<PeerSecret>, Failure> {
-    server.security.peer_secret_file.as_deref().map(PeerSecret::read).transpose().map_err(|error| {
+    let Some(file) = &server.security.peer_secret_file else { return Ok(None) };
+    // The usual remedy, a new secret, would lock this node out. Only a visible path is printed, because the user may
+    // have typed the secret in its place.
+    if let Err(error) = lookup::check_access(file, Need::Read)
+        && error.path().symlink_metadata().is_ok()
+    {
+        return Err(Failure::usage(error));
+    }
+    PeerSecret::read(file).map(Some).map_err(|error| {
         Failure::usage(error)
             .remedy("create a secret: head -c 32 /dev/urandom | base64 > peer-secret")
     })
@@ -134,7 +143,7 @@ async fn complete(directory: &Path, server: &Server) -> Result<Files, Failure> {
     let name = node_name(server);
     let (files, wanted) = (Files::of_node(directory, &name), Subject::node(&name, hosts(server)));
     let mut hosts = wanted.hosts.clone();
-    let exists = files.cert.exists();
+    let exists = lookup::exists(&files.cert)?;
     if exists {
         let known = Certificate::read(&files.cert).map_err(Failure::usage)?.swap_remove(0).subject;
         if known.name != name || hosts.iter().all(|host| known.hosts.contains(host)) {
@@ -274,7 +283,9 @@ fn expired(source: &TokenSource, name: &str) -> Failure {
 
 fn new_token_remedy(source: &TokenSource, name: &str) -> String {
     let place = match source {
-        TokenSource::File(file) if file.exists() => file.display().to_string(),
+        TokenSource::File(file) if lookup::exists(file).unwrap_or(false) => {
+            file.display().to_string()
+        }
         // The user may have typed the token itself, which no message may repeat.
         TokenSource::File(_) => "the file of --token-file".to_owned(),
         TokenSource::Variable => JOIN_TOKEN_VARIABLE.to_owned(),

@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use remex_input::lookup;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
@@ -9,10 +10,11 @@ use crate::terminal::exit::{Exit, Failure};
 
 /// Checks that this user can write to a directory, or can create it.
 pub(crate) fn check_writable(directory: &Path) -> Result<(), Failure> {
+    lookup::find(directory)?;
     let existing = directory.ancestors().find(|path| path.symlink_metadata().is_ok());
     let existing = existing.unwrap_or(Path::new("."));
     let cause = match access(existing, Access::WRITE_OK | Access::EXEC_OK) {
-        _ if !existing.is_dir() => "is not a directory",
+        _ if !lookup::is_dir(existing)? => "is not a directory",
         Err(Errno::ROFS) => "is on a read-only file system",
         Err(_) => "is not writable for this user",
         Ok(()) => return Ok(()),
@@ -20,5 +22,5 @@ pub(crate) fn check_writable(directory: &Path) -> Result<(), Failure> {
     let message =
         format!("cannot write to {}: {} {cause}", directory.display(), existing.display());
     Err(Failure::new(Exit::Failure, message)
-        .remedy("choose another directory, or correct this one"))
+        .remedy("check the path, its owner and its permissions"))
 }

@@ -130,6 +130,12 @@ impl From<remex_input::text::Error> for Failure {
     }
 }
 
+impl From<remex_input::lookup::Inaccessible> for Failure {
+    fn from(error: remex_input::lookup::Inaccessible) -> Self {
+        Self::new(Exit::Failure, error)
+    }
+}
+
 pub(crate) const BASIC_AUTH_HINT: &str =
     "for a proxy with Basic authentication, set REMEX_BASIC_AUTH=USER:PASSWORD";
 

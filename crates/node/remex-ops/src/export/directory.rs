@@ -11,6 +11,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use remex_input::lookup;
 use remex_input::text;
 use remex_model::{Error, ErrorCode, Key};
 
@@ -218,7 +219,7 @@ fn parents(root: &Path, name: &Key) -> impl Iterator<Item = PathBuf> {
 
 fn find_stale(root: &Path, keys: &Sorted) -> Result<Sorted, Error> {
     let (mut found, mut stale) = (Spool::default(), Spool::default());
-    if root.exists() {
+    if lookup::may_exist(root) {
         let mut walk = Walk::new(root)?;
         while let Some((name, _)) = walk.next()? {
             found.push(&Entry::delete(name))?;

@@ -153,12 +153,13 @@ impl Walk {
         }
         if kind.is_symlink() {
             let root = self.root.canonicalize().map_err(|error| failed(&self.root, error))?;
-            let target = Some(resolve(&path)?).filter(|target| target.is_file());
-            let inside = target.as_ref().and_then(|target| target.strip_prefix(&root).ok());
+            let target = resolve(&path)?;
+            let is_file = target.metadata().map_err(|error| failed(&path, error))?.is_file();
+            let inside = target.strip_prefix(&root).ok();
             // Kubernetes mounts a ConfigMap as links into a hidden directory that begins with two dots.
             let is_private =
                 |it: &OsStr| is_hidden(it.as_bytes()) && !it.as_bytes().starts_with(b"..");
-            if inside.is_none_or(|inside| inside.iter().any(is_private)) {
+            if !is_file || inside.is_none_or(|inside| inside.iter().any(is_private)) {
                 let what = "is a symbolic link, but not to a visible file of the same directory";
                 return refuse(what, "to import what it leads to, add --follow-links");
             }

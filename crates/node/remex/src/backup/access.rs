@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::{Duration, Instant};
 
+use remex_input::lookup;
 use remex_model::backup::{BackupAdmin, Destination};
 use tokio::sync::Semaphore;
 
@@ -43,13 +44,14 @@ impl Place {
     /// Opens the destination, unless it is within the data of a node.
     pub(super) fn open(&self) -> io::Result<Box<dyn Storage>> {
         if let Some(existing) = self.existing_directory()? {
-            let is_data = |folder: &&Path| {
-                self.data_dirs.iter().any(|it| it.canonicalize().is_ok_and(|it| it == *folder))
-                    || ["identity", "lock"].iter().all(|name| folder.join(name).is_file())
-            };
-            if let Some(folder) = existing.ancestors().find(is_data) {
-                let text = format!("it is inside the data directory {}", folder.display());
-                return Err(io::Error::other(text));
+            for folder in existing.ancestors() {
+                let is_own =
+                    self.data_dirs.iter().any(|it| it.canonicalize().is_ok_and(|it| it == folder));
+                let has = |name| lookup::is_file(&folder.join(name));
+                if is_own || (has("identity")? && has("lock")?) {
+                    let text = format!("it is inside the data directory {}", folder.display());
+                    return Err(io::Error::other(text));
+                }
             }
         }
         backup::open(&self.to, self.open_objects)
@@ -57,9 +59,15 @@ impl Place {
 
     /// Returns the directory without symbolic links, or its nearest parent that exists. Returns `None` for S3.
     fn existing_directory(&self) -> io::Result<Option<PathBuf>> {
-        let folders = Path::new(self.to.as_str()).ancestors();
-        let mut folders = folders.filter(|_| self.to.as_s3().is_none());
-        folders.find(|it| it.symlink_metadata().is_ok()).map(Path::canonicalize).transpose()
+        if self.to.as_s3().is_some() {
+            return Ok(None);
+        }
+        for folder in Path::new(self.to.as_str()).ancestors() {
+            if lookup::exists(folder)? {
+                return folder.canonicalize().map(Some);
+            }
+        }
+        Ok(None)
     }
 
     /// Checks that a backup of this size leaves enough space for the data, if both are on one disk. `available_bytes` is the space
@@ -80,7 +88,8 @@ impl Place {
     /// Tests the destination. A missing directory is not created: its parent is tested instead.
     fn test(&self) -> io::Result<()> {
         let storage = self.open()?;
-        let parent = self.existing_directory()?.filter(|_| !Path::new(self.to.as_str()).exists());
+        let parent =
+            self.existing_directory()?.filter(|_| !lookup::may_exist(Path::new(self.to.as_str())));
         match parent.and_then(|it| Destination::parse(it.to_str()?).ok()) {
             Some(parent) => upload::test(&*backup::open(&parent, self.open_objects)?),
             None => upload::test(&*storage),

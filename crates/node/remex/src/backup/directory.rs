@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use super::{Storage, partial_name};
-use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_file};
+use remex_input::lookup;
+
+use super::{Storage, parse_name, partial_name};
+use crate::disk::file_ops::{create_durably, open_file, remove_file};
 use crate::disk::private;
 
 /// A file is synced after this many bytes. One large sync would delay the syncs of the log on the same disk.
@@ -16,20 +18,20 @@ pub(super) struct DirectoryStorage(pub(super) PathBuf);
 impl Storage for DirectoryStorage {
     fn list(&self) -> io::Result<Vec<(String, u64)>> {
         let mut files = Vec::new();
-        for entry in if_exists(fs::read_dir(&self.0))?.into_iter().flatten() {
-            let entry = entry?;
-            if let (Ok(name), Ok(found)) =
-                (entry.file_name().into_string(), entry.path().metadata())
-                && found.is_file()
-            {
-                files.push((name, found.len()));
+        for name in lookup::list(&self.0)? {
+            let Ok(name) = name.into_string() else { continue };
+            match lookup::find(&self.0.join(&name)) {
+                Ok(Some(found)) if found.is_file() => files.push((name, found.len())),
+                // Without this backup in the list, a restore would take an older one.
+                Err(error) if parse_name(&name, 0).is_some() => return Err(error.into()),
+                _ => {}
             }
         }
         Ok(files)
     }
 
     fn write(&self, name: &str, content: &mut dyn Read, bytes: u64) -> io::Result<()> {
-        if !self.0.is_dir() {
+        if !lookup::is_dir(&self.0)? {
             create_durably(&self.0)?;
         }
         let partial = self.0.join(partial_name(name));

@@ -19,15 +19,18 @@ use std::io::{self, Seek, Write};
 use std::path::{Path, PathBuf};
 
 use bytes::Bytes;
+use remex_input::lookup::{self, Need};
 use remex_model::Decoder;
 
 use crate::OpenError;
+use crate::disk::access::{check_access, holds_anything};
 use crate::disk::file_ops::{
-    add_checksum, create_durably, holds_anything, if_exists, open_file, read_file, remove_file,
-    remove_folder, replace, verify_checksum,
+    add_checksum, create_durably, if_exists, open_file, read_file, remove_file, remove_folder,
+    replace, verify_checksum,
 };
 use crate::disk::folder_lock::FolderLock;
 use crate::disk::identity::Identity;
+use crate::disk::names::RECOVERING;
 use crate::disk::placement::{DataDirs, DataPart, ParentDirs, PriorUse};
 use crate::disk::private;
 
@@ -69,6 +72,7 @@ impl Directory {
     /// operator must have moved existing data there.
     pub(crate) fn open_with(path: &Path, configured: &ParentDirs) -> Result<Self, OpenError> {
         let at = |source| OpenError::DataDir { path: path.to_owned(), source };
+        check_access(path, Need::Write)?;
         create_durably(path).map_err(at)?;
         let lock = lock(path).map_err(|error| not_locked(path, error))?;
         let prior_use = prior_use(path)?;
@@ -105,6 +109,7 @@ impl Directory {
     /// Locks a data directory for reading, so that no node can start in it. The directory can be a copy from
     /// another machine.
     pub(crate) fn open_read_only(path: &Path) -> Result<Self, OpenError> {
+        check_access(path, Need::Read)?;
         let lock = lock_shared(path).map_err(|error| not_locked(path, error))?;
         Ok(Self { path: path.to_owned(), data_dirs: DataDirs::open_read_only(path)?, lock })
     }
@@ -138,6 +143,10 @@ impl Directory {
         &self.path
     }
 
+    pub(crate) fn data_dirs(&self) -> &DataDirs {
+        &self.data_dirs
+    }
+
     pub(crate) fn snapshots(&self) -> PathBuf {
         self.data_dirs.folder(DataPart::Snapshots)
     }
@@ -166,7 +175,7 @@ impl Directory {
     /// Moves log and engine to quarantine. Deletes the previous content of the quarantine.
     pub(crate) fn quarantine(&self) -> Result<(), OpenError> {
         let parts = [DataPart::Log, DataPart::Engine];
-        if !parts.iter().any(|part| holds_anything(&self.data_dirs.folder(*part))) {
+        if !holds_anything(&self.log())? && !holds_anything(&self.engine())? {
             return Ok(());
         }
         for part in parts {
@@ -174,7 +183,7 @@ impl Directory {
                 (self.data_dirs.folder(part), self.data_dirs.quarantine_dir(part));
             let at = |source| OpenError::DataDir { path: quarantine_dir.clone(), source };
             remove_folder(&quarantine_dir).map_err(at)?;
-            if !folder.exists() {
+            if !lookup::exists(&folder)? {
                 continue;
             }
             quarantine_dir.parent().map_or(Ok(()), create_durably).map_err(at)?;
@@ -197,7 +206,8 @@ impl Directory {
     /// deletes log and engine.
     pub(crate) fn quarantine_once(&self) -> Result<(), OpenError> {
         let parts = [DataPart::Log, DataPart::Engine];
-        if !parts.iter().any(|part| holds_anything(&self.data_dirs.quarantine_dir(*part))) {
+        let [log, engine] = parts.map(|part| self.data_dirs.quarantine_dir(part));
+        if !holds_anything(&log)? && !holds_anything(&engine)? {
             return self.quarantine();
         }
         parts.into_iter().try_for_each(|part| {
@@ -216,7 +226,7 @@ impl Directory {
 
     /// Returns whether the node was restored from a snapshot, and has not accepted a write since.
     pub(crate) fn is_restored(&self) -> bool {
-        self.path.join(RESTORED).exists()
+        lookup::may_exist(&self.path.join(RESTORED))
     }
 
     pub(crate) fn mark_restored(&self) -> Result<(), OpenError> {
@@ -240,8 +250,8 @@ impl Directory {
         let magic = if identity.claims.is_empty() { MAGIC } else { MAGIC_WITH_CLAIMS };
         add_checksum(&mut body);
         let content = [magic.as_slice(), &body].concat();
-        let is_new =
-            !["identity", "identity.recovering"].iter().any(|it| self.path.join(it).exists());
+        let has = |name| lookup::exists(&self.path.join(name));
+        let is_new = !has("identity")? && !has(RECOVERING)?;
         self.check()
             .and_then(|()| replace(&self.path, "identity", &content))
             // Earlier releases refuse a directory that has an unknown file and no identity.
@@ -316,14 +326,15 @@ pub(crate) fn read_identity(path: &Path) -> Result<Option<Identity>, OpenError> 
 }
 
 /// Returns what the data directory contains: nothing, a node without a log, or a node with a log.
-fn prior_use(path: &Path) -> Result<PriorUse, OpenError> {
+pub(super) fn prior_use(path: &Path) -> Result<PriorUse, OpenError> {
     if let Some(identity) = read_identity(&path.join("identity"))? {
         return Ok(if identity.has_log { PriorUse::HasLog } else { PriorUse::Fresh });
     }
     // A directory with data but without an identity file belongs to an interrupted recovery, or its identity
     // file was lost. The caller reports both cases.
-    let traces = ["identity.recovering", "log", "engine"].map(|name| path.join(name));
-    let lived = traces[0].exists() || traces[1..].iter().any(|folder| holds_anything(folder));
+    let lived = lookup::exists(&path.join(RECOVERING))?
+        || holds_anything(&path.join("log"))?
+        || holds_anything(&path.join("engine"))?;
     Ok(if lived { PriorUse::HasLog } else { PriorUse::None })
 }
 

@@ -4,17 +4,17 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::path::Path;
 
+use remex_input::lookup::{self, Need};
+
 use crate::disk::private;
 
 /// Maximum size of a file that is read into memory at once.
 const SMALL_BYTES_MAX: u64 = 16 * 1024 * 1024;
 
-/// Depth to which [`check_files`] searches subdirectories. The directories of a node are less deep.
-const DEPTH_MAX: usize = 4;
-
 /// Opens a regular file for reading. Other kinds are errors, because opening a named pipe would block until
 /// another process writes to it.
 pub(crate) fn open_file(path: &Path) -> io::Result<File> {
+    lookup::check_access(path, Need::Read)?;
     if fs::metadata(path)?.is_file() { File::open(path) } else { Err(not_a_file(path)) }
 }
 
@@ -26,26 +26,6 @@ pub(crate) fn read_file(path: &Path) -> io::Result<Vec<u8>> {
         true => Err(io::Error::other(format!("the file is longer than {SMALL_BYTES_MAX} bytes"))),
         false => Ok(bytes),
     }
-}
-
-/// Checks that a directory contains only regular files and directories. The log and the engine open all files
-/// in their directories.
-pub(crate) fn check_files(folder: &Path) -> io::Result<()> {
-    check_below(folder, DEPTH_MAX)
-}
-
-fn check_below(folder: &Path, depth: usize) -> io::Result<()> {
-    let Some(entries) = if_exists(fs::read_dir(folder))? else { return Ok(()) };
-    for entry in entries {
-        let path = entry?.path();
-        match if_exists(fs::metadata(&path))? {
-            Some(found) if found.is_dir() && depth > 0 => check_below(&path, depth - 1)?,
-            Some(found) if found.is_dir() || found.is_file() => {}
-            Some(_) => return Err(not_a_file(&path)),
-            None => {}
-        }
-    }
-    Ok(())
 }
 
 /// Returns the size of all files in a directory and below. Ignores files that are deleted meanwhile.
@@ -62,31 +42,15 @@ pub(crate) fn folder_bytes(folder: &Path) -> io::Result<u64> {
     Ok(bytes)
 }
 
-fn not_a_file(path: &Path) -> io::Error {
+pub(super) fn not_a_file(path: &Path) -> io::Error {
     io::Error::other(format!("{} is not a regular file", path.display()))
-}
-
-/// Returns whether a directory exists and is not empty.
-pub(crate) fn holds_anything(path: &Path) -> bool {
-    fs::read_dir(path).is_ok_and(|mut files| files.next().is_some())
-}
-
-/// The directory that every new file system contains.
-pub(crate) const LOST_AND_FOUND: &str = "lost+found";
-
-/// Returns whether a directory contains anything except `lost+found`.
-pub(crate) fn holds_files(path: &Path) -> bool {
-    let counts = |name: io::Result<fs::DirEntry>| {
-        name.is_ok_and(|entry| entry.file_name() != LOST_AND_FOUND)
-    };
-    fs::read_dir(path).is_ok_and(|mut files| files.any(counts))
 }
 
 /// Deletes everything in a directory except `lost+found`.
 pub(crate) fn remove_files(path: &Path) -> io::Result<()> {
     for entry in fs::read_dir(path)? {
         let entry = entry?;
-        if entry.file_name() == LOST_AND_FOUND {
+        if entry.file_name() == lookup::LOST_AND_FOUND {
             continue;
         }
         match entry.file_type()?.is_dir() {
@@ -100,7 +64,9 @@ pub(crate) fn remove_files(path: &Path) -> io::Result<()> {
 /// Creates a private directory and its missing parents, and syncs them.
 pub(crate) fn create_durably(path: &Path) -> io::Result<()> {
     let absolute = std::path::absolute(path)?;
-    let is_missing = |folder: &&Path| !folder.exists();
+    // For a broken link, the system would only report that the file exists.
+    lookup::find(&absolute)?;
+    let is_missing = |folder: &&Path| !lookup::may_exist(folder);
     let missing: Vec<&Path> = absolute.ancestors().take_while(is_missing).collect();
     private::create_folder(&absolute)?;
     // An interrupted start may have created the directory without syncing its parent, so the parent of an
@@ -160,6 +126,7 @@ mod tests {
     use std::os::unix::net::UnixListener;
 
     use super::*;
+    use crate::disk::access::{Needs, check_files};
 
     #[test]
     fn only_regular_files_are_opened() {
@@ -170,11 +137,15 @@ mod tests {
         std::os::unix::fs::symlink("nowhere", inner.join("link")).unwrap();
         std::os::unix::fs::symlink(&inner, inner.join("circle")).unwrap();
         assert_eq!(read_file(&file).unwrap(), b"text");
-        check_files(folder.path()).unwrap();
-        check_files(&folder.path().join("absent")).unwrap();
+        let needs = Needs { folders: Need::Write, files: Need::Read, root: folder.path() };
+        let error = check_files(folder.path(), needs).unwrap_err().to_string();
+        assert!(error.contains("it is a link to nowhere"), "{error}");
+        fs::remove_file(inner.join("link")).unwrap();
+        check_files(folder.path(), needs).unwrap();
+        check_files(&folder.path().join("absent"), needs).unwrap();
 
         let _socket = UnixListener::bind(inner.join("socket")).unwrap();
-        let error = check_files(folder.path()).unwrap_err().to_string();
+        let error = check_files(folder.path(), needs).unwrap_err().to_string();
         assert!(error.contains("socket is not a regular file"), "{error}");
         assert!(read_file(&inner.join("socket")).is_err());
         assert!(read_file(Path::new("/dev/zero")).is_err());

@@ -3,8 +3,11 @@
 //! The [`data_directory`] holds the [`identity`] of the node, its [`protections`], its [`peer_marks`] and its
 //! [`applied_file`]. The [`placement`] decides which directories hold the log, the engine and the snapshots, and
 //! [`replica_storage`] opens them for the replica. The [`probe`] tests their disks for `remex doctor`. All files are [`private`].
+//! Before a start, [`contents`] finds out whose data a directory has, and [`access`] checks that the node can use it.
 
+pub(crate) mod access;
 pub(crate) mod applied_file;
+pub(crate) mod contents;
 pub(crate) mod data_directory;
 pub(crate) mod file_ops;
 pub(crate) mod first_peer;

@@ -2,8 +2,9 @@
 
 use std::ffi::OsStr;
 
+use remex_input::lookup::LOST_AND_FOUND;
+
 use crate::disk::data_directory::{DEFAULTS, RESTORED};
-use crate::disk::file_ops::LOST_AND_FOUND;
 use crate::disk::first_peer::FIRST_PEER;
 use crate::disk::protections::PROTECTIONS;
 
@@ -14,7 +15,7 @@ pub(crate) const RECOVERY_SNAPSHOT: &str = "before-recovery.snapshot";
 pub(crate) const RECOVERING: &str = "identity.recovering";
 
 /// All names that a version of Remex has created in a data directory. Each name can also end with `.new`.
-const OWN: [&str; 22] = [
+const OWN: [&str; 23] = [
     "lock",
     "identity",
     RECOVERING,
@@ -26,6 +27,7 @@ const OWN: [&str; 22] = [
     RESTORED,
     "adopted",
     "adopted-time",
+    "adopted-files",
     "adopted-peer-option",
     "applied",
     PROTECTIONS,

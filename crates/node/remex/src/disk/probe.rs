@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use remex_input::lookup;
 use remex_replica::Capacity;
 
 use crate::config::timeouts::STUCK;
@@ -88,9 +89,10 @@ fn test(part: &'static str, folder: &Path, parent: &Path, state: &Mutex<ProbeSta
         part,
         mount_point: mount_point.unwrap_or(&parent).to_owned(),
         // A node that has not joined a cluster has no log and no engine.
-        fastest_sync: time_syncs(if folder.exists() { folder } else { &parent }, state).ok(),
+        fastest_sync: time_syncs(if lookup::may_exist(folder) { folder } else { &parent }, state)
+            .ok(),
         capacity: capacity(&parent).ok(),
-        quarantine: Some(parent.join("set-aside")).filter(|path| path.exists()),
+        quarantine: Some(parent.join("set-aside")).filter(|path| lookup::may_exist(path)),
     }
 }
 

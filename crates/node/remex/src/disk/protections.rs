@@ -2,8 +2,10 @@
 //!
 //! A node that has never had a protection has no such file.
 
+use std::io;
 use std::path::Path;
-use std::{fs, io};
+
+use remex_input::lookup;
 
 use crate::config::security::{ClientPort, Protection, SecurityOptions};
 use crate::disk::data_directory::{Directory, read_identity};
@@ -124,10 +126,13 @@ impl Protections {
         let Some(identity) = read_identity(&data_dir.join("identity"))? else {
             return Ok(Self::default());
         };
-        let entries = fs::read_dir(data_dir).into_iter().flatten().flatten();
-        let mut folders = entries.map(|entry| entry.path()).chain([data_dir.to_owned()]);
-        let has_certificate =
-            folders.any(|folder| remex_tls::Files::of_node(&folder, &identity.name).cert.exists());
+        let find =
+            |folder: &Path| lookup::exists(&remex_tls::Files::of_node(folder, &identity.name).cert);
+        let mut has_certificate = find(data_dir)? || find(&data_dir.join("tls"))?;
+        for name in lookup::list_contents(data_dir)? {
+            // Other folders may belong to other users, and the node cannot have used a certificate in these.
+            has_certificate |= find(&data_dir.join(name)).unwrap_or(false);
+        }
         Ok(Self { tls: Level::of(has_certificate, true), ..Self::default() })
     }
 
@@ -208,6 +213,8 @@ impl Protections {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use remex_tls::{Authority, NodeTls, PeerSecret, Subject, VALIDITY};
 
     use super::*;

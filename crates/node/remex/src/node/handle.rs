@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 use crate::backup::OpenObjectStorage;
 use crate::backup::service::BackupService;
 use crate::config::security::{SecurityOptions, watch_certificates};
+use crate::disk::access::check_unused;
 use crate::disk::data_directory::Directory;
-use crate::disk::file_ops::holds_anything;
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::placement;
 use crate::disk::protections::Protections;
@@ -400,13 +400,7 @@ fn identity(config: &Config, directory: &Directory) -> Result<Identity, OpenErro
         }
         return Ok(identity);
     }
-    if [directory.log(), directory.engine()].iter().any(|folder| holds_anything(folder)) {
-        return Err(OpenError::Identity(format!(
-            "the data directory {} contains data, but no file `identity`; restore this file from \
-             a backup, or use another --data-dir",
-            config.data_dir.display()
-        )));
-    }
+    check_unused(directory.path(), directory.data_dirs())?;
     let name = config.node_name();
     check_certificate(config, &name)?;
     let identity = Identity::new(name, Phase::Fresh)?;

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use remex_consensus::Mark;
 use remex_engine::LsmOptions;
+use remex_input::lookup::Need;
 use remex_model::{ErrorCode, Index};
 use remex_replica::{Damage, Damaged, Step};
 
@@ -64,6 +65,8 @@ pub(crate) fn addresses(node_context: &NodeContext) -> Vec<String> {
 
 fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, OpenError> {
     let NodeContext { config, directory, snapshot_dir, local, .. } = node_context;
+    // Data that seems to be lost may be intact on a disk that is not mounted.
+    directory.data_dirs().check_files(Need::Write)?;
     let Some(cluster) = local.identity.cluster() else {
         return Err(OpenError::Recovery(damage.to_string()));
     };
@@ -84,7 +87,7 @@ fn select_repair(node_context: &NodeContext, damage: &Damage) -> Result<Step, Op
         options: LsmOptions::default(),
     };
     let step = Step::repair(damage.part, &storage, options).map_err(|error| {
-        recovery::recovery_error(&format!("the log in {}: {error}", directory.log().display()))
+        recovery::open_error(&format!("the log in {}: {error}", directory.log().display()))
     })?;
     if damage.part == Damaged::Engine && step == Step::Rejoin {
         tracing::error!(

@@ -5,6 +5,8 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
 
+use remex_input::lookup;
+
 use crate::disk::file_ops::{if_exists, open_file};
 use crate::disk::names::{RECOVERING, is_own};
 
@@ -17,7 +19,7 @@ const MAGIC: [u8; 7] = *b"remexid";
 /// # Errors
 /// Returns an error if the directory cannot be read.
 pub fn foreign_files(data_dir: &Path) -> io::Result<Vec<OsString>> {
-    if ["identity", RECOVERING].iter().any(|name| is_identity(&data_dir.join(name))) {
+    if is_identity(&data_dir.join("identity"))? || is_identity(&data_dir.join(RECOVERING))? {
         return Ok(Vec::new());
     }
     let Some(entries) = if_exists(fs::read_dir(data_dir))? else { return Ok(Vec::new()) };
@@ -33,9 +35,13 @@ pub fn foreign_files(data_dir: &Path) -> io::Result<Vec<OsString>> {
 }
 
 /// Returns whether this is the identity file of a node. Other programs may use the same file name.
-fn is_identity(path: &Path) -> bool {
-    let mut start = [0; MAGIC.len()];
-    open_file(path).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == MAGIC
+fn is_identity(path: &Path) -> io::Result<bool> {
+    if !lookup::is_file(path)? {
+        return Ok(false);
+    }
+    let mut start = Vec::new();
+    open_file(path)?.take(MAGIC.len() as u64).read_to_end(&mut start)?;
+    Ok(start == MAGIC)
 }
 
 /// Returns whether this is a directory without any file in it or its subdirectories.

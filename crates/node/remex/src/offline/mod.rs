@@ -20,6 +20,7 @@ use std::io::{ErrorKind, Read};
 use std::path::Path;
 
 use remex_engine::{LsmEngine, LsmOptions};
+use remex_input::lookup::{self, Inaccessible};
 use remex_log::{FileDisk, HardState, Log, LogError, Position};
 use remex_model::container::{Container, Outline};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term, padding};
@@ -39,10 +40,13 @@ pub use self::reader::SnapshotReader;
 pub use self::recover::recover;
 use self::revisions::skip_used_revisions;
 pub use self::survivor::{Survivor, inspect};
+#[doc(hidden)]
+pub use crate::disk::access::check_directories;
+use crate::disk::access::holds_anything;
+#[doc(hidden)]
+pub use crate::disk::contents::{Contents, list_dev_nodes};
 use crate::disk::data_directory::{DEFAULTS, Directory, read_identity};
-use crate::disk::file_ops::{
-    create_durably, holds_files, if_exists, open_file, remove_files, remove_folder,
-};
+use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_files, remove_folder};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::names::{RECOVERING, RECOVERY_SNAPSHOT};
 use crate::disk::random;
@@ -54,8 +58,9 @@ use crate::{Config, OpenError};
 ///
 /// The recovery writes the new identity last. If both files exist, the recovery has created its cluster, and only the
 /// deletion of the old identity is missing, for example after a power failure.
-fn is_recovering(data_dir: &Path) -> bool {
-    data_dir.join(RECOVERING).exists() && !data_dir.join("identity").exists()
+fn is_recovering(data_dir: &Path) -> Result<bool, Inaccessible> {
+    let has = |name| lookup::exists(&data_dir.join(name)).map_err(|error| error.within(data_dir));
+    Ok(has(RECOVERING)? && !has("identity")?)
 }
 
 /// Returns whether the data directory belongs to a member of a cluster. Such a node needs no `join` setting.
@@ -68,7 +73,7 @@ pub fn is_member(data_dir: &Path) -> bool {
 /// Returns whether a release with [earlier default limits](remex_model::SettingId::earlier_default) has created the node in this
 /// directory.
 pub fn has_earlier_defaults(data_dir: &Path) -> bool {
-    data_dir.join("identity").exists() && !data_dir.join(DEFAULTS).exists()
+    lookup::may_exist(&data_dir.join("identity")) && !lookup::may_exist(&data_dir.join(DEFAULTS))
 }
 
 /// Returns the name of the node that a data directory belongs to. Returns `None` if the directory cannot be read.
@@ -164,7 +169,7 @@ fn restore_with(
     };
     // The whole snapshot is verified before anything is written to the data directory.
     verify(snapshot).map_err(unusable)?;
-    if holds_files(data_dir) {
+    if holds_anything(data_dir)? {
         return Err(OpenError::Identity(format!(
             "the directory {} is not empty; restore the snapshot into an empty directory with \
              another --data-dir",
@@ -192,7 +197,7 @@ fn fill_empty_dir<T>(
     data_dir: &Path,
     work: impl FnOnce(&Directory) -> Result<T, CreateError>,
 ) -> Result<T, CreateError> {
-    let existed = data_dir.exists();
+    let existed = lookup::exists(data_dir).map_err(OpenError::from)?;
     let clean = || {
         let removed = match existed {
             true => if_exists(remove_files(data_dir)).map(drop),

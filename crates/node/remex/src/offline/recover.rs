@@ -4,8 +4,10 @@ use std::fs::{self, File};
 use std::path::Path;
 use std::sync::atomic::AtomicBool;
 
+use remex_input::lookup;
+
 use super::revisions::skip_used_revisions;
-use super::survivor::{Replayed, not_a_node, replay};
+use super::survivor::{Replayed, check_is_node, replay};
 use super::workspace::Workspace;
 use super::{
     CreateError, NewCluster, RECOVERING, RECOVERY_SNAPSHOT, create_cluster, is_recovering, verify,
@@ -27,9 +29,9 @@ use crate::replica::snapshots::export_to;
 pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
     let failed = |error: &dyn std::fmt::Display| not_recovered(data_dir, error);
     let (identity, recovering) = (data_dir.join("identity"), data_dir.join(RECOVERING));
-    let is_begun = is_recovering(data_dir);
-    if !is_begun && !identity.exists() {
-        return Err(not_a_node(data_dir));
+    let is_begun = is_recovering(data_dir)?;
+    if !is_begun {
+        check_is_node(data_dir)?;
     }
     let directory = Directory::open(data_dir)?;
     let snapshot = data_dir.join(RECOVERY_SNAPSHOT);
@@ -42,7 +44,7 @@ pub fn recover(data_dir: &Path) -> Result<NewCluster, OpenError> {
         fs::rename(&identity, &recovering)
             .and_then(|()| File::open(data_dir)?.sync_all())
             .map_err(|error| failed(&error))?;
-    } else if !snapshot.exists() {
+    } else if !lookup::exists(&snapshot)? {
         export(&directory, &recovering, &snapshot)?;
     }
     let Some(survivor) = read_identity(&recovering)? else {

@@ -4,14 +4,15 @@ use std::path::Path;
 use std::sync::Arc;
 
 use remex_engine::LsmEngine;
+use remex_input::lookup;
 use remex_log::{FileDisk, ReadOnlyLog};
 use remex_model::{ClusterId, Index, Membership, NodeId, Revision, Term};
 use remex_replica::{LogFit, entry_from_log};
 use remex_state::snapshot::SnapshotError;
 use remex_state::{Fatal, Options, State};
 
-use super::is_recovering;
 use super::workspace::Workspace;
+use super::{Contents, is_recovering};
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::random;
@@ -63,19 +64,26 @@ impl Survivor {
 /// # Errors
 /// Returns an error if the directory is in use, if it belongs to no member, or if its state cannot be read.
 pub fn inspect(data_dir: &Path) -> Result<Option<Survivor>, OpenError> {
-    if is_recovering(data_dir) {
+    if is_recovering(data_dir)? {
         return Ok(None);
     }
-    if !data_dir.join("identity").exists() {
-        return Err(not_a_node(data_dir));
-    }
+    check_is_node(data_dir)?;
     let directory = Directory::open_read_only(data_dir)?;
     let identity = directory.read_identity()?.ok_or_else(|| not_a_node(data_dir))?;
     let workspace = Workspace::temporary(data_dir)?;
     replay(&directory, identity, &workspace, |_| Ok(())).map(|replayed| Some(replayed.survivor))
 }
 
-pub(super) fn not_a_node(data_dir: &Path) -> OpenError {
+/// The error names the other data that the directory has, if any.
+pub(super) fn check_is_node(data_dir: &Path) -> Result<(), OpenError> {
+    if lookup::exists(&data_dir.join("identity"))? {
+        return Ok(());
+    }
+    Contents::of(data_dir)?.check(data_dir)?;
+    Err(not_a_node(data_dir))
+}
+
+fn not_a_node(data_dir: &Path) -> OpenError {
     OpenError::Identity(format!(
         "{} is not the data directory of a node: it has no file `identity`",
         data_dir.display()

@@ -347,7 +347,10 @@ fn failed_restore_leaves_directory_empty() {
             Err(SnapshotError::Io(ErrorKind::StorageFull.into()).into())
         });
         assert!(failed.unwrap_err().is_full());
-        assert!(!holds_files(data_dir), "the next restore must find an empty directory");
+        assert!(
+            !holds_anything(data_dir).unwrap(),
+            "the next restore must find an empty directory"
+        );
     }
     assert!(!fresh.exists() && mounted.join("lost+found").exists());
 }

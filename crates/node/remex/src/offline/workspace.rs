@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use remex_engine::{EngineError, LsmEngine, LsmOptions};
+use remex_input::lookup;
 use remex_model::ClusterId;
 use remex_state::snapshot::SnapshotError;
 
@@ -51,7 +52,7 @@ impl Workspace {
     pub(super) fn open_engine(&self, source: &Path) -> Result<Arc<LsmEngine>, EngineError> {
         let copy = self.path.join("engine");
         fs::create_dir_all(&copy)?;
-        if source.exists() {
+        if lookup::exists(source).map_err(io::Error::from)? {
             link_tree(&fs::canonicalize(source)?, &copy)?;
         }
         Ok(Arc::new(LsmEngine::open(&copy, LsmOptions::default())?))

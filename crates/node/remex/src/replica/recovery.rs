@@ -9,6 +9,7 @@ use std::sync::{Arc, RwLock};
 
 use remex_consensus::{Config as CoreConfig, Core, Mark};
 use remex_engine::{LsmEngine, LsmOptions};
+use remex_input::lookup::Need;
 use remex_log::{FileDisk, Log, Options as LogOptions, Owner};
 use remex_model::{ClusterId, Index, Member, Membership, NodeId};
 use remex_replica::{
@@ -224,6 +225,9 @@ fn convert_error(
     directory: &Directory,
     snapshot_dir: &SnapshotDir,
 ) -> RecoveryFailure {
+    if let Err(inaccessible) = directory.data_dirs().check_files(Need::Write) {
+        return inaccessible.into();
+    }
     let place = match &error {
         RecoveryError::Snapshot(_) | RecoveryError::OtherCluster(_) => {
             return RecoveryFailure::Error(installation_error(&error, snapshot_dir));
@@ -238,7 +242,7 @@ fn convert_error(
     RecoveryFailure::Error(match error {
         RecoveryError::Directory(source) => OpenError::DataDir { path: directory.log(), source },
         RecoveryError::Engine(error) if error.is_full() => disk_full_error(&detail),
-        _ => recovery_error(&detail),
+        _ => open_error(&detail),
     })
 }
 
@@ -300,6 +304,13 @@ fn disk_full_error(detail: &str) -> OpenError {
     OpenError::Recovery(format!(
         "cannot open {detail}. The disk is full, and no data was changed; free disk space and \
          start the node again"
+    ))
+}
+
+/// Returns the error for data that is not known to be damaged, so that a restore could lose writes for no reason.
+pub(crate) fn open_error(detail: &str) -> OpenError {
+    OpenError::Recovery(format!(
+        "cannot open {detail}. Nothing was changed; remove the cause, and start the node again"
     ))
 }
 

@@ -11,6 +11,7 @@ mod pod;
 
 use std::path::{Path, PathBuf};
 
+use remex_input::lookup;
 use remex_input::path::expand_home;
 use remex_input::text;
 use remex_model::check_node_name;
@@ -231,7 +232,8 @@ fn lies_in(path: &Path, folder: &Path) -> bool {
 /// Returns the directory of a path: the path itself, or the parent of a file.
 fn folder(path: &str) -> PathBuf {
     let path = Path::new(path);
-    let names_file = path.extension().is_some() && !path.is_dir();
+    // The node reports a path that cannot be examined. In its parent, it would start without its data.
+    let names_file = path.extension().is_some() && !lookup::is_dir(path).unwrap_or(true);
     match path.parent().filter(|_| names_file) {
         Some(parent) if parent.as_os_str().is_empty() => PathBuf::from("."),
         parent => parent.unwrap_or(path).to_owned(),

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::Timestamp;
+use remex_input::lookup;
 use remex_model::auth::Name;
 use remex_model::check_node_name;
 use remex_model::units;
@@ -180,6 +181,7 @@ impl Cert {
 impl Subjects {
     fn init(mut self, globals: &Globals) -> Result<(), Failure> {
         let (dir, ca) = (quoted(&self.dir), Files::of_ca(&self.dir));
+        lookup::find(&ca.cert)?;
         if Authority::exists(&self.dir) {
             return Err(Failure::new(
                 Exit::Protected,
@@ -240,7 +242,8 @@ fn preview(
 ) -> Result<(), Failure> {
     check_writable(dir)?;
     let action = |Files { cert, key, .. }| {
-        let verb = if cert.exists() || key.exists() { "replace" } else { "create" };
+        let verb =
+            if lookup::may_exist(&cert) || lookup::may_exist(&key) { "replace" } else { "create" };
         format!("{verb} {} and {}", cert.display(), key.display())
     };
     dry_run::print(globals, &files.into_iter().map(action).collect::<Vec<_>>())
@@ -368,11 +371,11 @@ fn show(path: &Path, globals: &Globals) -> Result<(), Failure> {
 /// Returns the certificates in a file, or in the `*.crt` files of a directory.
 fn certificates(path: &Path) -> Result<Vec<(PathBuf, Certificate)>, Failure> {
     let is_certificate = |file: &PathBuf| file.extension().is_some_and(|it| it == "crt");
-    let mut files = match path.read_dir() {
-        Ok(entries) => entries.flatten().map(|entry| entry.path()).filter(is_certificate).collect(),
-        Err(_) => vec![path.to_owned()],
-    };
-    files.sort_unstable();
+    let mut files = vec![path.to_owned()];
+    if lookup::is_dir(path)? {
+        files = lookup::list(path)?.iter().map(|name| path.join(name)).collect();
+        files.retain(is_certificate);
+    }
     let mut found = Vec::new();
     for file in files {
         found.extend(Certificate::read(&file)?.into_iter().map(|it| (file.clone(), it)));

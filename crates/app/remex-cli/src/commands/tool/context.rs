@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use clap::{Args, Subcommand};
+use remex_input::lookup;
 use serde_json::{Value, json};
 
 use crate::commands::dry_run::{self, DryRun};
@@ -188,7 +189,12 @@ fn of_options(name: &str, globals: &Globals) -> Result<Stored, Failure> {
 /// the path, which may be a secret by mistake.
 fn absolute(file: Option<&str>, option: &str) -> Result<Option<String>, Failure> {
     let Some(file) = file else { return Ok(None) };
-    let path = std::path::absolute(Path::new(file)).ok().filter(|path| path.is_file());
+    let is_file = match lookup::is_file(Path::new(file)) {
+        // This error names only a folder that exists.
+        Err(error) if error.is_denied() => return Err(error.into()),
+        result => result.unwrap_or(false),
+    };
+    let path = std::path::absolute(file).ok().filter(|_| is_file);
     path.and_then(|path| path.into_os_string().into_string().ok()).map(Some).ok_or_else(|| {
         Failure::usage(format!("{option} does not name an existing regular file"))
             .hint("a context stores only the path, so save the contents in a permanent file")

@@ -6,6 +6,7 @@ use std::os::unix::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::{fmt, fs};
 
+use remex_input::lookup;
 use tokio::net::{UnixListener, UnixStream};
 
 use crate::server::writable::check_writable;
@@ -55,7 +56,7 @@ pub(super) fn check(path: &Path, option: &str) -> Result<(), Failure> {
     let folder = path.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let (why, remedy) = if SocketAddr::from_pathname(path).is_err() {
         ("the path is too long for a socket", "use a directory with a shorter path")
-    } else if !folder.is_dir() {
+    } else if !lookup::is_dir(folder)? {
         ("its directory does not exist", "create the directory")
     } else if path.symlink_metadata().is_ok_and(|file| !file.file_type().is_socket()) {
         ("another kind of file has this name", "move that file away")

@@ -116,7 +116,7 @@ impl Layers {
         let literal =
             paths.filter_map(|setting| self.given(setting)).filter_map(|(text, origin)| {
                 let path = Path::new(text);
-                (starts_with_home(path) && path.exists()).then(|| {
+                (starts_with_home(path) && path.symlink_metadata().is_ok()).then(|| {
                 format!(
                     "{origin}: using ./{text}, because it exists; to use the home directory, stop \
                      the node and move it there"

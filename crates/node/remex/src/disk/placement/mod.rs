@@ -25,16 +25,19 @@
 //! interrupted, the next one repeats these steps.
 
 mod places_file;
+mod preview;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use remex_input::lookup::{self, Need};
+
 use self::places_file::{OWNER, OwnerFile, PlacesFile};
-use crate::disk::file_ops::{
-    LOST_AND_FOUND, check_files, create_durably, holds_anything, open_file,
-};
+use self::preview::{Claim, check_claim, check_parent_access};
+use crate::disk::access::{Needs, check_files, holds_anything};
+use crate::disk::file_ops::{create_durably, open_file};
 use crate::disk::folder_lock::{FolderLock, TryLock};
 use crate::disk::random;
 use crate::{Config, OpenError};
@@ -110,7 +113,9 @@ impl DataDirs {
         let places_file = match PlacesFile::read(&data_dir)? {
             Some(places_file) if places_file.is_complete => places_file,
             Some(places_file) => create_dirs(&data_dir, places_file.mark, configured)?,
-            None if data_dir.join(OWNER).exists() => return Err(missing_places_file(&data_dir)),
+            None if lookup::exists(&data_dir.join(OWNER))? => {
+                return Err(missing_places_file(&data_dir));
+            }
             None if prior_use == PriorUse::None => {
                 create_dirs(&data_dir, random::id()?, configured)?
             }
@@ -124,7 +129,7 @@ impl DataDirs {
                 places_file
             }
         };
-        if !data_dir.join(OWNER).exists() {
+        if !lookup::exists(&data_dir.join(OWNER))? {
             places_file.write_owner(&data_dir, &data_dir).map_err(|error| at(&data_dir, error))?;
         }
         let places_file = apply_moves(&data_dir, places_file, configured, prior_use)?;
@@ -134,7 +139,7 @@ impl DataDirs {
             places.check(part, places_file.mark, prior_use)?;
         }
         places.lock(File::try_lock)?;
-        places.check_files()?;
+        places.check_files(Need::Write)?;
         Ok(places)
     }
 
@@ -145,7 +150,9 @@ impl DataDirs {
             .map_err(|source| OpenError::DataDir { path: data_dir.to_owned(), source })?;
         let (mark, parent_dirs) = match PlacesFile::read(&data_dir)? {
             Some(places_file) => (places_file.mark, places_file.parent_dirs),
-            None if data_dir.join(OWNER).exists() => return Err(missing_places_file(&data_dir)),
+            None if lookup::exists(&data_dir.join(OWNER))? => {
+                return Err(missing_places_file(&data_dir));
+            }
             None => (0, ParentDirs::default()),
         };
         let mut places = Self { data_dir, parent_dirs, locks: Vec::new() };
@@ -154,7 +161,8 @@ impl DataDirs {
                 continue;
             }
             let inside = places.data_dir.join(part.folder());
-            if !inside.is_dir() {
+            if !lookup::is_dir(&inside)? {
+                check_parent_access(places.parent_dir(part))?;
                 return Err(OpenError::Identity(format!(
                     "the {} of this node is in {}, which does not exist; mount the disk, or copy \
                      the folder to {}",
@@ -166,7 +174,7 @@ impl DataDirs {
             places.parent_dirs[part as usize] = None;
         }
         places.lock(File::try_lock_shared)?;
-        places.check_files()?;
+        places.check_files(Need::Read)?;
         Ok(places)
     }
 
@@ -192,6 +200,7 @@ impl DataDirs {
     /// `owner` of this node.
     fn check(&self, part: DataPart, mark: u64, prior_use: PriorUse) -> Result<(), OpenError> {
         let Some(parent_dir) = &self.parent_dirs[part as usize] else { return Ok(()) };
+        check_parent_access(parent_dir)?;
         let (name, parent_dir, data_dir) =
             (part.folder(), parent_dir.display(), self.data_dir.display());
         let found = OwnerFile::of(self.parent_dir(part))
@@ -200,8 +209,8 @@ impl DataDirs {
             OwnerFile::Node { mark: its, .. } if its == mark => {
                 let stray = self.data_dir.join(name);
                 if prior_use == PriorUse::HasLog
-                    && !holds_anything(&self.folder(part))
-                    && holds_anything(&stray)
+                    && !holds_anything(&self.folder(part))?
+                    && holds_anything(&stray)?
                 {
                     return Err(OpenError::Identity(format!(
                         "the {name} of this node should be in {parent_dir}, which is empty. To use \
@@ -230,12 +239,15 @@ impl DataDirs {
         )))
     }
 
-    /// Checks that all files in the directories are regular files. Opening a named pipe would block the
-    /// process.
-    fn check_files(&self) -> Result<(), OpenError> {
+    /// Checks that this process can use all files in the directories, and that they are regular files. Opening a named
+    /// pipe would block the process.
+    pub(crate) fn check_files(&self, need: Need) -> Result<(), OpenError> {
         DataPart::ALL.into_iter().try_for_each(|part| {
+            // Only the log changes existing files.
+            let files = if part == DataPart::Log { need } else { Need::Read };
+            let needs = Needs { folders: need, files, root: self.parent_dir(part) };
             let path = self.folder(part);
-            check_files(&path).map_err(|source| OpenError::DataDir { path, source })
+            check_files(&path, needs).map_err(|source| OpenError::DataDir { path, source })
         })
     }
 
@@ -271,6 +283,7 @@ fn create_dirs(
     let mut parent_dirs = ParentDirs::default();
     for (parent_dir, configured) in parent_dirs.iter_mut().zip(configured) {
         let Some(configured) = configured else { continue };
+        lookup::find(configured)?;
         create_durably(configured).map_err(|error| at(configured, error))?;
         *parent_dir = resolved(data_dir, configured)?;
     }
@@ -301,10 +314,7 @@ fn apply_moves(
         if *from != to {
             let old = from.clone().unwrap_or_else(|| data_dir.to_owned());
             let new = to.clone().unwrap_or_else(|| data_dir.to_owned());
-            // A restored node has no folder for snapshots yet, so the operator has nothing to move.
-            let is_unused =
-                part == DataPart::Snapshots && from.is_none() && !old.join(part.folder()).exists();
-            let prior_use = if is_unused { PriorUse::Fresh } else { prior_use };
+            let prior_use = prior_use_of(part, data_dir, &before, prior_use)?;
             check_moved(part, &old, &new, &before, prior_use)?;
             if prior_use != PriorUse::HasLog
                 && let Some(parent_dir) = &to
@@ -326,6 +336,19 @@ fn apply_moves(
     Ok(places_file)
 }
 
+/// A restored node has no folder for snapshots yet, so the operator has nothing to move.
+fn prior_use_of(
+    part: DataPart,
+    data_dir: &Path,
+    places_file: &PlacesFile,
+    prior_use: PriorUse,
+) -> Result<PriorUse, OpenError> {
+    let is_unused = part == DataPart::Snapshots
+        && places_file.parent_dirs[part as usize].is_none()
+        && !lookup::exists(&data_dir.join(part.folder()))?;
+    Ok(if is_unused { PriorUse::Fresh } else { prior_use })
+}
+
 /// Checks that the operator has moved the log, the engine or the snapshots to the new directory in the
 /// settings.
 fn check_moved(
@@ -336,14 +359,14 @@ fn check_moved(
     prior_use: PriorUse,
 ) -> Result<(), OpenError> {
     let name = part.folder();
-    let is_left = !holds_anything(&old.join(name));
+    let is_left = !holds_anything(&old.join(name))?;
     let has_come = match prior_use {
         PriorUse::None | PriorUse::Fresh => true,
         PriorUse::HasLog => {
             let owner = OwnerFile::of(new).map_err(|error| at(new, error))?;
             let is_ours = matches!(owner, OwnerFile::Node { mark, .. } if mark == places_file.mark);
             // The directory of the snapshots can be empty.
-            is_ours && (part == DataPart::Snapshots || holds_anything(&new.join(name)))
+            is_ours && (part == DataPart::Snapshots || holds_anything(&new.join(name))?)
         }
     };
     if is_left && has_come {
@@ -365,29 +388,8 @@ fn claim_dir(
     places_file: &PlacesFile,
     parent_dir: &Path,
 ) -> Result<(), OpenError> {
-    match OwnerFile::of(parent_dir).map_err(|error| at(parent_dir, error))? {
-        OwnerFile::Node { mark, .. } if mark == places_file.mark => return Ok(()),
-        OwnerFile::Node { data_dir, .. } => {
-            return Err(OpenError::Identity(format!(
-                "the directory {} belongs to another node, whose data directory is {data_dir}; \
-                 use another directory, or delete its content if that node does not exist any more",
-                parent_dir.display()
-            )));
-        }
-        OwnerFile::Unreadable => {}
-    }
-    let entries = fs::read_dir(parent_dir).map_err(|error| at(parent_dir, error))?;
-    for entry in entries {
-        let name = entry.map_err(|error| at(parent_dir, error))?.file_name();
-        // An empty directory may contain `lost+found` on a new file system, and `owner.new` after an
-        // interrupted start.
-        if name != LOST_AND_FOUND && name != "owner.new" {
-            return Err(OpenError::Identity(format!(
-                "the directory {} must be empty, but contains {}; use an empty directory",
-                parent_dir.display(),
-                name.display()
-            )));
-        }
+    if check_claim(parent_dir, Some(places_file.mark))? == Claim::Own {
+        return Ok(());
     }
     places_file.write_owner(data_dir, parent_dir).map_err(|error| at(parent_dir, error))
 }
@@ -395,6 +397,7 @@ fn claim_dir(
 /// Returns the absolute path without symbolic links, even if the directory does not exist yet. Returns `None`
 /// for the data directory.
 fn resolved(data_dir: &Path, configured: &Path) -> Result<Option<PathBuf>, OpenError> {
+    check_parent_access(configured)?;
     let path = std::path::absolute(configured).and_then(|path| canonical(&path));
     let path = path.map_err(|error| at(configured, error))?;
     Ok((path != data_dir).then_some(path))
@@ -449,8 +452,7 @@ fn missing_places_file(data_dir: &Path) -> OpenError {
 
 fn at(parent_dir: &Path, error: io::Error) -> OpenError {
     OpenError::Identity(format!(
-        "cannot use the directory {}: {error}; check its owner and permissions, or use another \
-         directory",
+        "cannot use the directory {}: {error}; check its owner and permissions",
         parent_dir.display()
     ))
 }

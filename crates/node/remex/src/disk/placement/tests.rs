@@ -1,3 +1,5 @@
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use super::*;
 use crate::disk::data_directory::Directory;
 use crate::disk::identity::{Identity, Phase};
@@ -144,7 +146,7 @@ fn missing_mount_is_an_error_and_directory_is_not_created() {
     assert_eq!(fs::read_dir(dirs.path("fast")).unwrap().count(), 0);
     // An operator who copies the file `owner` into an empty directory confirms that the data is lost.
     fs::copy(dirs.path("data/owner"), dirs.path("fast/owner")).unwrap();
-    assert!(!holds_anything(&dirs.open(&NO_SETTINGS).unwrap().log()));
+    assert!(!holds_anything(&dirs.open(&NO_SETTINGS).unwrap().log()).unwrap());
     fs::remove_dir_all(dirs.path("fast")).unwrap();
     fs::rename(dirs.path("away"), dirs.path("fast")).unwrap();
     assert_eq!(dirs.open(&NO_SETTINGS).unwrap().log(), log);

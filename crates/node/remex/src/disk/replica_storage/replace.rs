@@ -146,9 +146,12 @@ mod tests {
             replace_engine(&storage.directory, (reader, bytes), None)
         };
         assert!(install(1 << 60).unwrap_err().is_full());
-        assert!(old.exists(), "the old engine is still needed");
+        assert!(remex_input::lookup::exists(&old).unwrap(), "the old engine is still needed");
         install(1).unwrap();
-        assert!(!old.exists(), "the new engine has replaced the old one");
+        assert!(
+            !remex_input::lookup::exists(&old).unwrap(),
+            "the new engine has replaced the old one"
+        );
     }
 
     #[test]

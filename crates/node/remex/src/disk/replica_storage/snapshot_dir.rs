@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use remex_input::lookup;
 use remex_model::SnapshotSource;
 use remex_model::container::{Container, Outline, Unpacker};
 use remex_replica::{Capacity, snapshot_bytes_max};
@@ -136,7 +137,7 @@ impl Unpacker for SnapshotDir {
 
 /// Returns the snapshot in this directory that the next recovery installs. Returns `None` if no snapshot waits.
 pub(crate) fn pending_in(folder: &Path) -> Option<PathBuf> {
-    Some(folder.join(INSTALL)).filter(|path| path.exists())
+    Some(folder.join(INSTALL)).filter(|path| lookup::may_exist(path))
 }
 
 fn parse_digest(digits: &str) -> Option<[u8; 32]> {

@@ -28,8 +28,9 @@ use self::agreement::Offers;
 use self::responder::Responder;
 use super::{begin_log, install_state};
 use crate::config::timeouts::PeerTimeouts;
+pub use crate::disk::contents::ADOPTED;
 use crate::disk::data_directory::Directory;
-use crate::disk::file_ops::{read_file, remove_folder, replace};
+use crate::disk::file_ops::{if_exists, read_file, remove_folder, replace};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::peer_marks::PeerMarks;
 use crate::disk::placement;
@@ -40,9 +41,6 @@ use crate::peers::protocol::request::PeerRequest;
 pub use crate::peers::protocol::response::Offer;
 use crate::peers::protocol::response::PeerResponse;
 use crate::{Config, OpenError};
-
-/// Name of the file with [`Origin::fingerprint`].
-pub const ADOPTED: &str = "adopted";
 
 /// A member of the other store, as its own files describe it.
 // Exhaustive: only the program `remex` uses it, through a hidden module.
@@ -103,7 +101,9 @@ impl Adopter {
         let (path, fingerprint) = (directory.path(), origin.fingerprint.as_bytes());
         let mut identity =
             Identity { id: origin.id, ..Identity::new(config.node_name(), Phase::Fresh)? };
-        if read_file(&path.join(ADOPTED)).is_ok_and(|stored| stored == fingerprint)
+        let stored = if_exists(read_file(&path.join(ADOPTED)))
+            .map_err(|source| OpenError::DataDir { path: path.join(ADOPTED), source })?;
+        if stored.is_some_and(|stored| stored == fingerprint)
             && let Some(earlier) = directory.read_identity()?
         {
             identity.incarnation = earlier.incarnation;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use remex::backup::{self, BackupFile, Destination};
 use remex_client::{Backups, Call, Member, Response};
+use remex_input::lookup;
 use remex_input::path::expand_home;
 use tempfile::TempDir;
 
@@ -121,8 +122,10 @@ impl Source {
     /// Lists the backups with the files and the credentials of this machine.
     pub(super) async fn find(&self, globals: &Globals) -> Result<Found, Failure> {
         let (mut cluster, mut own) = (self.cluster.clone(), None);
-        let is_bare_name =
-            |it: &&String| backup::parse_name(it, 0).is_some() && !Path::new(it).exists();
+        // After sudo, the working directory is often one that this user cannot enter.
+        let is_bare_name = |it: &&String| {
+            backup::parse_name(it, 0).is_some() && !lookup::exists(Path::new(it)).unwrap_or(false)
+        };
         let (to, name) = match (&self.to, &self.place) {
             (Some(to), Some(name)) => (destination(to)?, Some(name.clone())),
             (Some(place), None) => split_name(destination(place)?)?,
@@ -164,7 +167,11 @@ fn describe(name: String, bytes: u64) -> BackupFile {
 /// Separates the name of a file from its destination.
 fn split_name(place: Destination) -> Result<(Destination, Option<String>), Failure> {
     let (text, path) = (place.as_str(), Path::new(place.as_str()));
-    let is_file = path.is_file() || (text.ends_with(".snapshot") && !path.is_dir());
+    let found = if place.as_s3().is_some() { None } else { lookup::find(path)? };
+    let is_file = match found {
+        Some(found) => !found.is_dir(),
+        None => text.ends_with(".snapshot"),
+    };
     match text.rsplit_once('/').filter(|_| is_file) {
         Some((folder, name)) => Ok((destination(&format!("{folder}/"))?, Some(name.to_owned()))),
         None => Ok((place, None)),

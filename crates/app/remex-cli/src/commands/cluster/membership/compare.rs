@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use remex::OpenError;
 use remex::offline::{self, Survivor};
+use remex_input::lookup;
 use remex_input::text::{self, Cause};
 use serde::{Deserialize, Serialize};
 
@@ -115,7 +116,9 @@ impl Report {
     /// Adds a data directory, or all directories in a file with the JSON output of `remex cluster compare`.
     fn add(&mut self, source: &Path) -> Result<(), Failure> {
         let is_stdin = source == Path::new("-");
-        if source.is_dir() || !(source.exists() || is_stdin) {
+        // Any other path is read as a directory, which puts its error into the report.
+        let is_file = matches!(lookup::find(source), Ok(Some(found)) if !found.is_dir());
+        if !is_file && !is_stdin {
             let directory = std::path::absolute(source).unwrap_or_else(|_| source.to_owned());
             let directory = directory.display().to_string();
             match read(source) {

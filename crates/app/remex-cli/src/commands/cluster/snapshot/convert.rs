@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use remex::offline::{self, SnapshotError};
 use remex_etcd::export::{Export, Exported, NOT_IN_ETCD};
+use remex_input::lookup;
 use tokio::sync::oneshot;
 
 use super::save::{directory_of, finish, is_special, not_written, temporary_file};
@@ -63,7 +64,7 @@ impl Convert {
         if self.dry_run.is_on {
             let revision = verify::summary(&self.file)?.header.revision;
             check_writable(directory_of(&self.out))?;
-            let verb = if self.out.exists() { "replace" } else { "create" };
+            let verb = if lookup::exists(&self.out)? { "replace" } else { "create" };
             let action = format!("{verb} {out} with the data of revision {revision}");
             return dry_run::print(globals, &[action]);
         }
@@ -87,16 +88,17 @@ impl Convert {
 
     fn check_out(&self) -> Result<(), Failure> {
         let identity = |path: &PathBuf| path.metadata().ok().map(|it| (it.dev(), it.ino()));
-        let problem = if self.out.as_os_str() == "-" || self.out.is_dir() || is_special(&self.out) {
-            "is not a regular file"
-        } else if identity(&self.out) == identity(&self.file) {
-            "is the snapshot itself"
-        } else {
-            return directory_of(&self.out)
-                .metadata()
-                .map(drop)
-                .map_err(|it| not_written(&self.out, &it));
-        };
+        let problem =
+            if self.out.as_os_str() == "-" || lookup::is_dir(&self.out)? || is_special(&self.out) {
+                "is not a regular file"
+            } else if identity(&self.out) == identity(&self.file) {
+                "is the snapshot itself"
+            } else {
+                return directory_of(&self.out)
+                    .metadata()
+                    .map(drop)
+                    .map_err(|it| not_written(&self.out, &it));
+            };
         Err(Failure::usage(format!("{} {problem}", self.out.display()))
             .hint("name a new file, such as etcd.db"))
     }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use remex::OpenError;
 use remex::offline::{self, NewCluster};
+use remex_input::lookup;
 
 use super::verify;
 use crate::commands::dry_run::{self, DryRun};
@@ -69,8 +70,7 @@ impl Restore {
 
 /// Fails if a restore would refuse the directory.
 pub(crate) fn check_empty(data_dir: &Path) -> Result<(), Failure> {
-    let mut entries = std::fs::read_dir(data_dir).into_iter().flatten().flatten();
-    if entries.all(|entry| entry.file_name() == "lost+found") {
+    if lookup::list_contents(data_dir)?.is_empty() {
         return Ok(());
     }
     Err(Failure::new(Exit::Protected, format!("the directory {} is not empty", data_dir.display()))

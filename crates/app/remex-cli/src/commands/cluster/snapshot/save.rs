@@ -8,6 +8,7 @@ use std::time::Duration;
 use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use remex_client::{Call, Consistency, SavedSnapshot, Snapshot};
+use remex_input::lookup;
 use tempfile::TempPath;
 use tokio::io::AsyncWrite;
 use tokio::time::timeout;
@@ -66,14 +67,15 @@ impl Save {
         }
         dry_run::ask(session, call, Failure::from).await?;
         let (file, path) = (&self.file, Path::new(&self.file));
-        let (action, directory) = match path.metadata() {
+        let (action, directory) = match lookup::find(path) {
             _ if file == "-" => ("write a snapshot to standard output".to_owned(), None),
-            Ok(found) if found.is_dir() => (format!("save a snapshot in {file}"), Some(path)),
-            Ok(found) => {
+            Ok(Some(found)) if found.is_dir() => (format!("save a snapshot in {file}"), Some(path)),
+            Ok(Some(found)) => {
                 let size = output::size(found.len());
                 (format!("replace {file} ({size}) with a snapshot"), Some(directory_of(path)))
             }
-            Err(_) => (format!("save a snapshot as {file}"), Some(directory_of(path))),
+            Err(error) => return Err(error.into()),
+            Ok(None) => (format!("save a snapshot as {file}"), Some(directory_of(path))),
         };
         if let Some(directory) = directory {
             directory.metadata().map_err(|error| not_written(path, &error))?;
@@ -137,7 +139,7 @@ pub(super) fn is_special(path: &Path) -> bool {
 /// Returns the path of the new file.
 fn path(file: &str, snapshot: &Snapshot) -> Result<PathBuf, Failure> {
     let path = PathBuf::from(file);
-    if !path.is_dir() {
+    if !lookup::is_dir(&path)? {
         return Ok(path);
     }
     let name = snapshot.file_name.as_ref().ok_or_else(|| {

@@ -5,6 +5,7 @@ use std::io::{self, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
+use remex_input::lookup;
 use remex_input::text;
 use rustix::process::Signal;
 use tempfile::TempDir;
@@ -87,7 +88,9 @@ impl Draft {
     /// Keeps the file unless it is unchanged. Returns its path, and whether it is empty.
     pub(super) fn keep(mut self) -> Option<(String, bool)> {
         let value = self.read().ok().filter(|_| !self.is_open);
-        if value.as_ref() == Some(&self.original) || !(self.is_open || self.path.exists()) {
+        if value.as_ref() == Some(&self.original)
+            || !(self.is_open || lookup::may_exist(&self.path))
+        {
             return None;
         }
         self.directory.disable_cleanup(true);

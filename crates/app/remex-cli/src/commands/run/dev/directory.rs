@@ -14,12 +14,15 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
+use remex::offline::{Contents, list_dev_nodes};
+use remex_input::lookup::{self, Need};
 use remex_tls::{Authority, Files};
 
 use super::layout::{Layout, Member, local};
 use super::ports::{Ports, Purpose};
 use crate::server::settings::cluster_file::{Line, parse};
 use crate::terminal::exit::{Exit, Failure};
+use crate::terminal::shell;
 
 /// The names of the nodes in a cluster file, and the ports for clients and peers.
 type RecordedNodes = (Vec<String>, [Ports; 2]);
@@ -92,11 +95,57 @@ impl Directory {
     /// Reads the names and ports of the nodes from the cluster file, if the file exists.
     pub(super) fn recorded(&self) -> Result<Option<RecordedNodes>, Failure> {
         let file = self.cluster_file();
+        lookup::check_access(Path::new(&file), Need::Read)
+            .map_err(|error| error.within(Path::new(&self.path)))?;
         match fs::read_to_string(&file) {
             Ok(text) => read(&text, &file).map(Some),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(failed("read", &file, error)),
         }
+    }
+
+    /// Returns an error if the directory has data that these nodes would not serve, or cannot be examined.
+    pub(super) fn check_data(&self, layout: &Layout) -> Result<(), Failure> {
+        let path = Path::new(&self.path);
+        let has = |name| lookup::exists(&path.join(name)).map_err(|error| error.within(path));
+        // A directory that already has a cluster may also have unrelated folders.
+        if has("identity")? || has("member")? || !has("cluster.json")? {
+            self.check_no_other_data(layout)?;
+        }
+        for member in &layout.members {
+            let data_dir = PathBuf::from(self.data_dir(&member.name));
+            Contents::of(&data_dir).map_err(|error| error.within(path))?.check(&data_dir)?;
+        }
+        Ok(())
+    }
+
+    fn check_no_other_data(&self, layout: &Layout) -> Result<(), Failure> {
+        let path = Path::new(&self.path);
+        let refuse = |found: &str| {
+            let message =
+                format!("the directory {} contains {found}; nothing was changed", self.path);
+            Failure::new(Exit::Protected, message)
+        };
+        let refuse_node = |data_dir: &Path| {
+            let data_dir = shell::quoted(&data_dir.to_string_lossy());
+            refuse("the data of a node that remex dev did not create")
+                .remedy(format!("to start that node, run: remex serve --data-dir {data_dir}"))
+        };
+        match Contents::of(path)? {
+            Contents::Node => return Err(refuse_node(path)),
+            Contents::ParentOf(data_dir) => return Err(refuse_node(&data_dir)),
+            Contents::DevCluster => {}
+            other => other.check(path)?,
+        }
+        for name in list_dev_nodes(path)? {
+            if layout.members.iter().all(|member| member.name != name) {
+                return Err(refuse(&format!("the data of the node {name}, which would not start"))
+                    .remedy(
+                        "put cluster.json back, or repeat the earlier --nodes and --name-prefix",
+                    ));
+            }
+        }
+        Ok(())
     }
 
     /// Creates the directory and the cluster file, if they do not exist.
@@ -110,7 +159,7 @@ impl Directory {
         }
         create(&self.path)?;
         let file = self.cluster_file();
-        if Path::new(&file).exists() {
+        if lookup::exists(Path::new(&file))? {
             return Ok(());
         }
         fs::write(&file, cluster_text(layout)).map_err(|error| failed("write", &file, error))
@@ -167,15 +216,8 @@ fn local_port(address: &str) -> Result<u16, String> {
 
 /// Returns the sorted names of the files in a directory, or nothing if the directory does not exist.
 pub(super) fn contents(path: &str) -> Result<Vec<String>, Failure> {
-    let entries = match fs::read_dir(path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        entries => entries.and_then(Iterator::collect::<io::Result<Vec<_>>>),
-    };
-    let entries = entries.map_err(|error| failed("read", path, error))?;
-    let names = entries.iter().map(|entry| entry.file_name().to_string_lossy().into_owned());
-    let mut names: Vec<String> = names.collect();
-    names.sort_unstable();
-    Ok(names)
+    let names = lookup::list(Path::new(path))?;
+    Ok(names.iter().map(|name| name.to_string_lossy().into_owned()).collect())
 }
 
 /// Creates a directory and its parents.
@@ -192,7 +234,7 @@ pub(super) fn foreign(folder: &str, name: &str) -> Failure {
 /// Returns the error for a failed access to the disk.
 pub(super) fn failed(action: &str, path: &str, error: io::Error) -> Failure {
     Failure::new(Exit::Failure, format!("cannot {action} {path}: {error}"))
-        .remedy("use a directory that you can read and write")
+        .remedy("check the path, its owner and its permissions")
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::path::Path;
 
 use remex_dialects::Dialect;
+use remex_input::lookup;
 
 use super::directory::Directory;
 use super::layout::{Layout, Member, local};
@@ -31,7 +32,7 @@ pub(super) fn arguments(member: &Member, cluster: &Cluster) -> Vec<String> {
     options.extend(log_level.iter().map(|level| ("log-level", level.clone())));
     let dialects = member.dialects.iter();
     let dialects = dialects.map(|(name, port)| ("dialect", format!("{name}={}", local(*port))));
-    if Path::new(&directory.raft_cluster_file(&member.name)).exists() {
+    if lookup::may_exist(Path::new(&directory.raft_cluster_file(&member.name))) {
         let options = raft_options(member, directory).into_iter().chain(options).chain(dialects);
         let options = options.map(|(name, text)| format!("--{name}={text}"));
         return ["as", "raft"].map(str::to_owned).into_iter().chain(options).collect();
@@ -39,7 +40,7 @@ pub(super) fn arguments(member: &Member, cluster: &Cluster) -> Vec<String> {
     let mut first =
         vec![("name", member.name.clone()), ("data-dir", directory.data_dir(&member.name))];
     let settings = directory.settings_file(&member.name);
-    let has_settings = Path::new(&settings).exists();
+    let has_settings = lookup::may_exist(Path::new(&settings));
     if has_settings {
         first.insert(0, ("config", settings));
     }

@@ -127,6 +127,7 @@ impl Dev {
         }
         let directory = Directory::new(self.keep.as_deref().unwrap_or(Path::new(KEEP_DEFAULT)))?;
         let layout = self.layout_in(&directory)?;
+        directory.check_data(&layout)?;
         let cluster = Cluster { layout, directory, log_level: self.log_level };
         if self.dry_run {
             return print_commands(&cluster);

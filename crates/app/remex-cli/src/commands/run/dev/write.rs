@@ -3,6 +3,8 @@
 use std::path::Path;
 use std::{fs, io};
 
+use remex_input::lookup;
+
 use super::directory::{self, Directory};
 use super::launch::{Cluster, client_port_dialects};
 use super::layout::{Member, local};
@@ -47,7 +49,7 @@ pub(super) fn write_as_raft(cluster: &Cluster) -> Result<(), Failure> {
     check(cluster, &files, &RAFT_CONTENTS)?;
     for member in &layout.members {
         let data = directory.data_dir(&member.name);
-        if Path::new(&data).join("identity").exists() {
+        if lookup::exists(&Path::new(&data).join("identity"))? {
             let message = format!("{data} has the data of a node of remex serve");
             let path = shell::quoted(&directory.path);
             return Err(Failure::new(Exit::Protected, message).remedy(format!(
@@ -63,7 +65,7 @@ pub(super) fn write_as_raft(cluster: &Cluster) -> Result<(), Failure> {
 
 fn write_missing(files: Vec<(String, String)>) -> Result<(), Failure> {
     for (file, text) in files {
-        if !Path::new(&file).exists() {
+        if !lookup::exists(Path::new(&file))? {
             fs::write(&file, text).map_err(|error| directory::failed("write", &file, error))?;
         }
     }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use remex::{Node, offline};
 use remex_client::{Call, Client, Method};
 use remex_dialects::{JoinRequest, OptionNames, Plan, RunMode};
+use remex_input::lookup;
 use remex_input::path::expand_home;
 use tokio::runtime::Builder;
 use tokio::time::sleep;
@@ -40,6 +41,7 @@ pub(super) fn run(
     globals: &Globals,
 ) -> Result<(), Failure> {
     for folder in &plan.folders {
+        lookup::find(folder)?;
         fs::create_dir_all(folder).map_err(|error| {
             Failure::new(Exit::Failure, format!("cannot create {}: {error}", folder.display()))
                 .remedy("name a writable directory, or create the directory yourself")

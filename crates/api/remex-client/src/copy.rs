@@ -55,6 +55,12 @@ pub struct Copied {
     pub count: u64,
     /// The keys in their order. Empty if the response to the first attempt was lost.
     pub keys: Vec<CopiedKey>,
+    /// Number of keys beside the folder [`CopyKeys::from`], such as `app/devices/1` for `app/dev`.
+    #[serde(default)]
+    pub siblings: u64,
+    /// What happens to locks, to keys with leases, and to siblings.
+    #[serde(default)]
+    pub warnings: Vec<String>,
 }
 
 /// One key of [`Copied`].
@@ -70,7 +76,7 @@ pub struct CopiedKey {
 }
 
 impl Client {
-    /// Copies or moves keys with their types and leases, either all or none of them.
+    /// Copies or moves keys with their types and leases, either all or none of them. Locks under a prefix are skipped.
     ///
     /// # Errors
     /// See [`Client::send`]. The code is `key_not_found` for an empty source, and `request_too_large` above the limits of a batch.

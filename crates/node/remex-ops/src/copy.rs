@@ -2,6 +2,7 @@
 //!
 //! - The write has a [`Guard`] for the source, so the new keys have the values of the revision just before it.
 //! - Each key keeps its type and its lease. It replaces a key that has its new name, as a file does.
+//! - No lock is taken, changed or released.
 //! - Source and destination may overlap.
 
 use bytes::Bytes;
@@ -13,6 +14,7 @@ use sha2::{Digest, Sha256};
 
 use crate::Call;
 use crate::guarded::{ATTEMPTS_MAX, Request};
+use crate::side_effects::{SideEffect, SideEffects, is_lock};
 
 /// Number of keys in one read.
 const READ_KEYS: usize = 1000;
@@ -45,6 +47,8 @@ pub struct Copied {
     pub count: usize,
     /// The keys in their order.
     pub keys: Vec<CopiedKey>,
+    /// What the caller may not expect.
+    pub effects: SideEffects,
 }
 
 /// One key of [`Copied`].
@@ -58,16 +62,19 @@ pub struct CopiedKey {
     pub replaces: bool,
 }
 
+#[derive(Default)]
 struct Plan {
     guard: Guard,
     writes: Vec<Write>,
     keys: Vec<CopiedKey>,
+    effects: SideEffects,
 }
 
 /// Copies or moves keys. The caller must be allowed to read both names of each key, and to write the keys that change.
 ///
 /// # Errors
 /// - [`ErrorCode::KeyNotFound`] if the source has no key.
+/// - [`ErrorCode::Conflict`] if the source has only locks, or if a new name belongs to a lock.
 /// - [`ErrorCode::RevisionMismatch`] if the keys have changed.
 /// - [`ErrorCode::RequestTooLarge`] above the limits of one write.
 /// - The errors of [`Call::write_extended`].
@@ -82,15 +89,20 @@ pub async fn copy(
     let (follow_up, mut attempts) = (call.clone().with_follow_up(true), 0);
     loop {
         attempts += 1;
-        let Plan { guard, writes, keys } = match copy
+        let Plan { guard, writes, keys, effects } = match copy
             .plan(if attempts == 1 { call } else { &follow_up })
             .await
         {
             Ok(plan) => plan,
             Err(error) => return Ok(repeated(&request.earlier_attempt(&follow_up, error).await?)),
         };
-        let copied =
-            Copied { revision: guard.revision, is_repeated: false, count: keys.len(), keys };
+        let copied = Copied {
+            revision: guard.revision,
+            is_repeated: false,
+            count: keys.len(),
+            keys,
+            effects,
+        };
         if copy.is_dry_run {
             let command = Command { writes, ..Command::default() };
             Call::written(follow_up.check_write(command.into(), false).await?.outcome)?;
@@ -108,12 +120,24 @@ pub async fn copy(
 
 fn repeated(written: &Written) -> Copied {
     let puts = written.results.iter().filter(|it| matches!(it, WriteResult::Put { .. }));
-    Copied { revision: written.revision, is_repeated: true, count: puts.count(), keys: Vec::new() }
+    Copied {
+        revision: written.revision,
+        is_repeated: true,
+        count: puts.count(),
+        keys: Vec::new(),
+        effects: SideEffects::default(),
+    }
 }
 
 fn changed(reason: &str) -> Error {
     Error::new(ErrorCode::RevisionMismatch, format!("nothing was written, because {reason}"))
         .hint("look at the keys again, and repeat the request")
+}
+
+fn lock_refusal(key: &Key) -> Error {
+    let detail =
+        format!("nothing was written, because {} is the key of a lock or an election", quoted(key));
+    Error::new(ErrorCode::Conflict, detail).hint("to take a lock, run: remex lock NAME -- COMMAND")
 }
 
 fn quoted(key: &Key) -> String {
@@ -156,26 +180,62 @@ impl CopyKeys {
 
     async fn plan(&self, call: &Call) -> Result<Plan, Error> {
         let (items, revision) = self.read_source(call).await?;
-        let (call, mut guard) = (call.clone().with_follow_up(true), Guard::default());
-        (guard.range, guard.revision, guard.keys) =
-            (self.range(&self.from), revision, items.len() as u64);
-        let (mut writes, mut keys) = (Vec::new(), Vec::new());
-        for Item { key: from, record } in items {
-            let to = self.new_name(&from);
-            self.check_unchanged(&from, record.mod_revision)?;
-            let get = Get { key: to.clone(), options: ReadOptions::default() };
-            let existing = call.get(get, Consistency::Stale).await?.record;
-            existing.iter().try_for_each(|it| self.check_unchanged(&to, it.mod_revision))?;
-            let moves_away = self.is_move && guard.range.contains(to.as_bytes());
-            writes.push(Write::Put { key: to.clone(), value: record.value, lease: record.lease });
-            keys.push(CopiedKey { from, to, replaces: existing.is_some() && !moves_away });
-        }
-        for CopiedKey { from, .. } in keys.iter().filter(|_| self.is_move) {
-            if keys.binary_search_by(|other| other.to.cmp(from)).is_err() {
-                writes.push(Write::Delete { key: from.clone() });
+        let call = call.clone().with_follow_up(true);
+        let mut plan = Plan::default();
+        plan.guard.range = self.range(&self.from);
+        plan.guard.revision = revision;
+        plan.guard.keys = items.len() as u64;
+        let mut skipped = None;
+        for item in items {
+            if is_lock(&item.key, item.record.lease) {
+                plan.effects.add(SideEffect::SkipsLock, &item.key);
+                skipped = Some(item.key);
+            } else {
+                self.plan_put(&call, item, &mut plan).await?;
             }
         }
-        Ok(Plan { guard, writes, keys })
+        if plan.keys.is_empty()
+            && let Some(lock) = skipped
+        {
+            return Err(lock_refusal(&lock));
+        }
+        if self.is_move {
+            for CopiedKey { from, .. } in &plan.keys {
+                if plan.keys.binary_search_by(|other| other.to.cmp(from)).is_err() {
+                    plan.writes.push(Write::Delete { key: from.clone() });
+                }
+            }
+        }
+        Ok(plan)
+    }
+
+    /// Adds the put of one key under its new name.
+    async fn plan_put(&self, call: &Call, item: Item, plan: &mut Plan) -> Result<(), Error> {
+        let Item { key: from, record } = item;
+        let to = self.new_name(&from);
+        self.check_unchanged(&from, record.mod_revision)?;
+        if is_lock(&to, record.lease) {
+            return Err(lock_refusal(&to));
+        }
+        let get = Get { key: to.clone(), options: ReadOptions::default() };
+        let mut replaced_lease = None;
+        if let Some(existing) = call.get(get, Consistency::Stale).await?.record {
+            if is_lock(&to, existing.lease) {
+                return Err(lock_refusal(&to));
+            }
+            self.check_unchanged(&to, existing.mod_revision)?;
+            let moves_away = self.is_move && plan.guard.range.contains(to.as_bytes());
+            if !moves_away {
+                replaced_lease = Some(existing.lease);
+            }
+        }
+        plan.effects.check_sibling(self.from.as_bytes(), &from);
+        if let Some(effect) = SideEffect::of_put(replaced_lease, record.lease) {
+            plan.effects.add(effect, &to);
+        }
+        plan.writes.push(Write::Put { key: to.clone(), value: record.value, lease: record.lease });
+        plan.keys.push(CopiedKey { from, to, replaces: replaced_lease.is_some() });
+        Ok(())
     }
 
     fn check_unchanged(&self, key: &Key, written: Revision) -> Result<(), Error> {

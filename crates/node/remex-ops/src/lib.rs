@@ -9,6 +9,7 @@
 //! - [`history`]: the changes of a key or a range. [`diff`]: how values and revisions differ.
 //! - [`revert`]: gives a key or a prefix its earlier state. [`forget`]: erases the earlier values of a key.
 //! - [`copy`]: copies or moves a key or a prefix.
+//! - [`side_effects`]: the locks, leases and sibling folders under a prefix.
 //! - [`browse`]: lists keys as folders, and searches keys and values.
 //! - [`export`] and [`import`]: keys as lines of JSON or as files.
 //! - [`lock`]: locks and elections.
@@ -49,6 +50,7 @@ pub mod pool;
 pub mod range;
 pub mod refused_connections;
 pub mod revert;
+pub mod side_effects;
 pub mod transaction;
 pub mod watch;
 

@@ -25,7 +25,8 @@
 /** @typedef {{to: number, revision: number, count: number, changes: Difference[], truncated: boolean, warnings: string[]}} Reverted */
 /** @typedef {ValueFields & {type: string, key: WireKey, revision: number, time?: string | null, user?: string | null, diff?: Difference}} Change */
 /** @typedef {{items: Change[], next: string | null, end: {detail: string, hint?: string} | null}} HistoryPage */
-/** @typedef {{revision: number, count: number, replaced: number, keys: {from: WireKey, to: WireKey, replaces: boolean}[]}} Transferred */
+/** @typedef {{from: WireKey, to: WireKey, replaces: boolean}} TransferredKey */
+/** @typedef {{revision: number, count: number, replaced: number, keys: TransferredKey[], warnings?: string[]}} Transferred */
 
 /** @typedef {{yaml: string, masked: boolean}} KubeObject */
 /** @typedef {{summary: string, hunks?: Hunk[], masked: boolean, truncated: boolean}} ObjectDifference */

@@ -56,7 +56,9 @@ test('a key is copied and a prefix is moved, but only as the preview showed', as
     await dialog.getByRole('textbox').fill(target);
     await click(dialog, 'Preview');
   };
+  await cluster.call('PUT', '/v1/kv/to/b?ttl=1h', 'expiring');
   await preview('Copy', 'to/b');
+  await sees(dialog, /loses its lease/);
   await click(dialog, 'Copy 1 key');
   await sees(page.locator('.breadcrumbs'), 'to/b');
 

@@ -98,6 +98,9 @@ pub(crate) struct DeleteBody<'a> {
     /// The deleted record, or `null` if the key did not exist. Absent if the request has no `?prev`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) prev: Option<Option<RecordBody<'a>>>,
+    /// The locks, the keys with leases and the sibling folders under a prefix.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) warnings: Vec<String>,
 }
 
 /// Request body of `POST /v1/leases`.

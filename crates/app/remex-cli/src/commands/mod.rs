@@ -14,6 +14,7 @@ mod selection;
 mod tool;
 mod transfer;
 mod version;
+mod warnings;
 
 use clap::{CommandFactory, Parser, Subcommand};
 

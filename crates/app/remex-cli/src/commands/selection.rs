@@ -2,6 +2,8 @@
 //!
 //! `--prefix P` has a value. As in `etcdctl`, the option can also stand alone, and then makes KEY a prefix.
 
+use remex_ops::side_effects::ends_within_name;
+
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
@@ -71,9 +73,22 @@ pub(super) fn note_wildcard(prefix: &str, command: &str, globals: &Globals) {
     note_with_remedy(prefix, globals, |start| globals.suggest(&format!("{command} {start}")));
 }
 
-/// Like [`note_wildcard`], for a permission, a quota or a setting, which would silently apply to no key.
+/// Like [`note_wildcard`], but suggests only the option.
+pub(super) fn note_wildcard_in_option(prefix: &str, globals: &Globals) {
+    note_with_remedy(prefix, globals, |start| format!("--prefix {start}"));
+}
+
+/// Prints a note if a permission, a quota or a setting would silently apply to no key, or to sibling folders.
 pub(super) fn note_wildcard_in_rule(prefix: Option<&str>, globals: &Globals) {
-    note_with_remedy(prefix.unwrap_or_default(), globals, |start| format!("--prefix {start}"));
+    let Some(prefix) = prefix else { return };
+    note_wildcard_in_option(prefix, globals);
+    // A rule also applies to future keys, so it does not matter whether a sibling exists.
+    if ends_within_name(prefix.as_bytes()) {
+        let folder = shell::quoted(&format!("{prefix}/"));
+        globals.note(&format!(
+            "warning: the prefix also selects keys such as '{prefix}2/a'; for only the folder: --prefix {folder}"
+        ));
+    }
 }
 
 fn note_with_remedy(prefix: &str, globals: &Globals, remedy: impl Fn(&str) -> String) {

@@ -148,10 +148,11 @@ fn refused_import_leaves_no_lease_behind() {
     let cluster = start(1);
     let (folder, node) = (cluster.directory(), &cluster.nodes()[0]);
     wait_for_settings(node);
-    let line =
-        |id: &str| format!("{}\n", json!({"key": format!("app/{id}"), "value": 1, "lease": id}));
+    let line = |id: &str| {
+        format!("{}\n", json!({"key": format!("app/key-{id}"), "value": 1, "lease": id}))
+    };
     expect_success(import(node, folder, &line("a"), &[]));
-    expect_success(run_on(node, &["touch", "app/a", "--no-ttl"]));
+    expect_success(run_on(node, &["touch", "app/key-a", "--no-ttl"]));
     let shown = expect_success(import(node, folder, &line("a"), &["--dry-run"]));
     assert!(shown.contains("now expires with the lease 000000000000000a"), "{shown}");
 

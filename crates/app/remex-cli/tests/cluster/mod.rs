@@ -61,6 +61,7 @@ mod sessions;
 mod settings;
 mod sharing;
 mod shutdown;
+mod side_effects;
 #[cfg(target_os = "linux")]
 mod slow_disks;
 mod snapshots;

@@ -18,6 +18,7 @@ use remex_model::{Error, ErrorCode, Key};
 use crate::import::entry::{Content, Entry, quoted};
 use crate::import::files::{self, FILE_BYTES_MAX, INCOMPLETE, Walk};
 use crate::import::spool::{Sorted, Spool};
+use crate::side_effects::{SideEffect, SideEffects, is_lock};
 
 /// Collects the lines of an export for a directory.
 #[derive(Debug)]
@@ -31,6 +32,7 @@ pub struct DirectoryExport {
     starts: Vec<usize>,
     /// The error of the first key that cannot be a file, and the number of further such keys.
     refusal: Option<(Error, u64)>,
+    effects: SideEffects,
 }
 
 /// What an export does with a file.
@@ -63,7 +65,15 @@ impl DirectoryExport {
     pub fn new(root: &Path, prefix: Key) -> Result<Self, Error> {
         files::check_prefix(&prefix)?;
         let (root, spool) = (root.to_owned(), Spool::default());
-        Ok(Self { root, prefix, spool, previous: Bytes::new(), starts: Vec::new(), refusal: None })
+        Ok(Self {
+            root,
+            prefix,
+            spool,
+            previous: Bytes::new(),
+            starts: Vec::new(),
+            refusal: None,
+            effects: SideEffects::default(),
+        })
     }
 
     /// Adds the next whole lines of the export.
@@ -73,6 +83,14 @@ impl DirectoryExport {
     pub fn add(&mut self, lines: &[u8]) -> Result<(), Error> {
         for line in lines.split(|byte| *byte == b'\n').filter(|line| !line.is_empty()) {
             let (entry, _) = Entry::parse(line, 0)?;
+            if let Content::Value { lease: lease @ 1.., .. } = entry.content {
+                // An import would turn the file into a permanent key, for which the clients of etcd wait forever.
+                if is_lock(&entry.key, lease) {
+                    self.effects.add(SideEffect::SkipsLock, &entry.key);
+                    continue;
+                }
+                self.effects.add(SideEffect::FileLacksLease, &entry.key);
+            }
             match (self.name(&entry.key), &mut self.refusal) {
                 (Ok(name), None) => self.spool.push(&Entry { key: Key::new(name), ..entry })?,
                 (Ok(_), Some(_)) => {}
@@ -93,6 +111,11 @@ impl DirectoryExport {
             }
         }
         Ok(())
+    }
+
+    /// Returns what the files do not preserve.
+    pub fn warnings(&self) -> Vec<String> {
+        self.effects.warnings()
     }
 
     /// Returns the name of the file for the next key, or why it has no name.

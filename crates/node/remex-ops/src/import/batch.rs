@@ -13,6 +13,7 @@ use super::file_value::{Warning, is_saved_form, value_of_file};
 use super::grants::{Grants, NeededLease};
 use crate::Call;
 use crate::diff::{self, KeyDifference};
+use crate::side_effects::{SideEffect, SideEffects, is_lock};
 
 /// Maximum size of the lines of a batch. The line for the largest value fits.
 pub const BODY_BYTES_MAX: usize = Limits::REQUEST_BYTES_CEILING;
@@ -33,7 +34,7 @@ pub struct ImportCounts {
     pub changed: u64,
     /// Deleted keys.
     pub removed: u64,
-    /// Keys that needed no write.
+    /// Keys that needed no write, and skipped keys of locks.
     pub unchanged: u64,
 }
 
@@ -118,6 +119,7 @@ impl Batch {
         let mut batch = Self { command: Command::default(), replaced, report, lines, leases };
         let (follow_up, mut replaced_bytes) = (call.clone().with_follow_up(true), 0);
         let mut warned = BTreeMap::<Warning, Vec<Key>>::new();
+        let mut effects = SideEffects::default();
         for (position, entry) in entries.iter().enumerate() {
             let locate = |error| match (entries.len(), entry.number) {
                 (1, _) => error,
@@ -138,6 +140,13 @@ impl Batch {
                 batch.report.counts.unchanged += 1;
                 continue;
             };
+            if let Some(effect) = side_effect(&entry.key, &write, found.record.as_ref()) {
+                effects.add(effect, &entry.key);
+                if effect == SideEffect::SkipsLock {
+                    batch.report.counts.unchanged += 1;
+                    continue;
+                }
+            }
             replaced_bytes += found.record.as_ref().map_or(0, |record| record.value.bytes.len());
             if replaced_bytes > REPLACED_BYTES_MAX {
                 return Err(too_large("the import replaces more data than one write can"));
@@ -151,6 +160,7 @@ impl Batch {
             batch.replaced.extend(is_described.then_some(found.record));
         }
         batch.report.warnings = warned.iter().map(|(it, keys)| it.describe(keys)).collect();
+        batch.report.warnings.extend(effects.warnings());
         let data_bytes = batch.data_bytes();
         if data_bytes > bytes {
             return Err(too_large(&format!(
@@ -269,6 +279,17 @@ fn write_for(
         return Err(Limits::value_too_large(value.bytes.len(), limits.value_bytes_max));
     }
     Ok(Some(Write::Put { key, value, lease }))
+}
+
+fn side_effect(key: &Key, write: &Write, stored: Option<&Record>) -> Option<SideEffect> {
+    let stored_lease = stored.map(|record| record.lease);
+    match (write, stored_lease) {
+        (_, Some(lease)) if is_lock(key, lease) => Some(SideEffect::SkipsLock),
+        (Write::Put { lease, .. }, _) if is_lock(key, *lease) => Some(SideEffect::SkipsLock),
+        (Write::Put { lease, .. }, _) => SideEffect::of_put(stored_lease, *lease),
+        (Write::Delete { .. }, Some(1..)) => Some(SideEffect::DeletesLeased),
+        _ => None,
+    }
 }
 
 pub(super) fn too_large(detail: &str) -> Error {

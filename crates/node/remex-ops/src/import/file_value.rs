@@ -21,7 +21,6 @@ const NAMED_KEYS_MAX: usize = 5;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Warning {
     OtherKind { old: &'static str, new: &'static str },
-    LosesLease,
     KeepsAdditions,
     DropsAdditions,
 }
@@ -38,7 +37,6 @@ impl Warning {
         let (old, new) = (kind(&stored.value), kind(value));
         let warnings = [
             (old != new).then_some(Self::OtherKind { old, new }),
-            (stored.lease != 0).then_some(Self::LosesLease),
             (!value.json && value.bytes != file).then_some(Self::DropsAdditions),
         ];
         warnings.into_iter().flatten().collect()
@@ -51,7 +49,6 @@ impl Warning {
         }
         let effect = match self {
             Self::OtherKind { old, new } => &format!("the value changes from {old} to {new}"),
-            Self::LosesLease => "the key loses its lease, and no longer expires",
             Self::KeepsAdditions => {
                 "the new value keeps the final line break or the byte-order mark of its file; \
                  printf writes a file without them"

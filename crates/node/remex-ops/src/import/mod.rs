@@ -7,6 +7,7 @@
 //! Invariants:
 //! - Nothing is written until the whole input has passed all checks.
 //! - A batch that is refused revokes the leases that it has granted.
+//! - No lock is taken, changed or released.
 //! - Memory does not depend on the number of keys, because temporary files take the rest.
 //! - A key that has its value already is not written, so an interrupted import can be repeated.
 //!

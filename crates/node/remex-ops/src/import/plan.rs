@@ -11,6 +11,7 @@ use super::spool::{Cursor, Sorted, Spool};
 use super::target::{Phase, Target};
 use crate::Call;
 use crate::compute::compute;
+use crate::side_effects::SideEffects;
 
 /// The errors that an entry or the size of a batch can cause.
 const REFUSALS: [ErrorCode; 7] = [
@@ -157,6 +158,7 @@ async fn add_pruned<T: Target>(
     let (is_directory, start) =
         (matches!(source.origin, Origin::Directory { .. }), prefix.as_bytes().len());
     let lacks_slash = source.lacks_slash;
+    let mut effects = SideEffects::default();
     let mut visit = |key: Key| {
         if lacks_slash && key.as_bytes().get(start).is_some_and(|next| *next != b'/') {
             let [prefix, key] = [&prefix, &key].map(quoted);
@@ -170,10 +172,12 @@ async fn add_pruned<T: Target>(
         if is_skipped || kept.skip_to(&key)? {
             return Ok(());
         }
+        effects.check_sibling(prefix.as_bytes(), &key);
         deletes.push(&Entry::delete(key))?;
         check_count(kept_keys + deletes.len(), keys_max)
     };
     target.visit_keys(&prefix, &mut visit).await?;
+    source.warnings.extend(effects.warnings());
     source.entries.merge(deletes.finish()?);
     Ok(())
 }

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use remex_model::{Consistency, Error, ErrorCode, Key, ReadLeases, Record, is_lock_key};
+use remex_model::{Consistency, Error, ErrorCode, Key, ReadLeases};
 
 use crate::Call;
 use crate::diff::ChangedKey;
+use crate::side_effects::{self, SideEffect, is_lock};
 
 /// A decision about a key that the user should know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,11 +25,6 @@ pub(super) enum Warning {
 impl Warning {
     /// Describes the decision for some keys, of which `first` is an example.
     pub(super) fn describe(self, first: &Key, count: usize) -> String {
-        let first = String::from_utf8_lossy(first.as_bytes());
-        let keys = match count - 1 {
-            0 => format!("`{first}`"),
-            others => format!("`{first}` and {others} more"),
-        };
         let decision = match self {
             Self::Lock => "not reverted, because a revert never takes or releases a lock",
             Self::OtherUser => "not reverted, because the lease belongs to another user",
@@ -48,11 +44,9 @@ impl Warning {
                 "restored with the current lease, because the earlier one has ended"
             }
             Self::GetsLease => "restored with the earlier lease, and deleted again when it ends",
-            Self::DeletesLeased => {
-                "deleted although it has a lease, so a running program may miss it"
-            }
+            Self::DeletesLeased => SideEffect::DeletesLeased.text(),
         };
-        format!("{keys}: {decision}")
+        side_effects::describe(first, count, decision)
     }
 }
 
@@ -75,7 +69,7 @@ impl Leases {
         ChangedKey { key, old: current, new: target }: &ChangedKey,
         is_single: bool,
     ) -> Result<(Option<u64>, Option<Warning>), Error> {
-        if current.iter().chain(target).any(|record| is_lock(key, record)) {
+        if current.iter().chain(target).any(|record| is_lock(key, record.lease)) {
             return Ok((None, Some(Warning::Lock)));
         }
         let has_value = current.iter().zip(target).any(|(old, new)| old.value == new.value);
@@ -116,9 +110,4 @@ impl Leases {
         self.0.insert(lease, state);
         Ok(state)
     }
-}
-
-fn is_lock(key: &Key, record: &Record) -> bool {
-    let name = key.as_text().and_then(|text| text.rsplit_once('/'));
-    name.is_some_and(|(name, _)| is_lock_key(name, key, record.lease))
 }

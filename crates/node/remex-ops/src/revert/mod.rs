@@ -18,6 +18,7 @@ use self::plan::{Plan, successor};
 use crate::Call;
 use crate::diff::{KeyDifference, describe, resolve_up_to};
 use crate::guarded::{ATTEMPTS_MAX, Request};
+use crate::side_effects::SideEffects;
 
 /// A request to give keys their earlier state.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,6 +61,13 @@ impl Revert {
         Self { to, if_revision, is_dry_run: false, ..self }
     }
 
+    /// Returns the prefix whose keys are reverted. Each step has another start, so only the end shows its length.
+    fn selected_prefix(&self) -> Option<&[u8]> {
+        let length = self.range.end.as_ref()?.len();
+        let prefix = self.range.start.get(..length)?;
+        (KeyRange::prefix(prefix.to_vec()).end == self.range.end).then_some(prefix)
+    }
+
     /// Returns the bytes by which the store recognizes a retry.
     fn identifier(&self) -> Bytes {
         let mut out = Vec::new();
@@ -88,7 +96,7 @@ pub struct Reverted {
     pub count: usize,
     /// The changes, from the current to the earlier values. The list ends early if it would be too large.
     pub changes: Vec<KeyDifference>,
-    /// What happens to keys with leases.
+    /// What happens to keys with leases, and to keys beside the folder of the prefix.
     pub warnings: Vec<String>,
     /// With [`Revert::in_steps`], the start of the range of the next step. `None` after the last step.
     pub next: Option<Key>,
@@ -173,6 +181,13 @@ async fn prepare(call: &Call, revert: &Revert, result: &mut Reverted) -> Result<
     plan.authorize(call).await?;
     (result.count, result.warnings, result.next) =
         (plan.changes.len(), plan.warnings(), plan.next());
+    if let Some(prefix) = revert.selected_prefix() {
+        let mut effects = SideEffects::default();
+        for change in &plan.changes {
+            effects.check_sibling(prefix, &change.key);
+        }
+        result.warnings.extend(effects.warnings());
+    }
     // Nothing that can fail may follow the write.
     result.changes = describe(plan.changes.clone()).await?;
     Ok(plan)

@@ -7,7 +7,7 @@ import { count } from '../format.js';
 import { ask, field, input, select } from '../forms.js';
 import { go } from '../route.js';
 import { may, permitted } from '../session.js';
-import { badge, button, notice, scrolling, table, toast } from '../ui.js';
+import { badge, button, notice, prose, scrolling, sentence, table, toast } from '../ui.js';
 import { nameOf } from './tree.js';
 
 /** @import {Bytes} from '../bytes.js' */
@@ -49,6 +49,7 @@ async function previewTransfer(subject, target, isMove) {
       h('p', {}, `One revision writes the new keys${isMove ? ' and deletes the old ones' : ''}. The history stays under the old names.`),
       plan.replaced > 0 && notice('warn', `This replaces ${count(plan.replaced, 'existing key')}.`),
       request.prefix && nameOf(subject).endsWith('/') && !target.endsWith('/') && notice('warn', 'The new prefix does not end with a slash.'),
+      plan.warnings?.map((it) => notice('warn', prose(sentence(it)))),
       scrolling('Keys', table(['From', 'To'], plan.keys.map(({ from, to, replaces }) =>
         [showKey(from), [showKey(to), ' ', replaces && badge('exists', 'warn')]]))),
     ],

@@ -9,6 +9,7 @@ use remex_model::{
     Command, Consistency, Error, ErrorCode, KeyRange, List, ListResponse, Write, WriteResult,
 };
 use remex_ops::Call;
+use remex_ops::side_effects::check_delete;
 
 use super::browse;
 use crate::native::convert::{self, Listing};
@@ -96,25 +97,31 @@ pub(crate) async fn delete(
         }
     };
     let range = KeyRange::prefix(prefix.as_bytes().to_vec());
+    shared.server.authorize(&call, Need::Range(Verb::Write, &range)).await?;
     if query.flag("dry_run")? {
-        shared.server.authorize(&call, Need::Range(Verb::Write, &range)).await?;
         return count(&call, range, is_pretty).await;
     }
     let writes = vec![Write::DeleteRange { range }];
     let request_key = idempotency::request_key(&parts.headers)?;
     let command = Command { request_key, writes, ..Command::default() };
+    let mut warnings = check_delete(&call, prefix.as_bytes()).await;
     let written = call.write(command).await?;
     let written = convert::written(written, &[])?;
     let [WriteResult::Deleted { count, .. }] = written.results[..] else {
         return Err(convert::wrong_results(&written));
     };
     let revision = written.revision.get();
-    let body = DeleteBody { deleted: count, dry_run: false, revision, prev: None };
+    if written.repeated {
+        // The check has seen keys that were written after the delete.
+        warnings.clear();
+    }
+    let body = DeleteBody { deleted: count, dry_run: false, revision, prev: None, warnings };
     Ok(response::written(StatusCode::OK, &body, &written, is_pretty))
 }
 
 /// Counts the keys that a delete of the range would delete.
 async fn count(call: &Call, range: KeyRange, is_pretty: bool) -> HandlerResult {
+    let prefix = range.start.clone();
     let list = List { range, limit: 1, keys_only: true, count_max: u64::MAX, ..List::default() };
     let page = call.list(list, Consistency::default()).await?;
     let Some(deleted) = page.count else {
@@ -125,7 +132,8 @@ async fn count(call: &Call, range: KeyRange, is_pretty: bool) -> HandlerResult {
         .into());
     };
     let revision = page.revision.get();
-    let body = DeleteBody { deleted, dry_run: true, revision, prev: None };
+    let warnings = check_delete(call, &prefix).await;
+    let body = DeleteBody { deleted, dry_run: true, revision, prev: None, warnings };
     let mut response = response::json(StatusCode::OK, &body, is_pretty);
     response::add_revision(&mut response, page.revision);
     Ok(response)

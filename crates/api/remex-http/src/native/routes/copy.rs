@@ -49,6 +49,10 @@ pub(super) struct CopiedBody<'a> {
     replaced: usize,
     /// Empty in the response to a retry.
     keys: Vec<CopiedKeyBody<'a>>,
+    /// Number of `keys` beside the folder `from`, such as `app/devices/1` for `app/dev`.
+    siblings: usize,
+    /// What happens to locks, to keys with leases, and to siblings.
+    warnings: Vec<String>,
 }
 
 /// The old and the new name of a key.
@@ -96,6 +100,8 @@ async fn execute(call: Call, request: Request, is_move: bool) -> HandlerResult {
         count: copied.count,
         replaced: copied.keys.iter().filter(|key| key.replaces).count(),
         keys: copied.keys.iter().map(CopiedKeyBody::from).collect(),
+        siblings: copied.effects.siblings(),
+        warnings: copied.effects.warnings(),
     };
     let written =
         Written { revision: copied.revision, results: Vec::new(), repeated: copied.is_repeated };

@@ -173,6 +173,7 @@ async fn delete(call: &Call, parts: &Parts) -> HandlerResult {
     };
     let body = DeleteBody {
         deleted: *count,
+        warnings: Vec::new(),
         dry_run: false,
         revision: written.revision.get(),
         prev: request.prev(&written, previous.as_ref()),

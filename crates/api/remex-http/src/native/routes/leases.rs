@@ -110,7 +110,8 @@ pub(crate) async fn revoke(Extension(call): Extension<Call>, parts: Parts) -> Ha
         return Err(convert::wrong_results(&written));
     };
     let revision = written.revision.get();
-    let body = DeleteBody { deleted: count, dry_run: false, revision, prev: None };
+    let body =
+        DeleteBody { deleted: count, dry_run: false, revision, prev: None, warnings: Vec::new() };
     Ok(response::written(StatusCode::OK, &body, &written, is_pretty))
 }
 

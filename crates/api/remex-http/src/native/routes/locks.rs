@@ -91,7 +91,7 @@ pub(crate) async fn release(Extension(call): Extension<Call>, parts: Parts) -> H
         return Err(convert::wrong_results(&written));
     };
     let revision = written.revision.get();
-    let body = DeleteBody { deleted, dry_run: false, revision, prev: None };
+    let body = DeleteBody { deleted, dry_run: false, revision, prev: None, warnings: Vec::new() };
     Ok(response::written(StatusCode::OK, &body, &written, is_pretty))
 }
 

@@ -1,20 +1,25 @@
 //! `remex cp` and `remex mv`: copy or move a key or a prefix.
 
+use std::io::{self, IsTerminal};
+
 use clap::Args;
 use remex_client::{Copied, CopiedKey, CopyKeys, Response};
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
+use crate::commands::warnings::Warnings;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
 const RULES: &str = "\
-All keys change in one revision, or none does. They keep their types and their leases.
+All keys change in one revision, or none does. They keep their types and their leases, so a
+copy expires with its source. Locks and elections are skipped. A warning names such keys.
 If TO ends with a slash, a single key goes into that folder.
 
 The command asks before it replaces a key. Without a terminal, that needs --yes.
+--prefix app/dev also takes app/devices/1: the command asks on a terminal, and otherwise warns.
 
 Exit code 3 if FROM does not exist, 4 if a key has changed meanwhile, 9 without a confirmation.
 Output formats: value (default), json (the object of the API).";
@@ -80,10 +85,12 @@ impl Keys {
         let (verb, done) = if is_move { ("move", "moved") } else { ("copy", "copied") };
         let mut request = CopyKeys::new(&self.from, self.destination());
         (request.prefix, request.delete_source) = (self.prefix, is_move);
+        let mut warnings = Warnings::default();
         if self.dry_run.is_on || !globals.yes {
             request.dry_run = true;
             let response = send(&request, globals).await?;
             let preview: Copied = response.json()?;
+            warnings.print_new(preview.warnings.clone());
             if self.dry_run.is_on {
                 let actions: Vec<_> = preview.keys.iter().map(|key| describe(verb, key)).collect();
                 return dry_run::print_with(globals, &actions, response.json()?);
@@ -97,7 +104,8 @@ impl Keys {
             (request.dry_run, request.if_revision) = (false, Some(preview.revision));
         }
         let response = send(&request, globals).await?;
-        let Copied { count, revision, .. } = response.json()?;
+        let Copied { count, revision, warnings: latest, .. } = response.json()?;
+        warnings.print_new(latest);
         if format == Format::Json {
             return output::document(&response.body);
         }
@@ -116,6 +124,11 @@ impl Keys {
         match replaced[..] {
             [] if self.prefix && is_folder(&self.from) != is_folder(&self.to) => {
                 Some(describe(verb, preview.keys.first()?) + " (only one prefix ends with a slash)")
+            }
+            // A script may select its keys by the start of their names on purpose.
+            [] if preview.siblings > 0 && io::stdin().is_terminal() => {
+                let keys = counted(preview.siblings, "key");
+                Some(format!("{verb} {keys} from outside the folder '{}/'", self.from))
             }
             [] => None,
             [key] => Some(format!("replace the key '{}'", key.to)),

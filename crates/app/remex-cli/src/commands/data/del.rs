@@ -9,6 +9,7 @@ use serde_json::json;
 use crate::commands::dry_run::{self, DryRun};
 use crate::commands::selection::{self, Selection};
 use crate::commands::transfer::counted;
+use crate::commands::warnings::{self, Warnings};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::Failure;
@@ -27,6 +28,7 @@ Deleting a key that does not exist succeeds and prints: deleted 0
 --prefix counts the keys, asks for confirmation, and deletes the keys that exist at that time. Keys
 that are written during the deletion are kept. Above 10,000 keys or 20 MiB, the keys are deleted in
 steps. Without a terminal, --yes is required. The time limit is 10 minutes, or --timeout.
+Warnings name locks, keys with leases, and keys such as app/devices/1 for the prefix app/dev.
 
 Exit code 4 if the condition is not met, 9 if the deletion of a prefix was not confirmed.
 Output formats: value (default), json (the object of the API).
@@ -84,7 +86,7 @@ async fn preview(
 ) -> Result<(), Failure> {
     match selection {
         Selection::Prefix(prefix) => {
-            let deleted = count(session, prefix).await?;
+            let deleted = count(session, prefix, &mut Warnings::default()).await?;
             let action = format!("delete {}", describe(deleted, prefix));
             dry_run::print_with(session.globals, &[action], json!({ "deleted": deleted }))
         }
@@ -116,21 +118,34 @@ fn note_no_keys(selection: &Selection, globals: &Globals) {
 
 async fn delete_prefix(session: &Session<'_>, prefix: &str) -> Result<Response, Failure> {
     let delete = DeletePrefix { all: prefix.is_empty(), ..DeletePrefix::default() };
+    let mut warnings = Warnings::default();
     if !session.globals.yes {
-        confirm(&describe(count(session, prefix).await?, prefix)).await?;
+        confirm(&describe(count(session, prefix, &mut warnings).await?, prefix)).await?;
     }
     // The time that the user needs to confirm must not count for `--timeout`, so this uses a new client.
-    send_large_delete(session.globals, &delete.call(prefix)).await
+    let response = send_large_delete(session.globals, &delete.call(prefix)).await?;
+    warnings.print_new(warnings::of(&response)?);
+    Ok(response)
 }
 
 /// Counts the keys with a prefix, and checks the permission to delete them.
-async fn count(session: &Session<'_>, prefix: &str) -> Result<u64, Failure> {
-    let count = DeletePrefix { all: prefix.is_empty(), dry_run: true, ..DeletePrefix::default() };
-    let Deleted { deleted, .. } = session.send(&count.call(prefix)).await?.json()?;
+async fn count(
+    session: &Session<'_>,
+    prefix: &str,
+    warnings: &mut Warnings,
+) -> Result<u64, Failure> {
+    let response = session.send(&dry_run_call(prefix)).await?;
+    warnings.print_new(warnings::of(&response)?);
+    let Deleted { deleted, .. } = response.json()?;
     if deleted == 0 {
         selection::note_wildcard(prefix, "del --prefix", session.globals);
     }
     Ok(deleted)
+}
+
+/// Returns the request that previews the delete of a prefix.
+pub(super) fn dry_run_call(prefix: &str) -> Call {
+    DeletePrefix { all: prefix.is_empty(), dry_run: true, ..DeletePrefix::default() }.call(prefix)
 }
 
 fn describe(count: u64, prefix: &str) -> String {

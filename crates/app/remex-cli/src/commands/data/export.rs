@@ -7,9 +7,11 @@ use clap::Args;
 use remex_client::{Export as ExportOptions, ExportStream, Moment};
 use remex_input::path::expand_home;
 use remex_ops::export::{DirectoryExport, DirectoryPlan, FileChange};
+use remex_ops::import::Entry;
+use remex_ops::side_effects::{SideEffects, ends_within_name};
 
-use crate::commands::selection;
 use crate::commands::transfer::{Progress, blocking, confirm_prune, counted, local_failure};
+use crate::commands::{selection, warnings};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -22,7 +24,7 @@ const EXAMPLES_MAX: usize = 10;
 #[derive(Debug, Args)]
 #[command(after_help = "\
 All keys have the same revision. Each line is one key with its value, lease and metadata, and
-remex import restores any key and value exactly.
+remex import restores any key and value exactly, except for locks and elections.
 
 With --dir, each key without the prefix is the name of a file, and the value is its content. The
 command writes nothing if a key cannot be a file. Files without a key stay, unless you add --prune.
@@ -88,6 +90,7 @@ impl Export {
         session.print_verbose(&options.call(prefix));
         let mut export = session.client.export(prefix, &options).await?;
         progress.inspect(|progress| progress.begin("Reading", None));
+        let mut effects = SideEffects::default();
         loop {
             let lines = tokio::select! {
                 biased;
@@ -99,9 +102,17 @@ impl Export {
             };
             let Some(lines) = lines else { break };
             write(&lines)?;
+            // Parsing would slow down the export of a folder, which has no siblings.
+            if ends_within_name(prefix.as_bytes()) {
+                for line in lines.split_inclusive(|byte| *byte == b'\n') {
+                    let key = Entry::parse_key(line).map_err(local_failure)?;
+                    effects.check_sibling(prefix.as_bytes(), &key);
+                }
+            }
             progress.inspect(|progress| progress.bar.set_position(export.count()));
         }
         progress.inspect(|progress| progress.clear());
+        warnings::print(&effects.warnings());
         if export.count() == 0 {
             selection::note_wildcard(prefix, "export", globals);
         }
@@ -120,6 +131,7 @@ impl Export {
         let mut files = DirectoryExport::new(directory, prefix.into()).map_err(local_failure)?;
         let add = |lines: &[u8]| files.add(lines).map_err(local_failure);
         let revision = self.receive(prefix, Some(progress), globals, add).await?.revision;
+        warnings::print(&files.warnings());
         let prune = self.prune;
         let plan = Arc::new(blocking(move || files.plan(prune)).await?);
         let [added, changed, stale] =

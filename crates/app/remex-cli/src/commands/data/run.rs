@@ -9,7 +9,9 @@ use std::process::Command;
 
 use clap::Args;
 use remex_client::{ExactPage, ExactValue, Key, List};
+use remex_ops::side_effects::SideEffects;
 
+use crate::commands::warnings;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::exit::{Exit, Failure};
@@ -71,6 +73,11 @@ impl Run {
             if found.is_empty() {
                 globals.note(&format!("no key starts with `{prefix}`"));
             }
+            let mut effects = SideEffects::default();
+            for (key, _) in found.values() {
+                effects.check_sibling(prefix.as_bytes(), &key.as_str().into());
+            }
+            warnings::print(&effects.warnings());
             variables.extend(found);
         }
         if let Some((name, (key, _))) =

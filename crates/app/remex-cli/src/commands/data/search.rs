@@ -85,7 +85,7 @@ impl Search {
         if pages.count > 0 {
             return Ok(());
         }
-        selection::note_wildcard_in_rule(Some(prefix), globals);
+        selection::note_wildcard_in_option(prefix, globals);
         Err(self.not_found(prefix))
     }
 

@@ -5,11 +5,12 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 use remex_client::{Error, Moment, Outcome, Response, Revert as Request, Reverted};
-use remex_model::{Key, is_lock_key};
+use remex_model::Key;
+use remex_ops::side_effects;
 
 use super::subject::Subject;
-use crate::commands::selection;
 use crate::commands::transfer::counted;
+use crate::commands::{selection, warnings};
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::diff::{Printer, summarize};
@@ -142,7 +143,7 @@ impl Run<'_> {
         if self.format == Format::Json && self.options.dry_run {
             output::document(&response.body)?;
         }
-        step.warnings.iter().for_each(|it| output::note_line(&format!("warning: {it}")));
+        warnings::print(&step.warnings);
         Ok((step, response))
     }
 
@@ -155,8 +156,7 @@ impl Run<'_> {
         let session = Session::open(globals)?;
         let entry =
             if subject.is_prefix { None } else { session.client.get(&subject.text).await? };
-        let name = subject.text.rsplit_once('/').unwrap_or_default().0;
-        let is_lock = |id| is_lock_key(name, &Key::from(&*subject.text), id);
+        let is_lock = |id| side_effects::is_lock(&Key::from(&*subject.text), id);
         let lease = entry.and_then(|entry| entry.lease);
         let Some(lease) = lease.filter(|id| !u64::from_str_radix(id, 16).is_ok_and(is_lock)) else {
             let text = format!("nothing to revert to revision {to}, except what the warnings name");

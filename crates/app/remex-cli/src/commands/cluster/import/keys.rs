@@ -12,6 +12,7 @@ use remex_ops::import::{ImportCounts, ImportOptions, ImportSummary, Plan, Source
 
 use super::remote::Remote;
 use crate::commands::transfer::{Progress, blocking, confirm_prune, counted};
+use crate::commands::warnings;
 use crate::options::Globals;
 use crate::session::Session;
 use crate::terminal::diff::Printer;
@@ -52,14 +53,14 @@ async fn run(
 ) -> Result<(), Failure> {
     let source = read(name, options.clone(), progress).await?;
     progress.clear();
-    source.warnings().iter().for_each(|warning| output::note_line(warning));
+    warnings::print(source.warnings());
     let noted = source.warnings().len();
     let printer = (options.dry_run && format == Format::Table).then(|| Printer::new(globals.color));
     let mut remote =
         Remote { session: Session::open(globals)?, progress: progress.clone(), printer };
     let plan = Plan::new(source, &mut remote).await.map_err(|error| error.failure)?;
     progress.clear();
-    plan.summary.warnings.iter().skip(noted).for_each(|warning| output::note_line(warning));
+    warnings::print(&plan.summary.warnings[noted..]);
     if options.dry_run {
         return print(&plan.summary, true, None, format, globals);
     }

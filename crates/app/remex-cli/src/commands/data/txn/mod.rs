@@ -1,5 +1,6 @@
 //! `remex txn`: executes a transaction.
 
+mod deletes;
 mod lines;
 mod words;
 
@@ -8,6 +9,7 @@ use remex_client::{ExactItem, OperationResult, Transaction, TransactionResult};
 use remex_input::text::{self, Cause};
 use remex_model::Limits;
 
+use self::deletes::Deletes;
 use super::ls;
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
@@ -73,14 +75,17 @@ impl Txn {
             output::choose(globals.output, &[Format::Value, Format::Ndjson, Format::Json])?;
         let transaction = parse(&read(self.file).await?)?;
         let session = Session::open(globals)?;
+        let deletes = Deletes::check(&session, &transaction).await?;
         if self.dry_run.is_on {
             let answer = dry_run::ask(&session, transaction.call(), Failure::from).await?;
             answer.print(globals, &["succeeded", "revision"])?;
             let succeeded = answer.fields["succeeded"] == true;
+            deletes.warn(succeeded);
             return if succeeded { Ok(()) } else { Err(Failure::silent(Exit::ConditionFailed)) };
         }
         let response = session.send(&transaction.call()).await?;
         let result = TransactionResult::from_response(&response)?;
+        deletes.warn(result.succeeded);
         let (revision, items) = (result.revision, ExactItem::of_transaction(&response)?);
         let is_complete = is_complete(&result.results);
         match format {

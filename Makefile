@@ -4,6 +4,9 @@
 # After `make build`, the targets use that program. Otherwise they use the build of `cargo dev`, which compiles faster.
 REMEX = cargo run $(if $(wildcard target/release/remex),--release,--features tokio/test-util) --package remex-cli --
 
+# A link to remex with one of these names has the command line of that store.
+LINKS = raft raft-example raftexample hraftd TailFeather.exe
+
 # The cluster in the documentation of `raft`: node-1 to node-3, clients on 7777 to 7779, peers on 6666 to 6668.
 CLUSTER_DIR = local-cluster
 LOCAL_CLUSTER = --nodes 3 --name-prefix node- --client-port 7777 --peer-port 6666
@@ -37,7 +40,7 @@ PUBLISH = $(strip $(or \
 
 .DEFAULT_GOAL = help
 .PHONY: help dev build test verify test-all setup-local-cluster run-local-cluster stop-local-cluster build-docker-container \
-	run-docker-cluster destroy-docker-cluster k8s-deploy k8s-undeploy clean
+	run-docker-cluster destroy-docker-cluster k8s-deploy k8s-undeploy k8s-manifest clean
 
 help: ## List the targets
 	@sed -n 's/^\([a-z0-9-]*\):.*## /\1\t/p' Makefile | expand -t 26
@@ -45,8 +48,9 @@ help: ## List the targets
 dev: ## Run a cluster on this machine
 	$(REMEX) dev $(FLAGS)
 
-build: ## Build target/release/remex
+build: ## Build target/release/remex, and links to it such as ./raft
 	cargo build --release --package remex-cli
+	for link in $(LINKS); do ln -sf target/release/remex $$link || exit; done
 
 test: ## Run all tests
 	cargo test --workspace
@@ -82,12 +86,16 @@ destroy-docker-cluster: ## Remove the containers, their network and their data
 k8s-deploy: ## Build the image, push it to REGISTRY, and run three nodes on Kubernetes
 	docker build --tag $(IMAGE) $(BUILD_ARGS) .
 	$(PUBLISH)
-	kubectl kustomize deploy/raft-k8s | sed 's|image: remex:.*|image: $(IMAGE)|' | \
+	sed 's|image: remex:.*|image: $(IMAGE)|' raft-k8s-deploy.yaml | \
 		kubectl --namespace $(NAMESPACE) apply --filename -
 
 # The selector keeps the upgrade guard, which all namespaces share.
 k8s-undeploy: ## Remove the nodes from Kubernetes; their volumes stay
-	kubectl --namespace $(NAMESPACE) delete -k deploy/raft-k8s --selector app.kubernetes.io/instance=remex
+	kubectl --namespace $(NAMESPACE) delete --filename raft-k8s-deploy.yaml --selector app.kubernetes.io/instance=remex
+
+k8s-manifest: ## Generate raft-k8s-deploy.yaml from deploy/raft-k8s, which discards your edits
+	text=$$(sed '/^---/q' raft-k8s-deploy.yaml && kubectl kustomize deploy/raft-k8s) && \
+		printf '%s\n' "$$text" > raft-k8s-deploy.yaml
 
 # A running node holds the lock of the file `lock`, which names its process.
 clean: stop-local-cluster ## Stop the nodes in tmux; delete the build and local-cluster
@@ -97,4 +105,5 @@ clean: stop-local-cluster ## Stop the nodes in tmux; delete the build and local-
 			echo "error: a node ($$(cat $$lock)) still uses $(CLUSTER_DIR); stop it with Ctrl-C" >&2; exit 1; \
 		done
 	cargo clean
+	rm -f $(LINKS)
 	rm -rf $(CLUSTER_DIR)

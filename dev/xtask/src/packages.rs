@@ -35,7 +35,13 @@ const INVALID_VALUES: &[&str] = &["replicas=0", "replica=3", "settings={\"name\"
 /// Fails if a tool is missing or finds a problem, or the Helm chart and the plain manifests differ.
 pub fn check(root: &Path) -> anyhow::Result<()> {
     let plain = tool(root, "kubectl", &["kustomize", "deploy/kubernetes"])?;
-    check_api_service(&tool(root, "kubectl", &["kustomize", "deploy/raft-k8s"])?)?;
+    let raft = tool(root, "kubectl", &["kustomize", "deploy/raft-k8s"])?;
+    check_api_service(&raft)?;
+    let rendered = fs::read_to_string(root.join("raft-k8s-deploy.yaml"))?;
+    ensure!(
+        objects(&rendered)? == objects(&raft)?,
+        "raft-k8s-deploy.yaml differs from deploy/raft-k8s; run: make k8s-manifest"
+    );
     print("deploy/raft-k8s offers the service of the document: ok")?;
     let template = ["template", "remex", "deploy/helm/remex", "--namespace=default"];
     compare(&plain, &tool(root, "helm", &template)?)?;
@@ -212,6 +218,19 @@ mod tests {
         ] {
             assert!(check_api_service(&good.replace(from, to)).is_err(), "{to}");
         }
+    }
+
+    #[test]
+    fn u15_manifest_requires_a_machine_for_each_pod() {
+        let manifest = include_str!("../../../raft-k8s-deploy.yaml");
+        check_api_service(manifest).unwrap();
+        let objects = objects(manifest).unwrap();
+        let (_, pods) = objects.iter().find(|(name, _)| name == "StatefulSet remex").unwrap();
+        let pod = &pods["spec"]["template"];
+        let rules = &pod["spec"]["affinity"]["podAntiAffinity"];
+        let rule = &rules["requiredDuringSchedulingIgnoredDuringExecution"][0];
+        assert_eq!(rule["topologyKey"].as_str(), Some("kubernetes.io/hostname"));
+        assert_eq!(rule["labelSelector"]["matchLabels"], pod["metadata"]["labels"]);
     }
 
     #[test]

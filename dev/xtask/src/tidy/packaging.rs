@@ -20,6 +20,7 @@ const PROGRAM: &str = "crates/app/remex-cli/Cargo.toml";
 const VERSIONS: &[(&str, &str)] = &[
     ("Dockerfile", "ARG VERSION="),
     ("compose.yaml", "image: remex:"),
+    ("raft-k8s-deploy.yaml", "image: remex:"),
     ("deploy/kubernetes/extra/backup.yaml", "image: remex:"),
     ("deploy/kubernetes/extra/restore.yaml", "image: remex:"),
     ("deploy/kubernetes/kustomization.yaml", "newTag: "),

@@ -13,14 +13,16 @@ use clap::{CommandFactory, FromArgMatches};
 
 use crate::commands::Cli;
 use crate::terminal::exit::Exit;
-use crate::terminal::{help, output, width};
+use crate::terminal::{help, output, shell, width};
 
 /// Parses the command line. If there is no command to run, prints the help, the version or the usage error, and
 /// returns the exit code as an error.
 pub(crate) fn parse(args: impl IntoIterator<Item = OsString>) -> Result<Cli, ExitCode> {
     let mut args: Vec<OsString> = args.into_iter().collect();
-    if args.first().is_some_and(|program| Path::new(program).file_name() == Some("etcd".as_ref())) {
-        args.splice(1..1, ["as", "etcd"].map(OsString::from));
+    if let Some(system) =
+        args.first().and_then(|program| shell::imitated_system(Path::new(program)))
+    {
+        args.splice(1..1, ["as", system].map(OsString::from));
     }
     // `remex help COMMAND` is the same as `remex COMMAND --help`.
     if args.get(1).is_some_and(|first| first == "help") {

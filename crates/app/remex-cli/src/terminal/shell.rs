@@ -5,6 +5,7 @@ use std::env;
 use std::path::{Path, PathBuf};
 
 pub(crate) use remex_client::shell_quoted as quoted;
+use remex_dialects::IMITATED_STORES;
 
 use super::{front_page, target};
 
@@ -70,8 +71,16 @@ fn executable_off_path() -> Option<PathBuf> {
     let path = env::var_os("PATH").unwrap_or_default();
     let mut found = env::split_paths(&path).map(|directory| directory.join("remex"));
     let is_on_path = canonical.is_some() && found.any(|file| file.canonicalize().ok() == canonical);
-    // A copy with this name has only the command line of etcd.
-    (!is_on_path && !executable.ends_with("etcd")).then_some(executable)
+    // A copy with the name of another store has only the command line of that store.
+    (!is_on_path && imitated_system(&executable).is_none()).then_some(executable)
+}
+
+/// Returns the system of `remex as` that a link or a copy of this program is named after, such as `TailFeather.exe`.
+pub(crate) fn imitated_system(program: &Path) -> Option<&'static str> {
+    let file = program.file_name()?.to_str()?.to_ascii_lowercase();
+    let name = file.strip_suffix(".exe").unwrap_or(&file);
+    let stores = IMITATED_STORES.iter().map(|store| store.protocol.name);
+    stores.chain(["etcd"]).find(|system| *system == name)
 }
 
 /// Returns the option ` -e URL`, or nothing if a command without options contacts this URL.

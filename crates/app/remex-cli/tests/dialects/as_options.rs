@@ -244,3 +244,22 @@ fn u12_ports_must_match_the_cluster_file() {
     let node = sandbox.start("mapped", &words(&line));
     sandbox.until(node, other, ("GET", "/readyz", ""), |reply| reply.status == 200);
 }
+
+#[test]
+fn link_with_the_name_of_a_system_is_that_system() {
+    let sandbox = Sandbox::new();
+    for (name, option) in [
+        ("raft", "-raft-state-path"),
+        ("raft-example", "--raft-port"),
+        ("raftexample", "-cluster"),
+        ("hraftd", "-raddr"),
+        ("TailFeather.exe", "--DataPath"),
+        ("TailFeather", "--DataPath"),
+        ("raft-remex", "watch"),
+    ] {
+        let link = sandbox.path().join(name);
+        std::os::unix::fs::symlink(crate::binary(), &link).unwrap();
+        let output = remex_testkit::cluster::new_command(&link).arg("--help").output().unwrap();
+        assert!(String::from_utf8(output.stdout).unwrap().contains(option), "{name}");
+    }
+}

@@ -84,9 +84,9 @@ impl Server {
         self.tls.as_ref()
     }
 
-    /// Returns the name of this node, or its id if it has no name.
+    /// Returns the name with which this node has started, or its id if it has no name.
     pub fn node_name(&self) -> &str {
-        self.node_headers.name()
+        self.node_headers.first_name()
     }
 
     /// Returns the metrics of requests, connections, streams and memory, and those of the protocols.

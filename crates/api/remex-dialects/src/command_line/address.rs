@@ -7,8 +7,8 @@ use super::Machine;
 /// An address `host:port`. An empty host means all addresses of the machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Address {
-    host: String,
-    port: u16,
+    pub(crate) host: String,
+    pub(crate) port: u16,
 }
 
 impl Address {

@@ -7,12 +7,13 @@
 //! `docs/reference/dialects/tailfeather.md` lists the differences from the imitated store.
 //!
 //! - `routes`: serves the paths. `redirect`: sends requests to the leader. `error`: writes errors.
-//! - `parameter`: reads query parameters as .NET does.
+//! - `parameter`: reads query parameters as .NET does. `default_name`: finds a member by its address.
 //! - `wire`: bodies. `convert`: converts between bodies and the types of `remex-model`.
 //! - `lenient`: reads JSON as Json.NET does. `equal`: compares JSON.
 
 mod command_line;
 mod convert;
+mod default_name;
 mod equal;
 mod error;
 mod lenient;

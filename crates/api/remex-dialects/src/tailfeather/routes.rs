@@ -22,7 +22,7 @@ use super::convert::{self, ReadMode, json_response};
 use super::equal::equal;
 use super::parameter::{optional, required};
 use super::wire::KeyBody;
-use super::{error, redirect};
+use super::{default_name, error, redirect};
 use crate::api;
 
 pub(crate) static PROTOCOL: Protocol = Protocol {
@@ -245,12 +245,25 @@ impl Operation<'_> {
         })
     }
 
+    /// Replaces the default name of a member with its id.
+    async fn member_called(&self, name: String) -> Result<String, Error> {
+        let members = self.server.admin.cluster().members;
+        if members.iter().any(|member| member.name == name) {
+            return Ok(name);
+        }
+        // The search looks up a host that the caller has chosen.
+        self.server.authorize(self.call, Need::Root).await?;
+        let search = async { Ok(default_name::find(&members, &name).await) };
+        let found = api::within(self.call.deadline(), search).await?;
+        Ok(found.map_or(name, |member| member.id.to_string()))
+    }
+
     async fn remove_member(&self) -> Result<Response, Error> {
         let name = self.required("name")?;
         if let Some(redirect) = self.redirect().await? {
             return Ok(redirect);
         }
-        let action = MemberAction::Remove(name);
+        let action = MemberAction::Remove(self.member_called(name).await?);
         let deadline = self.call.deadline_in(self.server.change_timeout());
         self.server.change_members(self.call, action, deadline).await?;
         Ok(api::plain_status(StatusCode::ACCEPTED))

@@ -114,7 +114,8 @@ impl Exchange {
     ) -> Response {
         let Self { arrival, request_id, is_head, raised_version, error_rewrite } = self;
         let id = request_id.as_str();
-        let error = conventions.finish(&mut response, id, server.node_name());
+        let error =
+            conventions.finish(&mut response, id, &server.node_headers.name(server.admin()));
         server.traffic.count(arrival, conventions.counted_status(&response));
         if let Some(error) = error {
             log_error(&error, id);

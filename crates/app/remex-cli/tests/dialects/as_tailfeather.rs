@@ -203,6 +203,61 @@ fn t20_node_invited_without_a_name_keeps_its_own_name() {
     });
 }
 
+/// Starts the node at this address without a name, and waits until it responds.
+fn start_unnamed(sandbox: &mut Sandbox, address: SocketAddr) -> usize {
+    let port = address.port().to_string();
+    let node = sandbox.start(&port, &["as", "tailfeather", "-p", &port, "-d", "unnamed"]);
+    sandbox.until(node, address, ("GET", "/livez", ""), |reply| reply.status == 200);
+    node
+}
+
+#[test]
+fn t20_invitation_names_a_node_without_a_name() {
+    let sandbox = &mut Sandbox::new();
+    let [one, two, three] = addresses();
+    bootstrap(sandbox, one);
+    let first = sandbox.start("One", &["as", "tailfeather", &line(one, "One")]);
+    let third = sandbox.start("Three", &["as", "tailfeather", &line(three, "Three")]);
+    let second = start_unnamed(sandbox, two);
+    sandbox.until(first, one, ("GET", SET, ""), |reply| reply.status == 202);
+    sandbox.until(third, three, READ, |reply| reply.status == 404);
+    let invite = |node: SocketAddr, name: &str| {
+        let target = format!("/tailfeather/admin/fly-with-us?url=http://{node}&name={name}");
+        send(one, "GET", &target, "").status
+    };
+    let name = || send(two, "GET", "/v1/node", "").json().unwrap()["name"].clone();
+    assert_eq!(invite(three, "Other"), 409);
+    assert_eq!(invite(two, "One"), 409);
+    assert_ne!(name(), "One");
+    assert_eq!(invite(two, "Two"), 202);
+    assert_eq!(invite(two, "Other"), 409);
+    sandbox.until(second, two, READ, |reply| reply.header("remex-served-by") == Some("Two"));
+
+    sandbox.stop(second);
+    let second = start_unnamed(sandbox, two);
+    sandbox.until(second, two, READ, is_sample);
+    assert_eq!(name(), "Two");
+}
+
+#[test]
+fn t21_fly_away_finds_a_node_by_its_default_name() {
+    let sandbox = &mut Sandbox::new();
+    let [one, two] = addresses();
+    bootstrap(sandbox, one);
+    let first = sandbox.start("One", &["as", "tailfeather", &line(one, "One")]);
+    start_unnamed(sandbox, two);
+    sandbox.until(first, one, ("GET", SET, ""), |reply| reply.status == 202);
+    for host in ["localhost", "127.0.0.1"] {
+        let name = format!("{host}:{}", two.port());
+        let invite = format!("/tailfeather/admin/fly-with-us?url=http://{name}");
+        sandbox.until(first, one, ("GET", &invite, ""), |reply| reply.status == 202);
+        let away = format!("/tailfeather/admin/fly-away?name={name}");
+        for status in [202, 404] {
+            sandbox.until(first, one, ("GET", &away, ""), |reply| reply.status == status);
+        }
+    }
+}
+
 #[test]
 fn t21_removed_node_waits_and_can_be_invited_again() {
     let sandbox = &mut Sandbox::new();

@@ -8,6 +8,7 @@ use arc_swap::ArcSwapOption;
 use remex_model::{ClusterId, Error, ErrorCode, Member};
 use tokio::runtime::Handle;
 
+use super::changes::naming::is_unnamed;
 use super::identity::StoredIdentity;
 use super::pristine::Pristine;
 use crate::config::timeouts::PeerTimeouts;
@@ -63,6 +64,8 @@ pub(crate) struct LocalNode {
     pub(super) directory: Arc<Directory>,
     pub(super) peer_address: String,
     client_url: String,
+    /// Whether an invitation may name this node.
+    pub(super) is_unnamed: bool,
     pub(crate) timeouts: PeerTimeouts,
     pub(crate) security: Security,
     replica: ArcSwapOption<RunningReplica>,
@@ -80,6 +83,7 @@ impl LocalNode {
             directory,
             peer_address,
             client_url: config.client_url.clone(),
+            is_unnamed: is_unnamed(config),
             timeouts: PeerTimeouts::of(config),
             security: config.security.clone(),
             replica: ArcSwapOption::empty(),

@@ -6,6 +6,7 @@ use crate::config::security::SecurityOptions;
 use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
+use crate::membership::changes::naming::is_unnamed;
 use crate::membership::errors::REJOIN;
 use crate::{Config, OpenError};
 
@@ -47,7 +48,10 @@ pub(super) fn check_before_opening(config: &Config) -> Result<(), OpenError> {
 /// Checks that the node of an existing data directory may start with this configuration.
 pub(super) fn check_identity(config: &Config, identity: &Identity) -> Result<(), OpenError> {
     let Identity { name: own, id, phase, .. } = identity;
-    if let Some(name) = config.name.as_ref().filter(|name| *name != own) {
+    if let Some(name) = config.name.as_ref()
+        && name != own
+        && !is_unnamed(config)
+    {
         return Err(OpenError::Identity(format!(
             "the data directory {} belongs to node {own} ({id}), not to {name}; start it with \
              --name {own}, or choose another --data-dir",

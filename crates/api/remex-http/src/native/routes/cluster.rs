@@ -37,7 +37,8 @@ pub(crate) async fn version(State(shared): Shared, uri: Uri) -> HandlerResult {
 pub(super) fn start_page(shared: &NativeState, parts: &Parts, paths: &str) -> HandlerResult {
     Query::parse(parts.uri.query(), &[])?;
     let node = shared.admin().node();
-    let (name, address) = (shared.server.node_name(), address(parts, &node.client_url));
+    let name = if node.name.is_empty() { node.id.to_string() } else { node.name };
+    let address = address(parts, &node.client_url);
     let text = format!(
         "Remex {}, node {name}\n\n{paths}\n
   curl -X PUT {address}/v1/kv/app/config -d '{{\"replicas\": 3}}'

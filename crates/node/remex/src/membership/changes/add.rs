@@ -8,6 +8,7 @@ use remex_model::{
 use remex_replica::JoinPlan;
 
 use super::decide::{check_invitable, plan_join};
+use super::naming::offer_name;
 use super::pending::{add_pending_member, check_address, is_unreachable};
 use super::propose::{LeaderError, Proposer};
 use super::reservation::{add_as, find_reservation, is_url_of};
@@ -95,15 +96,18 @@ impl<'a> Admission<'a> {
         }
     }
 
-    /// Invites a node. If the request has a `name`, the node must have that name.
+    /// Invites a node. If the request has a `name`, the node must have or take that name.
     pub(super) async fn invite(
         &self,
-        found: NodeDescription,
+        mut found: NodeDescription,
         name: Option<&str>,
         role: MemberRole,
     ) -> Result<ChangedMember, LeaderError> {
         let cluster = &self.proposer.replica.cluster;
         let membership = cluster.membership();
+        if let Some(name) = name {
+            offer_name(self.local, cluster, &mut found, name).await?;
+        }
         let NodeDescription { member: found, phase, pristine, .. } = found;
         check_invitable(&membership, cluster.id, &found, &phase, pristine, name)?;
         let limit = self.local.timeouts.invitation;

@@ -22,6 +22,7 @@ mod guard;
 pub(super) mod incoming;
 mod leading;
 pub(crate) mod maintenance;
+pub(crate) mod naming;
 pub(super) mod pending;
 mod promotion;
 pub(super) mod propose;

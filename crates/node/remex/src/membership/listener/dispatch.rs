@@ -7,6 +7,7 @@ use remex_model::{ClusterId, Error, ErrorCode, NodeId, VotingRole};
 use crate::membership::changes::incoming::{
     handle_join, handle_leader_request, handle_leave_for_repair,
 };
+use crate::membership::changes::naming::handle_offered_name;
 use crate::membership::changes::propose::LeaderError;
 use crate::membership::changes::reservation::handle_reserved_id;
 use crate::membership::joining::promise::handle_creator_request;
@@ -46,7 +47,9 @@ async fn dispatch(
         PeerRequest::Promise { .. } | PeerRequest::Release { .. } | PeerRequest::Created { .. } => {
             handle_creator_request(local, claims, &from.node, request)?
         }
-        PeerRequest::Join { member, cluster } => handle_join(local, from, member, cluster).await?,
+        PeerRequest::Join { member, cluster } => {
+            handle_join(local, from, member, cluster, parts.refuses_removed_members).await?
+        }
         PeerRequest::Invite { cluster } => parts.invitations.handle(from, cluster).await?,
         PeerRequest::Lead { request, ttl_ms } => {
             handle_leader_request(local, from, request, ttl_ms).await?
@@ -61,6 +64,7 @@ async fn dispatch(
         }
         PeerRequest::Locate { cluster, id } => locate(local, from, cluster, id)?,
         PeerRequest::TakeId { cluster, id } => handle_reserved_id(local, from, cluster, id)?,
+        PeerRequest::TakeName { name } => handle_offered_name(local, from, name)?,
         PeerRequest::Replaces { cluster, old } => parts.replacement.report(from, cluster, old),
     })
 }

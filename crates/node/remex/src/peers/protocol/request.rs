@@ -14,6 +14,7 @@
 //!           | 18 adopt
 //!           | 20 CA, u8 0 create token, u32 seconds
 //!           | 20 CA, u8 1 sign, bytes token, bytes name, hosts, bytes public key
+//!           | 22 take name, bytes name
 //! action    u8 0 add, bytes address, u8 has a name, bytes name, u8 learner, u8 allow pending
 //!           | 1 remove | 2 promote | 3 demote, each: bytes member
 //! ```
@@ -61,6 +62,8 @@ pub(crate) enum PeerRequest {
     Replaces { cluster: ClusterId, old: NodeId },
     /// Tells a node without data the id that the cluster has reserved for it.
     TakeId { cluster: ClusterId, id: NodeId },
+    /// Offers a name to a node that waits for an invitation.
+    TakeName { name: String },
     /// Asks a member for its report, with its load from the second `since` on. The connection stays open for the next one.
     Report { since: u64 },
     /// Asks for the progress of an [adoption](crate::offline::adoption), in which the sender takes part.
@@ -189,6 +192,10 @@ impl PeerRequest {
                 encoder.u8(20);
                 request.encode(&mut encoder);
             }
+            Self::TakeName { name } => {
+                encoder.u8(22);
+                encoder.bytes(name.as_bytes());
+            }
             Self::Adopt => encoder.u8(18),
             Self::LeaveForRepair => encoder.u8(8),
             Self::Report { since } => begin(16, *since),
@@ -273,6 +280,7 @@ impl PeerRequest {
             },
             16 => Self::Report { since: decoder.u64("first second")? },
             20 => Self::Ca(CaRequest::decode(&mut decoder)?),
+            22 => Self::TakeName { name: decoder.text("name")? },
             other => return Err(DecodeError::unknown("question", other)),
         };
         decoder.finish()?;
@@ -307,6 +315,7 @@ mod tests {
         let mut requests = vec![
             PeerRequest::Describe,
             PeerRequest::Adopt,
+            PeerRequest::TakeName { name: "n4".to_owned() },
             PeerRequest::Promise { cluster, members: members.clone() },
             PeerRequest::Release { cluster },
             PeerRequest::Created { cluster, members },

@@ -54,6 +54,7 @@ impl Context<'_> {
 
 /// Sender of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "a released variant cannot get a box")]
 pub enum Caller {
     /// A client without credentials.
     Anonymous,

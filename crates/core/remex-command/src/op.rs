@@ -185,7 +185,8 @@ impl Op {
             }
             Self::DeleteStep { writes, .. } => newest(writes, Write::since),
             Self::QueueDelete(_) | Self::ContinueDelete { .. } => ClusterVersion::QUEUED_DELETES,
-            Self::Transaction(_) | Self::Admin(_) => ClusterVersion::LEASES,
+            Self::Transaction(_) => ClusterVersion::LEASES,
+            Self::Admin(write) => write.since(),
             Self::Settings(changes) => newest(changes, |it| ClusterVersion(it.setting.since())),
             Self::Auth(change) => change.cluster_version(),
             Self::Maintenance(_) | Self::Import(_) => ClusterVersion::MAINTENANCE,
@@ -210,7 +211,8 @@ impl Op {
             Self::Import(import) => import.check(limits),
             Self::Forget(key) => limits.admit_key(key),
             // A low limit must not block the administration, which has its own limits.
-            Self::Auth(_) | Self::Admin(_) | Self::Maintenance(_) | Self::Backup(_) => Ok(()),
+            Self::Auth(_) | Self::Maintenance(_) | Self::Backup(_) => Ok(()),
+            Self::Admin(write) => write.admit(),
             Self::Irregular(irregular) => limits.admit_irregular(irregular),
         }
     }

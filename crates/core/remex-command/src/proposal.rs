@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::auth::LeaseUse;
-use crate::{Applied, ClusterVersion, Op, Origin, RequestKey, Revision, Touch};
+use crate::{Applied, Caller, ClusterVersion, Op, Origin, RequestKey, Revision, Touch};
 
 /// One command in the log.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,6 +33,9 @@ impl Proposal {
 
     /// Returns the cluster version that the proposal needs.
     pub fn since(&self) -> ClusterVersion {
+        if let Some(Origin { caller: Caller::Certificate(name), .. }) = self.origin.as_deref() {
+            return self.op.since().max(name.since());
+        }
         match self.origin.is_some() || self.session().is_some() {
             true => self.op.since().max(ClusterVersion::LEASES),
             false => self.op.since(),

@@ -240,9 +240,9 @@ impl Authority {
         validity: Duration,
     ) -> Result<Vec<u8>, Error> {
         let name = subject.name.to_lowercase();
-        let is_reserved =
-            subject.kind != Kind::Client && (name == "ca" || name.starts_with("client-"));
-        if is_reserved || name.is_empty() || name.contains(|c: char| c == '/' || c.is_control()) {
+        let is_reserved = subject.kind != Kind::Client
+            && (name == "ca" || name.starts_with("client-") || name.contains('/'));
+        if is_reserved || name.is_empty() || name.contains(char::is_control) {
             return Err(Error::new(format!(
                 "a certificate file cannot have the name {:?}; choose another name",
                 subject.name

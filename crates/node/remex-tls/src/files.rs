@@ -42,6 +42,8 @@ impl Files {
 
     /// Returns the files of a user in a directory of `remex cert init`.
     pub fn of_client(directory: &Path, user: &str) -> Self {
+        // A slash would lead into another directory.
+        let user = user.replace('%', "%25").replace('/', "%2F");
         Self::of_node(directory, &format!("client-{user}"))
     }
 

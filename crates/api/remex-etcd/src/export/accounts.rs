@@ -20,7 +20,7 @@ pub(super) fn write(pages: &mut Pages<'_>, rules: &Rules) -> io::Result<()> {
     let root = rules.users.values().any(|user| user.is_root()).then_some((&Name::ROOT, &[][..]));
     let roles = rules.roles.iter().map(|(name, granted)| (name, &granted[..])).chain(root);
     let roles = roles.map(|(name, granted)| {
-        let role = Role { name: name.to_string(), permissions: permission::describe(granted) };
+        let role = Role { name: name.as_str().into(), permissions: permission::describe(granted) };
         (name.as_str(), role.encode_to_vec())
     });
     pages.add_small_bucket("authRoles", roles.collect())
@@ -29,10 +29,10 @@ pub(super) fn write(pages: &mut Pages<'_>, rules: &Rules) -> io::Result<()> {
 /// A hash that etcd cannot check becomes empty. It matches no password, but unlike `no_password` it allows setting a new one.
 fn encode_user(name: &Name, user: &auth::User) -> Vec<u8> {
     let hash = user.password.and_then(|(_, hash)| hash.to_bcrypt());
-    let mut roles: Vec<_> = user.roles.iter().map(Name::to_string).collect();
+    let mut roles: Vec<Vec<u8>> = user.roles.iter().map(|role| role.as_str().into()).collect();
     // etcd finds the role root by binary search.
     roles.sort_unstable();
     let options = Some(UserAddOptions { no_password: user.password.is_none() });
-    User { name: name.to_string(), password: hash.unwrap_or_default().into(), roles, options }
+    User { name: name.as_str().into(), password: hash.unwrap_or_default().into(), roles, options }
         .encode_to_vec()
 }

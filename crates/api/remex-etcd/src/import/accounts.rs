@@ -1,4 +1,4 @@
-//! [`Accounts`]: the users and roles in a database of etcd.
+//! [`Accounts`]: the users and roles in a database of etcd. Their names are bytes, because etcd does not demand UTF-8.
 
 use std::io;
 
@@ -9,21 +9,21 @@ use crate::proto::{Permission, UserAddOptions};
 
 #[derive(Clone, Message)]
 pub(crate) struct User {
-    #[prost(string, tag = 1)]
-    pub(crate) name: String,
+    #[prost(bytes = "vec", tag = 1)]
+    pub(crate) name: Vec<u8>,
     /// A hash of bcrypt. Empty for a user without a password.
     #[prost(bytes = "vec", tag = 2)]
     pub(crate) password: Vec<u8>,
-    #[prost(string, repeated, tag = 3)]
-    pub(crate) roles: Vec<String>,
+    #[prost(bytes = "vec", repeated, tag = 3)]
+    pub(crate) roles: Vec<Vec<u8>>,
     #[prost(message, optional, tag = 4)]
     pub(crate) options: Option<UserAddOptions>,
 }
 
 #[derive(Clone, Message)]
 pub(crate) struct Role {
-    #[prost(string, tag = 1)]
-    pub(crate) name: String,
+    #[prost(bytes = "vec", tag = 1)]
+    pub(crate) name: Vec<u8>,
     #[prost(message, repeated, tag = 2)]
     pub(crate) permissions: Vec<Permission>,
 }

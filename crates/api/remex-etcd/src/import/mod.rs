@@ -4,6 +4,7 @@
 //! one revision. The import from a running etcd then follows its changes.
 //!
 //! - `bolt`, `snapshot`, `accounts`: read a file of etcd. `member` reads a whole data directory, with its log.
+//! - `kept`: which users, roles and permissions Remex can keep.
 //! - `link`: the connections. `target`, `users`: the writes to Remex. `follow`: the changes after the snapshot.
 //!
 //! Missing: the history before the snapshot.
@@ -11,6 +12,7 @@
 pub(crate) mod accounts;
 pub(crate) mod bolt;
 mod follow;
+mod kept;
 mod link;
 mod member;
 pub(crate) mod snapshot;
@@ -21,6 +23,8 @@ use std::io::{self, Write};
 
 use self::accounts::Accounts;
 use self::follow::Follower;
+#[doc(hidden)]
+pub use self::kept::KeptAccounts;
 use self::link::in_time;
 pub use self::link::{Credentials, Link};
 pub use self::member::EtcdMember;

@@ -2,9 +2,11 @@
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use remex_model::auth::{Name, User};
 
 use super::Error;
-use super::accounts::{Accounts, Role, User};
+use super::accounts::Accounts;
+use super::kept::KeptAccounts;
 use super::link::Link;
 use super::target::Target;
 use crate::proto::method::{
@@ -17,6 +19,7 @@ use crate::proto::{
     RoleRevokePermissionRequest, UserAddOptions, UserAddRequest, UserChangePasswordRequest,
     UserGrantRoleRequest, UserRevokeRoleRequest,
 };
+use crate::services::auth::permission;
 use crate::status::{Code, Status};
 
 /// The role that allows everything. It is built into Remex.
@@ -32,6 +35,8 @@ pub struct ImportedAccounts {
     pub roles: u64,
     /// One sentence for each user, role or permission that was not imported.
     pub omissions: Vec<String>,
+    /// Whether one of the omissions takes access from a client of etcd.
+    pub has_losses: bool,
     /// One sentence for each user or role of Remex that allows more than etcd did.
     pub extras: Vec<String>,
 }
@@ -46,12 +51,9 @@ impl ImportedAccounts {
         if is_fatal(&status) {
             return Err(Error::Target(status));
         }
-        let reason = match status == Status::USER_EXISTS {
-            true => "it already exists, and keeps its password",
-            false => status.message(),
-        };
-        self.omissions.push(format!("{subject} was not imported: {reason}"));
-        Ok(status == Status::USER_EXISTS)
+        self.omissions.push(format!("{subject} was not imported: {}", status.message()));
+        self.has_losses = true;
+        Ok(false)
     }
 }
 
@@ -61,11 +63,18 @@ pub(super) async fn import(
     target: &mut Target,
     replace: bool,
 ) -> Result<ImportedAccounts, Error> {
-    let mut result = ImportedAccounts::default();
+    let KeptAccounts { rules, losses } = KeptAccounts::convert(accounts);
+    let mut result = ImportedAccounts {
+        has_losses: !losses.is_empty(),
+        omissions: losses,
+        ..ImportedAccounts::default()
+    };
     let mut users = target.link.call(USER_LIST, &Empty {}).await.map_err(Error::Target)?.users;
     let mut roles = target.link.call(ROLE_LIST, &Empty {}).await.map_err(Error::Target)?.roles;
-    users.retain(|name| accounts.users.iter().all(|user| user.name != *name));
-    roles.retain(|name| name != ROOT && accounts.roles.iter().all(|role| role.name != *name));
+    users.retain(|name| accounts.users.iter().all(|user| user.name != name.as_bytes()));
+    roles.retain(|name| {
+        name != ROOT && accounts.roles.iter().all(|role| role.name != name.as_bytes())
+    });
     let stays = |subject| format!("{subject} stays, although etcd does not have it");
     for name in users {
         let (subject, request) = (format!("the user `{name}`"), NameRequest { name });
@@ -84,12 +93,14 @@ pub(super) async fn import(
         }
         target.extend_leases().await?;
     }
-    for role in &accounts.roles {
-        import_role(role, &mut target.link, replace, &mut result).await?;
+    // The built-in role needs no request.
+    result.roles = u64::from(accounts.roles.iter().any(|role| role.name == ROOT.as_bytes()));
+    for (name, granted) in &rules.roles {
+        import_role(name, &permission::describe(granted), target, replace, &mut result).await?;
         target.extend_leases().await?;
     }
-    for user in &accounts.users {
-        import_user(user, &mut target.link, replace, &mut result).await?;
+    for (name, user) in &rules.users {
+        import_user(name, user, &mut target.link, replace, &mut result).await?;
         target.extend_leases().await?;
     }
     Ok(result)
@@ -116,74 +127,82 @@ fn is_fatal(status: &Status) -> bool {
 }
 
 async fn import_role(
-    role: &Role,
-    target: &mut Link,
+    name: &Name,
+    permissions: &[Permission],
+    target: &mut Target,
     replace: bool,
     result: &mut ImportedAccounts,
 ) -> Result<(), Error> {
-    let (name, subject) = (&role.name, format!("the role `{}`", role.name));
-    let added = target.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
+    let name = name.to_string();
+    let subject = format!("the role `{name}`");
+    let added = target.link.call(ROLE_ADD, &NameRequest { name: name.clone() }).await;
     if !result.check(&subject, added)? {
         return Ok(());
     }
     result.roles += 1;
-    if name == ROOT {
-        return Ok(());
-    }
-    let stored = target.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
+    let stored = target.link.call(ROLE_GET, &RoleRequest { role: name.clone() }).await;
     for Permission { key, range_end, .. } in stored.map_err(Error::Target)?.perm {
-        if role.permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
+        if permissions.iter().any(|it| it.key == key && it.range_end == range_end) {
             continue;
         }
         if replace {
             let request = RoleRevokePermissionRequest { role: name.clone(), key, range_end };
-            result.check(&subject, target.call(ROLE_REVOKE_PERMISSION, &request).await)?;
+            result.check(&subject, target.link.call(ROLE_REVOKE_PERMISSION, &request).await)?;
         } else {
             let key = key.escape_ascii();
             result.extras.push(format!("{subject} keeps its permission for `{key}`"));
         }
     }
-    for permission in &role.permissions {
+    for permission in permissions {
         let key = permission.key.escape_ascii();
         let subject = format!("the permission of {subject} for `{key}`");
         let request =
             RoleGrantPermissionRequest { name: name.clone(), perm: Some(permission.clone()) };
-        result.check(&subject, target.call(ROLE_GRANT_PERMISSION, &request).await)?;
+        result.check(&subject, target.link.call(ROLE_GRANT_PERMISSION, &request).await)?;
+        target.extend_leases().await?;
     }
     Ok(())
 }
 
 async fn import_user(
+    name: &Name,
     user: &User,
     target: &mut Link,
     replace: bool,
     result: &mut ImportedAccounts,
 ) -> Result<(), Error> {
-    let (name, subject) = (&user.name, format!("the user `{}`", user.name));
-    let no_password =
-        user.password.is_empty() || user.options.as_ref().is_some_and(|it| it.no_password);
+    let name = name.to_string();
+    let subject = format!("the user `{name}`");
+    let hash = user.password.and_then(|(_, hash)| hash.to_bcrypt());
+    let no_password = hash.is_none();
     let request = UserAddRequest {
         name: name.clone(),
         password: String::new(),
         options: Some(UserAddOptions { no_password }),
-        hashed_password: STANDARD.encode(if no_password { &[] } else { &user.password[..] }),
+        hashed_password: STANDARD.encode(hash.unwrap_or_default()),
     };
     let (mut added, mut stored) = (target.call(USER_ADD, &request).await, Vec::new());
     if added == Err(Status::USER_EXISTS) {
         let found = target.call(USER_GET, &NameRequest { name: name.clone() }).await;
         stored = found.map_err(Error::Target)?.roles;
     }
-    let replace = replace && !may_run_import(target, &stored).await?;
+    let is_operator = may_run_import(target, &stored).await?;
+    let replace = replace && !is_operator;
     if replace && added == Err(Status::USER_EXISTS) {
         let UserAddRequest { name, password, hashed_password, .. } = request;
         let request = UserChangePasswordRequest { name, password, hashed_password };
         added = target.call(USER_CHANGE_PASSWORD, &request).await;
     }
     result.users += u64::from(added.is_ok());
-    if !result.check(&subject, added)? {
+    if added == Err(Status::USER_EXISTS) {
+        result
+            .omissions
+            .push(format!("{subject} was not imported: it already exists, and keeps its password"));
+        result.has_losses |= !no_password && !is_operator;
+    } else if !result.check(&subject, added)? {
         return Ok(());
     }
-    stored.retain(|role| !user.roles.contains(role));
+    stored.retain(|role| user.roles.iter().all(|wanted| wanted.as_str() != role));
     for role in stored {
         if replace {
             let request = UserRevokeRoleRequest { name: name.clone(), role };
@@ -193,7 +212,7 @@ async fn import_user(
         }
     }
     for role in &user.roles {
-        let request = UserGrantRoleRequest { user: name.clone(), role: role.clone() };
+        let request = UserGrantRoleRequest { user: name.clone(), role: role.to_string() };
         let subject = format!("the role `{role}` of {subject}");
         result.check(&subject, target.call(USER_GRANT_ROLE, &request).await)?;
     }

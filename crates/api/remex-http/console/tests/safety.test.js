@@ -202,3 +202,17 @@ test('another site can link to the console, but can neither frame it nor write',
   await click(page, 'link');
   await page.getByRole('heading', { name: 'Keys', exact: true }).waitFor();
 });
+
+test('names of users and roles stay text, also behind a proxy', async (t) => {
+  const [user, role] = ['<b>Jürgen</b>/../a+b&c', '..'];
+  await open.call('POST', '/v1/auth/roles', { name: role });
+  await open.call('POST', '/v1/auth/users', { name: user, roles: [role] });
+  const { page } = await openFor(t, browser, `${proxy.replace('127.0.0.1', 'store.example')}/store`, { view: 'users' });
+  const dialog = page.getByRole('dialog');
+  await click(page, `Roles of ${user}`);
+  await dialog.getByLabel(role).uncheck();
+  await click(dialog, 'Save');
+  await dialog.waitFor({ state: 'hidden' });
+  assert.deepEqual((await open.call('GET', `/v1/auth/users/${encodeURIComponent(user)}`)).roles, []);
+  await sees(page.locator('main'), user);
+});

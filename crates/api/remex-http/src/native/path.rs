@@ -67,11 +67,20 @@ pub(crate) fn is_long_poll(uri: &Uri) -> bool {
 /// Returns the name of a key or a lock, given the end of its path. Proxies normalize paths but not queries, so the path can end
 /// with `-`, and the parameter `name` then has the name.
 pub(crate) fn name<'a>(encoded: &'a str, query: &'a Query<'_>) -> Result<Cow<'a, [u8]>, Error> {
-    match query.text("name") {
+    name_or_parameter(encoded, "name", query)
+}
+
+/// Like [`name`], with another parameter.
+pub(crate) fn name_or_parameter<'a>(
+    encoded: &'a str,
+    parameter: &'static str,
+    query: &'a Query<'_>,
+) -> Result<Cow<'a, [u8]>, Error> {
+    match query.text(parameter) {
         None => decode(encoded, PlusSign::Literal),
         Some(name) if encoded == "-" => Ok(name.as_bytes().into()),
         Some(name) => {
-            Err(invalid("name", name, "the path must then have `-` in place of the name"))
+            Err(invalid(parameter, name, "the path must then have `-` in place of the name"))
         }
     }
 }

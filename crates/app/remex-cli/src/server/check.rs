@@ -63,7 +63,7 @@ fn problems(
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
         results.extend(sockets::check(etcd));
-        results.push(describe_data(adoption, &node).map(|lines| data.extend(lines)));
+        results.push(describe_data(adoption, etcd, &node).map(|lines| data.extend(lines)));
         // Another name than the stored one is no error.
         node.name = None;
     }
@@ -94,10 +94,14 @@ fn check_node(server: &Server, node: &Config, security: Security) -> Result<(), 
     Node::check(&with_placeholders(config, &server.join_urls), &options).map_err(not_opened)
 }
 
-fn describe_data(adoption: Option<&Adoption>, node: &Config) -> Result<Vec<String>, Failure> {
+fn describe_data(
+    adoption: Option<&Adoption>,
+    etcd: &EtcdSettings,
+    node: &Config,
+) -> Result<Vec<String>, Failure> {
     let directory = node.data_dir.display();
     let mut lines = match (adoption, remex::offline::node_name(&node.data_dir)) {
-        (Some(adoption), _) => adoption.check(node)?,
+        (Some(adoption), _) => [adoption.check(node)?, adoption.check_accounts(etcd)?].concat(),
         (None, Some(name)) => vec![format!("{directory} has the data of the Remex node {name}")],
         (None, None) => {
             vec![format!("{directory} has no data of etcd or Remex, so the node starts empty")]

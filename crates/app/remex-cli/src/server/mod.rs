@@ -13,6 +13,7 @@ mod exit_codes;
 pub(crate) mod foreign_files;
 mod join;
 pub(crate) mod logs;
+pub(crate) mod lost_accounts;
 mod notify;
 mod peers;
 mod run;

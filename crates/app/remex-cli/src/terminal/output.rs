@@ -11,7 +11,7 @@ pub(crate) use remex_input::size::format as size;
 use serde::Serialize;
 
 use super::exit::{Exit, Failure};
-pub(crate) use super::text::on_a_line;
+pub(crate) use super::text::{account_name, on_a_line};
 use super::text::{in_a_command, on_lines};
 use super::{shell, table, target, width};
 

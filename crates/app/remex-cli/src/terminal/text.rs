@@ -30,6 +30,15 @@ pub(crate) fn on_a_line(text: &str, chars_max: usize) -> String {
     if end < text.len() { line + "…" } else { line }
 }
 
+/// Quotes the name of a user or role if it could look like another name, a list, two columns, or the absence of a user.
+pub(crate) fn account_name(name: &str) -> String {
+    let is_ambiguous = name.starts_with(['(', '"', '-'])
+        || name.contains(',')
+        || name.contains("  ")
+        || name.trim() != name;
+    if is_ambiguous { format!("{name:?}") } else { on_a_line(name, usize::MAX) }
+}
+
 /// Escapes a text of several lines. Line breaks and tabs stay. The notation is that of JSON, so JSON keeps its meaning.
 pub(super) fn on_lines(text: &str) -> String {
     escape(text, |lines, character, after| match character {

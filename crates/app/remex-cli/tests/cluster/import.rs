@@ -191,6 +191,7 @@ fn replacing_import_takes_back_the_access_that_etcd_does_not_grant() {
     }
     let imported = run_on(node, &["import", "--from", "etcd", &url]);
     assert!(imported.stderr.contains("the role `old` stays"), "{imported:?}");
+    assert_eq!(imported.code, Some(8), "app lacks its password of etcd");
     expect_success(run_on(node, &["import", "--from", "etcd", &url, "--replace"]));
     for line in ["user get app", "role get reader", "user list", "role list"] {
         assert_eq!(etcdctl(remex, line), etcdctl(etcd.address, line));

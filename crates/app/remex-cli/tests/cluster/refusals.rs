@@ -94,7 +94,7 @@ fn full_tables_are_visible() {
     for (cause, request) in tables {
         assert!(!is_refusing(node, cause));
         let send = |number: usize| User(node, "").send(&request.replace('#', &number.to_string()));
-        let refused = (0..=1000).map(send).find(|reply| reply.status >= 400).unwrap();
+        let refused = (0..=10_000).map(send).find(|reply| reply.status >= 400).unwrap();
         assert!(is_refusing(node, cause), "{}", refused.text());
     }
     for finding in Doctor::of(node).wait(&tables.map(|(cause, _)| cause)).findings {

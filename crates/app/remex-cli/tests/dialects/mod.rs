@@ -5,6 +5,7 @@
 //! passes.
 
 mod access;
+mod accounts;
 mod across;
 mod adopt;
 mod advice;

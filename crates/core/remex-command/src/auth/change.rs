@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
 
+use super::limits::{AccountLimits, PERMISSIONS_MAX};
 use super::rules::not_found;
 use super::{Name, PasswordHash, Permission, Rules, Token, TokenHash, User};
-use crate::{Caller, ClusterVersion, Error, ErrorCode};
+use crate::{Caller, ClusterVersion, Error, ErrorCode, SupportedVersions};
 
-const USERS_MAX: usize = 1000;
-const ROLES_MAX: usize = 1000;
-const ROLES_PER_USER_MAX: usize = 32;
-const PERMISSIONS_PER_ROLE_MAX: usize = 128;
 const RANGE_BYTES_MAX: usize = 1025;
 /// Limit for the tokens that do not come from logins.
 const TOKENS_MAX: usize = 10_000;
@@ -64,7 +61,23 @@ impl RuleChange {
             }
             _ => false,
         };
-        if is_new { ClusterVersion::SLIDING_TOKENS } else { ClusterVersion::LEASES }
+        let credentials =
+            if is_new { ClusterVersion::SLIDING_TOKENS } else { ClusterVersion::LEASES };
+        self.names().into_iter().map(Name::since).fold(credentials, Ord::max)
+    }
+
+    fn names(&self) -> Vec<&Name> {
+        match self {
+            Self::AddUser { user, roles, .. } => roles.iter().chain([user]).collect(),
+            Self::SetRole { user, role, .. } => vec![user, role],
+            Self::RemoveUser(user)
+            | Self::SetPassword { user, .. }
+            | Self::AddToken { user, .. } => vec![user],
+            Self::AddRole(role) | Self::RemoveRole(role) | Self::SetPermissions { role, .. } => {
+                vec![role]
+            }
+            Self::SetEnabled(_) | Self::RevokeToken(_) | Self::AddRootToken { .. } => Vec::new(),
+        }
     }
 }
 
@@ -72,36 +85,51 @@ impl Rules {
     /// Returns the name of a table that accepts no more entries.
     pub fn full_table(&self) -> Option<&'static str> {
         let tables = [
-            ("users", self.users.len(), USERS_MAX),
-            ("roles", self.roles.len(), ROLES_MAX),
+            ("users", self.users.len(), AccountLimits::WIDE.users),
+            ("roles", self.roles.len(), AccountLimits::WIDE.roles),
             ("tokens", self.tokens.values().filter(|it| !it.is_login).count(), TOKENS_MAX),
         ];
         tables.into_iter().find(|(_, count, max)| count >= max).map(|(name, ..)| name)
     }
 
-    /// Returns the rules after a change. `now_ms` is the time of the log entry.
+    /// Returns the rules after a change, with the limits of the newest cluster version. `now_ms` is the time of the log entry.
     ///
     /// # Errors
     /// Fails if a name is unknown or in use, at a limit, or if root could not authenticate afterwards.
     pub fn with_change(&self, change: &RuleChange, now_ms: u64) -> Result<Self, Error> {
         let mut rules = self.clone();
-        rules.revision += 1;
-        rules.tokens.retain(|_, token| now_ms < token.expires_ms);
+        rules.change(change, now_ms, SupportedVersions::OWN.newest)?;
+        Ok(rules)
+    }
+
+    /// Like [`Rules::with_change`], but with the limits of `version`, and in place. A failed change can be partly applied.
+    #[doc(hidden)]
+    pub fn change(
+        &mut self,
+        change: &RuleChange,
+        now_ms: u64,
+        version: ClusterVersion,
+    ) -> Result<(), Error> {
+        self.revision += 1;
+        self.tokens.retain(|_, token| now_ms < token.expires_ms);
         // After the last token of root has expired, other users must still be able to log in.
-        let was_locked_out = rules.is_enabled && !rules.has_root_credentials();
-        rules.apply(change, now_ms)?;
+        let was_locked_out = self.is_enabled && !self.has_root_credentials();
+        self.apply(change, now_ms, AccountLimits::of(version))?;
+        if !self.is_enabled {
+            return Ok(());
+        }
         let keeps_root = match was_locked_out {
-            true => rules.users.values().any(|user| user.is_root()),
-            false => rules.has_root_credentials(),
+            true => self.users.values().any(|user| user.is_root()),
+            false => self.has_root_credentials(),
         };
-        if rules.is_enabled && !keeps_root {
+        if !keeps_root {
             let detail = format!(
                 "cannot {change}: no user with the role root would have a password or a token"
             );
             return Err(Error::new(ErrorCode::Conflict, detail)
                 .hint("first create another token for a user with the role root: remex auth token create USER"));
         }
-        Ok(rules)
+        Ok(())
     }
 
     fn has_root_credentials(&self) -> bool {
@@ -109,7 +137,12 @@ impl Rules {
             || self.tokens.values().any(|token| self.user(&token.user).is_ok_and(User::is_root))
     }
 
-    fn apply(&mut self, change: &RuleChange, now_ms: u64) -> Result<(), Error> {
+    fn apply(
+        &mut self,
+        change: &RuleChange,
+        now_ms: u64,
+        limits: AccountLimits,
+    ) -> Result<(), Error> {
         let revision = self.revision;
         let token = |user, ttl_ms, is_login| Token {
             user,
@@ -124,9 +157,9 @@ impl Rules {
             }
             RuleChange::AddUser { user, password, roles } => {
                 check_unused("user", user, self.users.contains_key(user))?;
-                check_limit("users", self.users.len(), USERS_MAX)?;
+                check_limit("users", self.users.len(), limits.users)?;
                 self.add_user(*user).password = password.map(|hash| (revision, hash));
-                roles.iter().try_for_each(|role| self.set_role(user, role, true))?;
+                roles.iter().try_for_each(|role| self.set_role(user, role, true, limits))?;
             }
             RuleChange::RemoveUser(user) => {
                 self.users.remove(user).ok_or_else(|| not_found("user", user.as_str()))?;
@@ -137,11 +170,11 @@ impl Rules {
                 self.tokens.retain(|_, token| !(token.is_login && token.user == *user));
             }
             RuleChange::SetRole { user, role, is_granted } => {
-                self.set_role(user, role, *is_granted)?
+                self.set_role(user, role, *is_granted, limits)?
             }
             RuleChange::AddRole(role) => {
                 check_unused("role", role, self.role(role).is_ok())?;
-                check_limit("roles", self.roles.len(), ROLES_MAX)?;
+                check_limit("roles", self.roles.len(), limits.roles)?;
                 self.roles.insert(*role, Arc::default());
             }
             RuleChange::RemoveRole(role) => {
@@ -152,7 +185,9 @@ impl Rules {
                 }
             }
             RuleChange::SetPermissions { role, permissions, is_granted } => {
-                permissions.iter().try_for_each(|it| self.set_permission(role, it, *is_granted))?;
+                permissions
+                    .iter()
+                    .try_for_each(|it| self.set_permission(role, it, *is_granted, limits))?;
             }
             RuleChange::AddToken { user, hash, ttl_ms, is_login } => {
                 self.add_token(*hash, token(*user, *ttl_ms, *is_login))?;
@@ -190,12 +225,18 @@ impl Rules {
         self.roles.get_mut(name).map(Arc::make_mut).ok_or_else(|| not_found("role", name.as_str()))
     }
 
-    fn set_role(&mut self, user: &Name, role: &Name, is_granted: bool) -> Result<(), Error> {
+    fn set_role(
+        &mut self,
+        user: &Name,
+        role: &Name,
+        is_granted: bool,
+        limits: AccountLimits,
+    ) -> Result<(), Error> {
         self.role(role)?;
         let roles = &mut self.user_mut(user)?.roles;
         roles.remove(role);
         if is_granted {
-            check_limit("roles of one user", roles.len(), ROLES_PER_USER_MAX)?;
+            check_limit("roles of one user", roles.len(), limits.roles_per_user)?;
             roles.insert(*role);
         }
         Ok(())
@@ -206,6 +247,7 @@ impl Rules {
         role: &Name,
         permission: &Permission,
         is_granted: bool,
+        limits: AccountLimits,
     ) -> Result<(), Error> {
         if permission.range.is_empty() || permission.range.data_bytes() > RANGE_BYTES_MAX {
             let detail = format!("the range of the permission {permission} is empty or too long");
@@ -213,6 +255,7 @@ impl Rules {
                 "use an end that is greater than the start, and at most 512 bytes for each",
             ));
         }
+        let total = self.roles.values().map(|granted| granted.len()).sum();
         let permissions = self.role_mut(role)?;
         match (permissions.contains(permission), is_granted) {
             (true, true) => {}
@@ -221,8 +264,9 @@ impl Rules {
                 check_limit(
                     "permissions of one role",
                     permissions.len(),
-                    PERMISSIONS_PER_ROLE_MAX,
+                    limits.permissions_per_role,
                 )?;
+                check_limit("permissions of all roles", total, PERMISSIONS_MAX)?;
                 permissions.push(permission.clone());
             }
             // Otherwise a mistyped range would look like a withdrawn permission.
@@ -324,27 +368,39 @@ impl fmt::Display for RuleChange {
             Self::SetEnabled(true) => write!(out, "enable users"),
             Self::SetEnabled(false) => write!(out, "disable users"),
             Self::AddUser { user, roles, .. } => {
-                write!(out, "add the user {user}")?;
-                roles.iter().try_for_each(|role| write!(out, ", role {role}"))
+                write!(out, "add the user {}", user.quoted())?;
+                roles.iter().try_for_each(|role| write!(out, ", role {}", role.quoted()))
             }
-            Self::RemoveUser(user) => write!(out, "remove the user {user}"),
-            Self::SetPassword { user, .. } => write!(out, "change the password of {user}"),
+            Self::RemoveUser(user) => write!(out, "remove the user {}", user.quoted()),
+            Self::SetPassword { user, .. } => {
+                write!(out, "change the password of {}", user.quoted())
+            }
             Self::SetRole { user, role, is_granted } => {
                 let (verb, direction) = words(*is_granted);
-                write!(out, "{verb} the role {role} {direction} the user {user}")
+                write!(
+                    out,
+                    "{verb} the role {} {direction} the user {}",
+                    role.quoted(),
+                    user.quoted()
+                )
             }
-            Self::AddRole(role) => write!(out, "add the role {role}"),
-            Self::RemoveRole(role) => write!(out, "remove the role {role}"),
+            Self::AddRole(role) => write!(out, "add the role {}", role.quoted()),
+            Self::RemoveRole(role) => write!(out, "remove the role {}", role.quoted()),
             Self::SetPermissions { role, permissions, is_granted } => {
                 let (verb, direction) = words(*is_granted);
                 let permissions: Vec<_> = permissions.iter().map(Permission::to_string).collect();
-                write!(out, "{verb} {} {direction} the role {role}", permissions.join(" and "))
+                write!(
+                    out,
+                    "{verb} {} {direction} the role {}",
+                    permissions.join(" and "),
+                    role.quoted()
+                )
             }
             Self::AddToken { user, hash, is_login: true, .. } => {
-                write!(out, "log in as {user} with the new token {hash:?}")
+                write!(out, "log in as {} with the new token {hash:?}", user.quoted())
             }
             Self::AddToken { user, hash, .. } => {
-                write!(out, "create the token {hash:?} for {user}")
+                write!(out, "create the token {hash:?} for {}", user.quoted())
             }
             Self::RevokeToken(id) => write!(out, "revoke the token {id:016x}"),
             Self::AddRootToken { hash, .. } => write!(out, "create the token {hash:?} for root"),

@@ -305,15 +305,25 @@ impl<'a> Check<'a> {
         range: &KeyRange,
         mut used: impl FnMut((&'a Name, &'a Permission)),
     ) -> Result<(), Error> {
-        let mut next = &range.start;
-        while let Some((role, permission)) = self.find(verb, next) {
-            used((role, permission));
-            match &permission.range.end {
-                Some(end) if range.contains(end) => next = end,
-                Some(_) | None => return Ok(()),
+        let lacks = || self.lacks(verb, &describe_range(range));
+        // Returns the first key of the range that remains after a permission.
+        let mut advance = |granted: (&'a Name, &'a Permission)| {
+            used(granted);
+            granted.1.range.end.as_ref().filter(|end| range.contains(end))
+        };
+        let first = self.find(verb, &range.start).ok_or_else(lacks)?;
+        let Some(mut next) = advance(first) else { return Ok(()) };
+        // A user can have thousands of adjacent permissions. Sorted, they need one pass instead of one for each.
+        let mut sorted: Vec<_> = self.rules.permissions(self.user).collect();
+        sorted.retain(|(_, it)| it.verb.includes(verb));
+        sorted.sort_by_key(|&(_, it)| &it.range.start);
+        for (role, permission) in sorted {
+            if permission.range.contains(next) {
+                let Some(remaining) = advance((role, permission)) else { return Ok(()) };
+                next = remaining;
             }
         }
-        Err(self.lacks(verb, &describe_range(range)))
+        Err(lacks())
     }
 
     fn lacks(&self, verb: Verb, keys: &str) -> Error {

@@ -11,13 +11,16 @@ mod change;
 mod credentials;
 mod encoding;
 mod gate;
+mod limits;
+mod name;
 mod parts;
 mod permission;
 mod rules;
 
 pub use bcrypt::BcryptHash;
 pub use change::RuleChange;
-pub use credentials::{Name, PasswordHash, Secret, TokenHash};
+pub use credentials::{PasswordHash, Secret, TokenHash};
 pub use gate::{Identity, LeaseUse, Need, SettingNeed};
+pub use name::Name;
 pub use permission::{Permission, Verb, describe_range};
 pub use rules::{Rules, Token, User};

@@ -2,8 +2,8 @@
 
 use crate::audit::AuditRecord;
 use crate::auth::Name;
-use crate::quota::{Quota, decode_name};
-use crate::{DecodeError, Decoder, Encoder};
+use crate::quota::{Quota, Scope, decode_name};
+use crate::{ClusterVersion, DecodeError, Decoder, Encoder, Error, ErrorCode};
 
 /// An administrative write. The encoding is the position of the variant as `u8`, followed by its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,27 @@ pub enum AdminWrite {
 }
 
 impl AdminWrite {
+    pub(crate) fn since(&self) -> ClusterVersion {
+        match self {
+            Self::SetQuota(Quota { scope: Scope::User(user), .. })
+            | Self::Audit(AuditRecord { user: Some(user), .. }) => user.since(),
+            Self::SetQuota(_) | Self::RemoveQuota(_) | Self::Audit(_) => ClusterVersion::LEASES,
+        }
+    }
+
+    /// Checks the name of a quota, which every release must be able to decode.
+    pub(crate) fn admit(&self) -> Result<(), Error> {
+        match self {
+            Self::SetQuota(Quota { name, .. }) | Self::RemoveQuota(name) if !name.is_plain() => {
+                let detail = format!("`{name}` is not a valid name of a quota");
+                Err(Error::new(ErrorCode::BadRequest, detail).hint(
+                    "use 1 to 64 letters, digits and . _ @ -, and begin with a letter or digit",
+                ))
+            }
+            Self::SetQuota(_) | Self::RemoveQuota(_) | Self::Audit(_) => Ok(()),
+        }
+    }
+
     pub(crate) fn encode(&self, encoder: &mut Encoder<'_>) {
         match self {
             Self::SetQuota(quota) => {

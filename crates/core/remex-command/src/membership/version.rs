@@ -12,6 +12,7 @@
 //! | 7 | the request to promote a learner only if it is ready |
 //! | 7 | a user who may write all keys of a lease can renew it |
 //! | 7 | large deletes that the cluster finishes by itself |
+//! | 8 | any text as the name of a user or role; more users, roles and permissions |
 //!
 //! Two nodes use the newest version that both support. The version of a cluster is part of its
 //! [`Membership`](crate::Membership). The first command that needs a newer version raises it, but only if
@@ -63,13 +64,17 @@ impl ClusterVersion {
     /// The first version in which nodes store large values and history in files of their own.
     pub const VALUE_FILES: Self = Self(7);
 
+    /// The first version with the names and the numbers of users, roles and permissions that clusters of etcd have.
+    pub const WIDE_ACCOUNTS: Self = Self(8);
+
     /// Returns the first release of Remex that supports this version. Members cannot return to an earlier one.
     pub fn first_release(self) -> &'static str {
         match self.0 {
             ..=1 => "0.1",
             2..=3 => "0.2",
             4..=6 => "0.3",
-            7.. => "0.4",
+            7 => "0.4",
+            8.. => "0.5",
         }
     }
 
@@ -103,7 +108,7 @@ impl SupportedVersions {
     /// The versions of the peer protocol that this program supports. A new setting raises the newest one.
     pub const OWN: Self = Self {
         oldest: ClusterVersion::FIRST,
-        newest: ClusterVersion::BACKUP_CALENDAR.or_newer(definitions::NEWEST_VERSION),
+        newest: ClusterVersion::WIDE_ACCOUNTS.or_newer(definitions::NEWEST_VERSION),
     };
 
     /// The versions of a program that does not send its supported versions.

@@ -51,6 +51,7 @@ impl Resource {
 
 /// The keys and requests to which a quota applies.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[expect(clippy::large_enum_variant, reason = "a released variant cannot get a box")]
 pub enum Scope {
     /// The keys with a prefix, and the requests that name such a key.
     Prefix(Bytes),

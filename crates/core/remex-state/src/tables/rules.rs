@@ -50,7 +50,8 @@ impl StoredRules {
         buffer: &mut Buffer,
         meta: &mut Meta,
     ) -> Result<(), Error> {
-        let rules = self.current.with_change(change, meta.time_ms)?;
+        let mut rules = Rules::clone(&self.current);
+        rules.change(change, meta.time_ms, meta.membership.version())?;
         meta.digest.rules(rules.revision, &change.to_bytes());
         self.needs_flush |= rules.is_enabled && !matches!(change, RuleChange::AddToken { .. });
         if let RuleChange::RemoveUser(name) = change

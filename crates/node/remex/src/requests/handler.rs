@@ -10,7 +10,7 @@ use remex_engine::LsmEngine;
 use remex_model::auth::{Identity, Need, Rules};
 use remex_model::{
     Caller, ClusterVersion, Consistency, Context, Effect, Encoder, Error, ErrorCode, Failure,
-    Origin, Revision,
+    Revision,
 };
 use remex_state::{BackupsView, ForgottenView, MaintenanceView, State};
 use tokio::sync::{Notify, Semaphore, oneshot, watch};
@@ -310,7 +310,7 @@ impl RequestHandler {
         mut proposal: Proposal,
     ) -> impl Future<Output = Result<Receipt, Error>> {
         let has_origin = self.needs_origin(context, &proposal.op);
-        proposal.origin = has_origin.then(|| Box::new(Origin::of(context)));
+        proposal.origin = has_origin.then(|| Box::new(self.origin_for_log(context)));
         let mut write = PendingWrite {
             command: proposal.to_bytes(),
             version: proposal.since(),
@@ -373,7 +373,7 @@ impl RequestHandler {
                     }
                     // This node did not know yet that the cluster has users.
                     let mut bytes = Vec::new();
-                    Origin::of(context).encode(&mut Encoder::new(&mut bytes));
+                    self.origin_for_log(context).encode(&mut Encoder::new(&mut bytes));
                     bytes.extend_from_slice(&write.command);
                     (write.command, write.has_origin) = (bytes.into(), true);
                 }

@@ -4,6 +4,7 @@
 //! go through the [`handler`], which waits in the [`queue`] while the replica is busy. The module `write` checks the
 //! permissions and limits of a write, and [`bulk`] limits those that replace much data. Each open watch is a [`watcher`].
 
+mod accounts;
 pub(crate) mod audit;
 mod bulk;
 pub(crate) mod cluster_settings;

@@ -26,6 +26,9 @@ impl RequestHandler {
         if let Op::QueueDelete(range) = op {
             return Box::pin(self.queue_delete(context, KeyRange::clone(range))).await;
         }
+        if let Op::Auth(_) | Op::Admin(_) = op.regular() {
+            return Box::pin(self.commit_for_accounts(context, proposal)).await;
+        }
         if let Some(pause) = self.limits.contested_keys.find_pause(op) {
             Box::pin(pause.wait(context.deadline)).await;
         }

@@ -9,8 +9,8 @@ use crate::proto::{Permission, permission_type};
 
 #[derive(Clone, Message)]
 pub(super) struct Sender {
-    #[prost(string, tag = 2)]
-    pub(super) user: String,
+    #[prost(bytes = "vec", tag = 2)]
+    pub(super) user: Vec<u8>,
     /// The revision of the accounts for which the token was issued.
     #[prost(uint64, tag = 3)]
     pub(super) revision: u64,
@@ -27,8 +27,8 @@ impl<'a> Access<'a> {
     pub(super) fn of(sender: &Sender, accounts: &'a Accounts) -> Self {
         let is_current = sender.revision >= accounts.revision.unwrap_or(1);
         let user = accounts.users.iter().find(|user| is_current && user.name == sender.user);
-        let has = |role: &str| user.is_some_and(|user| user.roles.iter().any(|it| it == role));
-        if !accounts.is_enabled || has(ROOT) {
+        let has = |role: &[u8]| user.is_some_and(|user| user.roles.iter().any(|it| it == role));
+        if !accounts.is_enabled || has(ROOT.as_bytes()) {
             return Self::All;
         }
         let roles = accounts.roles.iter().filter(|role| has(&role.name));

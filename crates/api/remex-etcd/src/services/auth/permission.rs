@@ -1,5 +1,7 @@
 //! Converts permissions. etcd has one for each range, with a type, and Remex has one for each verb.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use remex_model::KeyRange;
 use remex_model::auth::{Permission, Verb};
@@ -11,7 +13,7 @@ use crate::status::{Code, Status};
 /// As a key, the first possible key. As the end of a range, no end.
 pub(super) const ZERO: Bytes = Bytes::from_static(&[0]);
 
-pub(super) fn parse(perm: &proto::Permission) -> Result<Vec<Permission>, Status> {
+pub(crate) fn parse(perm: &proto::Permission) -> Result<Vec<Permission>, Status> {
     let range = range(&perm.key, &perm.range_end);
     if range.is_empty() || (perm.key.is_empty() && perm.range_end.is_empty()) {
         return Err(Status::INVALID_AUTH_MANAGEMENT);
@@ -42,6 +44,7 @@ pub(super) fn with_range(
 /// Returns one permission for each range, sorted by key.
 pub(crate) fn describe(permissions: &[Permission]) -> Vec<proto::Permission> {
     let mut described = Vec::<proto::Permission>::new();
+    let mut positions = HashMap::new();
     for Permission { verb, range } in permissions {
         let (key, range_end) = bounds(range);
         let perm_type = match verb {
@@ -49,7 +52,8 @@ pub(crate) fn describe(permissions: &[Permission]) -> Vec<proto::Permission> {
             Verb::Write => permission_type::WRITE,
             Verb::Admin => permission_type::READWRITE,
         };
-        match described.iter_mut().find(|it| it.key == key && it.range_end == range_end) {
+        let position = positions.entry((key.clone(), range_end.clone())).or_insert(described.len());
+        match described.get_mut(*position) {
             Some(known) if known.perm_type != perm_type => {
                 known.perm_type = permission_type::READWRITE
             }

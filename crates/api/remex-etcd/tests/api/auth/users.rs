@@ -101,10 +101,9 @@ async fn names_are_sorted_and_have_the_errors_of_etcd() {
     }
     assert_eq!(grant_role(&client, "bob", "ada").await, Err(Status::USER_NOT_FOUND));
     assert_eq!(grant_role(&client, "zoe", "ada").await, Err(Status::ROLE_NOT_FOUND));
-    let invalid = client.call(method::ROLE_ADD, &named("a b")).await.unwrap_err();
+    let invalid = client.call(method::ROLE_ADD, &named("a\nb")).await.unwrap_err();
     assert!(
-        invalid.code() == Code::InvalidArgument
-            && invalid.message().contains("use 1 to 64 letters")
+        invalid.code() == Code::InvalidArgument && invalid.message().contains("use 1 to 255 bytes")
     );
 
     let same = named("same");

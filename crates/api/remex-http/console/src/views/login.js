@@ -23,8 +23,13 @@ export function login(enter) {
     label: 'Log in',
     others: button('Use a token', () => switchTo(withToken), { class: 'plain' }),
     async action() {
-      const json = { user: user.value.trim(), password: password.value };
-      setToken(/** @type {{token: string}} */ (await call('POST', '/v1/auth/login', { json })).token);
+      const logIn = (/** @type {string} */ name) => call('POST', '/v1/auth/login', { json: { user: name, password: password.value } });
+      const issued = await logIn(user.value).catch((error) => {
+        // Spaces around a name can be part of it, but usually come from pasting.
+        if (user.value === user.value.trim()) throw error;
+        return logIn(user.value.trim());
+      });
+      setToken(/** @type {{token: string}} */ (issued).token);
       await enter();
     },
   });

@@ -1,6 +1,7 @@
 // Users, roles and tokens. A user without the role root sees the own permissions and tokens.
 
 import { call, get, setToken } from '../api.js';
+import { fromText } from '../bytes.js';
 import { fill, h } from '../dom.js';
 import { time } from '../format.js';
 import { ask, field, inform, input, select } from '../forms.js';
@@ -14,7 +15,10 @@ import { badge, button, card, command, heading, loading, notice, pager, prose, r
 
 const PAGE = 100;
 
-/** @type {(...segments: string[]) => string} */
+/**
+ * Users and roles have `-` in the path and their name in the query, because browsers and proxies would change a name such as `..`.
+ * @type {(...segments: string[]) => string}
+ */
 const path = (...segments) => `/v1/auth/${segments.map(encodeURIComponent).join('/')}`;
 
 /**
@@ -89,7 +93,7 @@ function ownAccess() {
     const [old, next] = ['current-password', 'new-password'].map((autocomplete) => input({ type: 'password', autocomplete, required: true }));
     return {
       body: [old && field('Current password', old), next && field('New password', next, 'At least 8 bytes. It ends all your logins.')],
-      send: () => call('PUT', path('users', user, 'password'), { json: { current_password: old?.value, password: next?.value } }),
+      send: () => call('PUT', path('users', '-', 'password'), { query: { user_name: fromText(user) }, json: { current_password: old?.value, password: next?.value } }),
     };
   }));
 }
@@ -144,9 +148,11 @@ function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
   return [h('strong', {}, name), h('span', { class: 'actions' }, granted.map((it) => badge(it))), hasPassword ? 'yes' : 'no', [
     change('Roles', `Roles of ${name}`, () => {
       const choice = roleChoice(roles, granted);
+      /** @type {(method: string, role: string) => Promise<unknown>} */
+      const setRole = (method, role) => call(method, path('users', '-', 'roles', '-'), { query: { user_name: fromText(name), role_name: fromText(role) } });
       const send = async () => {
-        for (const role of choice.chosen().filter((it) => !granted.includes(it))) await call('PUT', path('users', name, 'roles', role));
-        for (const role of granted.filter((it) => !choice.chosen().includes(it))) await call('DELETE', path('users', name, 'roles', role));
+        for (const role of choice.chosen().filter((it) => !granted.includes(it))) await setRole('PUT', role);
+        for (const role of granted.filter((it) => !choice.chosen().includes(it))) await setRole('DELETE', role);
       };
       return { body: [choice.element], send };
     }),
@@ -154,12 +160,12 @@ function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
       const password = input({ type: 'password', autocomplete: 'new-password', required: true });
       return {
         body: [field('New password', password, 'At least 8 bytes. It ends all logins of this user.')],
-        send: () => call('PUT', path('users', name, 'password'), { json: { password: password.value } }).then(() => toast('Saved the password.')),
+        send: () => call('PUT', path('users', '-', 'password'), { query: { user_name: fromText(name) }, json: { password: password.value } }).then(() => toast('Saved the password.')),
       };
     }),
     change('Remove', `Remove the user ${name}`, () => ({
       body: [h('p', {}, 'This revokes all tokens of the user, and ends its watches, sessions and locks. Its keys stay.')],
-      send: () => call('DELETE', path('users', name)),
+      send: () => call('DELETE', path('users', '-'), { query: { user_name: fromText(name) } }),
     })),
   ]];
 }
@@ -181,19 +187,19 @@ function roleCells({ name, permissions }) {
   const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, prose(description),
     change('Revoke', `Revoke ${description.replaceAll('`', '')} from ${name}`, () => ({
       body: [h('p', {}, 'Watches that need this permission end at once.')],
-      send: () => call('POST', path('roles', name, 'revoke'), { json }),
+      send: () => call('POST', path('roles', '-', 'revoke'), { query: { role_name: fromText(name) }, json }),
     })));
   return [h('strong', {}, name), permissions.length > 0 ? permissions.map(showPermission) : 'none', [
     change('Grant', `Grant a permission to ${name}`, () => {
       const [verb, kind, target] = [select(['read', 'read,write', 'write', 'admin']), select(['prefix', 'key']), input({ class: 'key' })];
       return {
         body: [h('div', { class: 'inline' }, field('Access', verb), field('On', kind)), field('Name', target, 'An empty prefix means all keys.')],
-        send: () => call('POST', path('roles', name, 'grant'), { json: { verb: verb.value, [kind.value]: target.value } }),
+        send: () => call('POST', path('roles', '-', 'grant'), { query: { role_name: fromText(name) }, json: { verb: verb.value, [kind.value]: target.value } }),
       };
     }),
     change('Remove', `Remove the role ${name}`, () => ({
       body: [h('p', {}, 'Its users lose these permissions at once.')],
-      send: () => call('DELETE', path('roles', name)),
+      send: () => call('DELETE', path('roles', '-'), { query: { role_name: fromText(name) } }),
     })),
   ]];
 }

@@ -144,7 +144,7 @@ fn print_rows(
         let mut row = vec![
             change.revision.to_string(),
             change.time.as_deref().map_or("-".to_owned(), report::local_time),
-            change.user.clone().unwrap_or("-".to_owned()),
+            change.user.as_deref().map_or("-".to_owned(), output::account_name),
             change.kind.to_string(),
         ];
         row.extend(subject.is_prefix.then(|| change.key.to_string()));
@@ -169,7 +169,7 @@ fn print_patches(
     for change in changes {
         let mut parts = vec![format!("revision {}", change.revision)];
         parts.extend(change.time.as_deref().map(report::local_time));
-        parts.extend(change.user.clone());
+        parts.extend(change.user.as_deref().map(output::account_name));
         parts.extend((change.kind == ChangeKind::Expire).then(|| "lease expired".to_owned()));
         let title = parts.join("  ");
         if last_title.as_ref() != Some(&title) {

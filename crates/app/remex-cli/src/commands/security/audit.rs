@@ -149,7 +149,10 @@ fn describe(record: Record) -> String {
         record.key.map(|key| key.to_string()).or(record.detail),
     ]
     .map(|text| text.unwrap_or_else(|| "-".to_owned()));
-    let user = record.user.unwrap_or_else(|| format!("({credential})"));
+    let user = match &record.user {
+        Some(name) => output::account_name(name),
+        None => format!("({credential})"),
+    };
     let value = record.value.map(|value| format!(" = {value}")).unwrap_or_default();
     output::on_a_line(
         &format!("{sequence}  {time}  {user}  {address}  {request}  {action}  {subject}{value}"),

@@ -129,7 +129,7 @@ impl Quota {
 
 fn scope(quota: &Value) -> String {
     match quota["user"].as_str() {
-        Some(user) => format!("user {user}"),
+        Some(user) => format!("user {}", output::account_name(user)),
         None if quota["counting"] == true => format!("prefix {} (counting)", quota["prefix"]),
         None => format!("prefix {}", quota["prefix"]),
     }

@@ -9,6 +9,7 @@
 //!
 //! This module decides what the directory allows, and [`swap`] creates the data directory.
 
+mod accounts;
 mod swap;
 
 use std::fmt::Display;

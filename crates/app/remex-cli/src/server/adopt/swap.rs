@@ -26,6 +26,11 @@ const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> Result<(), Failure> {
     let Found { origin, state } = found;
+    // The first swapped member must refuse, while the others still run etcd and have a quorum.
+    let accepted_losses = match (&state, &server.etcd) {
+        (Ok(_), Some(etcd)) => adoption.check_accounts(etcd)?,
+        _ => Vec::new(),
+    };
     let unfinished = server.node.data_dir.with_extension("new");
     let (mut adopter, scratch) =
         (open(origin, &unfinished, server).await?, unfinished.join("import"));
@@ -46,7 +51,9 @@ pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> R
                 break;
             }
             Decision::Create(founding) => {
-                let converted = Box::pin(convert(adoption, state?, &scratch, &server.node)).await;
+                let converted =
+                    Box::pin(convert(adoption, state?, &accepted_losses, &scratch, &server.node))
+                        .await;
                 let created = converted.and_then(|it| Ok(adopter.create(founding, &it)?));
                 created.and(remove(&scratch))?;
                 break;
@@ -84,6 +91,7 @@ async fn open(origin: Origin, unfinished: &Path, server: &Server) -> Result<Adop
 async fn convert(
     adoption: &Adoption,
     state: EtcdSnapshot,
+    accepted_losses: &[String],
     scratch: &Path,
     node: &Config,
 ) -> Result<PathBuf, Failure> {
@@ -105,6 +113,10 @@ async fn convert(
     let (snapshot, summary) = Box::pin(create_snapshot(scratch, node, &needs, fill)).await?;
     for omission in &summary.accounts.omissions {
         tracing::warn!("{omission}");
+    }
+    if summary.accounts.omissions.len() > accepted_losses.len() {
+        let cause = "the conversion has failed for the accounts above";
+        return Err(adoption.refuse(cause).remedy("start Remex again, or start etcd"));
     }
     if let Some(Err(status)) = &summary.authentication {
         let cause = format!("Remex cannot enable its users: {}", status.message());

@@ -29,6 +29,8 @@ pub(crate) struct EtcdSettings {
     pub(crate) api: remex_etcd::Options,
     /// Whether the node continues with the data of a member of etcd.
     pub(crate) is_adopted: bool,
+    /// Whether an adoption continues without the accounts that it cannot keep.
+    pub(crate) accepts_account_loss: bool,
     /// Replaces the setting `name`, which allows fewer characters. `None` keeps the stored name.
     pub(crate) name: Option<String>,
     /// The URL of a Unix socket, which the setting `advertise` does not allow.

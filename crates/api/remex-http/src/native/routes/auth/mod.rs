@@ -2,6 +2,7 @@
 
 mod request;
 pub(super) mod responses;
+mod target;
 pub(super) mod wire;
 
 use std::iter::once;

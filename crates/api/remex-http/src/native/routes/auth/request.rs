@@ -14,12 +14,12 @@ use serde::de::DeserializeOwned;
 use serde_json::json;
 
 use super::responses::{AuthStatusBody, IssuedTokenBody, TokenBody};
+use super::target::Target;
 use crate::conventions::Problem;
 use crate::native::response::{self, HandlerResult};
 use crate::native::routes::body;
 use crate::native::state::NativeState;
-use crate::native::{dry_run, path, precondition};
-use crate::parse::{PlusSign, decode};
+use crate::native::{dry_run, precondition};
 
 /// A request with its whole body.
 pub(crate) struct AuthRequest<const HAS_DRY_RUN: bool = false> {
@@ -41,17 +41,11 @@ impl<const HAS_DRY_RUN: bool> FromRequest<Arc<NativeState>> for AuthRequest<HAS_
     async fn from_request(request: Request, state: &Arc<NativeState>) -> Result<Self, Problem> {
         let (mut parts, body) = request.into_parts();
         let call: Call = parts.extensions.remove().expect("the server gives each request a call");
-        let placeholders = path::placeholders(&parts)
-            .map(|it| Ok(String::from_utf8_lossy(&decode(it, PlusSign::Literal)?).into_owned()))
-            .collect::<Result<_, Error>>()?;
         if state.admin().users().is_none() {
             return Err(response::no_such_path(parts.uri.path()));
         }
         precondition::none(&parts.headers)?;
-        let (is_dry_run, is_pretty) = match HAS_DRY_RUN {
-            true => dry_run::switches(parts.uri.query())?,
-            false => (false, response::is_pretty(&parts.uri)?),
-        };
+        let Target { placeholders, is_dry_run, is_pretty } = Target::parse(&parts, HAS_DRY_RUN)?;
         let body = body::bytes(&call, &parts, body).await?;
         Ok(Self { state: Arc::clone(state), call, placeholders, body, is_dry_run, is_pretty })
     }

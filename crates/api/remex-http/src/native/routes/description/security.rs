@@ -5,7 +5,7 @@ use remex_model::quota::Resource;
 use serde_json::{Map, Value, json};
 
 use super::operation::{Api, JSON, NDJSON, text};
-use super::parameters::Kind::{Number, Switch};
+use super::parameters::Kind::{Number, Opaque, Switch};
 use super::parameters::{PRETTY, Parameter};
 use crate::native::routes::audit::{ErrorLine, Line};
 use crate::native::routes::auth::responses::{
@@ -15,6 +15,11 @@ use crate::native::routes::auth::responses::{
 use crate::native::routes::auth::wire::{Access, Login, NewPassword, NewRole, NewToken, NewUser};
 
 const CHANGED: &str = "The change was applied.";
+
+const USER: Parameter =
+    Parameter("user_name", Opaque, "The user, if the path has `-` in its place.");
+const ROLE: Parameter =
+    Parameter("role_name", Opaque, "The role, if the path has `-` in its place.");
 
 pub(super) fn describe(api: &mut Api) {
     api.group("auth", "Users, roles and tokens.");
@@ -59,29 +64,34 @@ fn users_and_roles(api: &mut Api) {
         .body::<NewUser>()
         .json::<AuthStatusBody>(201, CHANGED)
         .errors(&[NotFound]);
-    api.add("get_user", "Show a user").json::<UserBody>(200, "The user.");
+    api.add("get_user", "Show a user").query(&[USER]).json::<UserBody>(200, "The user.");
     api.add("set_password", "Change the password of a user")
+        .query(&[USER])
         .details("A caller without the role `root` must also send `current_password`.")
         .body::<NewPassword>()
         .json::<AuthStatusBody>(200, CHANGED)
         .dry_run();
     api.add("list_roles", "List the roles").json::<RolesBody>(200, "The roles.");
     api.add("add_role", "Add a role").body::<NewRole>().json::<AuthStatusBody>(201, CHANGED);
-    api.add("get_role", "Show a role").json::<RoleBody>(200, "The role.");
+    api.add("get_role", "Show a role").query(&[ROLE]).json::<RoleBody>(200, "The role.");
     for (id, summary) in [
         ("grant_permission", "Give a role a permission"),
         ("revoke_permission", "Take a permission from a role"),
     ] {
-        api.add(id, summary).body::<Access>().json::<AuthStatusBody>(200, CHANGED).dry_run();
+        api.add(id, summary)
+            .query(&[ROLE])
+            .body::<Access>()
+            .json::<AuthStatusBody>(200, CHANGED)
+            .dry_run();
     }
-    for (id, summary) in [
-        ("remove_user", "Remove a user"),
-        ("remove_password", "Remove the password of a user"),
-        ("grant_role", "Give a user a role"),
-        ("revoke_role", "Take a role from a user"),
-        ("remove_role", "Remove a role"),
+    for (id, summary, names) in [
+        ("remove_user", "Remove a user", &[USER][..]),
+        ("remove_password", "Remove the password of a user", &[USER]),
+        ("grant_role", "Give a user a role", &[USER, ROLE]),
+        ("revoke_role", "Take a role from a user", &[USER, ROLE]),
+        ("remove_role", "Remove a role", &[ROLE]),
     ] {
-        api.add(id, summary).json::<AuthStatusBody>(200, CHANGED).dry_run();
+        api.add(id, summary).query(names).json::<AuthStatusBody>(200, CHANGED).dry_run();
     }
 }
 

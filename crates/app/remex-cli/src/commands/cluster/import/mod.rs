@@ -7,15 +7,16 @@ mod keys;
 mod remote;
 mod report;
 mod source;
+mod version;
 
 use std::cell::Cell;
 use std::io::{self, IsTerminal};
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use remex_client::{Call, Cluster, DeletePrefix, Deleted};
-use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, Link, Summary};
-use remex_model::{ClusterVersion, Key};
+use remex_client::{DeletePrefix, Deleted};
+use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Summary};
+use remex_model::Key;
 use remex_ops::import::{ImportFormat, ImportOptions};
 
 use self::report::Reporter;
@@ -25,7 +26,8 @@ use super::snapshot::verify::read_start;
 use crate::commands::dry_run;
 use crate::commands::transfer::counted;
 use crate::options::Globals;
-use crate::session::{Session, show_notice};
+use crate::server::lost_accounts;
+use crate::session::Session;
 use crate::stop::{Input, Stop};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
@@ -44,7 +46,8 @@ To repeat such an import, add --replace. With --follow, it then repeats every ch
 switch, stop the clients of etcd, press Ctrl-C, wait for the summary, and start the clients with
 the URLs of Remex.
 
-Exit code 2 if the input is invalid, 8 if a snapshot is damaged, 9 if data would be lost.
+Exit code 2 if the input is invalid, 8 if a snapshot is damaged or the cluster has refused an
+account, 9 if keys or accounts would be lost.
 Output formats: table (default), json.
 
 Examples:
@@ -78,6 +81,9 @@ pub(crate) struct Import {
     /// First delete all keys of the cluster, and replace its users and roles; on a terminal, this needs a confirmation or --yes
     #[arg(long, conflicts_with = "data_dir")]
     replace: bool,
+    /// Import a whole etcd even if some of its users, roles, passwords or permissions cannot be kept
+    #[arg(long)]
+    accept_account_loss: bool,
     /// Create this data directory for a new cluster, without a server
     #[arg(long, value_name = "DIR")]
     data_dir: Option<PathBuf>,
@@ -215,7 +221,28 @@ impl Import {
             }
         };
         drop(reporter);
-        report::print(&summary, self.data_dir.as_deref(), format, globals)
+        report::print(&summary, self.data_dir.as_deref(), format, globals)?;
+        // etcd can change its accounts after the check, and the cluster can have accounts of its own.
+        if summary.accounts.has_losses && !self.accept_account_loss {
+            let message = "the keys are imported, but the accounts above are incomplete";
+            return Err(Failure::new(Exit::CheckFailed, message)
+                .hint("before clients connect, correct these accounts, or repeat the command with --replace"));
+        }
+        Ok(())
+    }
+
+    /// Fails unless the target can keep the accounts of etcd. Returns the losses that the operator has accepted.
+    async fn check_accounts(
+        &self,
+        snapshot: &EtcdSnapshot,
+        globals: &Globals,
+    ) -> Result<Vec<String>, Failure> {
+        let accounts = KeptAccounts::of(snapshot);
+        lost_accounts::check(&accounts.losses, self.accept_account_loss)?;
+        if self.data_dir.is_none() {
+            version::check(accounts.cluster_version(), globals).await?;
+        }
+        Ok(accounts.losses)
     }
 
     /// Reads all data of etcd, and prints how many keys the import would copy and delete.
@@ -229,6 +256,9 @@ impl Import {
                 downloaded.map_err(|error| report::failure(error, globals))?
             }
         };
+        for loss in self.check_accounts(&snapshot, globals).await? {
+            output::note_line(&loss);
+        }
         let mut removed = 0;
         if self.data_dir.is_none() {
             let delete = DeletePrefix { all: true, dry_run: true, ..DeletePrefix::default() };
@@ -271,9 +301,7 @@ impl Import {
                 (import::download(etcd, progress).await.map_err(failure)?, cluster)
             }
         };
-        if cluster.is_some() {
-            announce_version(globals).await?;
-        }
+        self.check_accounts(&snapshot, globals).await?;
         let needs = snapshot.needs();
         let copy = async |target| {
             let mut importer = Importer::copy(snapshot, target, self.replace, progress).await?;
@@ -313,19 +341,4 @@ impl Import {
             )
         })
     }
-}
-
-/// Prints a notice if the import of a whole etcd will raise the cluster version.
-async fn announce_version(globals: &Globals) -> Result<(), Failure> {
-    let needed = ClusterVersion::MAINTENANCE;
-    let response = Session::open(globals)?.send(&Call::read("/v1/cluster")).await;
-    // The import itself reports a cluster that it cannot use.
-    if response.and_then(|it| it.json::<Cluster>()).is_ok_and(|it| it.cluster_version < needed.0) {
-        show_notice(&format!(
-            "an import raises the cluster version to {needed}, after which a downgrade to a \
-             release before {} is no longer possible",
-            needed.first_release()
-        ));
-    }
-    Ok(())
 }

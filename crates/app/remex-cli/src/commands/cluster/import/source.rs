@@ -26,7 +26,7 @@ pub(super) struct SourceOptions {
     /// Private key of the client certificate for etcd
     #[arg(long, value_name = "FILE", requires = "source_cert")]
     source_key: Option<PathBuf>,
-    /// User of etcd with the role root
+    /// User of etcd with the role root, without a password after the name
     #[arg(long, value_name = "NAME")]
     source_user: Option<String>,
     /// File with the password of that user [default: ask for it]
@@ -51,10 +51,6 @@ impl SourceOptions {
             })?;
         let credentials = match &self.source_user {
             None => Credentials::None,
-            Some(name) if name.contains(':') => {
-                return Err(Failure::usage("--source-user takes a name without a password")
-                    .hint("type the password at the prompt, or use --source-password-file FILE"));
-            }
             Some(name) => {
                 let file = self.source_password_file.as_deref();
                 let password = credentials::password(file, "Password in etcd:").await?;

@@ -117,7 +117,7 @@ Examples:
 pub(super) enum UserAction {
     /// Add a user
     #[command(after_help = "\
-A password has at least 8 bytes.
+A password has at least 8 bytes. For a role with a comma in its name, use remex auth user grant.
 
 Examples:
   remex auth user add ada --role app
@@ -266,6 +266,7 @@ Examples:
 }
 
 #[derive(Debug, Subcommand)]
+#[expect(clippy::large_enum_variant, reason = "a process has only one action")]
 pub(super) enum TokenAction {
     /// Print a new token of a user; the token is shown only once
     #[command(after_help = "\
@@ -336,7 +337,10 @@ impl TypedValueParser for NameParser {
         _: Option<&clap::Arg>,
         value: &OsStr,
     ) -> Result<Name, clap::Error> {
-        Name::new(&value.to_string_lossy()).map_err(|error| {
+        let Some(text) = value.to_str() else {
+            return Err(clap::Error::raw(ErrorKind::ValueValidation, "the name is not UTF-8"));
+        };
+        Name::new(text).map_err(|error| {
             let message = format!("{}; {}", error.detail, error.hint.unwrap_or_default());
             clap::Error::raw(ErrorKind::ValueValidation, message)
         })

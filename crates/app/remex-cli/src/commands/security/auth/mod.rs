@@ -8,7 +8,7 @@ use std::path::Path;
 
 use clap::Args;
 use remex_client::{Call, Error, Method, Response, Token};
-use remex_model::auth::{RECOVERY_FILE, TokenHash};
+use remex_model::auth::{Name, RECOVERY_FILE, TokenHash};
 use serde_json::{Value, json};
 
 use self::arguments::{Action, Keys, RoleAction, TokenAction, UserAction, token_id};
@@ -39,22 +39,28 @@ Examples:
 )]
 pub(crate) struct Auth {
     #[command(subcommand)]
-    action: Action,
+    action: Box<Action>,
 }
 
 impl Auth {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Value, Format::Table, Format::Json])?;
+        // etcdctl reads NAME:PASSWORD here. The note precedes the prompt, so that the user can still cancel.
+        if let Action::User(UserAction::Add { user, no_password: false, .. }) = &*self.action
+            && user.as_str().contains(':')
+        {
+            globals.note("The text after the colon is part of the name, and not the password.");
+        }
         let request = self.action.request().await?;
         if self.action.is_dry_run() {
             let session = Session::open(globals)?;
             return dry_run::ask(&session, request.call, explain).await?.print(globals, &[]);
         }
-        let response = match &self.action {
+        let response = match &*self.action {
             Action::Recover { data_dir } => recover(data_dir, &request.call, globals).await?,
             _ => request.send(&Session::open(globals)?).await.map_err(explain)?,
         };
-        if let Action::Role(RoleAction::Grant { keys, .. }) = &self.action {
+        if let Action::Role(RoleAction::Grant { keys, .. }) = &*self.action {
             selection::note_wildcard_in_rule(keys.prefix.as_deref(), globals);
             selection::note_single_key(keys.key.as_deref().unwrap_or_default(), globals);
         }
@@ -147,13 +153,15 @@ impl Action {
             }
             Self::Role(RoleAction::Ls) => Call::read("/v1/auth/roles"),
             Self::Role(RoleAction::Remove { role, .. }) => {
-                write(Method::DELETE, &format!("roles/{role}"))
+                write_named(Method::DELETE, "roles/{role}", &[("role", role)])
             }
             Self::Role(RoleAction::Grant { role, verbs, keys }) => {
-                post(&format!("roles/{role}/grant"), &access(verbs, keys))
+                write_named(Method::POST, "roles/{role}/grant", &[("role", role)])
+                    .body(access(verbs, keys).to_string())
             }
             Self::Role(RoleAction::Revoke { role, verbs, keys, .. }) => {
-                post(&format!("roles/{role}/revoke"), &access(verbs, keys))
+                write_named(Method::POST, "roles/{role}/revoke", &[("role", role)])
+                    .body(access(verbs, keys).to_string())
             }
             Self::Token(TokenAction::Create { user, ttl }) => {
                 post("tokens", &json!({ "user": user.as_str(), "ttl": ttl }))
@@ -177,7 +185,7 @@ impl Action {
             Self::Enable { .. } => {
                 globals.note(&format!(
                     "Users are enabled. Users with the role root: {}.",
-                    text(&body["root_users"])
+                    names(&body["root_users"])
                 ));
                 globals
                     .note("Commands now need --token-file FILE, REMEX_TOKEN_FILE or REMEX_TOKEN.");
@@ -187,8 +195,8 @@ impl Action {
                 if body["enabled"] == true { "enabled\n" } else { "disabled\n" }.to_owned()
             }
             Self::Whoami => output::fields([
-                ("user", text(&body["user"])),
-                ("roles", text(&body["roles"])),
+                ("user", names(&body["user"])),
+                ("roles", names(&body["roles"])),
                 ("permissions", text(&body["permissions"])),
                 ("token", text(&body["token"]["id"])),
                 ("expires", text(&body["token"]["expires"])),
@@ -236,11 +244,14 @@ impl UserAction {
                 write(Method::POST, "users").secret_body(body.to_string())
             }
             Self::Ls => Call::read("/v1/auth/users"),
-            Self::Remove { user, .. } => write(Method::DELETE, &format!("users/{user}")),
+            Self::Remove { user, .. } => {
+                write_named(Method::DELETE, "users/{user}", &[("user", user)])
+            }
             // A dry run checks no passwords, so it asks for none.
             Self::Passwd { user, current, dry_run, .. } if dry_run.is_on => {
                 let body = json!({ "password": "", "current_password": current.then_some("") });
-                write(Method::PUT, &format!("users/{user}/password")).body(body.to_string())
+                write_named(Method::PUT, "users/{user}/password", &[("user", user)])
+                    .body(body.to_string())
             }
             Self::Passwd { user, password_file, current, .. } => {
                 let current = match current {
@@ -248,16 +259,22 @@ impl UserAction {
                     false => None,
                 };
                 let body = json!({ "password": new_password(password_file.as_deref()).await? });
-                let call = write(Method::PUT, &format!("users/{user}/password"));
+                let call = write_named(Method::PUT, "users/{user}/password", &[("user", user)]);
                 if let Some(current) = current {
                     return Ok(Request::with_password(call, body, "current_password", current));
                 }
                 call.secret_body(body.to_string())
             }
-            Self::Grant { user, role } => write(Method::PUT, &format!("users/{user}/roles/{role}")),
-            Self::Revoke { user, role, .. } => {
-                write(Method::DELETE, &format!("users/{user}/roles/{role}"))
-            }
+            Self::Grant { user, role } => write_named(
+                Method::PUT,
+                "users/{user}/roles/{role}",
+                &[("user", user), ("role", role)],
+            ),
+            Self::Revoke { user, role, .. } => write_named(
+                Method::DELETE,
+                "users/{user}/roles/{role}",
+                &[("user", user), ("role", role)],
+            ),
         }))
     }
 }
@@ -287,6 +304,20 @@ fn write(method: Method, path: &str) -> Call {
     Call::write(method, format!("/v1/auth/{path}"))
 }
 
+/// Fills the placeholders of a path. A name with special characters travels in the query, which no proxy changes.
+fn write_named(method: Method, pattern: &str, names: &[(&str, &Name)]) -> Call {
+    let mut path = pattern.to_owned();
+    for (placeholder, name) in names {
+        let segment = if name.is_plain() { name.as_str() } else { "-" };
+        path = path.replace(&format!("{{{placeholder}}}"), segment);
+    }
+    let mut call = write(method, &path);
+    for (placeholder, name) in names.iter().filter(|(_, name)| !name.is_plain()) {
+        call = call.query(&format!("{placeholder}_name"), name.as_str());
+    }
+    call
+}
+
 fn post(path: &str, body: &Value) -> Call {
     write(Method::POST, path).body(body.to_string())
 }
@@ -298,9 +329,24 @@ fn access(verb: &str, keys: &Keys) -> Value {
 }
 
 fn table<const N: usize>(items: &Value, fields: [&str; N]) -> String {
+    let cell = |item: &Value, field: &str| match field {
+        "name" | "user" | "roles" => names(&item[field]),
+        _ => text(&item[field]),
+    };
     let rows =
-        items.as_array().into_iter().flatten().map(|item| fields.map(|it| text(&item[it])).into());
+        items.as_array().into_iter().flatten().map(|item| fields.map(|it| cell(item, it)).into());
     output::table(&fields.map(str::to_uppercase).each_ref().map(String::as_str), rows.collect())
+}
+
+/// Like [`text`], for one or more users or roles.
+fn names(value: &Value) -> String {
+    match value {
+        Value::String(name) => output::account_name(name),
+        Value::Array(items) if !items.is_empty() => {
+            items.iter().map(names).collect::<Vec<_>>().join(", ")
+        }
+        other => text(other),
+    }
 }
 
 /// Returns a field of a response for people.

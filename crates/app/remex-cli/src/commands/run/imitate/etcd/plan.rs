@@ -53,6 +53,7 @@ fn of(given: &Given) -> Result<Planned, String> {
     let mut etcd = EtcdSettings { api: api(given)?, ..EtcdSettings::default() };
     let data_dir = given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned);
     let adoption = directories(given, Path::new(&data_dir), &mut plan);
+    etcd.accepts_account_loss = given.is_on("accept-account-loss");
     etcd.is_adopted = adoption.is_some();
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());

@@ -8,7 +8,8 @@ use super::given::Given;
 use super::{config_file, table};
 
 /// The variables that count beside a configuration file.
-const VARIABLES_BESIDE_FILE: [&str; 3] = ["ETCD_CONFIG_FILE", "ETCD_ADOPT", "REMEX_ADOPT"];
+const VARIABLES_BESIDE_FILE: [&str; 4] =
+    ["ETCD_CONFIG_FILE", "ETCD_ADOPT", "REMEX_ADOPT", "ETCD_ACCEPT_ACCOUNT_LOSS"];
 
 impl Given {
     pub(super) fn read(
@@ -33,7 +34,7 @@ impl Given {
             return given.add_variables(others).map(|()| given);
         };
         let mut file = config_file::read(Path::new(&path))?;
-        let kept = ["config-file", "adopt", "check"];
+        let kept = ["config-file", "adopt", "accept-account-loss", "check"];
         file.values.extend(kept.into_iter().filter_map(|name| given.values.remove_entry(name)));
         if !given.values.is_empty() || others.iter().any(|(name, _)| name.starts_with("ETCD_")) {
             file.remarks.push(format!("{path} replaces all other options and variables of etcd"));

@@ -35,6 +35,7 @@ const fn row(support: Support, kind: GoFlagKind, names: &'static str, text: &'st
 const ROWS: &[Row] = &[
     row(Added, Switch, "check", "Reports what will differ from etcd and what would stop the start, and exits. Changes nothing, so etcd may be running."),
     row(Added, Switch, "adopt", "Takes over the data of etcd in the data directory, and leaves its files untouched. Also `ETCD_ADOPT` or `REMEX_ADOPT`."),
+    row(Added, Switch, "accept-account-loss", "Lets `--adopt` and `--check` continue without the users, roles, passwords and permissions that Remex cannot keep. Also `ETCD_ACCEPT_ACCOUNT_LOSS`."),
     row(Differs, Text, "name", "Name of the member, with at most 255 bytes. The default is `default`. A restart can change it, but not to the name of another member. Without the option, a member keeps its name."),
     row(Differs, Text, "data-dir", "The default is `NAME.etcd`. A directory with data of etcd needs `--adopt`. Files of other programs stay untouched."),
     row(Differs, Text, "wal-dir", "Separate directory for the log. Inside the data directory, it has no effect."),

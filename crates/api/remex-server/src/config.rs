@@ -2,14 +2,11 @@
 
 use std::sync::Arc;
 
+use remex_input::open_files::FileBudget;
 use remex_model::{Admin, Service};
-use rustix::process::{Resource, getrlimit};
 
 use crate::log_target::CONFIG;
 use crate::transport::tls::ServerTls;
-
-/// Number of open files that clients cannot use. The node needs them for its data, its peers and health checks.
-const RESERVED_FILES: usize = 1024;
 
 /// The node that a server belongs to, and the options of the server.
 #[derive(Clone, Debug)]
@@ -65,9 +62,7 @@ pub struct Options {
 impl Options {
     /// Lowers the limits for connections and streams if the process cannot open enough files for them.
     pub fn limit_to_open_files(&mut self) {
-        let Some(files_max) = getrlimit(Resource::Nofile).current else { return };
-        let files_max = usize::try_from(files_max).unwrap_or(usize::MAX);
-        let for_clients = files_max - RESERVED_FILES.min(files_max / 2);
+        let FileBudget { limit, clients: for_clients, .. } = FileBudget::of_process();
         if self.connections_max.saturating_add(self.streams_max) <= for_clients {
             return;
         }
@@ -75,7 +70,7 @@ impl Options {
         self.connections_max = self.connections_max.min(for_clients - self.streams_max);
         tracing::info!(
             target: CONFIG,
-            open_files = files_max,
+            open_files = limit,
             connections = self.connections_max,
             watches = self.streams_max,
             "this node accepts fewer connections than usual, because its limit for open files (`ulimit -n`) is low"

@@ -13,6 +13,7 @@ mod date;
 pub mod lookup;
 pub mod moment;
 mod number;
+pub mod open_files;
 pub mod option_names;
 pub mod path;
 pub mod shell;

@@ -7,15 +7,21 @@
 use std::collections::{HashMap, VecDeque};
 use std::net::IpAddr;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Instant;
 
+use remex_input::open_files::FileBudget;
 use tokio::task::{AbortHandle, Id, JoinError, JoinSet};
 
 use super::activity::{Activity, Admission};
 use crate::log_target::CONNECTIONS;
+use crate::traffic::Counted;
 
-/// Maximum number of connections that accept only health checks. A further one closes the oldest of them.
-const HEALTH_CHECKS_MAX: usize = 64;
+/// A server may have this many connections even if the other servers of the process use all files for clients.
+const GUARANTEED: usize = 4;
+
+/// The connections of all servers, which share [`FileBudget::clients`].
+static IN_PROCESS: AtomicU64 = AtomicU64::new(0);
 
 /// Number of idle connections that one search returns. A search visits all connections, so the result is kept.
 const IDLE_MAX: usize = 64;
@@ -28,6 +34,7 @@ struct Connection {
     address: IpAddr,
     activity: Arc<Activity>,
     task: AbortHandle,
+    _in_process: Counted<'static>,
 }
 
 /// The open client connections of a server.
@@ -55,7 +62,7 @@ impl OpenConnections {
 
     /// Returns whether the server may accept another connection. If not, it waits for [`Self::ended`].
     pub(crate) fn can_accept(&self) -> bool {
-        self.tasks.len() < self.count() + CLOSING_MAX
+        self.tasks.len() < self.count() + CLOSING_MAX.min(FileBudget::of_process().unadmitted)
     }
 
     /// Returns which requests a new connection from this address accepts. Closes an idle connection if necessary.
@@ -64,9 +71,15 @@ impl OpenConnections {
         let has_free = if self.is_over_share(address) {
             self.close_longest_idle(Some(address))
         } else {
-            self.count().saturating_sub(with_stream) < self.max || self.close_longest_idle(None)
+            self.is_below_limits(with_stream) || self.close_longest_idle(None)
         };
         if has_free { Admission::All } else { Admission::HealthChecks }
+    }
+
+    fn is_below_limits(&self, with_stream: usize) -> bool {
+        let files_max = FileBudget::of_process().clients as u64;
+        let has_file = self.count() < GUARANTEED || IN_PROCESS.load(Ordering::Relaxed) < files_max;
+        has_file && self.count().saturating_sub(with_stream) < self.max
     }
 
     /// Returns whether an address has half of all connections.
@@ -143,11 +156,14 @@ impl OpenConnections {
         let accepts_all = activity.admission == Admission::All;
         let task = self.tasks.spawn(task);
         let id = task.id();
-        self.connections.insert(id, Connection { address, activity, task });
+        self.connections.insert(
+            id,
+            Connection { address, activity, task, _in_process: Counted::new(&IN_PROCESS) },
+        );
         *self.by_address.entry(address).or_default() += 1;
         if !accepts_all {
             self.health_checks.push_back(id);
-            if self.health_checks.len() > HEALTH_CHECKS_MAX
+            if self.health_checks.len() > FileBudget::of_process().unadmitted
                 && let Some(oldest) = self.health_checks.pop_front()
             {
                 self.close(oldest);

@@ -37,6 +37,8 @@ pub(crate) struct Indexing {
     /// The open files and the cached blocks, which the storage library uses too.
     pub(super) files: Arc<DescriptorTable>,
     pub(super) cache: Arc<Cache>,
+    /// The ids of the tables that the engine had when it was dropped.
+    pub(super) last_tables: OnceLock<Vec<u64>>,
     pub(super) reads_with_full_cache: AtomicU64,
 }
 

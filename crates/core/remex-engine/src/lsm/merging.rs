@@ -11,8 +11,9 @@ use std::sync::atomic::Ordering;
 use lsm_tree::AbstractTree;
 use lsm_tree::compaction::Leveled;
 
+use super::LsmEngine;
+use super::open_files::pending_runs_max;
 use super::scan::Scan;
-use super::{LsmEngine, PENDING_RUNS_MAX};
 use crate::{Direction, EngineError};
 
 /// Each level holds this many times the data of the level above. A merge rewrites up to that many old rows for each new one.
@@ -52,7 +53,7 @@ impl LsmEngine {
 
     /// The caller holds the lock `compacting`.
     pub(super) fn make_room_for_run(&self) -> Result<(), EngineError> {
-        while self.tree.l0_run_count() >= PENDING_RUNS_MAX && self.merge_tables(0, Pace::Calm)? {}
+        while self.tree.l0_run_count() >= pending_runs_max() && self.merge_tables(0, Pace::Calm)? {}
         Ok(())
     }
 
@@ -66,8 +67,10 @@ impl LsmEngine {
             && self.scanned_runs.load(Ordering::Relaxed) <= merged_bytes / BYTES_PER_SCANNED_RUN;
         let tables = if may_wait { usual.saturating_mul(BUSY_FACTOR) } else { usual };
         let more_tables = [0, tables / 4, tables / 2][position % 3];
+        // With a low limit for open files, the merge must still begin before writes have to wait for it.
+        let tables_max = u8::try_from(pending_runs_max() * 3 / 4).unwrap_or(u8::MAX);
         let strategy = Leveled::default()
-            .with_l0_threshold(tables.saturating_add(more_tables))
+            .with_l0_threshold(tables.saturating_add(more_tables).min(tables_max))
             .with_table_target_size(self.options.table_bytes)
             .with_level_ratio_policy(vec![LEVEL_RATIO]);
         self.pack_levels()?;

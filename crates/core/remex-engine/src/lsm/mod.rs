@@ -36,6 +36,7 @@ mod key_index;
 mod lz4;
 mod manifest;
 mod merging;
+mod open_files;
 mod private;
 mod read_ahead;
 mod reclaim;
@@ -64,8 +65,7 @@ use std::{fmt, io};
 use bytes::Bytes;
 use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
 use lsm_tree::{
-    AbstractTree, AnyTree, Cache, CompressionType, Config, DescriptorTable, SeqNo,
-    SequenceNumberCounter,
+    AbstractTree, AnyTree, Cache, CompressionType, Config, SeqNo, SequenceNumberCounter,
 };
 
 use self::damage::{check_table, convert_error, locate_damage};
@@ -95,9 +95,6 @@ const RESTART_INTERVAL: u8 = 2;
 /// Maximum number of sorted runs that are not merged yet. The storage library stores their number
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
-
-/// Maximum number of tables and value files that stay open for reads.
-const OPEN_FILES_MAX: usize = 256;
 
 /// One step of compaction builds the missing indexes of at most this many tables.
 const INDEXED_TABLES_MAX: usize = 64;
@@ -173,7 +170,7 @@ impl LsmEngine {
         // The storage library numbers the levels from the first filled one. If any level were not compressed, a merge
         // could decompress the whole store and fill the disk.
         let compression = CompressionPolicy::all(CompressionType::Lz4);
-        let files = Arc::new(DescriptorTable::new(OPEN_FILES_MAX));
+        let files = open_files::cache();
         let cache = Arc::new(Cache::with_capacity_bytes(options.cache_bytes));
         let tree = Config::new(directory, seqno.clone(), SequenceNumberCounter::default())
             .use_cache(Arc::clone(&cache))
@@ -197,6 +194,7 @@ impl LsmEngine {
             tree: tree.id(),
             files,
             cache,
+            last_tables: OnceLock::new(),
             reads_with_full_cache: AtomicU64::new(0),
         });
         let failed_writes = FailedWrites::default();
@@ -243,6 +241,7 @@ impl LsmEngine {
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
     fn rewrite<T>(&self, write: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
+        let _files = open_files::MergeFiles::take(self.tree.l0_run_count());
         let result = self.failed_writes.write(&self.tree, write);
         self.views.refresh(&self.tree);
         result
@@ -338,7 +337,7 @@ impl Engine for LsmEngine {
         &self,
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        if self.tree.l0_run_count() >= PENDING_RUNS_MAX {
+        if self.tree.l0_run_count() >= open_files::pending_runs_max() {
             let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
             self.make_room_for_run()?;
         }

@@ -5,6 +5,7 @@
 mod damage;
 mod full;
 mod merging;
+mod open_files;
 mod packs;
 mod values;
 

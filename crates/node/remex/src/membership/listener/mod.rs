@@ -12,6 +12,7 @@ use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use bytes::BytesMut;
+use remex_input::open_files::{FileBudget, RunningNode};
 use remex_model::{Error, ErrorCode};
 use remex_ops::refused_connections::{Cause, Line};
 use remex_tls::{Stream, Verified};
@@ -36,10 +37,6 @@ use crate::shared::driver_inbox::DriverInbox;
 
 /// Log filters of users contain this name, so it does not follow the module.
 const LOG_TARGET: &str = "remex::listener";
-
-/// Maximum number of connections without a complete handshake. A further connection closes the oldest one from the
-/// address that has the most, so that strangers cannot keep members out.
-const HANDSHAKES_MAX: usize = 64;
 
 /// Maximum number of requests from other nodes that are handled at a time. Some of them wait for a leader.
 const REQUESTS_MAX: usize = 64;
@@ -85,6 +82,7 @@ pub(crate) async fn run(
     mut passed_connections: mpsc::Receiver<TcpStream>,
     membership: Arc<MembershipParts>,
 ) {
+    let _counted = RunningNode::count();
     let context = Arc::new(ListenerContext {
         membership,
         request_slots: Semaphore::new(REQUESTS_MAX),
@@ -113,7 +111,8 @@ pub(crate) async fn run(
                 let task = connections.spawn(handling);
                 handshakes.retain(|(handshaking, ..)| handshaking.strong_count() > 0);
                 handshakes.push_back((incomplete, address, task));
-                if handshakes.len() > HANDSHAKES_MAX
+                // The address with the most connections loses its oldest, so that strangers cannot keep members out.
+                if handshakes.len() > FileBudget::of_process().unadmitted
                     && let Some(position) =
                         first_of_most_frequent(handshakes.iter().map(|(_, from, _)| from.ip()))
                     && let Some((_, from, oldest)) = handshakes.remove(position)

@@ -343,7 +343,8 @@ async fn idle_clients_do_not_keep_other_nodes_out() {
     let port = Port::member(1).await;
     let address = port.local_member().peer_address;
     let mut idle = Vec::new();
-    for _ in 0..2 * HANDSHAKES_MAX {
+    // Twice the highest limit for incomplete handshakes.
+    for _ in 0..128 {
         idle.push(TcpStream::connect(&address).await.unwrap());
     }
     let other = Port::open(2, Phase::Fresh).await;

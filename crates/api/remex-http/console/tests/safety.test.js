@@ -207,7 +207,9 @@ test('names of users and roles stay text, also behind a proxy', async (t) => {
   const [user, role] = ['<b>Jürgen</b>/../a+b&c', '..'];
   await open.call('POST', '/v1/auth/roles', { name: role });
   await open.call('POST', '/v1/auth/users', { name: user, roles: [role] });
-  const { page } = await openFor(t, browser, `${proxy.replace('127.0.0.1', 'store.example')}/store`, { view: 'users' });
+  const origin = proxy.replace('127.0.0.1', 'store.example');
+  const { page } = await openFor(t, browser, origin);
+  await page.goto(`${origin}/store/console/#/users`);
   const dialog = page.getByRole('dialog');
   await click(page, `Roles of ${user}`);
   await dialog.getByLabel(role).uncheck();

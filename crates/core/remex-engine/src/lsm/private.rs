@@ -12,8 +12,8 @@ use lsm_tree::{AbstractTree, AnyTree};
 /// Makes the files of a new, empty tree private.
 pub(super) fn close_new_tree(tree: &AnyTree) {
     let directory = &tree.tree_config().path;
-    set_mode(&directory.join("tables"), 0o700);
-    set_mode(&directory.join(format!("v{}", tree.current_version().id())), 0o600);
+    restrict(&directory.join("tables"));
+    restrict(&directory.join(format!("v{}", tree.current_version().id())));
 }
 
 /// Runs a write, and makes its tables and its lists of tables private.
@@ -23,15 +23,18 @@ pub(super) fn close_after<T>(tree: &AnyTree, write: impl FnOnce() -> T) -> T {
     let result = write();
     let directory = &tree.tree_config().path;
     for table in first_table..tree.next_table_id() {
-        set_mode(&directory.join(format!("tables/{table}")), 0o600);
+        restrict(&directory.join(format!("tables/{table}")));
     }
     for list in first_list..=tree.current_version().id() {
-        set_mode(&directory.join(format!("v{list}")), 0o600);
+        restrict(&directory.join(format!("v{list}")));
     }
     result
 }
 
-fn set_mode(path: &Path, mode: u32) {
-    // A merge may have deleted the file, and some file systems have no modes. Neither must fail a durable write.
-    fs::set_permissions(path, Permissions::from_mode(mode)).ok();
+/// Ignores errors: a merge may have deleted the file, and some file systems have no modes. Neither must fail a durable write.
+fn restrict(path: &Path) {
+    let Ok(found) = fs::metadata(path) else { return };
+    // The set-group-ID bit stays, so new files still get the group of their volume.
+    let private = found.permissions().mode() & !0o077;
+    fs::set_permissions(path, Permissions::from_mode(private)).ok();
 }

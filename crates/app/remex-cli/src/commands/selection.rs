@@ -79,7 +79,7 @@ pub(super) fn note_wildcard_in_option(prefix: &str, globals: &Globals) {
 }
 
 /// Prints a note if a permission, a quota or a setting would silently apply to no key, or to sibling folders.
-pub(super) fn note_wildcard_in_rule(prefix: Option<&str>, globals: &Globals) {
+pub(super) fn note_prefix_of_rule(prefix: Option<&str>, globals: &Globals) {
     let Some(prefix) = prefix else { return };
     note_wildcard_in_option(prefix, globals);
     // A rule also applies to future keys, so it does not matter whether a sibling exists.

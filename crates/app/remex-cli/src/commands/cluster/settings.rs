@@ -59,9 +59,8 @@ impl Settings {
                 false => error.into(),
             }
         };
-        let note = || {
-            selection::note_wildcard_in_rule(self.prefix.as_deref().filter(|_| is_shown), globals)
-        };
+        let note =
+            || selection::note_prefix_of_rule(self.prefix.as_deref().filter(|_| is_shown), globals);
         if is_dry_run {
             let answer = dry_run::ask(&session, call, explain).await?;
             note();

@@ -107,7 +107,7 @@ impl Quota {
         }
         let response = session.send(&call).await.map_err(explain)?;
         if let Action::Set(set) = &self.action {
-            selection::note_wildcard_in_rule(set.prefix.as_deref(), globals);
+            selection::note_prefix_of_rule(set.prefix.as_deref(), globals);
         }
         match (self.action, format) {
             (Action::Set(_) | Action::Ls, Format::Json) => output::document(&response.body),

@@ -61,7 +61,7 @@ impl Auth {
             _ => request.send(&Session::open(globals)?).await.map_err(explain)?,
         };
         if let Action::Role(RoleAction::Grant { keys, .. }) = &*self.action {
-            selection::note_wildcard_in_rule(keys.prefix.as_deref(), globals);
+            selection::note_prefix_of_rule(keys.prefix.as_deref(), globals);
             selection::note_single_key(keys.key.as_deref().unwrap_or_default(), globals);
         }
         let body: Value = response.json()?;

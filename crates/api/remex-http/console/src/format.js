@@ -109,3 +109,14 @@ export function clip(text, length) {
 export function quote(word) {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
+
+/**
+ * Quotes the name of a user or role if a page would hide some of its spaces, so that it cannot look like another name.
+ * @param {string} name
+ * @returns {string}
+ */
+export function accountName(name) {
+  const isAmbiguous = /^["\s]|\s\s|\s$/.test(name);
+  // Browsers collapse ordinary spaces, also in a list of options.
+  return isAmbiguous ? JSON.stringify(name).replaceAll(' ', '\u00a0') : name;
+}

@@ -16,10 +16,11 @@ export function input(attributes = {}) {
 /**
  * @param {string[]} options
  * @param {string} [selected]
+ * @param {(value: string) => string} [label]
  * @returns {HTMLSelectElement}
  */
-export function select(options, selected) {
-  return h('select', {}, options.map((value) => h('option', { value, selected: value === selected }, value)));
+export function select(options, selected, label = String) {
+  return h('select', {}, options.map((value) => h('option', { value, selected: value === selected }, label(value))));
 }
 
 /**

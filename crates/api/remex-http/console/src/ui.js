@@ -3,6 +3,7 @@
 import { ApiError } from './api.js';
 import { display } from './bytes.js';
 import { append, fill, h, icon, visible } from './dom.js';
+import { accountName } from './format.js';
 import { link } from './route.js';
 
 /** @import {Bytes} from './bytes.js' */
@@ -20,13 +21,15 @@ export function sentence(text) {
 }
 
 /**
- * Shows a message of the node, which quotes names with backticks.
+ * Shows a message of the node, which quotes names with backticks, and doubles a backtick in a name.
  * @param {string} text
  * @returns {HTMLElement}
  */
 export function prose(text) {
-  const parts = text.split('`');
-  return h('span', {}, parts.length % 2 === 0 ? text : parts.map((part, index) => (index % 2 ? h('code', { class: 'quoted' }, part) : part)));
+  const isUnbalanced = text.split('`').length % 2 === 0;
+  if (isUnbalanced) return h('span', {}, text);
+  const parts = text.split(/`((?:[^`]|``)*)`/);
+  return h('span', {}, parts.map((part, index) => (index % 2 ? h('code', { class: 'quoted' }, part.replaceAll('``', '`')) : part)));
 }
 
 /**
@@ -72,6 +75,15 @@ export function heading(title, subtitle, ...actions) {
 export function card(title, body, ...actions) {
   return h('section', { class: 'card' },
     h('div', { class: 'card-head' }, h('h2', {}, title), h('div', { class: 'actions' }, ...actions)), body);
+}
+
+/**
+ * Shows the name of a user or role in a table, where a long one must leave space for the other columns.
+ * @param {string} name
+ * @returns {HTMLElement}
+ */
+export function account(name) {
+  return h('span', { class: 'account block' }, accountName(name));
 }
 
 /**

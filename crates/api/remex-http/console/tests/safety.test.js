@@ -218,3 +218,15 @@ test('names of users and roles stay text, also behind a proxy', async (t) => {
   assert.deepEqual((await open.call('GET', `/v1/auth/users/${encodeURIComponent(user)}`)).roles, []);
   await sees(page.locator('main'), user);
 });
+
+test('a name keeps its spaces and backticks, and a long one hides no button', async (t) => {
+  const long = 'n'.repeat(255);
+  await secured.call('POST', '/v1/auth/roles', { name: long });
+  for (const name of ['root ', 'a`b', long]) await secured.call('POST', '/v1/auth/users', { name, roles: [long] });
+  const { page } = await openFor(t, browser, secured.url, { view: 'users', token: secured.token });
+  await sees(page.locator('td'), /"root\s"/);
+  const { x, width } = await page.getByRole('button', { name: `Remove the user ${long}` }).boundingBox();
+  assert.ok(x + width <= page.viewportSize().width);
+  await visit(page, 'audit');
+  await sees(page.locator('.quoted'), 'a`b');
+});

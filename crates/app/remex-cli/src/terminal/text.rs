@@ -4,6 +4,9 @@
 
 use std::fmt::Write;
 
+/// Characters without a width, which often come from pasting.
+const INVISIBLE: [char; 6] = ['\u{ad}', '\u{200b}', '\u{200c}', '\u{200d}', '\u{2060}', '\u{feff}'];
+
 /// Replaces each character that could control a terminal, end a line, or reorder the following text. `notation` appends
 /// the replacement, and gets the text after the character.
 fn escape(text: &str, notation: impl Fn(&mut String, char, &str)) -> String {
@@ -35,6 +38,7 @@ pub(crate) fn account_name(name: &str) -> String {
     let is_ambiguous = name.starts_with(['(', '"', '-'])
         || name.contains(',')
         || name.contains("  ")
+        || name.contains(INVISIBLE)
         || name.trim() != name;
     if is_ambiguous { format!("{name:?}") } else { on_a_line(name, usize::MAX) }
 }
@@ -69,6 +73,13 @@ mod tests {
         assert_eq!(on_a_line("a\u{1b}[2J\nb", 20), "a\\u{1b}[2J\\nb");
         assert_eq!(on_a_line("abcdef", 3), "abc…");
         assert_eq!(on_a_line("n1\u{202e}1n", 20), "n1\\u{202e}1n");
+    }
+
+    #[test]
+    fn account_name_shows_spaces_and_invisible_characters() {
+        assert_eq!(account_name("Jürgen Doe"), "Jürgen Doe");
+        assert_eq!(account_name("root "), r#""root ""#);
+        assert_eq!(account_name("ro\u{200b}ot"), r#""ro\u{200b}ot""#);
     }
 
     #[test]

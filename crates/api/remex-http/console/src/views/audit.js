@@ -6,7 +6,7 @@ import { append, fill, h } from '../dom.js';
 import { spellSetting, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { go, link } from '../route.js';
-import { badge, card, empty, heading, loading, pager, prose, row, table } from '../ui.js';
+import { account, badge, card, empty, heading, loading, pager, prose, row, table } from '../ui.js';
 import { preview } from '../value.js';
 
 /** @import {View} from '../route.js' */
@@ -67,7 +67,7 @@ function showRecord(record) {
   const detail = record.detail?.replace(/(?<=^set [\w-]+ to )\S+/, spellSetting);
   return row(COLUMNS, [
     time(record.time),
-    record.user ?? h('span', { class: 'muted' }, record.credential),
+    record.user ? account(record.user) : h('span', { class: 'muted' }, record.credential),
     badge(record.action),
     [detail && prose(detail), key !== null && h('a', { class: 'key', href: link('history', { key }) }, display(key)),
       record.value !== undefined && h('code', { class: 'preview' }, preview(record))],

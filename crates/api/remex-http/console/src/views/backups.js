@@ -56,7 +56,7 @@ function showSchedule(schedule) {
     h('p', {}, badge(state, TONES[state]), ` Every ${duration(everyMs)}`, at && ` at ${at.replace('Z', ' UTC')}`, ' to ', h('code', {}, to),
       to.startsWith('/') && ' on the machine of the leader', `, keeping ${count(keep, 'backup')}`, periods && `, plus the last one of ${periods}`, '.'),
     state === 'unreachable' && notice('warn', `The last backup is on the machine of ${success?.member}, which is down or removed. `,
-      'Unless the machines share this directory, it may be lost, so back up now.'),
+      'Back up now, unless the machines share this directory.'),
     h('p', { class: 'muted' }, 'Last success: ', success ? time(success.started) : 'none', next && ['. Next: ', time(next)]),
   ];
 }

@@ -3,7 +3,7 @@
 import { call, get, hasStatus } from '../api.js';
 import { display, fromText, fromWire, toText } from '../bytes.js';
 import { append, fill, h } from '../dom.js';
-import { count, duration } from '../format.js';
+import { accountName, count, duration } from '../format.js';
 import { ask, field, form, input } from '../forms.js';
 import { go, link, redraw } from '../route.js';
 import { badge, button, card, empty, heading, loading, pager, row, table, toast } from '../ui.js';
@@ -78,7 +78,7 @@ function revokeButton({ id, keys = [], next }) {
 async function showClient(entry, signal) {
   const page = /** @type {HistoryPage | null} */ (await get('/v1/history', { key: fromWire(entry.key), limit: 1, keys: true }, signal).catch(skip));
   const [user, value] = [page?.items[0]?.user, entry.value === undefined ? '' : preview(entry)];
-  return [user && badge(user), ' ', value && h('code', {}, value), h('small', { class: 'muted block' }, `since revision ${entry.revision}`)];
+  return [user && badge(accountName(user)), ' ', value && h('code', {}, value), h('small', { class: 'muted block' }, `since revision ${entry.revision}`)];
 }
 
 /**

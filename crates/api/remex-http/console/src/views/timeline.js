@@ -2,7 +2,7 @@
 
 import { fromText, toText } from '../bytes.js';
 import { append, h, icon } from '../dom.js';
-import { localTime, time } from '../format.js';
+import { accountName, localTime, time } from '../format.js';
 import { field, form, input } from '../forms.js';
 import { badge, loading, prose, sentence } from '../ui.js';
 
@@ -73,7 +73,7 @@ export function expandable(summary, load) {
  * @returns {HTMLElement}
  */
 export function showOrigin({ revision, time: when }, author) {
-  return h('span', { class: 'origin' }, author && badge(author), time(when), h('strong', {}, `Revision ${revision}`));
+  return h('span', { class: 'origin' }, author && badge(accountName(author)), time(when), h('strong', {}, `Revision ${revision}`));
 }
 
 /**

@@ -3,11 +3,11 @@
 import { call, get, setToken } from '../api.js';
 import { fromText } from '../bytes.js';
 import { fill, h } from '../dom.js';
-import { time } from '../format.js';
+import { accountName, time } from '../format.js';
 import { ask, field, inform, input, select } from '../forms.js';
 import { redraw } from '../route.js';
 import { isRoot, session } from '../session.js';
-import { badge, button, card, command, heading, loading, notice, pager, prose, row, table, toast } from '../ui.js';
+import { account, badge, button, card, command, heading, loading, notice, pager, prose, row, table, toast } from '../ui.js';
 
 /** @import {Child} from '../dom.js' */
 /** @import {View} from '../route.js' */
@@ -86,8 +86,8 @@ export function users(main, _params, signal) {
 /** @returns {HTMLElement} */
 function ownAccess() {
   const { user = '', roles = [], permissions = [] } = session.identity ?? {};
-  return card(`Access of ${user}`, h('div', { class: 'stack' },
-    h('div', { class: 'actions' }, 'Roles:', roles.length > 0 ? roles.map((it) => badge(it)) : ' none'),
+  return card(`Access of ${accountName(user)}`, h('div', { class: 'stack' },
+    h('div', { class: 'actions' }, 'Roles:', roles.length > 0 ? roles.map((it) => badge(accountName(it))) : ' none'),
     h('ul', {}, permissions.map((it) => h('li', {}, prose(it.description))))),
   change('Change password', 'Change password and log out', () => {
     const [old, next] = ['current-password', 'new-password'].map((autocomplete) => input({ type: 'password', autocomplete, required: true }));
@@ -120,7 +120,7 @@ function enableButton() {
 function roleChoice(roles, granted) {
   const boxes = roles.map(({ name }) => input({ type: 'checkbox', value: name, checked: granted.includes(name) }));
   return {
-    element: h('fieldset', { class: 'scroll' }, h('legend', {}, 'Roles'), boxes.map((box) => field(box.value, box))),
+    element: h('fieldset', { class: 'scroll' }, h('legend', {}, 'Roles'), boxes.map((box) => field(accountName(box.value), box))),
     chosen: () => boxes.filter((it) => it.checked).map((it) => it.value),
   };
 }
@@ -145,8 +145,9 @@ function addUser(roles) {
  * @returns {Child[]}
  */
 function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
-  return [h('strong', {}, name), h('span', { class: 'actions' }, granted.map((it) => badge(it))), hasPassword ? 'yes' : 'no', [
-    change('Roles', `Roles of ${name}`, () => {
+  const badges = h('span', { class: 'actions account' }, granted.map((it) => badge(accountName(it))));
+  return [h('strong', {}, account(name)), badges, hasPassword ? 'yes' : 'no', [
+    change('Roles', `Roles of ${accountName(name)}`, () => {
       const choice = roleChoice(roles, granted);
       /** @type {(method: string, role: string) => Promise<unknown>} */
       const setRole = (method, role) => call(method, path('users', '-', 'roles', '-'), { query: { user_name: fromText(name), role_name: fromText(role) } });
@@ -156,14 +157,14 @@ function userCells({ name, roles: granted, has_password: hasPassword }, roles) {
       };
       return { body: [choice.element], send };
     }),
-    change('Password', `Password of ${name}`, () => {
+    change('Password', `Password of ${accountName(name)}`, () => {
       const password = input({ type: 'password', autocomplete: 'new-password', required: true });
       return {
         body: [field('New password', password, 'At least 8 bytes. It ends all logins of this user.')],
         send: () => call('PUT', path('users', '-', 'password'), { query: { user_name: fromText(name) }, json: { password: password.value } }).then(() => toast('Saved the password.')),
       };
     }),
-    change('Remove', `Remove the user ${name}`, () => ({
+    change('Remove', `Remove the user ${accountName(name)}`, () => ({
       body: [h('p', {}, 'This revokes all tokens of the user, and ends its watches, sessions and locks. Its keys stay.')],
       send: () => call('DELETE', path('users', '-'), { query: { user_name: fromText(name) } }),
     })),
@@ -183,21 +184,21 @@ function addRole() {
  * @returns {Child[]}
  */
 function roleCells({ name, permissions }) {
-  if (name === 'root') return [h('strong', {}, name), 'everything', null];
+  if (name === 'root') return [h('strong', {}, account(name)), 'everything', null];
   const showPermission = (/** @type {Permission} */ { description, ...json }) => h('div', { class: 'permission' }, prose(description),
-    change('Revoke', `Revoke ${description.replaceAll('`', '')} from ${name}`, () => ({
+    change('Revoke', `Revoke ${description.replaceAll('`', '')} from ${accountName(name)}`, () => ({
       body: [h('p', {}, 'Watches that need this permission end at once.')],
       send: () => call('POST', path('roles', '-', 'revoke'), { query: { role_name: fromText(name) }, json }),
     })));
-  return [h('strong', {}, name), permissions.length > 0 ? permissions.map(showPermission) : 'none', [
-    change('Grant', `Grant a permission to ${name}`, () => {
+  return [h('strong', {}, account(name)), permissions.length > 0 ? permissions.map(showPermission) : 'none', [
+    change('Grant', `Grant a permission to ${accountName(name)}`, () => {
       const [verb, kind, target] = [select(['read', 'read,write', 'write', 'admin']), select(['prefix', 'key']), input({ class: 'key' })];
       return {
         body: [h('div', { class: 'inline' }, field('Access', verb), field('On', kind)), field('Name', target, 'An empty prefix means all keys.')],
         send: () => call('POST', path('roles', '-', 'grant'), { query: { role_name: fromText(name) }, json: { verb: verb.value, [kind.value]: target.value } }),
       };
     }),
-    change('Remove', `Remove the role ${name}`, () => ({
+    change('Remove', `Remove the role ${accountName(name)}`, () => ({
       body: [h('p', {}, 'Its users lose these permissions at once.')],
       send: () => call('DELETE', path('roles', '-'), { query: { role_name: fromText(name) } }),
     })),
@@ -210,7 +211,7 @@ function roleCells({ name, permissions }) {
  */
 function createToken(all) {
   return change('Create a token', 'Create a token', () => {
-    const [user, ttl] = [select(all.map((it) => it.name)), input({ value: '90d', required: true })];
+    const [user, ttl] = [select(all.map((it) => it.name), undefined, accountName), input({ value: '90d', required: true })];
     const send = async () => showSecret(/** @type {{token: string}} */ (await call('POST', path('tokens'), { json: { user: user.value, ttl: ttl.value } })).token);
     return { body: [field('User', user), field('Valid for', ttl)], send };
   });
@@ -225,9 +226,9 @@ function tokenTable(tokens) {
   return longTable(['Id', 'User', 'Created', 'Expires', ''], sorted, ({ id, user, created, expires, login }) => {
     const isOwn = id === session.identity?.token?.id;
     return [
-      [h('code', {}, id), ' ', isOwn ? badge('this tab', 'accent') : login && badge('login')], user, time(created), time(expires),
+      [h('code', {}, id), ' ', isOwn ? badge('this tab', 'accent') : login && badge('login')], account(user), time(created), time(expires),
       change('Revoke', `Revoke the token ${id}`, () => ({
-        body: [h('p', {}, isOwn ? 'This logs you out.' : `The client of ${user} that uses this token stops working at once.`)],
+        body: [h('p', {}, isOwn ? 'This logs you out.' : `The client of ${accountName(user)} that uses this token stops working at once.`)],
         send: () => call('DELETE', path('tokens', id)),
       })),
     ];

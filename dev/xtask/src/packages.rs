@@ -222,7 +222,8 @@ mod tests {
 
     #[test]
     fn u15_manifest_requires_a_machine_for_each_pod() {
-        let manifest = include_str!("../../../raft-k8s-deploy.yaml");
+        let manifest =
+            &fs::read_to_string(crate::commands::root().join("raft-k8s-deploy.yaml")).unwrap();
         check_api_service(manifest).unwrap();
         let objects = objects(manifest).unwrap();
         let (_, pods) = objects.iter().find(|(name, _)| name == "StatefulSet remex").unwrap();

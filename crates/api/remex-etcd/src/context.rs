@@ -201,7 +201,8 @@ impl Context {
     /// Replaces the reservation of the request.
     pub(crate) async fn reserve(&self, bytes: usize, deadline: Instant) -> Result<(), Status> {
         self.memory().take();
-        let memory = self.api.server.reserve(&self.connection, bytes, deadline).await?;
+        let memory =
+            self.api.server.reserve_for(&self.call, &self.connection, bytes, deadline).await?;
         *self.memory() = Some(memory);
         Ok(())
     }

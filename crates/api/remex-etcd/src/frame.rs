@@ -18,6 +18,10 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 /// 300 in memory.
 const ITEMS_MAX: usize = 66_000;
 
+/// Memory of one decoded item. An object in JSON also needs a map.
+const ITEM_BYTES: usize = 300;
+const JSON_ITEM_BYTES: usize = 700;
+
 /// Maximum depth of transactions inside of transactions that the decoder accepts.
 const DEPTH_MAX: usize = 40;
 
@@ -45,6 +49,14 @@ pub(crate) struct Encoded {
 }
 
 impl Encoded {
+    /// Returns the memory for the items of a transaction or of any JSON. 0 if the decoder refuses their number.
+    pub(crate) fn item_bytes(&self) -> usize {
+        match self.encoding {
+            Encoding::Protobuf => check_items(&self.bytes).unwrap_or(0) * ITEM_BYTES,
+            Encoding::Json => check_json_items(&self.bytes).unwrap_or(0) * JSON_ITEM_BYTES,
+        }
+    }
+
     pub(crate) fn decode<M: Message>(self) -> Result<M, Status> {
         match self.encoding {
             Encoding::Protobuf => {
@@ -73,22 +85,27 @@ fn parse_json(bytes: &[u8]) -> Result<Value, Status> {
     if matches!(bytes, b"" | b"null") {
         return Ok(Value::Object(serde_json::Map::new()));
     }
-    // Keys and values are Base64, so only the structure has these characters.
-    if bytes.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count() > ITEMS_MAX {
-        return Err(Status::TOO_MANY_OPERATIONS);
-    }
+    check_json_items(bytes)?;
     serde_json::from_slice::<Plain>(bytes).map_err(invalid_json)?;
     serde_json::from_slice(bytes).map_err(invalid_json)
+}
+
+/// Returns the number of fields and list items, unless they are too many.
+fn check_json_items(json: &[u8]) -> Result<usize, Status> {
+    // Keys and values are Base64, so only the structure has these characters.
+    let items = json.iter().filter(|byte| matches!(byte, b'{' | b'[' | b',')).count();
+    if items > ITEMS_MAX { Err(Status::TOO_MANY_OPERATIONS) } else { Ok(items) }
 }
 
 pub(crate) fn invalid_json(error: serde_json::Error) -> Status {
     Status::new(Code::InvalidArgument, format!("the request is not JSON in UTF-8: {error}"))
 }
 
-/// Refuses a transaction that would need far more memory than its encoding.
-fn check_items(transaction: &[u8]) -> Result<(), Status> {
+/// Refuses a transaction that would need far more memory than its encoding. Returns the number of its items.
+fn check_items(transaction: &[u8]) -> Result<usize, Status> {
     let mut free = ITEMS_MAX;
-    count_items(transaction, 0, &mut free).ok_or(Status::TOO_MANY_OPERATIONS)
+    count_items(transaction, 0, &mut free).ok_or(Status::TOO_MANY_OPERATIONS)?;
+    Ok(ITEMS_MAX - free)
 }
 
 /// Subtracts the comparisons and operations from `free`. Returns `None` if they exceed a limit.

@@ -11,6 +11,7 @@
 //! - [`mount`]: protocols of other crates that share the conventions of the native API.
 //! - `conventions`: the headers for credentials and timeouts, and the format of errors.
 //! - `route`: the kinds of requests, which decide their memory and their label in the metrics.
+//! - `payload`, `json_shape`: the limit of a body, and its memory after decoding.
 //! - `admin`, `parse`, `pretty`, `whole_body`: functions that the native API shares with other protocols.
 //!
 //! Invariants:
@@ -23,10 +24,12 @@
 mod admin;
 mod config;
 mod conventions;
+mod json_shape;
 mod log_control;
 pub mod mount;
 mod native;
 mod parse;
+mod payload;
 mod pretty;
 mod route;
 mod server;

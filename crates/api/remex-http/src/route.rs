@@ -3,7 +3,9 @@
 use http::Method;
 use http::request::Parts;
 use remex_model::Limits;
-use remex_server::{Class, Memory, SHORT_BYTES_MAX};
+use remex_server::{Class, SHORT_BYTES_MAX};
+
+use crate::payload::Payload;
 
 /// Memory for the response to a listing or a transaction. It has at most 4 MiB of values, and their JSON is usually longer.
 pub(crate) const PAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
@@ -72,9 +74,9 @@ impl Route {
     }
 
     /// Returns the class of a request with this route.
-    pub(crate) fn class(self, head: &Parts, limits: &Limits) -> Class {
+    pub(crate) fn class(self, head: &Parts, payload: Payload, limits: &Limits) -> Class {
         let mut class = Class::new(self.label(), limits);
-        class.memory = self.memory(head, limits);
+        class.memory = self.response_bytes(head, limits).map(|bytes| payload.memory(bytes, limits));
         class.is_health_check = self == Self::Health;
         class.skips_small_reservation = self == Self::Key;
         class.uses_queue = matches!(self, Self::Key | Self::Batch | Self::Transaction);
@@ -84,8 +86,8 @@ impl Route {
         class
     }
 
-    fn memory(self, head: &Parts, limits: &Limits) -> Option<Memory> {
-        let (value, request) = (limits.value_bytes_max, limits.request_bytes_max);
+    /// Returns the memory for the response. `None` if the request needs no reservation.
+    fn response_bytes(self, head: &Parts, limits: &Limits) -> Option<usize> {
         match self {
             // A health check must not fail because of other clients. The server reads a snapshot from the disk only as
             // fast as the client reads the response.
@@ -94,14 +96,12 @@ impl Route {
             Self::Watch => None,
             // The bodies are short, and the number of waiting requests is limited.
             Self::Lock => None,
-            Self::Keys | Self::Transaction => Some(Memory::new(request, PAGE_BYTES_MAX)),
+            Self::Keys | Self::Transaction => Some(PAGE_BYTES_MAX),
             Self::Key if head.method != Method::GET && !may_have(head, &["prev", "from_rev"]) => {
-                Some(Memory::new(value, WRITTEN_BYTES_MAX))
+                Some(WRITTEN_BYTES_MAX)
             }
-            Self::Key => Some(Memory::new(value, value)),
-            Self::Batch | Self::Cluster | Self::Node | Self::Other => {
-                Some(Memory::new(request, SHORT_BYTES_MAX))
-            }
+            Self::Key => Some(limits.value_bytes_max),
+            Self::Batch | Self::Cluster | Self::Node | Self::Other => Some(SHORT_BYTES_MAX),
         }
     }
 }

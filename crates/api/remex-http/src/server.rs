@@ -10,7 +10,6 @@ use remex_ops::lock::QueueReader;
 use remex_ops::patch::PatchQueues;
 use remex_server::{Protocols, Server};
 use tokio::net::{TcpListener, UnixListener};
-use tokio::sync::Semaphore;
 
 use crate::config::ServerConfig;
 use crate::mount::adapter::Adapter;
@@ -189,7 +188,6 @@ fn native_state(server: &Arc<Server>, config: &ServerConfig) -> NativeState {
         logs: config.logs.clone(),
         change_timeout: Duration::from_millis(config.options.change_timeout_ms),
         watches: Arc::default(),
-        undos: Semaphore::new(NativeState::UNDOS_MAX),
         lock_queues: QueueReader::default(),
         patches: PatchQueues::default(),
         versions: BTreeMap::new(),

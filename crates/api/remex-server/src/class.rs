@@ -2,6 +2,8 @@
 
 use remex_model::Limits;
 
+use crate::request::permission::Access;
+
 /// An HTTP/1.1 connection has one request at a time. If its body and its response are not longer than this, the request
 /// may skip the reservation of memory.
 pub const SHORT_BYTES_MAX: usize = 16 * 1024;
@@ -17,6 +19,8 @@ pub struct Class {
     pub memory: Option<Memory>,
     /// Whether the request works without credentials while users are enabled.
     pub is_public: bool,
+    /// What the caller needs unless the request is public.
+    pub access: Access,
     /// Whether the request only reads a file of the program, which is the same for all clients. Any web page may then
     /// link to it, under any host name.
     pub is_static: bool,
@@ -33,6 +37,9 @@ pub struct Class {
     pub waits_for_capacity: bool,
     /// Whether the handler can compute for seconds, as for a diff. Such requests get only a small share of the memory.
     pub computes: bool,
+    /// Whether the handler can keep much more data than its body, as for an undo. Only a few such requests run at a time. A job
+    /// counts until the extensions of its request are dropped, so it may continue in a task.
+    pub is_job: bool,
     /// Whether the handler stops if its client disconnects, because it can take minutes.
     pub stops_with_client: bool,
     /// Whether the request bypasses the router: see [`Protocol::fast_path`](crate::Protocol::fast_path).
@@ -49,6 +56,7 @@ impl Class {
             label,
             memory: Some(Memory::new(limits.request_bytes_max, SHORT_BYTES_MAX)),
             is_public: false,
+            access: Access::User,
             is_static: false,
             is_login: false,
             is_health_check: false,
@@ -56,30 +64,38 @@ impl Class {
             uses_queue: false,
             waits_for_capacity: false,
             computes: false,
+            is_job: false,
             stops_with_client: false,
             has_fast_path: false,
         }
     }
 }
 
-/// The memory that a request can use. The server reserves enough for the body or the response, whichever is longer.
+/// The memory that a request can use. The server reserves enough for the decoded body or the response, whichever is larger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Memory {
-    body_bytes: usize,
+    body_bytes_max: usize,
+    /// The memory for each byte of the body, including that byte.
+    decoding_factor: usize,
     response_bytes: usize,
 }
 
 impl Memory {
-    /// `body_bytes` counts only if the request does not announce the length of its body.
-    pub fn new(body_bytes: usize, response_bytes: usize) -> Self {
-        Self { body_bytes, response_bytes }
+    /// Describes a handler that reads at most `body_bytes_max`, and does not decode them.
+    pub fn new(body_bytes_max: usize, response_bytes: usize) -> Self {
+        Self { body_bytes_max, decoding_factor: 1, response_bytes }
+    }
+
+    /// Describes a handler that needs this many times the length of its body.
+    #[must_use]
+    pub fn decoded(self, decoding_factor: usize) -> Self {
+        Self { decoding_factor, ..self }
     }
 
     /// Returns the number of bytes to reserve for a request that has announced this length of its body.
-    pub(crate) fn bytes(self, announced: Option<u64>, limits: &Limits) -> usize {
-        let body_bytes = announced.map_or(self.body_bytes, |length| {
-            usize::try_from(length).unwrap_or(usize::MAX).min(limits.request_bytes_max)
-        });
-        self.response_bytes.max(body_bytes)
+    pub(crate) fn bytes(self, announced: Option<u64>) -> usize {
+        let length = usize::try_from(announced.unwrap_or(u64::MAX)).unwrap_or(usize::MAX);
+        let decoded = length.min(self.body_bytes_max).saturating_mul(self.decoding_factor);
+        self.response_bytes.max(decoded)
     }
 }

@@ -20,15 +20,14 @@ use http::{HeaderValue, Request, Version};
 use hyper::body::{Body, Incoming};
 use hyper::service::Service;
 use hyper_util::service::TowerToHyperService;
-use remex_model::auth::Need;
 use remex_model::{Error, ErrorCode, RefusalCause};
 use remex_ops::Call;
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::class::{Class, SHORT_BYTES_MAX};
 use crate::limits::activity::{Activity, Admission, RequestInProgress};
+use crate::limits::demand::Demand;
 use crate::limits::memory::Reservation;
-use crate::limits::shares::Share;
 use crate::protocol::{Conventions, Handler};
 use crate::protocols::Protocols;
 use crate::request::body::discard_refused;
@@ -95,8 +94,7 @@ impl Dispatch {
         }
         let limits = self.server.service.limits();
         let (protocol, class) = self.protocols.classify(&head, &limits);
-        let memory_bytes =
-            class.memory.map_or(0, |memory| memory.bytes(body.size_hint().upper(), &limits));
+        let memory_bytes = class.memory.map_or(0, |memory| memory.bytes(body.size_hint().upper()));
         let arrival = Arrival::now(class.label, &head.method);
         let plan = Plan { protocol, class, memory_bytes, arrival: arrival.time };
         connection.record_request(arrival.time, class.stops_with_client);
@@ -158,16 +156,18 @@ impl Dispatch {
         }
     }
 
-    /// Returns the handler of a request, together with the steps that must precede the handler.
+    /// Returns the handler of a request, together with the steps that must precede it. The access is checked before any limit,
+    /// so that a caller without it takes nothing from others.
     fn admit(
         self: &Arc<Self>,
         plan: Plan,
         CheckedRequest { call, needs_user }: CheckedRequest,
-        head: Parts,
+        mut head: Parts,
         body: Incoming,
         connection: &Arc<Activity>,
     ) -> Handler {
-        let (class, mut body) = (plan.class, RequestBody::new(body, connection));
+        let class = plan.class;
+        let mut body = RequestBody::new(&head, body, connection);
         let is_refused = connection.admission == Admission::HealthChecks && !class.is_health_check;
         let needs_capacity = class.waits_for_capacity
             && body.size_hint().upper().is_none_or(|length| length > SHORT_BODY_BYTES_MAX);
@@ -187,61 +187,67 @@ impl Dispatch {
         Box::pin(async move {
             let server = &this.server;
             let refuse = |error| this.conventions(plan.protocol).refuse(error);
-            let admitted = async {
-                if is_early {
-                    wait_for_retry_time(&connection, call.deadline()).await;
-                }
-                if needs_user {
-                    server.authorize(&call, Need::User).await?;
-                }
-                if needs_capacity && !is_refused {
-                    call.service().wait_for_capacity(&call.context()).await?;
-                }
-                Ok(())
-            };
-            if let Err(error) = admitted.await {
-                Box::pin(discard_refused(&head, body, call.deadline())).await;
+            if is_early {
+                wait_for_retry_time(&connection, call.deadline()).await;
+            }
+            let protocol = this.protocols.get(plan.protocol);
+            if needs_user
+                && let Err(error) = server.check_access(&call, class.access, protocol, &head).await
+            {
+                Box::pin(body.refuse(call.deadline())).await;
                 return refuse(error);
             }
             if is_refused {
                 let error = server.record_refusal(RefusalCause::Connections, no_free_connection());
                 return closing(refuse(error));
             }
+            if needs_capacity
+                && let Err(error) = call.service().wait_for_capacity(&call.context()).await
+            {
+                Box::pin(discard_refused(&head, body, call.deadline())).await;
+                return refuse(error);
+            }
             if !needs_memory {
                 return this.handle(&plan, head, body, call, &connection).await;
             }
-            match this.reserve(&plan, &call, &connection, body.size_hint().upper()).await {
-                Ok((reservation, _share)) => {
-                    body.set_reserved_memory();
-                    reservation.attach(this.handle(&plan, head, body, call, &connection).await)
+            match this.reserve(&class, &call, &connection, &mut body).await {
+                Ok(memory) if class.is_job => {
+                    let memory = Arc::new(memory);
+                    head.extensions.insert(Arc::clone(&memory));
+                    let response = this.handle(&plan, head, body, call, &connection).await;
+                    match Arc::into_inner(memory) {
+                        Some(memory) => memory.attach(response),
+                        None => response,
+                    }
                 }
-                Err(error) => refuse(server.record_refusal(RefusalCause::Memory, error)),
+                Ok(memory) => {
+                    memory.attach(this.handle(&plan, head, body, call, &connection).await)
+                }
+                Err(error) => {
+                    // An overloaded node does not wait for the body.
+                    Box::pin(body.refuse(Instant::now())).await;
+                    refuse(error)
+                }
             }
         })
     }
 
-    /// Reserves the memory of a request within its share. `announced` is the length of its body.
+    /// Takes the shares of a request, and reserves the memory for its decoded body or its response.
     async fn reserve(
         &self,
-        plan: &Plan,
+        class: &Class,
         call: &Call,
         connection: &Arc<Activity>,
-        announced: Option<u64>,
-    ) -> Result<(Reservation, Option<OwnedSemaphorePermit>), Error> {
-        let (memory, bytes, deadline) = (&self.server.memory, plan.memory_bytes, call.deadline());
-        let user_id = || self.server.identify(call).map(|identity| identity.user_id);
-        let share = match plan.class.computes {
-            true => Some(Share::Computing(user_id().unwrap_or_default())),
-            false if bytes > SHORT_BYTES_MAX => user_id().map(Share::Large),
-            false => None,
-        };
-        let mut permit = None;
-        if let Some(share) = share {
-            let length = announced.and_then(|length| usize::try_from(length).ok());
-            let unread_bytes = if connection.is_http2() { length.unwrap_or(bytes) } else { 0 };
-            permit = Some(Box::pin(memory.take_share(share, bytes, unread_bytes, deadline)).await?);
-        }
-        Ok((memory.reserve(connection, bytes, deadline).await?, permit))
+        body: &mut RequestBody,
+    ) -> Result<Reservation, Error> {
+        let length = body.find_length(call.deadline()).await;
+        let bytes = class.memory.map_or(0, |memory| memory.bytes(length));
+        let length = length.and_then(|length| usize::try_from(length).ok());
+        let unread_bytes = if connection.is_http2() { length.unwrap_or(bytes) } else { 0 };
+        let demand = Demand { bytes, unread_bytes, computes: class.computes, is_job: class.is_job };
+        let memory = demand.reserve(&self.server, call, connection, call.deadline()).await?;
+        body.set_reserved_memory();
+        Ok(memory)
     }
 
     /// Returns the handler of a request that may begin.

@@ -6,7 +6,7 @@
 //! [`Call`](remex_ops::Call), which is their access to the store.
 //!
 //! ```text
-//! listener → connection → dispatch: classify, check, admit, reserve memory → handler of the protocol → finish
+//! listener → connection → dispatch: identify, check access, take shares, reserve memory → handler → finish
 //! ```
 //!
 //! - `transport`: the bytes of a connection, with or without TLS.
@@ -15,6 +15,7 @@
 //!
 //! Invariants:
 //! - Nothing here depends on a path, a parameter or an error format of a protocol.
+//! - A request gets no share and no memory before its caller has the [`Access`] of its class.
 //! - Every request has a deadline. It is not later than the end of the client's own timeout.
 //! - A health check never fails because of other clients.
 //!
@@ -52,6 +53,7 @@ pub use request::access::is_addressed_to;
 pub use request::body::{discard, read};
 pub use request::credentials::bearer_token;
 pub use request::incoming::{Connection, RequestBody};
+pub use request::permission::Access;
 pub use router::router;
 pub use server::Server;
 pub use transport::tls::{ServerTls, TlsClients};

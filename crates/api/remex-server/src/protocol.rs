@@ -9,7 +9,7 @@ use axum::Router;
 use axum::response::Response;
 use http::request::Parts;
 use http::{HeaderMap, StatusCode};
-use remex_model::{Error, ErrorCode, Limits, Metric};
+use remex_model::{Error, ErrorCode, Key, Limits, Metric};
 use remex_ops::Call;
 
 use crate::class::Class;
@@ -25,6 +25,11 @@ pub trait Protocol: fmt::Debug + Send + Sync + 'static {
 
     /// Returns the class of a request, or `None` if the request does not belong to the protocol.
     fn classify(&self, head: &Parts, limits: &Limits) -> Option<Class>;
+
+    /// Returns the key of a request whose [`Class::access`] refers to one.
+    fn key(&self, _head: &Parts) -> Option<Key> {
+        None
+    }
 
     /// Returns where the requests have their credentials and timeout, and how errors look.
     fn conventions(&self) -> &dyn Conventions;

@@ -6,8 +6,8 @@ use axum::Router;
 use axum::extract::{Request, State};
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
-use remex_model::auth::Need;
 
+use crate::limits::demand::Demand;
 use crate::protocols::Protocols;
 use crate::request::body::discard_refused;
 use crate::request::credentials::Client;
@@ -38,7 +38,19 @@ async fn respond(
     let client = Client { over_loopback: true, ..Client::default() };
     let response = match exchange.check(server, protocol, &client, &head, &class) {
         Ok(CheckedRequest { call, needs_user }) => {
-            if needs_user && let Err(error) = server.authorize(&call, Need::User).await {
+            let admitted = async {
+                if needs_user {
+                    server.check_access(&call, class.access, protocol, &head).await?;
+                }
+                if class.is_job {
+                    let demand = Demand { is_job: true, ..Demand::default() };
+                    let shares = demand.take_shares(server, &call, call.deadline()).await?;
+                    head.extensions.insert(Arc::new(shares));
+                }
+                Ok(())
+            };
+            let admitted = admitted.await;
+            if let Err(error) = admitted {
                 discard_refused(&head, body, call.deadline()).await;
                 conventions.refuse(error)
             } else {

@@ -29,15 +29,22 @@ impl Pool {
     /// # Errors
     /// Returns the cause of the refusal. `places` names them, for example "sessions of the cluster".
     pub fn check_share(self, identity: &Identity, own: usize, places: &str) -> Result<(), String> {
-        let Some(user) = identity.user else { return Ok(()) };
+        if identity.user.is_none() && identity.is_unrestricted {
+            return Ok(());
+        }
         let for_root = if identity.is_unrestricted { 0 } else { self.max / ROOT_PART };
         let available = (self.max - for_root).saturating_sub(self.used.saturating_sub(own));
         if own < (available - available.div_ceil(5)).max(available.min(1)) {
             return Ok(());
         }
         let max = self.max;
+        let holder = match &identity.user {
+            Some(user) => format!("the user `{user}` has"),
+            // etcd's API lets them open a stream, and refuses only its watches.
+            None => "clients without credentials have".to_owned(),
+        };
         Err(format!(
-            "the user `{user}` has {own} of the {max} {places}, and the rest is in use or reserved \
+            "{holder} {own} of the {max} {places}, and the rest is in use or reserved \
              for other users"
         ))
     }
@@ -67,6 +74,13 @@ mod tests {
         assert_eq!(taken(10_000, [false; 4]), [7920, 1584, 316, 64]);
         assert_eq!(taken(10_000, [true, false]), [8000, 1520]);
         assert_eq!(taken(2, [false; 3]), [1, 1, 0]);
+    }
+
+    #[test]
+    fn clients_without_credentials_have_the_share_of_one_user() {
+        let identity = Identity { user: None, user_id: 0, is_unrestricted: false };
+        let is_allowed = |own| Pool::new(10_000, own).check_share(&identity, own, "places").is_ok();
+        assert_eq!([7919, 7920].map(is_allowed), [true, false]);
     }
 
     #[test]

@@ -6,7 +6,9 @@ use axum::body::Body;
 use axum::response::Response;
 use bytes::Bytes;
 use http::{HeaderMap, StatusCode};
-use remex_http::mount::{Call, PlusSign, check_whole_body, decode, key_text, read, text_body};
+use remex_http::mount::{
+    Call, PlusSign, check_whole_body, decode, key_text, pairs_bytes_max, read, text_body,
+};
 use remex_model::{
     Consistency, Error, ErrorCode, Get, GetResponse, Key, Limits, ReadOptions, Write,
 };
@@ -14,9 +16,6 @@ use serde::Deserialize;
 use serde::de::{Deserializer, IgnoredAny, MapAccess, Visitor};
 
 use super::response::plain_status;
-
-/// Maximum size of a JSON body without its key and value, in bytes.
-const JSON_BYTES: usize = 4 * 1024;
 
 /// Reads a body of at most `bytes_max` bytes that is text, and returns it as UTF-8.
 pub(crate) async fn read_body(
@@ -79,7 +78,7 @@ pub(crate) async fn write_body(
     body: Body,
     convert: fn(&[u8]) -> Result<Vec<Write>, Error>,
 ) -> Result<Response, Error> {
-    let bytes_max = body_bytes_max(&call.service().limits());
+    let bytes_max = pairs_bytes_max(&call.service().limits());
     let body = read_bytes(call, headers, body, bytes_max).await?;
     let writes = match text_body(&body) {
         Ok(text) => convert(&text)?,
@@ -105,15 +104,6 @@ pub(crate) async fn get(
 pub(crate) async fn delete(call: &Call, key: Key) -> Result<Response, Error> {
     call.write_all(vec![Write::Delete { key }]).await?;
     Ok(plain_status(StatusCode::OK))
-}
-
-/// Returns the length of the longest valid body: a batch, or one pair with every character escaped.
-fn body_bytes_max(limits: &Limits) -> usize {
-    // An escaped byte of the value has up to six bytes in JSON, as in `\u0001`. An escaped character of the
-    // key has up to twelve.
-    let value = limits.value_bytes_max.saturating_mul(6);
-    let key = limits.key_chars_max.saturating_mul(12);
-    limits.request_bytes_max.max(value.saturating_add(key).saturating_add(JSON_BYTES))
 }
 
 /// Returns the error for a body that is not the expected JSON, with an example in its hint.

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use remex_model::{ClusterView, Error, Key, MemberView, NodeInfo, Record, Value, Write};
+use remex_http::mount::check_json_shape;
+use remex_model::{ClusterView, Error, Key, Limits, MemberView, NodeInfo, Record, Value, Write};
 use serde::Serialize;
 use serde_json::json;
 
@@ -98,6 +99,7 @@ pub(crate) fn status(me: NodeInfo, cluster: ClusterView) -> Status {
 }
 
 fn parse(body: &[u8], example: &str) -> Result<Texts, Error> {
+    check_json_shape(body, Limits::BATCH_WRITES_CEILING)?;
     serde_json::from_slice(body).map_err(|error| api::invalid_json(error, example))
 }
 

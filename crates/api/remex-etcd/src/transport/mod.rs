@@ -69,7 +69,7 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
         context.confirm_voter().await?;
     }
     if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
-        if !rpc.is_public {
+        if !rpc.is_public() {
             Box::pin(context.authorize(Need::User)).await?;
         }
         context.api.logins.touch(&context.call, users);

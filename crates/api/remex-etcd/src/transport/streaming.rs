@@ -53,6 +53,7 @@ pub(super) async fn open(
 ) -> Result<Stream, Status> {
     let opened = async {
         admit(context, rpc, needs_leader).await?;
+        rpc.check_access(context).await?;
         let stream = context.api.server.open_stream_on(&context.connection, &context.call);
         stream.map_err(|error| Status::resumable(&error))
     };

@@ -1,7 +1,7 @@
 //! The table of all RPCs: the function of each, and what the transport checks before it runs.
 
 use futures_util::future::BoxFuture;
-use remex_server::Class;
+use remex_server::{Access, Class};
 
 use super::size;
 use crate::context::Context;
@@ -31,11 +31,13 @@ pub(super) struct Rpc {
     pub(super) function: Function,
     /// The route in the metrics. The native API has the same labels.
     pub(super) label: &'static str,
-    /// Whether the function runs for a caller without valid credentials while users are enabled.
-    pub(super) is_public: bool,
+    /// What the caller needs, whatever its message is.
+    pub(super) access: Access,
     pub(super) is_on_learner: bool,
     /// Whether the request may be as long as the limit of the cluster allows.
     pub(super) has_values: bool,
+    /// Whether the request is a transaction, whose items need much more memory than their encoding.
+    pub(super) has_items: bool,
     pub(super) is_health_check: bool,
     /// Whether the alarm `CORRUPT` refuses the request.
     pub(super) changes_data: bool,
@@ -47,6 +49,7 @@ pub(super) struct Rpc {
 impl Rpc {
     const fn new<Request, Response>(
         method: &Method<Request, Response>,
+        access: Access,
         function: Function,
     ) -> Self {
         Self {
@@ -54,9 +57,10 @@ impl Rpc {
             gateway: method.gateway,
             function,
             label: Class::OTHER,
-            is_public: false,
+            access,
             is_on_learner: false,
             has_values: false,
+            has_items: false,
             is_health_check: false,
             changes_data: false,
             streams_requests: false,
@@ -68,12 +72,21 @@ impl Rpc {
         RPCS.element_offset(self).expect("every RPC is a row of the table")
     }
 
-    const fn label(self, label: &'static str) -> Self {
-        Self { label, ..self }
+    /// Returns whether the function runs for a caller without valid credentials while users are enabled.
+    pub(super) fn is_public(&self) -> bool {
+        self.access == Access::Anyone
     }
 
-    const fn public(self) -> Self {
-        Self { is_public: true, ..self }
+    /// Checks the caller before a long message or a stream takes a share of a common limit.
+    pub(super) async fn check_access(&self, context: &Context) -> Result<(), Status> {
+        if let Some(users) = context.admin().users().filter(|users| users.is_enabled()) {
+            Box::pin(self.access.check(users, &context.call, None)).await?;
+        }
+        Ok(())
+    }
+
+    const fn label(self, label: &'static str) -> Self {
+        Self { label, ..self }
     }
 
     const fn on_learner(self) -> Self {
@@ -82,6 +95,10 @@ impl Rpc {
 
     const fn with_values(self) -> Self {
         Self { has_values: true, ..self }
+    }
+
+    const fn with_items(self) -> Self {
+        Self { has_items: true, ..self.with_values() }
     }
 
     const fn changing_data(self) -> Self {
@@ -97,7 +114,7 @@ impl Rpc {
     }
 
     const fn health_check(self) -> Self {
-        Self { is_health_check: true, ..self.label("health").public().on_learner() }
+        Self { is_health_check: true, ..self.label("health").on_learner() }
     }
 }
 
@@ -111,9 +128,10 @@ fn typed<Request, Response: Encode + 'static>(
 
 /// The row of `async fn(&Context, Request) -> Result<Response, Status>`.
 macro_rules! unary {
-    ($method:ident, $function:path) => {
+    ($method:ident, $function:path, $access:ident) => {
         Rpc::new(
             &method::$method,
+            Access::$access,
             Function::Unary(|context, request| {
                 Box::pin(async move {
                     let response = $function(context, size::decode(context, request)?).await?;
@@ -126,9 +144,10 @@ macro_rules! unary {
 
 /// The row of `async fn(&Context, Requests, &Responses) -> Result<(), Status>`.
 macro_rules! stream {
-    ($method:ident, $function:path) => {
+    ($method:ident, $function:path, $access:ident) => {
         Rpc::new(
             &method::$method,
+            Access::$access,
             Function::Streaming(|context, requests, responses| {
                 Box::pin($function(context, requests, responses))
             }),
@@ -139,60 +158,61 @@ macro_rules! stream {
 pub(super) static RPCS: &[Rpc] = &[
     Rpc::new(
         &method::RANGE,
+        Access::Read,
         Function::Unary(|context, request| Box::pin(kv::range(context, request))),
     )
     .label("keys")
     .on_learner(),
-    stream!(RANGE_STREAM, kv::range_stream).label("keys").on_learner(),
-    unary!(PUT, kv::put).label("key").with_values().changing_data(),
-    unary!(DELETE_RANGE, kv::delete_range).label("keys").changing_data(),
-    unary!(TXN, kv::txn).label("txn").with_values().changing_data(),
-    unary!(COMPACT, kv::compact).label("keys").changing_data(),
-    stream!(WATCH, watch::watch).bidirectional().label("watch").public(),
-    unary!(LEASE_GRANT, lease::grant).changing_data(),
-    unary!(LEASE_REVOKE, lease::revoke).changing_data(),
-    stream!(LEASE_KEEP_ALIVE, lease::keep_alive).bidirectional(),
-    unary!(LEASE_TIME_TO_LIVE, lease::time_to_live),
-    unary!(LEASE_LEASES, lease::leases),
-    unary!(MEMBER_ADD, cluster::add).label("cluster"),
-    unary!(MEMBER_REMOVE, cluster::remove).label("cluster"),
-    unary!(MEMBER_UPDATE, cluster::update).label("cluster"),
-    unary!(MEMBER_LIST, cluster::list).label("cluster").public(),
-    unary!(MEMBER_PROMOTE, cluster::promote).label("cluster"),
-    unary!(ALARM, maintenance::alarm).label("cluster"),
-    unary!(STATUS, maintenance::status).label("node").on_learner(),
-    unary!(DEFRAGMENT, maintenance::defragment).label("node"),
-    unary!(HASH, maintenance::hash).label("node"),
-    unary!(HASH_KV, maintenance::hash_kv).label("node"),
-    stream!(SNAPSHOT, snapshot::snapshot).label("snapshot").on_learner(),
-    unary!(MOVE_LEADER, maintenance::move_leader).label("cluster"),
-    unary!(DOWNGRADE, maintenance::downgrade).label("cluster"),
-    unary!(AUTH_ENABLE, auth::enable),
-    unary!(AUTH_DISABLE, auth::disable),
-    unary!(AUTH_STATUS, auth::status),
-    unary!(AUTHENTICATE, auth::authenticate).public(),
-    unary!(USER_ADD, auth::user_add),
-    unary!(USER_GET, auth::user_get),
-    unary!(USER_LIST, auth::user_list),
-    unary!(USER_DELETE, auth::user_delete),
-    unary!(USER_CHANGE_PASSWORD, auth::user_change_password),
-    unary!(USER_GRANT_ROLE, auth::user_grant_role),
-    unary!(USER_REVOKE_ROLE, auth::user_revoke_role),
-    unary!(ROLE_ADD, auth::role_add),
-    unary!(ROLE_GET, auth::role_get),
-    unary!(ROLE_LIST, auth::role_list),
-    unary!(ROLE_DELETE, auth::role_delete),
-    unary!(ROLE_GRANT_PERMISSION, auth::role_grant_permission),
-    unary!(ROLE_REVOKE_PERMISSION, auth::role_revoke_permission),
-    unary!(LOCK, lock::lock).waiting().label("lock"),
-    unary!(UNLOCK, lock::unlock).label("lock"),
-    unary!(CAMPAIGN, election::campaign).waiting().label("lock"),
-    unary!(PROCLAIM, election::proclaim).label("lock").with_values(),
-    unary!(LEADER, election::leader).label("lock"),
-    stream!(OBSERVE, election::observe).label("lock"),
-    unary!(RESIGN, election::resign).label("lock"),
-    unary!(PREPARE_IMPORT, import::prepare),
-    unary!(IMPORT, import::step).with_values(),
-    unary!(HEALTH_CHECK, health::check).health_check(),
-    stream!(HEALTH_WATCH, health::watch).label("health").public().on_learner(),
+    stream!(RANGE_STREAM, kv::range_stream, Read).label("keys").on_learner(),
+    unary!(PUT, kv::put, Write).label("key").with_values().changing_data(),
+    unary!(DELETE_RANGE, kv::delete_range, Write).label("keys").changing_data(),
+    unary!(TXN, kv::txn, AnyPermission).label("txn").with_items().changing_data(),
+    unary!(COMPACT, kv::compact, Root).label("keys").changing_data(),
+    stream!(WATCH, watch::watch, Anyone).bidirectional().label("watch"),
+    unary!(LEASE_GRANT, lease::grant, Write).changing_data(),
+    unary!(LEASE_REVOKE, lease::revoke, Write).changing_data(),
+    stream!(LEASE_KEEP_ALIVE, lease::keep_alive, Write).bidirectional(),
+    unary!(LEASE_TIME_TO_LIVE, lease::time_to_live, User),
+    unary!(LEASE_LEASES, lease::leases, User),
+    unary!(MEMBER_ADD, cluster::add, Root).label("cluster"),
+    unary!(MEMBER_REMOVE, cluster::remove, Root).label("cluster"),
+    unary!(MEMBER_UPDATE, cluster::update, Root).label("cluster"),
+    unary!(MEMBER_LIST, cluster::list, Anyone).label("cluster"),
+    unary!(MEMBER_PROMOTE, cluster::promote, Root).label("cluster"),
+    unary!(ALARM, maintenance::alarm, User).label("cluster"),
+    unary!(STATUS, maintenance::status, User).label("node").on_learner(),
+    unary!(DEFRAGMENT, maintenance::defragment, Root).label("node"),
+    unary!(HASH, maintenance::hash, Root).label("node"),
+    unary!(HASH_KV, maintenance::hash_kv, Root).label("node"),
+    stream!(SNAPSHOT, snapshot::snapshot, Root).label("snapshot").on_learner(),
+    unary!(MOVE_LEADER, maintenance::move_leader, Root).label("cluster"),
+    unary!(DOWNGRADE, maintenance::downgrade, Root).label("cluster"),
+    unary!(AUTH_ENABLE, auth::enable, Root),
+    unary!(AUTH_DISABLE, auth::disable, Root),
+    unary!(AUTH_STATUS, auth::status, User),
+    unary!(AUTHENTICATE, auth::authenticate, Anyone),
+    unary!(USER_ADD, auth::user_add, Root),
+    unary!(USER_GET, auth::user_get, User),
+    unary!(USER_LIST, auth::user_list, Root),
+    unary!(USER_DELETE, auth::user_delete, Root),
+    unary!(USER_CHANGE_PASSWORD, auth::user_change_password, Root),
+    unary!(USER_GRANT_ROLE, auth::user_grant_role, Root),
+    unary!(USER_REVOKE_ROLE, auth::user_revoke_role, Root),
+    unary!(ROLE_ADD, auth::role_add, Root),
+    unary!(ROLE_GET, auth::role_get, User),
+    unary!(ROLE_LIST, auth::role_list, Root),
+    unary!(ROLE_DELETE, auth::role_delete, Root),
+    unary!(ROLE_GRANT_PERMISSION, auth::role_grant_permission, Root),
+    unary!(ROLE_REVOKE_PERMISSION, auth::role_revoke_permission, Root),
+    unary!(LOCK, lock::lock, ReadWrite).waiting().label("lock"),
+    unary!(UNLOCK, lock::unlock, Write).label("lock"),
+    unary!(CAMPAIGN, election::campaign, ReadWrite).waiting().label("lock"),
+    unary!(PROCLAIM, election::proclaim, ReadWrite).label("lock").with_values(),
+    unary!(LEADER, election::leader, Read).label("lock"),
+    stream!(OBSERVE, election::observe, Read).label("lock"),
+    unary!(RESIGN, election::resign, ReadWrite).label("lock"),
+    unary!(PREPARE_IMPORT, import::prepare, Root),
+    unary!(IMPORT, import::step, Root).with_values(),
+    unary!(HEALTH_CHECK, health::check, Anyone).health_check(),
+    stream!(HEALTH_WATCH, health::watch, Anyone).label("health").on_learner(),
 ];

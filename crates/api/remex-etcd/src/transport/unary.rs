@@ -21,6 +21,9 @@ use crate::stream::{SHORT_REQUEST_BYTES_MAX, incomplete, next_data};
 /// Every request reserves at least this memory, so that most responses need no second reservation.
 const RESERVED_BYTES_MIN: usize = 4 * 1024;
 
+/// The gateway keeps a message in this many forms: the body, the parsed JSON, and the decoded bytes.
+const JSON_COPIES: usize = 3;
+
 /// Longer responses of a connection are sent one after another.
 const LONG_RESPONSE_BYTES: usize = 256 * 1024;
 
@@ -101,7 +104,7 @@ pub(super) async fn run(
     })
 }
 
-/// Reads the message of the request, after reserving its memory.
+/// Reads the message of the request, after checking its access and reserving its memory.
 async fn read(
     context: &Context,
     rpc: &Rpc,
@@ -116,7 +119,7 @@ async fn read(
         false => SHORT_REQUEST_BYTES_MAX,
     };
     let mut start = Bytes::new();
-    let length = match encoding {
+    let mut length = match encoding {
         Encoding::Protobuf => loop {
             if let Some(length) = frame::message_length(&start, message_bytes_max)? {
                 start = start.slice(PREFIX_BYTES..);
@@ -131,12 +134,22 @@ async fn read(
     };
     // Base64 needs four characters for three bytes.
     let json_bytes_max = message_bytes_max / 2 * 3;
+    // A short message needs no more memory than a refusal. Its function checks it, and reports errors in the order of etcd.
+    if length.is_none_or(|length| length > RESERVED_BYTES_MIN) {
+        rpc.check_access(context).await?;
+    }
+    if length.is_none()
+        && let Some(found) = body.find_length(context.call.deadline()).await
+    {
+        length = usize::try_from(found).ok();
+    }
     let bytes_max = length.unwrap_or(json_bytes_max);
     if bytes_max > json_bytes_max {
         return Err(frame::too_long(bytes_max, json_bytes_max));
     }
+    let memory = MessageMemory::estimate(rpc, encoding, bytes_max);
     if !rpc.is_health_check {
-        context.reserve(bytes_max.max(RESERVED_BYTES_MIN), context.call.deadline()).await?;
+        context.reserve(memory.bytes(), context.call.deadline()).await?;
         body.set_reserved_memory();
     }
     let mut message = BytesMut::with_capacity(length.unwrap_or_default());
@@ -156,12 +169,62 @@ async fn read(
     if length.is_some_and(|length| message.len() < length) {
         return Err(incomplete(encoding));
     }
-    Ok(message.freeze())
+    let request = Encoded { encoding, bytes: message.freeze() };
+    memory.add_items(context, rpc, &request).await?;
+    Ok(request.bytes)
+}
+
+/// The memory of a decoded message, as far as its length shows.
+#[derive(Clone, Copy)]
+struct MessageMemory {
+    data_bytes: usize,
+    /// Enough for the items of a usual message. 0 if it has none.
+    item_bytes: usize,
+}
+
+impl MessageMemory {
+    fn estimate(rpc: &Rpc, encoding: Encoding, length: usize) -> Self {
+        let item_bytes = length.max(RESERVED_BYTES_MIN);
+        match encoding {
+            Encoding::Json => Self { data_bytes: JSON_COPIES * length, item_bytes },
+            // The keys and values of protobuf point into the message.
+            Encoding::Protobuf if rpc.has_items => Self { data_bytes: length, item_bytes },
+            Encoding::Protobuf => Self { data_bytes: length, item_bytes: 0 },
+        }
+    }
+
+    fn bytes(self) -> usize {
+        (self.data_bytes + self.item_bytes).max(RESERVED_BYTES_MIN)
+    }
+
+    /// Reserves more memory for a message with unusually many items, before it is decoded.
+    async fn add_items(
+        self,
+        context: &Context,
+        rpc: &Rpc,
+        request: &Encoded,
+    ) -> Result<(), Status> {
+        if self.item_bytes == 0 {
+            return Ok(());
+        }
+        let needed = self.data_bytes + request.item_bytes();
+        if needed <= self.bytes() {
+            return Ok(());
+        }
+        if needed > SHORT_REQUEST_BYTES_MAX {
+            rpc.check_access(context).await?;
+        }
+        // A request has no reservation while it waits for a larger one, so only a short one may wait.
+        if request.bytes.len() > SHORT_REQUEST_BYTES_MAX {
+            return context.claim(needed).or(Err(Status::TOO_MANY_REQUESTS));
+        }
+        Box::pin(context.reserve(needed, context.call.deadline())).await
+    }
 }
 
 /// Reads the rest of a refused request of the gateway. Closing a socket with unread input could destroy the response.
 async fn discard(body: RequestBody, encoding: Encoding, deadline: Instant) {
     if encoding == Encoding::Json {
-        remex_server::discard(body, deadline).await;
+        body.refuse(deadline).await;
     }
 }

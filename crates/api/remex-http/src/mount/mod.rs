@@ -29,3 +29,5 @@ pub use crate::parse::{PlusSign, decode, key_text, peer_address, text_body};
 pub use crate::pretty::indent;
 pub use crate::route::Route;
 pub use crate::whole_body::check_whole_body;
+#[doc(hidden)]
+pub use crate::{json_shape::check_json_shape, payload::pairs_bytes_max};

@@ -160,11 +160,11 @@ pub(crate) fn range(query: &Query<'_>) -> Result<Option<KeyRange>, Error> {
 /// # Errors
 /// The error has the position of the invalid operation, from 0.
 pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
-    let mut operations: Vec<BatchOperation<'_>> = Vec::new();
+    let mut operations = Operations { count: 0, writes: Ok(Vec::new()) };
     let parsed = match body.trim_ascii_start().first() {
         Some(b'[') => {
             let mut deserializer = serde_json::Deserializer::from_slice(body);
-            let list = deserializer.deserialize_seq(Operations(&mut operations));
+            let list = deserializer.deserialize_seq(&mut operations);
             list.and_then(|()| deserializer.end())
         }
         Some(b'{') => {
@@ -182,26 +182,39 @@ pub(crate) fn batch(body: &[u8]) -> Result<Vec<Write>, Error> {
         let code = if error.is_data() { ErrorCode::BadRequest } else { ErrorCode::InvalidJson };
         let text = str::from_utf8(body).ok().filter(|_| error.is_syntax());
         let cause = text::explain_syntax(text.unwrap_or_default(), error.line());
-        let detail = format!("operation {}: {error}{cause}", operations.len());
+        let detail = format!("operation {}: {error}{cause}", operations.count);
         let hint = if error.is_data() { BATCH_HINT } else { BATCH_JSON_HINT };
         return Err(Error::new(code, detail).hint(hint));
     }
-    let writes = operations.into_iter().enumerate().map(|(position, operation)| {
-        batch_write(operation).map_err(|mut error| {
-            error.detail = format!("operation {position}: {}", error.detail);
-            error
-        })
-    });
-    writes.collect()
+    operations.writes
 }
 
 const BATCH_JSON_HINT: &str =
     r#"correct the JSON; a put of text that is not JSON is {"put":{"key":"a","text":"…"}}"#;
 
-/// Adds the operations of a JSON list to a vector. After an error, the vector has the operations before it.
-struct Operations<'o, 'de>(&'o mut Vec<BatchOperation<'de>>);
+/// Converts operations while they are parsed. An invalid one can have two bytes, so keeping them would need too much memory.
+struct Operations {
+    count: usize,
+    /// The error is that of the first invalid operation.
+    writes: Result<Vec<Write>, Error>,
+}
 
-impl<'de> Visitor<'de> for Operations<'_, 'de> {
+impl Operations {
+    fn push(&mut self, operation: BatchOperation<'_>) {
+        if let Ok(writes) = &mut self.writes {
+            match batch_write(operation) {
+                Ok(write) => writes.push(write),
+                Err(mut error) => {
+                    error.detail = format!("operation {}: {}", self.count, error.detail);
+                    self.writes = Err(error);
+                }
+            }
+        }
+        self.count += 1;
+    }
+}
+
+impl<'de> Visitor<'de> for &mut Operations {
     type Value = ();
 
     fn expecting(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -210,7 +223,7 @@ impl<'de> Visitor<'de> for Operations<'_, 'de> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<(), A::Error> {
         while let Some(operation) = list.next_element()? {
-            self.0.push(operation);
+            self.push(operation);
         }
         Ok(())
     }

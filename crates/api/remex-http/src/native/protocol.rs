@@ -7,10 +7,11 @@ use axum::response::Response;
 use http::header::WWW_AUTHENTICATE;
 use http::request::Parts;
 use http::{HeaderName, Method, StatusCode};
-use remex_model::{Error, Limits};
+use remex_model::{Error, Key, Limits};
 use remex_ops::Call;
 use remex_server::{Class, Conventions, Handler, Protocol, RequestBody, RewriteError};
 
+use super::query::Query;
 use super::state::NativeState;
 use super::watch::Reconnect;
 use super::{path, routes};
@@ -46,17 +47,34 @@ impl Protocol for Native {
     fn classify(&self, head: &Parts, limits: &Limits) -> Option<Class> {
         let path = head.uri.path();
         if path::is_key(path) {
-            let is_long_poll = path::is_long_poll(&head.uri);
+            // A long poll reserves no memory, so a write must not count as one.
+            let is_long_poll = head.method.is_safe() && path::is_long_poll(&head.uri);
             let route = if is_long_poll { self.long_poll } else { Route::Key };
-            let mut class = route.class(head, limits);
+            let mut class = routes::KEY.route(route).class(head, limits);
             class.has_fast_path = !is_long_poll && routes::KEY.operation(&head.method).is_some();
             class.waits_for_capacity = true;
             class.memory = class.memory.filter(|_| !reserves_late(head));
             return Some(class);
         }
-        let class = routes::find(path)?.class(head, limits);
-        // The server uses this class by default. Returning `None` lets gRPC claim the request, such as a probe of `/`.
-        (class != Class::new(Class::OTHER, limits)).then_some(class)
+        let row = routes::find(path)?;
+        // Returning `None` lets gRPC claim its probe of `/`.
+        if path == "/" && row.operation(&head.method).is_none() {
+            return None;
+        }
+        Some(row.class(head, limits))
+    }
+
+    fn key(&self, head: &Parts) -> Option<Key> {
+        let path = head.uri.path();
+        if !path::is_key(path) {
+            return None;
+        }
+        // The handler checks the other parameters, and reports an invalid key.
+        let name =
+            head.uri.query().unwrap_or_default().split('&').find(|it| it.starts_with("name="));
+        let key = path::key(path, &Query::parse(name, &["name"]).ok()?).ok()?;
+        // `-` can stand for a parameter `name` that is written with escapes.
+        (key.as_bytes() != b"-").then_some(key)
     }
 
     fn conventions(&self) -> &dyn Conventions {
@@ -107,6 +125,7 @@ mod tests {
     use remex_server::Memory;
 
     use super::*;
+    use crate::payload::Payload;
 
     #[test]
     fn monitoring_does_not_wait_for_the_memory_of_other_clients() {
@@ -128,7 +147,7 @@ mod tests {
         let limits = Limits::default();
         let value = Memory::new(limits.value_bytes_max, limits.value_bytes_max);
         for head in [head("GET", "path=/a"), head("PUT", "from_rev=2")] {
-            assert_eq!(Route::Key.class(&head, &limits).memory, Some(value));
+            assert_eq!(Route::Key.class(&head, Payload::Value, &limits).memory, Some(value));
         }
     }
 }

@@ -9,7 +9,6 @@ use remex_model::Admin;
 use remex_ops::lock::QueueReader;
 use remex_ops::patch::PatchQueues;
 use remex_server::Server;
-use tokio::sync::Semaphore;
 
 use super::watch::Watches;
 use crate::log_control::LogControl;
@@ -26,15 +25,11 @@ pub(crate) struct NativeState {
     pub(crate) watches: Arc<Watches>,
     pub(crate) lock_queues: QueueReader,
     pub(crate) patches: PatchQueues,
-    /// An undo keeps all its objects in memory, so it needs one of [`NativeState::UNDOS_MAX`] permits.
-    pub(crate) undos: Semaphore,
     /// See [`Protocol::versions`](remex_server::Protocol::versions).
     pub(crate) versions: BTreeMap<&'static str, &'static str>,
 }
 
 impl NativeState {
-    pub(crate) const UNDOS_MAX: usize = 2;
-
     pub(super) fn admin(&self) -> &dyn Admin {
         self.server.admin()
     }

@@ -279,7 +279,8 @@ impl Body for Stalled {
 
 #[tokio::test]
 async fn stalled_requests_on_http_2_connection_use_eighth_of_memory() {
-    const EIGHTH: usize = 64 * 1024;
+    // The memory of the longest batch after decoding.
+    const EIGHTH: usize = 512 * 1024;
     let server = Server::start_with(|config| config.options.memory_bytes_max = 8 * EIGHTH).await;
     let stream = TcpStream::connect(("127.0.0.1", server.port)).await.unwrap();
     let (mut sender, connection) =
@@ -301,7 +302,7 @@ async fn stalled_requests_on_http_2_connection_use_eighth_of_memory() {
         .lines()
         .find_map(|line| line.strip_prefix("remex_http_reserved_bytes ")?.parse::<usize>().ok());
     assert_eq!(reserved, Some(EIGHTH));
-    let batch = [br#"[{"put":{"key":"a","value":"1"}}]"#, &vec![b' '; EIGHTH / 2][..]].concat();
+    let batch = [br#"[{"put":{"key":"a","value":"1"}}]"#, &vec![b' '; 32 * 1024][..]].concat();
     assert_eq!(other.request("POST /v1/batch HTTP/1.1", &batch).await.status(), 200);
     assert!(stalled.iter().all(|request| !request.is_finished()));
     connection.abort();

@@ -29,6 +29,8 @@ pub struct Extract(BTreeMap<Key, Record>);
 impl Extract {
     /// Maximum size of an extract in a request.
     pub const ENCODED_BYTES_MAX: usize = 96 << 20;
+    /// [`extract`] cannot return more objects.
+    pub const OBJECTS_MAX: usize = super::reader::OBJECTS_MAX;
 
     /// Returns the error for a request above [`Extract::ENCODED_BYTES_MAX`].
     pub fn too_large(bytes: usize) -> Error {

@@ -19,6 +19,7 @@ const PAGE_KEYS: usize = 500;
 /// Maximum size of the objects that one reader decodes. Each counts with [`OBJECT_BYTES`] more than its value.
 const BYTES_MAX: usize = 256 << 20;
 const OBJECT_BYTES: usize = 2048;
+pub(super) const OBJECTS_MAX: usize = BYTES_MAX / OBJECT_BYTES;
 
 #[derive(Clone, Copy)]
 pub(super) enum Source<'a> {

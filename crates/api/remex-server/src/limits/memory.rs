@@ -151,6 +151,10 @@ impl RequestMemory {
         Box::pin(self.wait(connection, bytes, deadline)).await
     }
 
+    pub(super) fn size_of(&self, share: Share) -> usize {
+        share.size(self.budget.max) as usize
+    }
+
     /// Waits until a request fits into its share. Meanwhile, the node must buffer up to `unread_bytes` of its body.
     ///
     /// # Errors
@@ -168,25 +172,20 @@ impl RequestMemory {
         }
         let _unread =
             self.unread.try_take(unread_bytes.min(STREAM_WINDOW_BYTES)).ok_or_else(exhausted)?;
-        timeout_at(deadline.into(), taken).await.map_err(|_elapsed| {
-            let detail = match share {
-                Share::Computing(_) => {
-                    "other diffs and searches use their whole share of the memory"
-                }
-                Share::Large(_) => {
-                    "other requests of this user use their whole share of the memory"
-                }
-            };
-            Error::new(ErrorCode::Overloaded, detail)
-                .hint("send fewer requests at the same time")
-                .retry_after(1_000)
-        })
+        timeout_at(deadline.into(), taken).await.map_err(|_elapsed| share.refusal())
     }
 
     /// Returns a reservation of no memory, which can [grow](Reservation::try_grow).
     pub(crate) fn empty(self: &Arc<Self>, connection: &Arc<Activity>) -> Reservation {
         let (memory, connection) = (Arc::clone(self), Arc::clone(connection));
-        Reservation { memory, connection, own_bytes: 0, shared_bytes: 0, has_response: false }
+        Reservation {
+            memory,
+            connection,
+            own_bytes: 0,
+            shared_bytes: 0,
+            shares: Vec::new(),
+            has_response: false,
+        }
     }
 
     async fn wait(
@@ -254,6 +253,8 @@ pub struct Reservation {
     own_bytes: usize,
     /// Bytes from the budget of the server.
     shared_bytes: usize,
+    /// The shares that the request has until its response begins.
+    pub(super) shares: Vec<OwnedSemaphorePermit>,
     has_response: bool,
 }
 
@@ -296,6 +297,7 @@ impl Reservation {
 
     fn begin_response(&mut self, bytes: usize) {
         self.resize(bytes);
+        self.shares.clear();
         self.has_response = true;
         self.connection.begin_response();
     }

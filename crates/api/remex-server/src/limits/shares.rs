@@ -6,18 +6,69 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
+use remex_model::auth::Identity;
+use remex_model::{Error, ErrorCode};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-/// Requests that have a common limit. Each variant has the id of a user, or 0 while users are disabled.
+/// Requests that have a common limit. A number is the id of a user, or 0 while users are disabled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Share {
     /// Requests that [compute](crate::Class::computes).
     Computing(u64),
     /// Other requests with a long body or response.
     Large(u64),
+    /// The [jobs](crate::Class::is_job) of a user without the role root.
+    OwnJobs(u64),
+    /// The jobs of all callers with restrictions, or of all without. So the former cannot keep root out.
+    GroupJobs {
+        is_unrestricted: bool,
+    },
+    AllJobs,
+    /// The memory of all jobs with a long body.
+    JobMemory,
 }
 
-/// The shares that are in use. Each has one permit for each free byte.
+impl Share {
+    /// Returns the shares in which a job takes one place, from the narrowest to the widest.
+    pub(super) fn of_job(identity: Option<Identity>) -> Vec<Self> {
+        match identity {
+            Some(Identity { user_id, is_unrestricted: false, .. }) => vec![
+                Self::OwnJobs(user_id),
+                Self::GroupJobs { is_unrestricted: false },
+                Self::AllJobs,
+            ],
+            _ => vec![Self::GroupJobs { is_unrestricted: true }, Self::AllJobs],
+        }
+    }
+
+    /// Returns the number of bytes or jobs, if all requests together have `total` bytes.
+    pub(super) fn size(self, total: u32) -> u32 {
+        match self {
+            Self::Computing(_) => total / 8,
+            Self::Large(_) | Self::JobMemory => total / 4 * 3,
+            Self::OwnJobs(_) => 1,
+            Self::GroupJobs { .. } => 2,
+            Self::AllJobs => 3,
+        }
+    }
+
+    /// Returns the error for a request that has waited for this share until its deadline.
+    pub(super) fn refusal(self) -> Error {
+        let detail = match self {
+            Self::Computing(_) => "other diffs and searches use their whole share of the memory",
+            Self::Large(_) => "other requests of this user use their whole share of the memory",
+            Self::OwnJobs(_) => "this node is busy with another undo of this user",
+            Self::GroupJobs { .. } | Self::AllJobs | Self::JobMemory => {
+                "this node is busy with other undos"
+            }
+        };
+        Error::new(ErrorCode::Overloaded, detail)
+            .hint("send fewer requests at the same time")
+            .retry_after(1_000)
+    }
+}
+
+/// The shares that are in use. Each has one permit for each free byte or place.
 #[derive(Debug, Default)]
 pub(super) struct Shares(Mutex<BTreeMap<Share, Weak<Semaphore>>>);
 
@@ -29,10 +80,7 @@ impl Shares {
         total: u32,
         bytes: usize,
     ) -> OwnedSemaphorePermit {
-        let max = match share {
-            Share::Computing(_) => total / 8,
-            Share::Large(_) => total / 4 * 3,
-        };
+        let max = share.size(total);
         let permits = u32::try_from(bytes).unwrap_or(max).min(max);
         let permit = self.open(share, max).acquire_many_owned(permits).await;
         permit.expect("the semaphore is never closed")
@@ -54,6 +102,18 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
+
+    #[test]
+    fn each_user_has_one_job_and_root_always_has_a_place() {
+        let shares = Shares::default();
+        let begin = |user_id| -> Option<Vec<_>> {
+            let identity = Identity { user: None, user_id, is_unrestricted: user_id == 0 };
+            let needed = Share::of_job(Some(identity)).into_iter();
+            needed.map(|share| shares.take(share, 256, 1).now_or_never()).collect()
+        };
+        let jobs = [1, 1, 2, 3, 0, 0].map(begin);
+        assert_eq!(jobs.map(|job| job.is_some()), [true, false, true, false, true, false]);
+    }
 
     #[test]
     fn user_with_both_shares_leaves_memory_to_others() {

@@ -35,7 +35,7 @@ pub(crate) struct Exchange {
 #[derive(Debug)]
 pub(crate) struct CheckedRequest {
     pub(crate) call: Call,
-    /// Whether [`Server::authorize`] must find a user before the handler runs.
+    /// Whether [`Server::check_access`] must succeed before the handler runs.
     pub(crate) needs_user: bool,
 }
 

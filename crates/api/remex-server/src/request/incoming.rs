@@ -3,18 +3,26 @@
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
+use http::header::EXPECT;
+use http::request::Parts;
 use http_body::{Body, Frame, SizeHint};
+use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use tokio::time::timeout;
+use tokio::time::{timeout, timeout_at};
 
+use super::body::discard;
+use crate::class::SHORT_BYTES_MAX;
 use crate::limits::activity::Activity;
 use crate::limits::memory::ReservedBytes;
 
 /// A response waits for its turn at most this long, because the client may not read the earlier response.
 const TURN_WAIT_MAX: Duration = Duration::from_millis(50);
+
+/// Time for which a client may continue to send a long body after the refusal.
+const LINGER_MAX: Duration = Duration::from_secs(10);
 
 /// The connection of a request, for a handler that [reserves](crate::Server::reserve) its own memory.
 #[derive(Clone, Debug)]
@@ -40,12 +48,73 @@ pub struct RequestBody {
     /// Whether the connection must record that the server waits for the client to send more.
     has_reserved_memory: bool,
     is_waiting: bool,
+    /// Whether the client sends nothing before the response `100 Continue`, which the first read causes.
+    awaits_continue: bool,
+    /// The result of [`RequestBody::find_length`], until the handler reads it.
+    start: Option<Box<Start>>,
+}
+
+/// The first bytes of a body without an announced length.
+#[derive(Debug)]
+struct Start {
+    data: Result<Bytes, axum::Error>,
+    is_whole: bool,
 }
 
 impl RequestBody {
-    pub(crate) fn new(body: Incoming, connection: &Arc<Activity>) -> Self {
+    pub(crate) fn new(head: &Parts, body: Incoming, connection: &Arc<Activity>) -> Self {
         let connection = Arc::clone(connection);
-        Self { body, connection, has_reserved_memory: false, is_waiting: false }
+        let awaits_continue = head.headers.contains_key(EXPECT);
+        Self {
+            body,
+            connection,
+            has_reserved_memory: false,
+            is_waiting: false,
+            awaits_continue,
+            start: None,
+        }
+    }
+
+    /// Returns the length of the body, if it is announced or short. Some clients send every body in chunks, and would otherwise
+    /// reserve memory for the longest one. An HTTP/1.1 connection needs no reservation for [`SHORT_BYTES_MAX`].
+    pub async fn find_length(&mut self, deadline: Instant) -> Option<u64> {
+        if self.size_hint().exact().is_none() && !self.connection.is_http2() {
+            self.start = Some(Box::new(Box::pin(self.read_start(deadline)).await));
+        }
+        self.size_hint().exact()
+    }
+
+    async fn read_start(&mut self, deadline: Instant) -> Start {
+        let mut data = BytesMut::new();
+        while data.len() <= SHORT_BYTES_MAX {
+            match timeout_at(deadline.into(), self.frame()).await {
+                Ok(Some(Ok(frame))) => {
+                    data.extend_from_slice(&frame.into_data().unwrap_or_default())
+                }
+                Ok(Some(Err(error))) => return Start { data: Err(error), is_whole: false },
+                Ok(None) => return Start { data: Ok(data.freeze()), is_whole: true },
+                // The handler reports the timeout.
+                Err(_elapsed) => break,
+            }
+        }
+        Start { data: Ok(data.freeze()), is_whole: false }
+    }
+
+    /// Discards the body of a refused request, because closing a socket with unread input could destroy the response. The
+    /// response does not wait for a long body on HTTP/1.1.
+    pub async fn refuse(mut self, deadline: Instant) {
+        if self.awaits_continue {
+            return;
+        }
+        let is_short = self.size_hint().upper().is_some_and(|it| it <= SHORT_BYTES_MAX as u64);
+        // Only an HTTP/1.1 connection is limited to one such task.
+        if is_short || self.connection.is_http2() {
+            return discard(self, deadline).await;
+        }
+        tokio::spawn(timeout(
+            LINGER_MAX,
+            async move { while let Some(Ok(_)) = self.frame().await {} },
+        ));
     }
 
     /// Returns the connection of the request.
@@ -76,6 +145,10 @@ impl Body for RequestBody {
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        self.awaits_continue = false;
+        if let Some(start) = self.start.take() {
+            return Poll::Ready(Some(start.data.map(Frame::data)));
+        }
         // The HTTP library passes on all bytes before it reads again. So after the end of the input, no more follow.
         let has_input_ended = self.connection.has_input_ended();
         let frame = Pin::new(&mut self.body).poll_frame(context).map_err(axum::Error::new);
@@ -94,11 +167,16 @@ impl Body for RequestBody {
     }
 
     fn is_end_stream(&self) -> bool {
-        self.body.is_end_stream()
+        self.start.is_none() && self.body.is_end_stream()
     }
 
     fn size_hint(&self) -> SizeHint {
-        self.body.size_hint()
+        match self.start.as_deref() {
+            Some(Start { data: Ok(data), is_whole: true }) => {
+                SizeHint::with_exact(data.len() as u64)
+            }
+            _ => self.body.size_hint(),
+        }
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! - `exchange`: runs the checks, creates the call, and completes the response.
 //! - `access`: rejects requests of foreign web pages.
-//! - `credentials`: finds the caller.
+//! - `credentials`: finds the caller. `permission`: checks it as far as that is possible without the body.
 //! - `incoming`: the body of a request, which fails if it is truncated.
 //! - `body`: reads a request body with a size limit and a deadline.
 
@@ -11,3 +11,4 @@ pub(crate) mod body;
 pub(crate) mod credentials;
 pub(crate) mod exchange;
 pub(crate) mod incoming;
+pub(crate) mod permission;

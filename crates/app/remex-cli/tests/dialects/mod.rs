@@ -7,6 +7,7 @@
 mod access;
 mod accounts;
 mod across;
+mod admission;
 mod adopt;
 mod advice;
 mod as_commands;

@@ -1,4 +1,4 @@
-//! Small request bodies, for requests about the node and its cluster.
+//! Reads and parses request bodies, within the limit that the table of routes has for them.
 
 use axum::body::Body;
 use bytes::Bytes;
@@ -8,21 +8,30 @@ use remex_ops::Call;
 use serde::de::DeserializeOwned;
 
 use crate::conventions::Problem;
+use crate::json_shape::check_json_shape;
 use crate::native::media;
 use crate::parse::text_body;
+use crate::payload::Payload;
 
-/// Maximum size of a request body about the node or its cluster.
-const BYTES_MAX: usize = 16 * 1024;
+/// No request with fixed fields has more JSON items. `serde` would keep all items of a field that can have several types.
+const ITEMS_MAX: usize = 4 * 1024;
+
+/// Returns the length for which the server has reserved memory at most.
+pub(crate) fn bytes_max(call: &Call, parts: &Parts) -> usize {
+    let payload = parts.extensions.get().copied().unwrap_or(Payload::Short);
+    payload.bytes_max(&call.service().limits())
+}
 
 /// Reads the body, and returns it as UTF-8.
 pub(crate) async fn bytes(call: &Call, parts: &Parts, body: Body) -> Result<Bytes, Problem> {
     media::of(&parts.headers)?;
+    let bytes_max = bytes_max(call, parts);
     let too_large = |length| {
-        let detail = format!("the request body has {length} bytes, the limit is {BYTES_MAX}");
+        let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("send less data in the body of the request")
     };
-    Ok(text_body(&remex_server::read(body, BYTES_MAX, call.deadline(), too_large).await?)?)
+    Ok(text_body(&remex_server::read(body, bytes_max, call.deadline(), too_large).await?)?)
 }
 
 /// Reads the body of a request with several writes. `name` is its name in error messages.
@@ -33,7 +42,7 @@ pub(crate) async fn writes(
     name: &str,
 ) -> Result<Bytes, Problem> {
     media::of(&parts.headers)?;
-    let bytes_max = call.service().limits().request_bytes_max;
+    let bytes_max = bytes_max(call, parts);
     let too_large = |length| {
         let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
@@ -56,8 +65,18 @@ pub(crate) async fn json<T: DeserializeOwned>(
     Ok(Some(parse(&bytes, hint)?))
 }
 
-/// Parses JSON.
+/// Parses JSON that has a few fields.
 pub(crate) fn parse<T: DeserializeOwned>(bytes: &[u8], hint: &'static str) -> Result<T, Error> {
+    parse_items(bytes, ITEMS_MAX, hint)
+}
+
+/// Parses JSON with at most this number of fields and list items.
+pub(crate) fn parse_items<T: DeserializeOwned>(
+    bytes: &[u8],
+    items_max: usize,
+    hint: &'static str,
+) -> Result<T, Error> {
+    check_json_shape(bytes, items_max)?;
     serde_json::from_slice(bytes).map_err(|error| {
         let code = if error.is_data() { ErrorCode::BadRequest } else { ErrorCode::InvalidJson };
         Error::new(code, format!("the request body is invalid: {error}")).hint(hint)

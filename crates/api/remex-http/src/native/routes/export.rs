@@ -10,7 +10,7 @@ use http::{HeaderValue, StatusCode};
 use remex_model::auth::Need;
 use remex_model::{Error, ErrorCode, Key, KeyRange};
 use remex_ops::export::Export;
-use remex_ops::import::{self, BODY_BYTES_MAX, Batch, ImportOptions};
+use remex_ops::import::{self, Batch, ImportOptions};
 use remex_ops::{Call, history};
 use remex_server::{Connection, Server};
 use serde::Serialize;
@@ -127,12 +127,13 @@ pub(crate) async fn import(
         (query.flag("pretty")?, idempotency::request_key(&parts.headers)?);
     let mut options = ImportOptions::default();
     (options.prefix, options.prune) = (query.bytes("prefix")?.map(Key::new), query.flag("prune")?);
+    let bytes_max = super::body::bytes_max(&call, &parts);
     let too_large = |length| {
-        let detail = format!("the request body has {length} bytes, the limit is {BODY_BYTES_MAX}");
+        let detail = format!("the request body has {length} bytes, the limit is {bytes_max}");
         Error::new(ErrorCode::RequestTooLarge, detail)
             .hint("use `remex import`, which splits the input into several writes")
     };
-    let lines = remex_server::read(body, BODY_BYTES_MAX, call.deadline(), too_large).await?;
+    let lines = remex_server::read(body, bytes_max, call.deadline(), too_large).await?;
     let (entries, warnings) = import::read_batch(&call, lines, options).await?;
     let batch = Batch::compare(&call, &entries, has_diff).await?;
     // A dry run reports a missing permission too.

@@ -30,10 +30,10 @@ pub(crate) async fn acquire(
     let query = Query::parse(parts.uri.query(), &["pretty", "name"])?;
     let is_pretty = query.flag("pretty")?;
     let name = lock::name(path::placeholder(&parts), &query)?;
-    let body = body::json::<RequestBody>(&call, &parts, body, lock::HINT).await?;
-    let request = body.unwrap_or_default().into_request(name.clone())?;
     // A client that cannot see the holder must not enter the queue.
     shared.server.authorize(&call, Need::Range(Verb::Read, &name.range())).await?;
+    let body = body::json::<RequestBody>(&call, &parts, body, lock::HINT).await?;
+    let request = body.unwrap_or_default().into_request(name.clone())?;
     // A waiting request ends when its client disconnects, and does not count as a connection.
     let stream = shared.server.open_stream(&parts.extensions)?;
     let shutdown = shutdown(Arc::clone(&shared));

@@ -57,12 +57,16 @@ async fn respond(row: &'static Row, State(state): Shared, mut request: Request) 
         return other_method(request.method(), &row.allow());
     };
     request.extensions_mut().insert(row.path);
+    request.extensions_mut().insert(operation.payload);
     Ok((operation.handler)(request, state).await)
 }
 
 #[cfg(test)]
 mod tests {
+    use remex_server::Access;
+
     use super::*;
+    use crate::payload::Payload;
     use crate::route::Route;
 
     /// If one row shadowed another, requests would get the access rules of the wrong row.
@@ -71,6 +75,19 @@ mod tests {
         for row in ROUTES {
             let path = row.path.0.replace("{*", "a/").replace(['{', '}'], "");
             assert_eq!(find(&path).unwrap().path.0, row.path.0);
+        }
+    }
+
+    #[test]
+    fn every_long_body_needs_a_permission_and_reserves_its_memory() {
+        let limits = remex_model::Limits::default();
+        for row in ROUTES {
+            for operation in row.operations.iter().filter(|it| it.payload != Payload::Short) {
+                let request = Request::builder().method(&operation.method).body(()).unwrap();
+                let class = row.class(&request.into_parts().0, &limits);
+                assert!(!matches!(class.access, Access::Anyone | Access::User), "{}", operation.id);
+                assert!(class.memory.is_some(), "{}", operation.id);
+            }
         }
     }
 

@@ -6,10 +6,11 @@ use axum::extract::Request;
 use http::request::Parts;
 use http::{Method, Version};
 use remex_model::Limits;
-use remex_server::{Class, Handler};
+use remex_server::{Access, Class, Handler};
 
 use crate::native::path::Pattern;
 use crate::native::state::NativeState;
+use crate::payload::Payload;
 use crate::route::{Route, may_have};
 
 /// One method of a path.
@@ -19,6 +20,8 @@ pub(crate) struct Operation {
     /// The name in the OpenAPI document, which generated clients give to their method.
     #[cfg(test)]
     pub(super) id: &'static str,
+    pub(super) access: Access,
+    pub(super) payload: Payload,
     pub(super) handler: fn(Request, Arc<NativeState>) -> Handler,
 }
 
@@ -35,18 +38,19 @@ pub(crate) struct Row {
     pub(super) covers_subpaths: bool,
     /// Whether operators need the path to see that a node has no free connections or memory.
     is_monitoring: bool,
-    // These five become the fields of `Class` with the same names.
+    // These six become the fields of `Class` with the same names.
     pub(super) is_public: bool,
     pub(super) is_static: bool,
     is_login: bool,
     computes: bool,
+    is_job: bool,
     skips_small_reservation: bool,
     /// See [`Row::listed`].
     listing: Option<(&'static str, &'static str)>,
 }
 
 impl Row {
-    /// Returns a row that needs credentials, and has the label `other`.
+    /// Returns a row with the label `other`.
     pub(super) const fn new(path: &'static str, operations: &'static [Operation]) -> Self {
         Self {
             path: Pattern(path),
@@ -55,16 +59,17 @@ impl Row {
             may_be_empty: false,
             covers_subpaths: false,
             is_monitoring: false,
-            is_public: false,
+            is_public: matches!(operations, [Operation { access: Access::Anyone, .. }]),
             is_static: false,
             is_login: false,
             computes: false,
+            is_job: false,
             skips_small_reservation: false,
             listing: None,
         }
     }
 
-    pub(super) const fn route(self, route: Route) -> Self {
+    pub(crate) const fn route(self, route: Route) -> Self {
         Self { route, ..self }
     }
 
@@ -80,20 +85,20 @@ impl Row {
         Self { is_monitoring: true, ..self }
     }
 
-    pub(super) const fn public(self) -> Self {
-        Self { is_public: true, ..self }
-    }
-
     pub(super) const fn static_file(self) -> Self {
-        Self { is_static: true, ..self.public() }
+        Self { is_static: true, ..self }
     }
 
     pub(super) const fn login(self) -> Self {
-        Self { is_login: true, ..self.public() }
+        Self { is_login: true, ..self }
     }
 
     pub(super) const fn computing(self) -> Self {
         Self { computes: true, ..self }
+    }
+
+    pub(super) const fn job(self) -> Self {
+        Self { is_job: true, ..self }
     }
 
     pub(super) const fn without_reservation(self) -> Self {
@@ -123,7 +128,11 @@ impl Row {
 
     /// Returns how the server admits and counts a request.
     pub(crate) fn class(&self, head: &Parts, limits: &Limits) -> Class {
-        let mut class = self.route.class(head, limits);
+        let operation = self.operation(&head.method);
+        let mut class =
+            self.route.class(head, operation.map_or(Payload::Short, |it| it.payload), limits);
+        class.access = operation.map_or(Access::User, |it| it.access);
+        class.is_job = self.is_job && operation.is_some();
         class.is_public = self.is_public;
         class.is_static = self.is_static;
         class.is_login = self.is_login;

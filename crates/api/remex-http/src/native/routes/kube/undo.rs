@@ -5,15 +5,16 @@ use std::time::Duration;
 
 use axum::Extension;
 use axum::extract::{Request, State};
-use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use base64::{DecodeError, Engine};
+use bytes::Bytes;
 use http::StatusCode;
 use remex_kube::undo::{Action, Extract, Plan, Undo, Writer};
 use remex_kube::{ObjectDifference, Registry, Selection, Selector};
 use remex_model::auth::{Need, Verb};
-use remex_model::{Error, ErrorCode, KeyRange, Revision};
+use remex_model::{Consistency, Error, ErrorCode, KeyRange, Limits, Revision};
 use remex_ops::{Call, compute};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 
 use crate::native::history::wire::MomentField;
 use crate::native::objects::{ObjectDifferenceBody, ObjectIdBody};
@@ -29,6 +30,8 @@ const BODY_HINT: &str = r#"the body is {"namespace":"shop","to":"10m","dry_run":
 const UPLOAD_MAX: Duration = Duration::from_secs(60);
 /// A response lists at most this number of objects.
 const OBJECTS_MAX: usize = 10_000;
+/// Each object of a backup is an item with three fields, and the request has fewer than 16 other fields.
+const JSON_ITEMS_MAX: usize = 4 * Extract::OBJECTS_MAX + 16;
 
 /// The objects to undo. `kind` or `namespace` must be set.
 #[derive(Debug, Deserialize)]
@@ -63,8 +66,17 @@ pub(crate) struct UndoRequestBody {
 struct BackupObjectBody {
     key: String,
     /// The stored value.
-    base64: String,
+    #[serde(deserialize_with = "decode_base64")]
+    #[cfg_attr(test, schema(value_type = String))]
+    base64: Decoded,
     create_revision: u64,
+}
+
+type Decoded = Result<Vec<u8>, DecodeError>;
+
+/// Decodes each value at once, so that the texts of all values are not in memory a second time.
+fn decode_base64<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Decoded, D::Error> {
+    Ok(STANDARD.decode(String::deserialize(deserializer)?))
 }
 
 /// The result of an undo.
@@ -122,8 +134,27 @@ struct ReversalBody {
 }
 
 impl UndoRequestBody {
+    /// Frees the body as early as possible.
+    fn parse(body: Bytes) -> Result<Self, Error> {
+        let text = text_body(&body)?;
+        drop(body);
+        // UTF-16 can become longer in UTF-8.
+        if text.len() > Extract::ENCODED_BYTES_MAX {
+            return Err(Extract::too_large(text.len()));
+        }
+        body::parse_items(&text, JSON_ITEMS_MAX, BODY_HINT)
+    }
+
     fn into_undo(self) -> Result<Undo, Error> {
         let Self { kind, name, mut namespace, .. } = self;
+        // These are copied into the key of each object.
+        for text in [&kind, &name, &namespace, &self.etcd_prefix].into_iter().flatten() {
+            if text.chars().count() > Limits::KEY_CHARS_CEILING {
+                return Err(invalid(
+                    "the kind, the name, the namespace or the prefix is longer than a key",
+                ));
+            }
+        }
         if self.if_revision == Some(0) {
             return Err(invalid("`if_revision` must be at least 1, which is the first revision"));
         }
@@ -150,7 +181,7 @@ fn into_extract(objects: Vec<BackupObjectBody>) -> Result<Extract, Error> {
     }
     let mut extract = Extract::default();
     for BackupObjectBody { key, base64, create_revision } in objects {
-        let value = (STANDARD.decode(base64))
+        let value = base64
             .map_err(|error| invalid(&format!("a value in `backup` is not base64: {error}")))?;
         extract.insert(key.into(), value.into(), Revision(create_revision));
     }
@@ -206,24 +237,23 @@ pub(crate) async fn execute(
 }
 
 async fn respond(shared: &NativeState, call: &Call, request: Request) -> HandlerResult {
+    // The head keeps the shares and the memory of this job until the function returns.
     let (parts, body) = request.into_parts();
     precondition::none(&parts.headers)?;
     media::of(&parts.headers)?;
     let is_pretty = Query::parse(parts.uri.query(), &["pretty"])?.flag("pretty")?;
-    let turn = tokio::time::timeout_at(call.deadline().into(), shared.undos.acquire()).await;
-    let _turn = turn.map_err(|_elapsed| {
-        Error::new(ErrorCode::Overloaded, "this node is busy with other undos")
-            .hint("wait until they have ended, or use another node")
-            .retry_after(1_000)
-    })?;
     let deadline = call.deadline_in(UPLOAD_MAX);
     let body =
-        remex_server::read(body, Extract::ENCODED_BYTES_MAX, deadline, Extract::too_large).await?;
+        remex_server::read(body, body::bytes_max(call, &parts), deadline, Extract::too_large)
+            .await?;
     let parse = move || {
-        let request: UndoRequestBody = body::parse(&text_body(&body)?, BODY_HINT)?;
+        let request = UndoRequestBody::parse(body)?;
         Ok::<_, Error>((request.dry_run, request.namespace.is_some(), request.into_undo()?))
     };
     let ((is_dry_run, has_namespace, undo), call) = (compute(parse).await??, &call.restarted());
+    // Planning decodes the objects of the backup, so a user whose permissions are for other keys must not get that far.
+    let registry = KeyRange::prefix(Bytes::from(undo.selector.registry.prefix().to_owned()));
+    call.permitted(Verb::Write, registry, Consistency::Linearizable).await?;
     let plan = Box::pin(undo.plan(call)).await?;
     if has_namespace {
         refuse_whole_cluster(&plan.selection)?;

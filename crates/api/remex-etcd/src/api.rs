@@ -1,10 +1,10 @@
 //! [`Api`]: the state that all requests of etcd clients share.
 
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use remex_model::{Admin, ClusterId, Consistency, Error, Get, ReadOptions, Revision};
+use remex_model::{Admin, Caller, ClusterId, Consistency, Error, Get, ReadOptions, Revision};
 use remex_ops::Call;
 use remex_ops::auth::SlidingLogins;
 use remex_ops::lock::QueueReader;
@@ -73,8 +73,6 @@ pub(crate) struct Api {
     pub(crate) lock_queues: QueueReader,
     /// Whether the node has found itself in the membership since its start.
     pub(crate) knows_role: AtomicBool,
-    /// Empty until the node has created or joined a cluster.
-    cluster_id: OnceLock<ClusterId>,
     large_request_logged_at: Mutex<Option<Instant>>,
 }
 
@@ -88,13 +86,24 @@ impl Api {
             rpc_metrics: RpcMetrics::new(rpcs),
             lock_queues: QueueReader::default(),
             knows_role: AtomicBool::default(),
-            cluster_id: OnceLock::new(),
             large_request_logged_at: Mutex::default(),
         }
     }
 
     pub(crate) fn admin(&self) -> &dyn Admin {
         self.server.admin()
+    }
+
+    /// Waits until this node has the state of its cluster. Like etcd, it responds to no call before.
+    pub(crate) async fn wait_for_state(&self, call: &Call) -> Result<(), Error> {
+        if self.admin().served_cluster().is_some() {
+            return Ok(());
+        }
+        // The box keeps the future of every request small.
+        Box::pin(async {
+            catch_up(&call.clone().with_caller(Caller::Node), Consistency::Stale).await
+        })
+        .await
     }
 
     /// Names the limits in the log, because the client gets only the text of etcd.
@@ -117,9 +126,10 @@ impl Api {
 
     /// Returns the header of a response that describes the store at this revision.
     pub(crate) fn header(&self, revision: Revision) -> ResponseHeader {
-        let learn = || self.admin().node().cluster_id.map(|id| self.cluster_id.get_or_init(|| id));
+        // The id can change, because a node without data can leave its cluster for another one.
+        let cluster = self.admin().served_cluster().or_else(|| self.admin().node().cluster_id);
         ResponseHeader {
-            cluster_id: self.cluster_id.get().or_else(learn).map_or(0, |id| id.get()),
+            cluster_id: cluster.map_or(0, ClusterId::get),
             member_id: self.admin().id().get(),
             revision: convert::signed(revision.get()),
             raft_term: self.admin().term().get(),

@@ -22,12 +22,13 @@ mod reason;
 #[expect(deprecated, reason = "released names stay available")]
 pub use deprecated::{BoxFuture, Check, MemberStep, Part, Proposed, Response, Test};
 pub use ports::admin::{
-    Admin, ClusterView, DiskUsage, EngineUsage, HealthCheck, LogUsage, MemberAction, MemberRequest,
-    MemberRole, MemberView, NodeInfo, NodeRole, NodeStatus,
+    Admin, ClusterView, DiskUsage, EngineUsage, LogUsage, MemberAction, MemberRequest, MemberRole,
+    MemberView, NodeInfo, NodeRole, NodeStatus,
 };
 #[doc(hidden)]
 pub use ports::container;
 pub use ports::forecast::Forecast;
+pub use ports::health::HealthCheck;
 pub use ports::metric::{Metric, MetricKind, MetricValue, Series};
 pub use ports::problem::ClusterProblem;
 pub use ports::refusal::RefusalCause;

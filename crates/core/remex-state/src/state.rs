@@ -16,6 +16,7 @@ use crate::layers::Layers;
 use crate::options::{Options, SpaceOptions};
 use crate::tables::Tables;
 use crate::tables::backups::BackupsView;
+use crate::tables::change_log::ChangeLog;
 use crate::tables::deletes::QueuedDelete;
 use crate::tables::forgotten::ForgottenView;
 use crate::tables::leases::LeaseTime;
@@ -55,6 +56,11 @@ impl<E: Engine> State<E> {
         let tables = Tables::read(&*engine, Meta::open(&*engine, founded)?, &options)?;
         let layers = Layers::new(engine, buffer_bytes_max, recent_bytes_max, session.unwrap_or(0));
         let durable = tables.meta.applied;
+        // The mark of auto-compaction is not stored, but the history ends there.
+        let oldest = tables.meta.history.oldest();
+        if tables.space.options.compaction_age.is_some() && oldest > Revision(1) {
+            tables.maintenance.current.raise_own_mark(oldest);
+        }
         Ok(Self { layers, tables, session, durable, drops_history: false, poisoned: false })
     }
 
@@ -210,10 +216,40 @@ impl<E: Engine> State<E> {
     /// Other nodes and the state hash are not affected.
     pub fn drop_compacted_history(&mut self) {
         let mark = self.maintenance().get().compaction_mark.unwrap_or_default();
-        // The oldest revision is readable, so it must not be in a gap.
-        let oldest = self.tables.meta.history.end_of_gap(mark).unwrap_or(mark);
+        self.drop_history_before(mark);
+    }
+
+    /// Drops the history that neither a read nor a watch at this mark needs.
+    fn drop_history_before(&mut self, mark: Revision) {
+        let history = &self.tables.meta.history;
+        let oldest = match history.end_of_gap(mark) {
+            // The oldest revision is readable, so it must not be in a gap.
+            Some(end) => end,
+            None if self.has_changes_at(mark) => mark,
+            // As the oldest revision, one without changes would look like one whose changes are lost. So its predecessor
+            // stays, which has the same keys.
+            None => history.before(mark, 0).min(Revision(mark.get().saturating_sub(1))),
+        };
         self.tables.meta.history.drop_before(oldest);
         self.tables.update_sizes();
+    }
+
+    /// Returns whether a watch is known to get changes of this revision. The watch itself reports a failure of the engine.
+    fn has_changes_at(&self, revision: Revision) -> bool {
+        ChangeLog(&self.layers).lines_at(revision).is_ok_and(|lines| !lines.is_empty())
+    }
+
+    /// See [`remex_model::Service::compact_revision`].
+    pub fn compact_revision(&self, first_stored: Revision) -> Revision {
+        let oldest = self.oldest_revision();
+        let mut revision = first_stored.min(self.revision());
+        if first_stored == oldest.next() && self.has_changes_at(oldest) {
+            revision = oldest;
+        }
+        if let Some(mark) = self.maintenance().with_own_mark().compaction_mark {
+            revision = revision.max(mark);
+        }
+        self.tables.meta.history.end_of_gap(revision).unwrap_or(revision)
     }
 
     /// Drops the history before the compaction mark, or else the older half of the history.
@@ -231,13 +267,11 @@ impl<E: Engine> State<E> {
 
     /// Drops the history before a revision that has reached [`SpaceOptions::compaction_age`].
     pub fn compact_automatically(&mut self, aged: Revision) {
-        let history = &mut self.tables.meta.history;
+        let history = &self.tables.meta.history;
         let mark = history.before(aged, self.tables.space.options.spared_revisions);
         if mark > Revision(1) {
-            // A watch may start at the mark, so the changes of that revision stay.
-            history.drop_before(history.before(mark, 1));
+            self.drop_history_before(mark);
             self.maintenance().raise_own_mark(mark);
-            self.tables.update_sizes();
         }
     }
 }

@@ -11,8 +11,12 @@ use tokio::time::Instant;
 use super::link::Link;
 use super::snapshot::EtcdSnapshot;
 use super::{Error, Progress};
-use crate::proto::method::{IMPORT, LEASE_LEASES, PREPARE_IMPORT};
-use crate::proto::{Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse, PrepareImportRequest};
+use crate::proto::method::{COMPACT, IMPORT, LEASE_LEASES, PREPARE_IMPORT};
+use crate::proto::{
+    CompactionRequest, Empty, ImportRequest, KeyValue, LeaseTimeToLiveResponse,
+    PrepareImportRequest,
+};
+use crate::status::Status;
 
 /// During the import, a lease lives this much longer than its time to live. Only etcd decides when it ends, unless the
 /// import is killed.
@@ -79,10 +83,76 @@ impl Target {
         self.leases.clone_from(&snapshot.leases);
         self.end_other_leases().await?;
         self.write_all_leases(HOLD_S).await?;
-        let (mut step, mut keys) = (Changes::default(), 0);
+        if is_new {
+            self.copy_to_new_store(snapshot, progress).await?;
+        } else {
+            self.copy_keys(snapshot, revision, progress).await?;
+        }
+        progress(Progress::Copying { keys: snapshot.keys(), total: snapshot.keys() });
+        Ok(())
+    }
+
+    /// Copies the keys and the compaction mark. The changes of the last revision get a step of their own, so that a watch can
+    /// start with them.
+    async fn copy_to_new_store(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        let revision = snapshot.revision;
+        match self.read_last_step(snapshot)? {
+            Some(mut last) if revision > 1 => {
+                self.copy_keys(snapshot, revision - 1, progress).await?;
+                // After an empty copy, the store would not know that the revision has no changes.
+                let is_copy = last.count > 0;
+                self.write_changes(&mut last, revision, is_copy).await?;
+            }
+            _ => self.copy_keys(snapshot, revision, progress).await?,
+        }
+        if snapshot.compacted <= 0 {
+            return Ok(());
+        }
+        let request = CompactionRequest { revision: snapshot.compacted, physical: false };
+        match self.link.call(COMPACT, &request).await {
+            // A repeated request finds its own mark.
+            Err(status) if status != Status::COMPACTED => Err(Error::Target(status)),
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns the changes of the last revision, if they fit into one request.
+    fn read_last_step(&self, snapshot: &EtcdSnapshot) -> Result<Option<Changes>, Error> {
+        let Some(keys) = snapshot.last_changed_keys() else { return Ok(None) };
+        let mut step = Changes::default();
+        for key in keys {
+            let change = snapshot.last_change_of(key).map_err(Error::File)?;
+            if !step.has_space(std::slice::from_ref(&change), self.request_bytes_max) {
+                return Ok(None);
+            }
+            step.push(&change);
+        }
+        Ok(Some(step))
+    }
+
+    /// Copies the keys that have not changed after a revision, which becomes the revision of the store.
+    async fn copy_keys(
+        &mut self,
+        snapshot: &EtcdSnapshot,
+        revision: i64,
+        progress: &dyn Fn(Progress),
+    ) -> Result<(), Error> {
+        let mut step = Changes::default();
+        let mut keys = 0;
         for record in snapshot.records() {
             let record = record.map_err(Error::File)?;
+            if record.mod_revision > revision {
+                continue;
+            }
             if !step.has_space(std::slice::from_ref(&record), self.step_bytes()) {
+                // The store could take the step that raises its revision for all changes of that revision.
+                if self.revision < revision {
+                    self.write_changes(&mut Changes::default(), revision, true).await?;
+                }
                 self.write_changes(&mut step, revision, true).await?;
                 progress(Progress::Copying { keys, total: snapshot.keys() });
                 self.extend_leases().await?;
@@ -90,9 +160,7 @@ impl Target {
             step.push(&record);
             keys += 1;
         }
-        self.write_changes(&mut step, revision, true).await?;
-        progress(Progress::Copying { keys, total: snapshot.keys() });
-        Ok(())
+        self.write_changes(&mut step, revision, true).await
     }
 
     /// Repeats the changes of complete revisions. A revision is split only if it does not fit into one request.

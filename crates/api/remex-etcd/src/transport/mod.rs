@@ -65,6 +65,7 @@ async fn admit(context: &Context, rpc: &Rpc, needs_leader: bool) -> Result<(), S
     if needs_leader && context.admin().leader().is_none() {
         return Err(Status::NO_LEADER);
     }
+    context.api.wait_for_state(&context.call).await?;
     if rpc.changes_data {
         context.confirm_voter().await?;
     }

@@ -85,6 +85,11 @@ impl Cluster {
         format!("http://{peer_listen}")
     }
 
+    /// Returns the settings for the next start of a node.
+    pub(crate) fn config(&mut self, number: usize) -> &mut Config {
+        &mut self.settings[number].1.node
+    }
+
     /// Starts a node that does not run.
     pub(crate) async fn restart(&mut self, number: usize) {
         let (address, Settings { node, http, mut etcd, space }) = self.settings[number].clone();

@@ -4,6 +4,7 @@
 
 mod auth;
 mod cluster;
+mod compact_revision;
 mod differential;
 mod import;
 mod lease;
@@ -12,6 +13,7 @@ mod long_range;
 mod maintenance;
 mod members;
 mod metrics;
+mod non_member;
 mod range;
 mod space;
 mod transport;

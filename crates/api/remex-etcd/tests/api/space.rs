@@ -116,7 +116,7 @@ async fn auto_compaction_that_a_restart_adds_needs_no_write() {
         Deadline::after(TIMEOUT).until_async("a compaction", is_compacted).await;
         assert_eq!(read_at(&client, mark).await, Ok(()));
         let oldest = cluster.node(0).admin().status().oldest_revision;
-        assert_eq!(oldest, Revision(mark.cast_unsigned() - 1));
+        assert_eq!(oldest, Revision(mark.cast_unsigned()));
 
         let (mut sender, mut receiver) = client.open(method::WATCH).await.unwrap();
         let watch =

@@ -15,10 +15,10 @@ use remex_testkit::wait::soon;
 
 use crate::cluster::{Cluster, TIMEOUT, bytes};
 
-struct Stream(Sender<WatchRequest>, Receiver<WatchResponse>);
+pub(crate) struct Stream(Sender<WatchRequest>, Receiver<WatchResponse>);
 
 impl Stream {
-    async fn open(client: &Client) -> Self {
+    pub(crate) async fn open(client: &Client) -> Self {
         let (sender, receiver) = client.open(method::WATCH).await.unwrap();
         Self(sender, receiver)
     }
@@ -31,7 +31,7 @@ impl Stream {
         self.0.send(&WatchRequest { create_request: Some(request), ..Default::default() }).unwrap();
     }
 
-    async fn create(&mut self, request: WatchCreateRequest) -> WatchResponse {
+    pub(crate) async fn create(&mut self, request: WatchCreateRequest) -> WatchResponse {
         self.request(request);
         let response = self.next().await;
         assert!(response.created, "{response:?}");
@@ -39,7 +39,7 @@ impl Stream {
     }
 
     /// Creates a watch that cannot start. Returns its `compact_revision`.
-    async fn create_compacted(&mut self, request: WatchCreateRequest) -> i64 {
+    pub(crate) async fn create_compacted(&mut self, request: WatchCreateRequest) -> i64 {
         let (created, canceled) = (self.create(request).await, self.next().await);
         assert!(!created.canceled && canceled.canceled, "{created:?} {canceled:?}");
         assert_eq!((canceled.watch_id, revision(&canceled)), (created.watch_id, 0));
@@ -52,7 +52,7 @@ impl Stream {
     }
 
     /// Requests progress. Returns the responses before the answer, and its revision.
-    async fn progress(&mut self) -> (Vec<WatchResponse>, i64) {
+    pub(crate) async fn progress(&mut self) -> (Vec<WatchResponse>, i64) {
         self.request_progress();
         let mut before = Vec::new();
         loop {
@@ -73,7 +73,7 @@ fn key(key: &str, start_revision: i64) -> WatchCreateRequest {
     WatchCreateRequest { key: bytes(key), start_revision, ..Default::default() }
 }
 
-fn all(start_revision: i64) -> WatchCreateRequest {
+pub(crate) fn all(start_revision: i64) -> WatchCreateRequest {
     WatchCreateRequest { range_end: bytes("\0"), ..key("", start_revision) }
 }
 
@@ -368,7 +368,7 @@ async fn without_history_new_events_have_previous_records_and_old_ones_are_compa
     stream.create(WatchCreateRequest { prev_kv: true, ..key("a", 0) }).await;
     cluster.put("a", "2").await;
     assert_eq!(stream.next().await.events[0].prev_kv.as_ref().unwrap().value, "1");
-    assert_eq!(stream.create_compacted(key("a", 2)).await, 4);
+    assert_eq!(stream.create_compacted(key("a", 2)).await, 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]

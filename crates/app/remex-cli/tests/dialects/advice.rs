@@ -5,8 +5,10 @@ use std::net::SocketAddr;
 
 use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::wait;
+use serde_json::json;
 
 use crate::dialects::as_commands::addresses;
+use crate::dialects::as_etcd::{gateway, wait_for_log};
 use crate::dialects::{Sandbox, send};
 
 fn words(line: &str) -> Vec<&str> {
@@ -79,7 +81,24 @@ fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
         "{error}"
     );
     let again = start(sandbox, 2, "--data-dir again --initial-cluster-state existing");
+    let url = format!("http://{}", peers[2]);
+    let advice = format!("etcdctl member add n2 --peer-urls {url}");
+    wait_for_log(sandbox, again, &advice);
+    // The options of the first start do not bring a removed member back either.
+    sandbox.process(again).kill().unwrap();
+    let again = start(sandbox, 2, "--data-dir new");
+    sandbox.until(again, clients[2], ("GET", "/readyz", ""), |it| it.text().contains(&advice));
+    let listed = gateway(clients[0], "list", &json!({"linearizable": true}));
+    assert_eq!(listed["members"].as_array().unwrap().len(), 2);
+    wait::until("the new member", || {
+        gateway(clients[0], "add", &json!({"peerURLs": [url]})).get("member").cloned()
+    });
     wait_for_color(sandbox, again, clients[2]);
+
+    // The earlier removal does not prevent a repair.
+    sandbox.process(again).kill().unwrap();
+    let repaired = start(sandbox, 2, "--data-dir lost");
+    wait_for_color(sandbox, repaired, clients[2]);
 }
 
 #[test]

@@ -215,6 +215,15 @@ impl Membership {
         self.removed.iter().any(|(removed, _)| *removed == id)
     }
 
+    /// Returns whether a member with this name is leaving or is one of the last 256 that were removed, and has no successor.
+    #[doc(hidden)]
+    pub fn is_name_removed(&self, name: &str) -> bool {
+        if self.members().any(|(it, role)| it.name == name && role != VotingRole::Leaving) {
+            return false;
+        }
+        self.named(name).is_some() || self.removed.iter().any(|(_, removed)| removed == name)
+    }
+
     /// Applies a change.
     ///
     /// # Errors

@@ -9,8 +9,8 @@ use crate::backup::BackupAdmin;
 use crate::monitor::{Diagnosis, Finding, Observer};
 use crate::quota::QuotaUsage;
 use crate::{
-    ClusterId, ClusterProblem, ClusterVersion, Context, Incarnation, Index, Maintenance, Metric,
-    NodeId, QuorumView, ResultFuture, Revision, SnapshotSource, Term,
+    ClusterId, ClusterProblem, ClusterVersion, Context, HealthCheck, Incarnation, Index,
+    Maintenance, Metric, NodeId, QuorumView, ResultFuture, Revision, SnapshotSource, Term,
 };
 
 /// Status and administration of a node and its cluster. Methods that return no future read from
@@ -40,6 +40,12 @@ pub trait Admin: fmt::Debug + Send + Sync + 'static {
     /// Returns whether this node is a member that gets no vote without a request. Like [`Admin::leader`], it is needed for many requests.
     fn is_learner(&self) -> bool {
         self.status().role == NodeRole::Learner
+    }
+    /// Returns the cluster whose state this node has. `None` before it has joined and received the state, during a repair,
+    /// and after its removal. Like [`Admin::leader`], it is needed for many requests.
+    #[doc(hidden)]
+    fn served_cluster(&self) -> Option<ClusterId> {
+        self.node().cluster_id
     }
     /// Returns the compaction mark and the alarms. They are never older than the result of an earlier read on this node.
     fn maintenance(&self) -> Maintenance {
@@ -297,17 +303,6 @@ pub enum MemberAction {
     Promote(String),
     /// Makes a voter a learner permanently. A leader transfers leadership first.
     Demote(String),
-}
-
-/// The result of one health check.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct HealthCheck {
-    /// Name of the check, as in `/readyz/{name}`.
-    pub name: &'static str,
-    /// Whether the check passed.
-    pub ok: bool,
-    /// Description of the result, for people.
-    pub detail: String,
 }
 
 /// Identity and addresses of a node.

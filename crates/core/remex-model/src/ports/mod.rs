@@ -3,6 +3,7 @@
 pub(crate) mod admin;
 pub mod container;
 pub(crate) mod forecast;
+pub(crate) mod health;
 pub(crate) mod metric;
 pub mod monitor;
 pub mod padding;

@@ -152,6 +152,27 @@ pub trait Service: fmt::Debug + Send + Sync + 'static {
         watch: Watch,
     ) -> ResultFuture<'a, Box<dyn Watcher>>;
 
+    /// Like [`Service::watch`], but as in etcd, the watch may start with the oldest readable revision. The changes of that
+    /// revision have no previous records.
+    #[doc(hidden)]
+    fn watch_including_oldest<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        watch: Watch,
+    ) -> ResultFuture<'a, Box<dyn Watcher>> {
+        self.watch(context, watch)
+    }
+
+    /// Returns the revision at which a client of etcd can read and watch again after [`ErrorCode::Compacted`] has ended a
+    /// watch. `first_stored` is the revision in that error, which may not exist yet.
+    ///
+    /// # Errors
+    /// Fails while the node replaces its state.
+    #[doc(hidden)]
+    fn compact_revision(&self, first_stored: Revision) -> Result<Revision, Error> {
+        Ok(first_stored)
+    }
+
     /// Checks that a client which has seen this revision can wait for later changes. Call it after a read. The default
     /// accepts every revision.
     ///

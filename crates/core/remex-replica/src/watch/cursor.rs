@@ -23,6 +23,8 @@ pub struct Cursor<S: Signal> {
     /// The revision after which the watcher must read the stored history. `None` while the watcher receives
     /// new changes directly.
     read_after: Option<Revision>,
+    /// The first position, after [`Cursor::include_oldest`].
+    includes_oldest_after: Option<Revision>,
 }
 
 /// The result of [`Cursor::accept`].
@@ -42,12 +44,23 @@ impl<S: Signal> Cursor<S> {
         // Revision 1 is the empty store, so the first possible change has revision 2.
         let after = Revision(from.get().saturating_sub(1).max(1));
         let subscription = hub.subscribe(ranges, after);
-        Self { hub, subscription, history: VecDeque::new(), read_after: Some(after) }
+        Self {
+            hub,
+            subscription,
+            history: VecDeque::new(),
+            read_after: Some(after),
+            includes_oldest_after: None,
+        }
     }
 
     /// See [`remex_model::Watcher::include_previous`].
     pub fn include_previous(&mut self) {
         self.hub.include_previous(&self.subscription);
+    }
+
+    /// See [`remex_model::Service::watch_including_oldest`]. Call it before the first read.
+    pub fn include_oldest(&mut self) {
+        self.includes_oldest_after = self.read_after;
     }
 
     /// Returns the watched ranges.
@@ -106,7 +119,9 @@ impl<S: Signal> Cursor<S> {
     /// Returns what [`Cursor::read`] does as a value, which another thread can execute.
     pub fn history_reader(&self) -> HistoryReader<S> {
         let (hub, subscription) = (Arc::clone(&self.hub), Arc::clone(&self.subscription));
-        HistoryReader { hub, subscription, after: self.position() }
+        let after = self.position();
+        let includes_oldest = self.includes_oldest_after == Some(after);
+        HistoryReader { hub, subscription, after, includes_oldest }
     }
 
     /// Continues with a page of the history. After the newest revision, the watcher receives new changes

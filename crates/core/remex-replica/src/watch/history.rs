@@ -19,6 +19,8 @@ pub struct HistoryReader<S: Signal> {
     pub(super) hub: Arc<Hub<S>>,
     pub(super) subscription: Arc<Subscription<S>>,
     pub(super) after: Revision,
+    /// Whether the page may be the oldest readable revision, which has no previous records.
+    pub(super) includes_oldest: bool,
 }
 
 /// Changes from the stored history.
@@ -68,8 +70,15 @@ impl<S: Signal> HistoryReader<S> {
         if options.has_bug(Bug::CompactionInvented) && after < newest {
             return Err(ReadError::Compacted { oldest: newest, end: Box::default() });
         }
-        let (ranges, has_previous) = (&self.subscription.ranges, self.subscription.has_previous());
-        access.check_changes_in(ranges, after)?;
+        let ranges = &self.subscription.ranges;
+        let oldest = match self.includes_oldest {
+            true => access.changed_keys_of_oldest(ranges, after.next())?,
+            false => None,
+        };
+        if oldest.is_none() {
+            access.check_changes_in(ranges, after)?;
+        }
+        let has_previous = self.subscription.has_previous() && oldest.is_none();
         let shared = lock(&self.hub.large_revisions).find(after.next(), ranges, has_previous);
         if let Some(changes) = shared.filter(|_| after < newest) {
             return Ok(Some(HistoryPage {
@@ -79,7 +88,10 @@ impl<S: Signal> HistoryReader<S> {
                 newest,
             }));
         }
-        let keys = access.changed_keys(ranges, after, options.page_changes)?;
+        let keys = match oldest {
+            Some(keys) => keys,
+            None => access.changed_keys(ranges, after, options.page_changes)?,
+        };
         drop(access);
         if !is_wanted(&keys) {
             return Ok(None);

@@ -10,7 +10,7 @@ use super::stop::Stop;
 use super::write::RevisionWriter;
 use crate::error::Fatal;
 use crate::layers::Fetched;
-use crate::layers::buffer::Version;
+use crate::layers::buffer::{ChangeKind, ChangeLine, Version};
 use crate::layers::counts::Counts;
 use crate::layers::record::StoredRecord;
 use crate::read::Change;
@@ -25,6 +25,7 @@ pub(super) fn write(
 ) -> Result<(), Stop> {
     state.tables.leases.import(import, &mut state.tables.meta.digest)?;
     if import.is_copy {
+        log_last_revision(state, import);
         let revision = import.revision.max(state.revision());
         return Ok(overwrite(state, revision, &import.changes, changes)?);
     }
@@ -36,6 +37,19 @@ pub(super) fn write(
         state.tables.meta.revision = import.revision;
     }
     Ok(())
+}
+
+/// A copy can end with a step that has all changes of the next revision, and no others. Their lines in the change log let
+/// watches start with that revision. They are not part of the state hash.
+fn log_last_revision(state: &mut State<impl Engine>, import: &Import) {
+    let revision = state.revision().next();
+    if import.revision != revision || import.changes.iter().any(|it| it.revision != revision) {
+        return;
+    }
+    for ImportedChange { key, record, .. } in &import.changes {
+        let kind = if record.is_some() { ChangeKind::Put } else { ChangeKind::Deleted };
+        state.layers.active.add_line(ChangeLine { revision, key: key.bytes().clone(), kind });
+    }
 }
 
 /// Applies the changes that share one revision in the other store.

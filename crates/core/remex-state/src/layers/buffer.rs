@@ -407,6 +407,12 @@ impl Buffer {
         }
     }
 
+    /// Adds the line for a change of [`Self::overwrite`].
+    pub(crate) fn add_line(&mut self, line: ChangeLine) {
+        self.log.push(line);
+        self.bytes += LINE_BYTES;
+    }
+
     /// Records that a range has no existing key from a revision on.
     pub(crate) fn add_gap(&mut self, range: Range<Bytes>, revision: Revision) {
         self.change_gaps(|gaps| gaps.insert(range, revision, Revision::max));

@@ -75,6 +75,20 @@ impl ChangedKeys {
         Ok(Self { lines, through })
     }
 
+    /// Finds the page that has only this revision. Returns `None` if the log has no change of it.
+    pub(super) fn find_at(
+        log: &ChangeLog<'_, impl Engine>,
+        ranges: &[KeyRange],
+        revision: Revision,
+    ) -> Result<Option<Self>, Fatal> {
+        let mut lines = log.lines_at(revision)?;
+        if lines.is_empty() {
+            return Ok(None);
+        }
+        lines.retain(|line| ranges.iter().any(|range| range.contains(&line.key)));
+        Ok(Some(Self { lines, through: revision }))
+    }
+
     pub(super) fn count(&self) -> usize {
         self.lines.len()
     }

@@ -105,6 +105,22 @@ impl<E: Engine> State<E> {
         )?)
     }
 
+    /// Returns the changed keys of a revision if it is the oldest readable one of these ranges. Their previous records are
+    /// gone. Returns `None` for other revisions, and if the keys are not stored either.
+    ///
+    /// # Errors
+    /// Returns an error if the engine fails.
+    pub fn changed_keys_of_oldest(
+        &self,
+        ranges: &[KeyRange],
+        revision: Revision,
+    ) -> Result<Option<ChangedKeys>, Fatal> {
+        if ranges.iter().map(|range| self.oldest_in(range)).max() != Some(revision) {
+            return Ok(None);
+        }
+        ChangedKeys::find_at(&ChangeLog(&self.layers), ranges, revision)
+    }
+
     /// Checks that the changes of some ranges after a revision are stored.
     ///
     /// # Errors

@@ -62,6 +62,19 @@ impl<E: Engine> ChangeLog<'_, E> {
         Ok(lines)
     }
 
+    /// Returns the changes of one revision. The result is empty if it has none, or if they are not stored.
+    pub(crate) fn lines_at(&self, revision: Revision) -> Result<Vec<ChangeLine>, Fatal> {
+        for buffer in self.0.buffers() {
+            let start = buffer.log.partition_point(|line| line.revision < revision);
+            let end = buffer.log.partition_point(|line| line.revision <= revision);
+            if start < end {
+                return Ok(buffer.log[start..end].to_vec());
+            }
+        }
+        let keys = self.stored_keys(revision)?.into_iter();
+        Ok(keys.map(|(key, kind)| ChangeLine { revision, key, kind }).collect())
+    }
+
     /// Returns whether a revision has deleted the keys of an expired lease.
     pub(crate) fn is_expiry(&self, revision: Revision) -> Result<bool, Fatal> {
         for buffer in self.0.buffers() {
@@ -94,13 +107,13 @@ impl<E: Engine> ChangeLog<'_, E> {
     }
 }
 
-/// Writes the revisions after `oldest` that a buffer contains.
+/// Writes the revisions from `oldest` on that a buffer contains.
 pub(super) fn fill(
     buffer: &Buffer,
     oldest: Revision,
     sink: &mut dyn RowSink,
 ) -> Result<(), EngineError> {
-    let kept = &buffer.log[buffer.log.partition_point(|line| line.revision <= oldest)..];
+    let kept = &buffer.log[buffer.log.partition_point(|line| line.revision < oldest)..];
     let revisions = kept.chunk_by(|a, b| a.revision == b.revision);
     let key = |lines: &[ChangeLine]| rows::numbered_key(rows::CHANGES, lines[0].revision.get());
     rows::fill(revisions.map(|lines| (key(lines), Some(lines))), encode, sink)

@@ -81,8 +81,10 @@ pub(crate) fn is_expired(
                         oldest_of_key(prefixes, &key).is_some_and(|oldest| by <= oldest)
                     })
         }),
+        // A watch of etcd's API can start with the oldest readable revision.
         Some(&rows::CHANGES) => rows::number(row).is_some_and(|by| {
-            by <= oldest.get() || has_only_dropped_changes(Revision(by), value, prefixes)
+            by < oldest.get()
+                || by > oldest.get() && has_only_dropped_changes(Revision(by), value, prefixes)
         }),
         Some(&rows::REQUESTS) => rows::number(row).is_some_and(|number| number < first_request),
         _ => false,

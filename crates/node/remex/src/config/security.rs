@@ -111,6 +111,9 @@ pub struct SecurityOptions {
     /// The options that the advice of the running node names, if the program has the command line of another store.
     #[doc(hidden)]
     pub option_names: OptionNames,
+    /// Whether this node, as the leader, lets a removed member join again only after an operator has added it, as in etcd.
+    #[doc(hidden)]
+    pub refuses_removed_members: bool,
 }
 
 impl SecurityOptions {

@@ -2,7 +2,6 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use remex_input::option_names::OptionNames;
 use remex_ops::refused_connections::RefusedConnections;
 
 use super::certificates::CertificateIssuer;
@@ -14,10 +13,10 @@ use super::joining::joiner::Joiner;
 use super::local::LocalNode;
 use super::replacement::ReplacementReporter;
 use super::restored::Restored;
-use crate::Config;
 use crate::peers::protocol::handshake::Handshake;
 use crate::shared::measurements::Measurements;
 use crate::shared::rules::NodeRules;
+use crate::{Config, SecurityOptions};
 
 /// Creates the reports that other members request.
 pub(crate) trait ReportSource: Send + Sync {
@@ -37,6 +36,7 @@ pub(crate) struct MembershipParts {
     pub(super) claims: Arc<Claims>,
     pub(super) invitations: Arc<Invitations>,
     pub(super) replacement: ReplacementReporter,
+    pub(super) refuses_removed_members: bool,
     pub(crate) refused_connections: RefusedConnections,
     pub(crate) report_source: OnceLock<Weak<dyn ReportSource>>,
 }
@@ -45,10 +45,11 @@ impl MembershipParts {
     pub(crate) fn new(
         local: Arc<LocalNode>,
         config: &Config,
-        option_names: OptionNames,
+        options: &SecurityOptions,
         rules: Arc<NodeRules>,
         measurements: Arc<Measurements>,
     ) -> Self {
+        let SecurityOptions { option_names, refuses_removed_members, .. } = *options;
         let node = || Arc::clone(&local);
         let restored =
             Arc::new(Restored::new(Arc::clone(&local.directory), config, &local.peer_address));
@@ -68,6 +69,7 @@ impl MembershipParts {
             claims,
             invitations,
             replacement: ReplacementReporter::new(node(), measurements),
+            refuses_removed_members,
             refused_connections: RefusedConnections::default(),
             report_source: OnceLock::new(),
             local,

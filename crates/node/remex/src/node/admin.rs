@@ -10,9 +10,9 @@ use remex_model::container::Unpacker;
 use remex_model::monitor::{Diagnosis, Finding, Observer};
 use remex_model::quota::{QuotaUsage, Resource};
 use remex_model::{
-    Admin, ClusterProblem, ClusterVersion, ClusterView, Context, Error, ErrorCode, HealthCheck,
-    KeyRange, Maintenance, MemberAction, MemberRequest, MemberView, Metric, NodeId, NodeInfo,
-    NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VERSION,
+    Admin, ClusterId, ClusterProblem, ClusterVersion, ClusterView, Context, Error, ErrorCode,
+    HealthCheck, KeyRange, Maintenance, MemberAction, MemberRequest, MemberView, Metric, NodeId,
+    NodeInfo, NodeStatus, QuorumView, ResultFuture, Revision, SnapshotSource, Term, VERSION,
 };
 
 use crate::backup::service::BackupService;
@@ -79,6 +79,12 @@ impl Admin for NodeAdmin {
 
     fn status(&self) -> NodeStatus {
         views::status(&self.node)
+    }
+
+    fn served_cluster(&self) -> Option<ClusterId> {
+        let replica = self.node.requests.ready_replica()?;
+        let is_unconfirmed = replica.has_only_initial_state() || replica.may_be_removed();
+        if is_unconfirmed { None } else { Some(replica.cluster.id) }
     }
 
     fn maintenance(&self) -> Maintenance {

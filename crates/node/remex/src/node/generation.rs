@@ -47,6 +47,9 @@ const LOG_TARGET: &str = "remex::generation";
 /// Interval at which the node checks whether the file `members` is outdated.
 const SAVE_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Time in which running members tell a replica that has started of its removal.
+const REMOVAL_NOTICE_MAX: Duration = Duration::from_secs(1);
+
 #[derive(Debug)]
 pub(crate) struct Generation {
     node_context: Arc<NodeContext>,
@@ -182,6 +185,7 @@ impl Generation {
             snapshot_server: Arc::clone(&snapshot_server),
             has_state: is_replayed && !status.membership().is_empty(),
             confirms_until: has_unconfirmed_entries.then(|| Instant::now() + CONFIRM_LOG_MAX),
+            expects_leader_until: Instant::now() + REMOVAL_NOTICE_MAX,
             forward_timeout: ForwardTimeout::new(config.forward_timeout_ms),
             started,
             read_threads: ReplicaHandle::new_read_threads(),

@@ -306,7 +306,7 @@ fn new_context(
     let membership = Arc::new(MembershipParts::new(
         Arc::clone(&local),
         &config,
-        options.option_names,
+        options,
         Arc::clone(&rules),
         Arc::clone(&measurements),
     ));

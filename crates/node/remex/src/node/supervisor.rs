@@ -152,6 +152,7 @@ fn leave(node_context: &NodeContext, reason: &str) -> Result<Step, Fatal> {
     }
     let reset = node_context.local.identity.reset(Phase::Fresh);
     reset.map_err(|error| Fatal::Failed(error.to_string()))?;
+    node_context.requests.rules.note_removal();
     node_context.status.set_stage(Stage::Waiting);
     tracing::info!(
         target: LOG_TARGET,

@@ -8,8 +8,8 @@ use remex_command::Receipt;
 use remex_engine::LsmEngine;
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    Context, Effect, Error, ErrorCode, HistoryEnd, Key, LeasePage, List, ListResponse, ReadLeases,
-    Revision, Transaction,
+    Context, Effect, Error, ErrorCode, HistoryEnd, Index, Key, LeasePage, List, ListResponse,
+    ReadLeases, Revision, Transaction,
 };
 use remex_replica::watch::HistoryPage;
 use remex_replica::{Ending, SharedState};
@@ -57,6 +57,8 @@ pub(crate) struct ReplicaHandle {
     /// Until this time, stale reads ask the leader first. It is set if the recovered log ends with entries that
     /// may be committed: after a power failure, the node does not know whether it had applied them.
     pub(crate) confirms_until: Option<Instant>,
+    /// Until this time, stale reads wait for a leader, because the member may have been removed while it was stopped.
+    pub(crate) expects_leader_until: Instant,
     pub(crate) forward_timeout: ForwardTimeout,
     /// Start of the monotonic clock of the replica.
     pub(crate) started: Instant,
@@ -103,6 +105,27 @@ impl ReplicaHandle {
     /// Returns the permits for the threads of a new replica.
     pub(crate) fn new_read_threads() -> Arc<Semaphore> {
         Arc::new(Semaphore::new(READ_THREADS_MAX))
+    }
+
+    /// Returns whether the replica has not applied any entry of a leader yet. An initial member creates its empty state by
+    /// itself, even if it starts long after the others.
+    pub(crate) fn has_only_initial_state(&self) -> bool {
+        // The status needs no lock on the state, but follows it with a delay.
+        self.cluster.status.revision() <= Revision(1) && read(&self.state).applied() <= Index(1)
+    }
+
+    /// Returns whether the replica has just started, and the other members may still report its removal.
+    pub(crate) fn may_be_removed(&self) -> bool {
+        Instant::now() < self.expects_leader_until && self.cluster.status.leader().is_none()
+    }
+
+    /// Returns the time until which a stale read asks the leader first, if it must.
+    pub(crate) fn confirmation_deadline(&self) -> Option<Instant> {
+        match self.confirms_until {
+            Some(until) if Instant::now() < until => Some(until),
+            _ if self.may_be_removed() => Some(self.expects_leader_until),
+            _ => None,
+        }
     }
 
     /// Returns the result of a read if the replica is still running. After it has stopped, the files of the

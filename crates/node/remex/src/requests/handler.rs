@@ -446,7 +446,10 @@ impl RequestHandler {
     /// in time, the replica serves stale reads without them.
     async fn wait_recovered(&self, context: &Context<'_>) -> Result<Arc<ReplicaHandle>, Error> {
         let replica = self.wait_for_replica(context).await?;
-        let Some(until) = replica.confirms_until.filter(|until| Instant::now() < *until) else {
+        if replica.has_only_initial_state() {
+            return Box::pin(self.wait_linearizable(context)).await;
+        }
+        let Some(until) = replica.confirmation_deadline() else {
             return Ok(replica);
         };
         let deadline = until.min(Instant::now() + remaining_time(context)? / 2);

@@ -6,14 +6,15 @@ use futures_util::TryFutureExt;
 use remex_command::{Applied, Proposal, Receipt};
 use remex_model::auth::{Need, Verb};
 use remex_model::{
-    ClusterSettings, Command, Context, Error, ErrorCode, ExtendedCommand, Forecast, Get,
+    ClusterSettings, Command, Context, Effect, Error, ErrorCode, ExtendedCommand, Forecast, Get,
     GetResponse, HistoryPage, Key, KeyRange, LeasePage, Limits, List, ListResponse, LogTime,
     Outcome, ReadHistory, ReadLeases, RefusalCause, ResultFuture, Revision, Scan, Scanner, Service,
     Settings, Watch, Watcher as WatcherPort,
 };
 
+use crate::replica::handle::stopped;
 use crate::requests::context::NodeContext;
-use crate::requests::watcher::{Watcher, compacted};
+use crate::requests::watcher::compacted;
 use crate::unpoisoned::read;
 
 impl NodeContext {
@@ -27,7 +28,12 @@ impl NodeContext {
         request.run(self.requests.write(context, proposal).map_ok(Receipt::into_outcome))
     }
 
-    async fn open_watch(&self, context: &Context<'_>, watch: Watch) -> Result<Watcher, Error> {
+    async fn open_watch(
+        &self,
+        context: &Context<'_>,
+        watch: Watch,
+        includes_oldest: bool,
+    ) -> Result<Box<dyn WatcherPort>, Error> {
         let requests = &self.requests;
         requests.check_open()?;
         if watch.ranges.is_empty() || watch.ranges.iter().any(|range| range.is_empty()) {
@@ -48,12 +54,14 @@ impl NodeContext {
             (state.revision(), ends.max_by_key(|end| end.revision).unwrap_or_default())
         };
         let from = watch.from.unwrap_or(newest.next());
-        let watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
-        if watcher.position() < end.revision {
+        let mut watcher = self.watch_ranges(watch.ranges, from).for_caller(context.caller, permit);
+        if includes_oldest && from >= end.revision {
+            watcher.include_oldest();
+        } else if watcher.position() < end.revision {
             return Err(compacted(watcher.position(), &end));
         }
         self.check_position(watcher.position())?;
-        Ok(watcher)
+        Ok(Box::new(watcher))
     }
 }
 
@@ -184,10 +192,21 @@ impl Service for NodeContext {
         context: &'a Context<'a>,
         watch: Watch,
     ) -> ResultFuture<'a, Box<dyn WatcherPort>> {
-        Box::pin(async move {
-            let watcher = self.open_watch(context, watch).await?;
-            Ok(Box::new(watcher) as Box<dyn WatcherPort>)
-        })
+        Box::pin(self.open_watch(context, watch, false))
+    }
+
+    fn watch_including_oldest<'a>(
+        &'a self,
+        context: &'a Context<'a>,
+        watch: Watch,
+    ) -> ResultFuture<'a, Box<dyn WatcherPort>> {
+        Box::pin(self.open_watch(context, watch, true))
+    }
+
+    fn compact_revision(&self, first_stored: Revision) -> Result<Revision, Error> {
+        let replica = self.requests.ready_replica().ok_or_else(|| stopped(Effect::None))?;
+        let revision = read(&replica.state).compact_revision(first_stored);
+        replica.check_running(Ok(revision))
     }
 
     fn check_position(&self, position: Revision) -> Result<(), Error> {

@@ -40,6 +40,8 @@ pub(crate) struct Watcher {
     /// and because the caller may drop the future of `next`.
     long_read: JoinSet<Result<HistoryPage, ChangesError>>,
     is_over: bool,
+    /// How often this node had been removed from a cluster when the watch began.
+    removals: u64,
     caller: Caller,
     /// The id of the user, if `caller` only names it. A new user with the same name must not inherit the watch.
     user_id: Option<u64>,
@@ -53,6 +55,7 @@ impl Watcher {
     pub(crate) fn new(sources: Sources, ranges: Vec<KeyRange>, revision: Revision) -> Self {
         let cursor = Cursor::new(Arc::clone(&sources.hub), ranges, revision);
         Self {
+            removals: sources.requests.rules.removals(),
             sources,
             cursor,
             long_read: JoinSet::new(),
@@ -69,7 +72,16 @@ impl Watcher {
         Self { caller, _permit: permit, ..self }
     }
 
+    /// See [`remex_model::Service::watch_including_oldest`].
+    pub(crate) fn include_oldest(&mut self) {
+        self.cursor.include_oldest();
+    }
+
     fn authorize(&self) -> Result<(), Error> {
+        if self.sources.requests.rules.removals() != self.removals {
+            return Err(Error::new(ErrorCode::NotReady, "this node was removed from its cluster")
+                .hint("continue on another node after the last revision"));
+        }
         let need = Need::Ranges(Verb::Read, self.cursor.ranges());
         let rules = self.sources.requests.rules.get();
         let identity = self.sources.requests.clock.authorize(&rules, &self.caller, need)?;

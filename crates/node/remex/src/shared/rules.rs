@@ -1,6 +1,7 @@
 //! The users, roles and tokens that this node has applied. Requests read them without a lock.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use arc_swap::{ArcSwap, Guard};
 use remex_model::LogTime;
@@ -12,6 +13,7 @@ use tokio::sync::futures::Notified;
 pub(crate) struct NodeRules {
     current: ArcSwap<Rules>,
     changed: Notify,
+    removals: AtomicU64,
 }
 
 impl NodeRules {
@@ -23,6 +25,17 @@ impl NodeRules {
     pub(crate) fn replace(&self, rules: &Arc<Rules>) {
         self.current.store(Arc::clone(rules));
         self.changed.notify_waiters();
+    }
+
+    /// Withdraws the access of all open watches, because this node has left their cluster and may join another one.
+    pub(crate) fn note_removal(&self) {
+        self.removals.fetch_add(1, Ordering::SeqCst);
+        self.changed.notify_waiters();
+    }
+
+    /// Returns the number of calls of [`Self::note_removal`].
+    pub(crate) fn removals(&self) -> u64 {
+        self.removals.load(Ordering::SeqCst)
     }
 
     /// Stores rules unless newer rules are known.

@@ -8,6 +8,8 @@
 //! | `auth` | `authEnabled`, `authRevision` | 0 or 1, and a counter of changes |
 //! | `authUsers`, `authRoles` | name | the user or role |
 
+mod last_change;
+
 use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Seek};
@@ -19,6 +21,7 @@ use prost::Message;
 use remex_model::{Import, Key};
 use sha2::{Digest, Sha256};
 
+use self::last_change::LastChange;
 use super::accounts::Accounts;
 use super::bolt::{self, Database, Entry, damaged, decode};
 use crate::proto::{KeyValue, PrepareImportRequest};
@@ -51,6 +54,7 @@ pub struct EtcdSnapshot {
     places: BTreeMap<Box<[u8]>, Place>,
     /// The keys that come from the log. Their places have no position in the file.
     inserted: BTreeMap<Bytes, KeyValue>,
+    last_change: LastChange,
     pub(super) revision: i64,
     /// The first revision that etcd can read, or -1 before its first compaction.
     pub(super) compacted: i64,
@@ -76,13 +80,14 @@ impl EtcdSnapshot {
         let database = Database::open(&file, check_hash(&file)?)?;
         let (mut places, mut revision) = (BTreeMap::new(), 1);
         let mut previous = Vec::new();
+        let mut last_change = LastChange::default();
         let has_keys = database.visit("key", &mut |entry| {
             if entry.key <= &previous[..] {
                 return Err(damaged("its revisions are not in order"));
             }
             entry.key.clone_into(&mut previous);
             revision = revision_of(entry.key)?;
-            note_change(&mut places, entry, revision)
+            note_change(&mut places, &mut last_change, entry, revision)
         })?;
         if !has_keys {
             return Err(damaged("it is the database of another program"));
@@ -103,7 +108,16 @@ impl EtcdSnapshot {
         let accounts = Accounts::read(&database)?;
         // A compaction may have removed the last revisions, if they only deleted keys.
         let revision = revision.max(compacted).max(1);
-        Ok(Self { file, places, inserted: BTreeMap::new(), revision, compacted, leases, accounts })
+        Ok(Self {
+            file,
+            places,
+            inserted: BTreeMap::new(),
+            last_change,
+            revision,
+            compacted,
+            leases,
+            accounts,
+        })
     }
 
     /// Returns the revision of the store.
@@ -131,7 +145,23 @@ impl EtcdSnapshot {
             needs.value_bytes_max = needs.value_bytes_max.max(place.value_bytes as u64);
             needs.entry_bytes_max = needs.entry_bytes_max.max(entry_bytes as u64);
         }
+        for key in self.last_changed_keys().unwrap_or_default() {
+            needs.key_chars_max = needs.key_chars_max.max(key.chars() as u64);
+        }
         needs
+    }
+
+    /// See [`LastChange::keys_at`].
+    pub(super) fn last_changed_keys(&self) -> Option<&[Key]> {
+        self.last_change.keys_at(self.revision)
+    }
+
+    /// Reads the change of a key in the newest revision. A delete has the version 0.
+    pub(super) fn last_change_of(&self, key: &Key) -> io::Result<KeyValue> {
+        let key = key.bytes().clone();
+        let end = [&key[..], &[0]].concat();
+        let found = self.range(&key, Some(end)).next().transpose()?;
+        Ok(found.unwrap_or(KeyValue { key, mod_revision: self.revision, ..KeyValue::default() }))
     }
 
     /// Reads the keys in order.
@@ -173,6 +203,7 @@ impl EtcdSnapshot {
     pub(super) fn insert(&mut self, kv: KeyValue) {
         let place = Place { offset: 0, bytes: 0, value_bytes: kv.value.len(), lease: kv.lease };
         self.places.insert(kv.key[..].into(), place);
+        self.last_change.note(self.revision, kv.key.clone(), false);
         self.inserted.insert(kv.key.clone(), kv);
     }
 
@@ -180,11 +211,13 @@ impl EtcdSnapshot {
     pub(super) fn remove(&mut self, key: &[u8]) {
         self.places.remove(key);
         self.inserted.remove(key);
+        self.last_change.note(self.revision, Bytes::copy_from_slice(key), true);
     }
 }
 
 fn note_change(
     places: &mut BTreeMap<Box<[u8]>, Place>,
+    last_change: &mut LastChange,
     entry: Entry<'_>,
     revision: i64,
 ) -> io::Result<()> {
@@ -193,7 +226,9 @@ fn note_change(
         return Ok(());
     }
     let kv: KeyValue = decode(entry.value)?;
-    if entry.key.get(17) == Some(&b't') {
+    let is_deleted = entry.key.get(17) == Some(&b't');
+    last_change.note(revision, kv.key.clone(), is_deleted);
+    if is_deleted {
         places.remove(&kv.key[..]);
         return Ok(());
     }

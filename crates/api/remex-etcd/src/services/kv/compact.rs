@@ -3,6 +3,7 @@
 //! Only the mark decides the result. The retention of a node may have dropped the revision already, but nodes differ in
 //! that, and the client gets what it has asked for.
 
+use remex_model::auth::Need;
 use remex_model::{MaintenanceWrite, Revision};
 
 use crate::context::Context;
@@ -14,6 +15,11 @@ pub(crate) async fn compact(
     request: CompactionRequest,
 ) -> Result<HeaderResponse, Status> {
     let revision = u64::try_from(request.revision).or(Err(Status::COMPACTED))?;
+    // The log does not know the mark of this node's auto-compaction.
+    if Some(Revision(revision)) <= context.admin().maintenance().compaction_mark {
+        context.authorize(Need::Root).await?;
+        return Err(Status::COMPACTED);
+    }
     let written = context.call.maintain(MaintenanceWrite::Compact(Revision(revision))).await?;
     Ok(HeaderResponse { header: context.header(written.revision) })
 }

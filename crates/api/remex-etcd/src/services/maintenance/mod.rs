@@ -26,6 +26,11 @@ const DEFRAGMENT_MAX: Duration = Duration::from_secs(3600);
 
 pub(crate) async fn status(context: &Context, _request: Empty) -> Result<StatusResponse, Status> {
     let node = context.admin().status();
+    // A repair or a removal may have begun since the transport has admitted the call.
+    let has_no_replica = matches!(node.role, NodeRole::Waiting | NodeRole::Repairing);
+    if has_no_replica || context.admin().served_cluster().is_none() {
+        return Err(Status::NO_LEADER);
+    }
     let no_leader = node.leader.is_none().then(|| Status::NO_LEADER.message().to_owned());
     let alarms = alarm::raised(context).into_iter().map(alarm::to_text);
     // Tools divide by the size.

@@ -45,7 +45,8 @@ impl Session<'_> {
             Err(error) => return self.refuse_with(error, from).await,
         };
         let watch = remex_model::Watch { ranges: vec![range], from };
-        let opened = call.watch_with(watch, Consistency::Stale).await;
+        let stale = call.context().with(Consistency::Stale);
+        let opened = call.service().watch_including_oldest(&stale, watch).await;
         let mark = context.compaction_mark();
         let mut watcher = match opened {
             Ok(_) if from.is_some_and(|from| from < mark) => {
@@ -93,11 +94,10 @@ impl Session<'_> {
     async fn create_compacted(
         &mut self,
         request: &WatchCreateRequest,
-        oldest: Revision,
+        first_stored: Revision,
     ) -> Result<(), Status> {
         let id = self.confirm(request, self.revision()).await;
-        self.send_compacted(id, oldest).await;
-        Ok(())
+        self.send_compacted(id, first_stored).await
     }
 
     /// Refuses one watch, or ends the stream if the client should use another node.

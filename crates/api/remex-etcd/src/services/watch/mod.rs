@@ -159,6 +159,8 @@ impl Session<'_> {
         match update {
             Update::Changes { id, revisions } => self.send_events(id, &revisions).await,
             Update::Progress { id, revision } => {
+                // A repair empties the state for a while, and later notifications must not report that.
+                self.reported = self.reported.max(revision);
                 self.responses.send(&self.response(id.unwrap_or(NO_WATCH), revision)).await;
             }
             Update::Ended { id, error } => self.end(id, error).await?,
@@ -195,7 +197,7 @@ impl Session<'_> {
     /// Reports the error that has ended a watch.
     async fn end(&mut self, id: i64, error: Error) -> Result<(), Status> {
         if error.code == ErrorCode::Compacted {
-            self.send_compacted(id, error.revision.unwrap_or_default()).await;
+            self.send_compacted(id, error.revision.unwrap_or_default()).await?;
         } else if matches!(error.code, ErrorCode::Denied | ErrorCode::Unauthenticated) {
             let (cancel_reason, revision) =
                 (self.context.explain(error.into()).to_string(), self.revision());
@@ -208,12 +210,15 @@ impl Session<'_> {
         Ok(())
     }
 
-    /// Cancels a watch whose changes before `oldest` are not available.
-    async fn send_compacted(&mut self, id: i64, oldest: Revision) {
-        let compact_revision = signed(oldest.max(self.context.compaction_mark()).get()).max(1);
+    /// Cancels a watch whose changes before `first_stored` are not available.
+    async fn send_compacted(&mut self, id: i64, first_stored: Revision) -> Result<(), Status> {
+        let found = self.context.call.service().compact_revision(first_stored);
+        let revision = found.map_err(|error| Status::resumable(&error))?;
+        let compact_revision = signed(revision.get()).max(1);
         let response =
             WatchResponse { canceled: true, compact_revision, ..self.response(id, Revision(0)) };
         self.responses.send(&response).await;
+        Ok(())
     }
 
     /// Lets this node apply the writes that other nodes have acknowledged, if it has a leader.

@@ -5,7 +5,7 @@ use axum::extract::{Request, State};
 use http::header::LOCATION;
 use http::request::Parts;
 use http::{HeaderValue, StatusCode, Uri};
-use remex_model::{Error, MemberAction, MemberRequest, MemberView};
+use remex_model::{ClusterView, Error, ErrorCode, MemberAction, MemberRequest, MemberView};
 use remex_ops::Call;
 
 use super::body;
@@ -18,8 +18,20 @@ use crate::native::{dry_run, membership, path, precondition};
 
 const TRANSFER_HINT: &str = r#"the body is {"to":"n2"}, or empty to let the node choose"#;
 
-pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
+/// Returns the cluster of this node. A node that knows no members must not make clients drop their other endpoints.
+fn known_cluster(shared: &NativeState) -> Result<ClusterView, Error> {
     let view = shared.admin().cluster();
+    if view.id.is_none() || view.members.is_empty() {
+        let detail = "this node has not joined a cluster, so it knows no members";
+        return Err(Error::new(ErrorCode::NotReady, detail)
+            .hint("use another node; to see what this node waits for, run: remex status")
+            .retry_after(1000));
+    }
+    Ok(view)
+}
+
+pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
+    let view = known_cluster(&shared)?;
     let members = view.members.into_iter().map(|it| (it, shared.admin()).into()).collect();
     response::info(&uri, &MembersBody { changing: view.changing, members })
 }
@@ -27,7 +39,7 @@ pub(crate) async fn list(State(shared): Shared, uri: Uri) -> HandlerResult {
 pub(crate) async fn get(State(shared): Shared, parts: Parts) -> HandlerResult {
     let is_pretty = response::is_pretty(&parts.uri)?;
     let member =
-        membership::find(shared.admin().cluster(), &membership::named(path::placeholder(&parts))?)?;
+        membership::find(known_cluster(&shared)?, &membership::named(path::placeholder(&parts))?)?;
     Ok(response::json(StatusCode::OK, &MemberBody::from((member, shared.admin())), is_pretty))
 }
 

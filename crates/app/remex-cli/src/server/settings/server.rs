@@ -110,6 +110,7 @@ impl Server {
         if let Some(first) = etcd.peers.first_mut() {
             first.address = self.node.peer_listen;
         }
+        self.security.options.refuses_removed_members = true;
         self.etcd = Some(etcd);
     }
 }

@@ -211,7 +211,7 @@ pub(super) fn check_compactions(recording: &Recording) -> Result<(), String> {
     }
     for watch in &recording.watches {
         if let Some(Notification::Compacted { received_at }) = watch.notifications.last() {
-            // A defragmentation also drops the events at the revision of the compaction.
+            // After a defragmentation, only a watch that starts at the compaction gets the events of that revision.
             let is_explained = was_requested(watch.next_revision(), *received_at);
             ensure!(is_explained, "no compaction explains the end of {watch}");
         }

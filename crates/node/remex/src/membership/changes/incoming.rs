@@ -3,13 +3,15 @@
 use std::time::{Duration, Instant};
 
 use remex_consensus::Role;
-use remex_model::{Caller, ClusterId, Context, Error, ErrorCode, Member};
+use remex_input::shell::quoted;
+use remex_model::{Caller, ClusterId, Context, Error, ErrorCode, Member, Membership};
 
 use super::add::Admission;
 use super::decide::check_quorum_without;
 use super::find_leader;
 use super::leading::run_as_leader;
 use super::propose::{LeaderError, Proposer};
+use super::reservation::find_reservation;
 use crate::config::timeouts::JOIN_MAX;
 use crate::membership::local::{LocalNode, RunningReplica};
 use crate::peers::protocol::handshake::Handshake;
@@ -56,6 +58,7 @@ pub(crate) async fn handle_join(
     from: &Handshake,
     member: Member,
     cluster: Option<ClusterId>,
+    refuses_removed_members: bool,
 ) -> Result<PeerResponse, LeaderError> {
     let replica = local.require_replica().map_err(|error| Error { hint: None, ..error })?;
     let own_cluster = replica.cluster.id;
@@ -69,9 +72,34 @@ pub(crate) async fn handle_join(
     if let Some(elsewhere) = address_of_leader(&replica)? {
         return Ok(elsewhere);
     }
+    if refuses_removed_members {
+        check_not_removed(local, &replica.cluster.membership(), &member).await?;
+    }
     let proposer = Proposer::new(&replica, Instant::now() + JOIN_MAX);
     Admission::new(local, proposer).add_member(member).await?;
     Ok(PeerResponse::Joined { cluster: own_cluster })
+}
+
+/// Refuses the node of a removed member until an operator has added it again. A supervisor may have restarted it with an
+/// empty directory, and would take away a voter when it stops the node permanently.
+async fn check_not_removed(
+    local: &LocalNode,
+    membership: &Membership,
+    node: &Member,
+) -> Result<(), Error> {
+    let Member { name, peer_address, .. } = node;
+    // An initial member has its address as its name until it starts.
+    let never_started =
+        membership.named(name).is_none() && membership.is_name_removed(peer_address);
+    let is_removed = membership.is_name_removed(name) || never_started;
+    if !is_removed || find_reservation(local, membership, node).await.is_some() {
+        return Ok(());
+    }
+    let scheme = if local.security.tls.is_some() { "https" } else { "http" };
+    let url = quoted(&format!("{scheme}://{peer_address}"));
+    let hint =
+        format!("to add it again, run: etcdctl member add {} --peer-urls {url}", quoted(name));
+    Err(Error::new(ErrorCode::Conflict, format!("{name} was removed from the cluster")).hint(hint))
 }
 
 /// Handles the question of a member that has lost its log: do the other members have a quorum without it

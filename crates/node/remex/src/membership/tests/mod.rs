@@ -8,7 +8,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use remex_consensus::{Mark, Marks, Role};
-use remex_input::option_names::OptionNames;
 use remex_model::{ClusterId, Error, ErrorCode, Incarnation, Membership, NodeId, Revision, Term};
 use remex_replica::{Fatal, Step};
 use remex_testkit::wait;
@@ -27,7 +26,7 @@ use crate::peers::protocol::response::PeerResponse;
 use crate::shared::driver_inbox::DriverInbox;
 use crate::shared::samples::member;
 use crate::shared::status::PublishedStatus;
-use crate::{Config, OpenError, Security};
+use crate::{Config, OpenError, Security, SecurityOptions};
 
 pub(super) fn new_parts(
     directory: Arc<Directory>,
@@ -36,7 +35,7 @@ pub(super) fn new_parts(
     config: &Config,
 ) -> MembershipParts {
     let local = Arc::new(LocalNode::new(directory, identity, address, config));
-    MembershipParts::new(local, config, OptionNames::default(), Arc::default(), Arc::default())
+    MembershipParts::new(local, config, &SecurityOptions::default(), Arc::default(), Arc::default())
 }
 
 struct TestNode {

@@ -29,8 +29,15 @@ use crate::terminal::{help, output};
 const JOINING: &str = "an empty --data-dir (and --wal-dir), --initial-cluster-state existing, and \
     itself and the members in --initial-cluster";
 
+/// The options of a node that was removed.
+const REJOINING: &str = "an empty --data-dir (and --wal-dir) and --initial-cluster-state existing, \
+    after `etcdctl member add` has printed its --initial-cluster";
+
 const OPTION_NAMES: OptionNames = OptionNames::new(&[
-    ("an empty --data-dir and --join, or start it with --wait and add it as a new member", JOINING),
+    (
+        "an empty --data-dir and --join, or start it with --wait and add it as a new member",
+        REJOINING,
+    ),
     ("an empty --data-dir and --wait", JOINING),
     ("an empty --data-dir", "an empty --data-dir (and --wal-dir)"),
     (
@@ -81,8 +88,7 @@ pub(super) fn run(words: Vec<String>, globals: &Globals) -> Result<(), Failure> 
     if let Some(refusal) = given.refusals().next() {
         return Err(Failure::usage(refusal));
     }
-    let (mut plan, etcd, adoption) =
-        plan::with_options(&given, &options.flags).map_err(Failure::usage)?;
+    let (mut plan, etcd, adoption) = plan::with_options(&given, &options.flags)?;
     plan.remarks.extend(given.describe_ignored());
     let run = RunOptions {
         config: options.config,

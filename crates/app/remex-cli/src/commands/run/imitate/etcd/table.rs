@@ -48,7 +48,7 @@ const ROWS: &[Row] = &[
     row(Differs, Text, "initial-advertise-peer-urls", "Other members use only the first URL. Unlike in etcd, a new URL takes effect at the next start. The stored URL stays if the option is missing, or unchanged since `--adopt`."),
     row(Same, Text, "listen-metrics-urls", "URLs with only `/metrics`, `/health`, `/livez` and `/readyz`, which need no user."),
     row(Differs, Text, "initial-cluster", "Members as `NAME=URL`, all with the same scheme. A majority of them creates the cluster. At a restart, the node also searches there for moved members and for a second cluster."),
-    row(Differs, Text, "initial-cluster-state", "`new` or `existing`. With `existing`, a node also joins without `etcdctl member add`."),
+    row(Differs, Text, "initial-cluster-state", "`new` or `existing`. With `existing`, a node also joins without `etcdctl member add`, unless it was removed."),
     row(Differs, Text, "discovery discovery-srv discovery-token discovery-endpoints", "Ignored if the member has data, as in etcd. Refused for a new member, like `discovery-config` in the file: list the members in `--initial-cluster`."),
     row(Differs, Switch, "strict-reconfig-check", "With `false`, members can be added while others do not run. A change that would lose the quorum is always refused."),
     row(Differs, Uint, "max-learners experimental-max-learners", "Maximum number of learners. The default is 1. Only the member that receives `etcdctl member add` checks it, and a restart does not."),

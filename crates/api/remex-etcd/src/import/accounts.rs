@@ -7,6 +7,9 @@ use prost::Message;
 use super::bolt::{Database, decode};
 use crate::proto::{Permission, UserAddOptions};
 
+/// The role that allows everything. It is built into Remex.
+pub(super) const ROOT: &str = "root";
+
 #[derive(Clone, Message)]
 pub(crate) struct User {
     #[prost(bytes = "vec", tag = 1)]

@@ -12,9 +12,8 @@ use remex_model::auth::{Name, PasswordHash, RuleChange, Rules};
 use remex_model::{ClusterVersion, SupportedVersions};
 
 use super::EtcdSnapshot;
-use super::accounts::{Accounts, Role, User};
+use super::accounts::{Accounts, ROOT, Role, User};
 use super::bolt::Database;
-use super::users::ROOT;
 use crate::proto::Permission;
 use crate::services::auth::permission;
 

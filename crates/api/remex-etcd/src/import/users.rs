@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD;
 use remex_model::auth::{Name, User};
 
 use super::Error;
-use super::accounts::Accounts;
+use super::accounts::{Accounts, ROOT};
 use super::kept::KeptAccounts;
 use super::link::Link;
 use super::target::Target;
@@ -21,9 +21,6 @@ use crate::proto::{
 };
 use crate::services::auth::permission;
 use crate::status::{Code, Status};
-
-/// The role that allows everything. It is built into Remex.
-pub(super) const ROOT: &str = "root";
 
 /// What has happened to the users and roles of etcd.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 
 use prost::Message;
 
-use crate::import::accounts::Accounts;
-use crate::import::users::ROOT;
+use crate::import::accounts::{Accounts, ROOT};
 use crate::proto::{Permission, permission_type};
 
 #[derive(Clone, Message)]

@@ -27,7 +27,9 @@ pub fn is_lock(key: &Key, lease: u64) -> bool {
 
 /// Returns whether a prefix can have siblings. One that ends with a separator, such as `app/` or `user:`, has none.
 pub fn ends_within_name(prefix: &[u8]) -> bool {
-    String::from_utf8_lossy(prefix).ends_with(char::is_alphanumeric)
+    let Some(last) = prefix.last() else { return false };
+    // Names such as `c++` and `dev (old)` end with a sign, and others with a combining accent.
+    last.is_ascii_alphanumeric() || b"+)]}".contains(last) || !last.is_ascii()
 }
 
 /// Something that happens to a key.
@@ -64,13 +66,13 @@ impl SideEffect {
                 "skipped, because a lock or an election belongs to the process that has requested it"
             }
             Self::ReleasesLock => {
-                "belongs to a lock or an election, which its process loses with this key"
+                "belongs to a lock or an election; deleting the key takes that away from its process"
             }
             Self::StartsToExpire => {
-                "permanent so far, but now expires with the lease of its source; to keep it: remex touch KEY --no-ttl"
+                "permanent so far, but will expire with the lease of its source; to keep it, run `remex touch KEY --no-ttl` afterwards"
             }
             Self::Expires => {
-                "expires with the lease of its source; to keep it: remex touch KEY --no-ttl"
+                "expires with the lease of its source; to keep it, run `remex touch KEY --no-ttl` afterwards"
             }
             Self::LosesLease => "the key loses its lease, and no longer expires",
             Self::FileLacksLease => {
@@ -203,6 +205,8 @@ mod tests {
             ("app/dev", "app/devices/1", 1),
             ("app/dev", "app/dev-old", 1),
             ("café", "cafés/1", 1),
+            ("cafe\u{301}", "cafe\u{301}s/1", 1),
+            ("c++", "c++11/a", 1),
             ("app/dev", "app/dev", 0),
             ("app/dev", "app/dev/1", 0),
             ("app/", "app/dev", 0),

@@ -4,6 +4,7 @@
 
 use remex_ops::side_effects::ends_within_name;
 
+use super::warnings;
 use crate::options::Globals;
 use crate::terminal::exit::Failure;
 use crate::terminal::shell;
@@ -85,9 +86,9 @@ pub(super) fn note_prefix_of_rule(prefix: Option<&str>, globals: &Globals) {
     // A rule also applies to future keys, so it does not matter whether a sibling exists.
     if ends_within_name(prefix.as_bytes()) {
         let folder = shell::quoted(&format!("{prefix}/"));
-        globals.note(&format!(
-            "warning: the prefix also selects keys such as '{prefix}2/a'; for only the folder: --prefix {folder}"
-        ));
+        warnings::print(&[format!(
+            "the prefix also selects keys such as '{prefix}2/a'; for only the folder: --prefix {folder}"
+        )]);
     }
 }
 

@@ -36,7 +36,7 @@ fn only_a_delete_changes_a_lock() {
     for line in ["mv a/job/7b e", "cp --prefix a/job/ e/", "cp a/new a/job/7b", "cp leased e/7b"] {
         let output = user.run(&format!("{line} --yes"), "");
         assert!(
-            output.code != Some(0) && output.stderr.contains("of a lock"),
+            output.code == Some(9) && output.stderr.contains("of a lock"),
             "{line}: {output:?}"
         );
     }
@@ -96,7 +96,7 @@ fn script_is_warned_of_sibling_folders() {
     expect_warning(user, "txn", "then del --prefix copy", "`copyices/1`");
     expect_warning(user, "del --prefix test --yes", "", "`testices/1`");
     user.auth("role add team");
-    expect_warning(user, "auth role grant team read --prefix dev", "", "--prefix dev/");
+    expect_warning(user, "auth role grant team read --prefix dev --quiet", "", "--prefix dev/");
 }
 
 #[test]
@@ -121,4 +121,8 @@ fn move_of_sibling_folders_asks_on_a_terminal() {
     terminal.wait_for("move 1 key from outside the folder 'dev/'");
     terminal.type_line("n");
     terminal.wait_for("nothing was moved");
+
+    // Nobody could see this question.
+    terminal.type_line(&format!("remex mv --prefix dev test -e {} 2>/dev/null", node.address()));
+    terminal.wait_for("moved 1 key");
 }

@@ -10,7 +10,7 @@ use crate::commands::transfer::counted;
 use crate::commands::warnings::Warnings;
 use crate::options::Globals;
 use crate::session::Session;
-use crate::terminal::exit::Failure;
+use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 
 const RULES: &str = "\
@@ -22,6 +22,7 @@ The command asks before it replaces a key. Without a terminal, that needs --yes.
 --prefix app/dev also takes app/devices/1: the command asks on a terminal, and otherwise warns.
 
 Exit code 3 if FROM does not exist, 4 if a key has changed meanwhile, 9 without a confirmation.
+It is also 9 if FROM has only locks, or if a new name belongs to a lock.
 Output formats: value (default), json (the object of the API).";
 
 /// Copy a key, or all keys under a prefix
@@ -126,7 +127,7 @@ impl Keys {
                 Some(describe(verb, preview.keys.first()?) + " (only one prefix ends with a slash)")
             }
             // A script may select its keys by the start of their names on purpose.
-            [] if preview.siblings > 0 && io::stdin().is_terminal() => {
+            [] if preview.siblings > 0 && is_interactive() => {
                 let keys = counted(preview.siblings, "key");
                 Some(format!("{verb} {keys} from outside the folder '{}/'", self.from))
             }
@@ -135,6 +136,11 @@ impl Keys {
             [key, ..] => Some(format!("replace {} keys, such as '{}'", replaced.len(), key.to)),
         }
     }
+}
+
+/// A script that discards its errors still has the terminal as its input, but nobody would see a question.
+fn is_interactive() -> bool {
+    io::stdin().is_terminal() && io::stderr().is_terminal()
 }
 
 fn describe(verb: &str, CopiedKey { from, to, replaces, .. }: &CopiedKey) -> String {
@@ -152,6 +158,7 @@ async fn send(request: &CopyKeys, globals: &Globals) -> Result<Response, Failure
                 "for all keys that start with this text, add --prefix"
             }
             "revision_mismatch" => "repeat the command; with --yes, it takes the current keys",
+            "conflict" => return Failure { exit: Exit::Protected, ..Failure::from(error) },
             _ => return error.into(),
         };
         Failure::from(error).hint(hint)

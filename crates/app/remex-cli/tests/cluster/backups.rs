@@ -130,6 +130,17 @@ fn backup_on_a_dead_or_removed_member_is_reported_until_the_next_one() {
 }
 
 #[test]
+fn member_that_returns_without_the_last_backup_causes_a_new_one() {
+    let (mut cluster, folder) = scheduled(1, "--keep 2");
+    let node = cluster.node(0);
+    node.kill().unwrap();
+    fs::remove_dir_all(&folder).unwrap();
+    node.start().unwrap();
+    wait::until("a new backup", || state(node)["schedule"]["last_success"]["id"] == 2);
+    assert_eq!(stored_jobs(&folder), [2]);
+}
+
+#[test]
 fn failed_backup_is_reported_and_deletes_nothing() {
     let (cluster, folder) = scheduled(1, "--keep 2");
     let node = &cluster.nodes()[0];

@@ -39,6 +39,50 @@ impl Drop for Cancellation {
 
 /// Runs the jobs whenever this node is the leader. Never returns.
 pub(crate) async fn run(service: &BackupService) {
+    tokio::join!(Box::pin(check_last_backup(service)), run_jobs(service));
+}
+
+/// Checks once that the last backup has outlasted the restart of its member. A replaced machine returns under the same
+/// name but without the files, and the schedule would report a backup that does not exist.
+async fn check_last_backup(service: &BackupService) {
+    let started_ms = service.requests.clock.now().to_stored_ms();
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        // A node that has lost its disk learns of the schedule only when it has caught up.
+        if service.known().active_schedule().is_none() {
+            continue;
+        }
+        match replace_lost_backup(service, started_ms).await {
+            Ok(()) => return,
+            Err(error) => {
+                tracing::debug!(target: LOG_TARGET, %error, "cannot check the last backup, still retrying")
+            }
+        }
+        tokio::time::sleep(TIMEOUT).await;
+    }
+}
+
+async fn replace_lost_backup(service: &BackupService, started_ms: u64) -> Result<(), Error> {
+    let backups = service.read(&context()).await?;
+    let Some(job) = &backups.last_success else { return Ok(()) };
+    let Some(file) = job.file() else { return Ok(()) };
+    let is_on_this_machine = job.to.as_s3().is_none() && job.member == service.local.member().name;
+    if !is_on_this_machine || job.last_ms() > started_ms {
+        return Ok(());
+    }
+    // A later backup may have replaced the file meanwhile.
+    let stored = service.files(&context()).await?;
+    if stored.iter().any(|it| it.cluster == file.cluster && it.job >= file.job) {
+        return Ok(());
+    }
+    tracing::warn!(
+        target: LOG_TARGET,
+        to = job.to.as_str(), file = file.name, "the last backup is missing; making a new one"
+    );
+    service.create(&context(), None, None).await.map(drop)
+}
+
+async fn run_jobs(service: &BackupService) {
     loop {
         drop(tokio::time::timeout(PAUSE, service.requested.notified()).await);
         if let Err(error) = Box::pin(run_next(service)).await {

@@ -113,21 +113,31 @@ impl Acceptor {
         activity: Arc<Activity>,
         watcher: Watcher,
     ) -> Pin<Box<dyn Future<Output = ()> + Send>> {
+        let address = stream.peer_addr().ok().map(|it| (it.ip().to_canonical(), it.port()).into());
+        // In a burst of connections, the task can be aborted before it runs.
+        if activity.admission == Admission::HealthChecks {
+            let reason = "the node or this address has too many connections, so only health checks are served";
+            self.record_refused(Cause::Limit, address, reason);
+        }
         // An `async fn` would be compiled as part of the crate that calls it, which may not be optimized.
         Box::pin(async move {
-            self.serve_stream(stream, activity).await;
+            self.serve_stream(stream, address, activity).await;
             drop(watcher);
         })
     }
 
-    async fn serve_stream(&self, stream: TcpStream, activity: Arc<Activity>) {
+    async fn serve_stream(
+        &self,
+        stream: TcpStream,
+        address: Option<SocketAddr>,
+        activity: Arc<Activity>,
+    ) {
         let dispatch = Arc::clone(&self.dispatch);
         let _open = Counted::new(&self.dispatch.server.traffic.connections);
         // A socket without an address is closed, or is a Unix socket, which no browser can reach.
         let over_loopback =
             stream.local_addr().is_ok_and(|address| address.ip().to_canonical().is_loopback());
-        let address = stream.peer_addr().ok().map(|it| (it.ip().to_canonical(), it.port()).into());
-        let opening = Box::pin(self.open_in_time(stream, address, &activity));
+        let opening = Box::pin(self.open_in_time(stream, address));
         let Some((stream, certificate)) = opening.await else { return };
         let client =
             Client { address, over_loopback, certificate: certificate.as_ref().and_then(user_of) };
@@ -190,12 +200,7 @@ impl Acceptor {
         &self,
         socket: TcpStream,
         address: Option<SocketAddr>,
-        activity: &Activity,
     ) -> Option<(Stream, Option<Verified>)> {
-        if activity.admission == Admission::HealthChecks {
-            let reason = "the node or this address has too many connections, so only health checks are served";
-            self.record_refused(Cause::Limit, address, reason);
-        }
         let opening = open(socket, address, &self.dispatch, self.non_http.as_deref());
         timeout(self.head_timeout, opening).await.unwrap_or_else(|_elapsed| {
             self.record_refused(Cause::Timeout, address, "the client sent no handshake in time");

@@ -51,7 +51,7 @@ pub(crate) fn take(buffer: &mut BytesMut, payload_max: usize) -> io::Result<Opti
     Ok(Some(payload))
 }
 
-/// Returns an explanation if the other side speaks HTTP, because users confuse the ports for clients and for
+/// Returns an explanation if the other side speaks HTTP or HTTPS, because users confuse the ports for clients and for
 /// peers. The first bytes of HTTP, read as a length, exceed every frame.
 fn describe_http(start: [u8; 4]) -> Option<&'static str> {
     match &start {
@@ -62,6 +62,10 @@ fn describe_http(start: [u8; 4]) -> Option<&'static str> {
         b"GET " | b"PUT " | b"POST" | b"DELE" | b"HEAD" => {
             Some("the request is HTTP; clients connect to the address of --listen")
         }
+        [22, 3, ..] => Some(
+            "the connection begins with TLS, so it is from a client or from etcd; clients connect \
+             to the address of --listen",
+        ),
         _ => None,
     }
 }

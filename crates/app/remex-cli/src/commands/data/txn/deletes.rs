@@ -46,7 +46,11 @@ async fn check_branch(session: &Session<'_>, branch: &Value) -> Result<Vec<Strin
             Ok(response) => found.extend(warnings::of(&response)?),
             // The transaction may still be allowed, for example without the permission to read.
             Err(error) if matches!(error.status, Some(400..500)) => {}
-            Err(error) => return Err(error.into()),
+            // A slow count must not prevent a transaction that may not even take this branch.
+            Err(error) => {
+                found.push(format!("not all prefixes were checked for locks and leases: {error}"));
+                break;
+            }
         }
     }
     if prefixes.len() > PREFIXES_MAX {

@@ -90,8 +90,11 @@ fn check_below(folder: &Path, needs: Needs<'_>, depth: usize) -> io::Result<()> 
     };
     check(folder, needs.folders)?;
     for name in lookup::list_contents(folder)? {
+        let is_hidden = name.as_encoded_bytes().starts_with(b".");
         let path = folder.join(name);
         match lookup::find(&path)? {
+            // File systems add read-only folders such as `.snapshot` and `.zfs`, which no `chown` can change.
+            Some(found) if found.is_dir() && is_hidden => {}
             Some(found) if found.is_dir() && depth > 0 => check_below(&path, needs, depth - 1)?,
             Some(found) if found.is_dir() || found.is_file() => check(&path, needs.files)?,
             Some(_) => return Err(not_a_file(&path)),

@@ -7,12 +7,16 @@ use remex_input::lookup::{self, Inaccessible, Need};
 use remex_input::shell::quoted;
 
 use crate::OpenError;
+use crate::disk::access::holds_anything;
 
 /// Name of the file that marks the data directory of a node which has adopted the data of etcd.
 pub const ADOPTED: &str = "adopted";
 
 /// The usual names of a data directory. Other names do not count, because operators keep old copies in their volumes.
 const USUAL_NAMES: [&str; 3] = ["remex", "remex-data", "data"];
+
+/// Where a restore of etcd lands one level too deep: after `cp -r` into an existing `member`, or without `--data-dir`.
+const RESTORE_NAMES: [&str; 2] = ["member", "default.etcd"];
 
 /// The data in a directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,11 +48,16 @@ impl Contents {
             lookup::exists(&folder.join(name)).map_err(|error| error.within(&folder))
         };
         let is_node = lookup::exists(&directory.join("identity"))?;
-        let has_etcd = has("member", "snap/db")? || has("member", "wal")?;
+        let has_database = has("member", "snap/db")?;
+        let has_etcd = has_database || has("member", "wal")?;
         if has("remex", ADOPTED)? {
             return Ok(Self::Adopted);
         }
         match (is_node, has_etcd) {
+            // The empty folder is no restore. It may be a mount point, which cannot be moved away.
+            (true, true) if !has_database && !holds_anything(&directory.join("member/wal"))? => {
+                return Ok(Self::Node);
+            }
             (true, true) => return Ok(Self::NodeAndEtcd),
             (true, false) => return Ok(Self::Node),
             (false, true) => return Ok(Self::Etcd),
@@ -59,6 +68,11 @@ impl Contents {
         }
         for name in USUAL_NAMES {
             if has(name, "identity")? {
+                return Ok(Self::ParentOf(directory.join(name)));
+            }
+        }
+        for name in RESTORE_NAMES {
+            if has(name, "member/snap/db")? {
                 return Ok(Self::ParentOf(directory.join(name)));
             }
         }
@@ -130,4 +144,35 @@ pub fn list_dev_nodes(directory: &Path) -> Result<Vec<String>, Inaccessible> {
         }
     }
     Ok(nodes)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use super::*;
+
+    #[test]
+    fn restore_one_level_too_deep_is_found() {
+        for name in ["member", "default.etcd"] {
+            let root = tempfile::tempdir().unwrap();
+            let inner = root.path().join(name);
+            fs::create_dir_all(inner.join("member/snap")).unwrap();
+            fs::write(inner.join("member/snap/db"), "").unwrap();
+            assert_eq!(Contents::of(&inner).unwrap(), Contents::Etcd);
+            assert_eq!(Contents::of(root.path()).unwrap(), Contents::ParentOf(inner));
+        }
+    }
+
+    #[test]
+    fn empty_log_folder_of_etcd_does_not_stop_a_node() {
+        let root = tempfile::tempdir().unwrap();
+        let path = root.path();
+        fs::create_dir_all(path.join("member/wal/lost+found")).unwrap();
+        assert_eq!(Contents::of(path).unwrap(), Contents::Etcd);
+        fs::write(path.join("identity"), "").unwrap();
+        assert_eq!(Contents::of(path).unwrap(), Contents::Node);
+        fs::write(path.join("member/wal/0.wal"), "").unwrap();
+        assert_eq!(Contents::of(path).unwrap(), Contents::NodeAndEtcd);
+    }
 }

@@ -140,7 +140,9 @@ mod tests {
         let needs = Needs { folders: Need::Write, files: Need::Read, root: folder.path() };
         let error = check_files(folder.path(), needs).unwrap_err().to_string();
         assert!(error.contains("it is a link to nowhere"), "{error}");
-        fs::remove_file(inner.join("link")).unwrap();
+        // A hidden folder is not that of the node.
+        fs::create_dir(inner.join(".snapshot")).unwrap();
+        fs::rename(inner.join("link"), inner.join(".snapshot/link")).unwrap();
         check_files(folder.path(), needs).unwrap();
         check_files(&folder.path().join("absent"), needs).unwrap();
 

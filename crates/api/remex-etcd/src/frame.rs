@@ -19,7 +19,7 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 const ITEMS_MAX: usize = 66_000;
 
 /// Memory of one decoded item. An object in JSON also needs a map.
-const ITEM_BYTES: usize = 300;
+pub(crate) const ITEM_BYTES: usize = 300;
 const JSON_ITEM_BYTES: usize = 700;
 
 /// Maximum depth of transactions inside of transactions that the decoder accepts.

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use axum::response::Response;
 use http::Extensions;
+use http::request::Parts;
 use http_body::Body;
 use remex_model::auth::{Identity, Need};
 use remex_model::{Admin, Caller, Error, ErrorCode, Metric, RefusalCause, Service};
@@ -18,8 +19,9 @@ use crate::limits::activity::{Activity, Admission};
 use crate::limits::memory::{RequestMemory, Reservation};
 use crate::limits::streams::{Stream, Streams};
 use crate::node_headers::NodeHeaders;
-use crate::protocol::MetricSource;
+use crate::protocol::{MetricSource, Protocol};
 use crate::request::incoming::Connection;
+use crate::request::permission::Access;
 use crate::request_id::RequestIds;
 use crate::traffic::Traffic;
 use crate::transport::tls::ServerTls;
@@ -138,6 +140,18 @@ impl Server {
     pub async fn authorize(&self, call: &Call, need: Need<'_>) -> Result<(), Error> {
         let Some(users) = self.admin.users() else { return Ok(()) };
         users.authorize(&call.context(), need).await.map(drop)
+    }
+
+    /// Checks what can be checked without the body of a request.
+    pub(crate) async fn check_access(
+        &self,
+        call: &Call,
+        access: Access,
+        protocol: &dyn Protocol,
+        head: &Parts,
+    ) -> Result<(), Error> {
+        let Some(users) = self.admin.users() else { return Ok(()) };
+        access.check(users, call, protocol.key(head)).await
     }
 
     /// Returns whether requests need credentials.

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use axum::body::{Body, HttpBody};
 use bytes::{Bytes, BytesMut};
-use remex_model::ErrorCode;
+use remex_model::{ErrorCode, Limits};
 use remex_server::RequestBody;
 use tokio::time::timeout_at;
 
@@ -23,6 +23,12 @@ const RESERVED_BYTES_MIN: usize = 4 * 1024;
 
 /// The gateway keeps a message in this many forms: the body, the parsed JSON, and the decoded bytes.
 const JSON_COPIES: usize = 3;
+
+/// A transaction has at most this many times `max-txn-ops` comparisons and operations, including nested ones.
+const NESTED_ITEMS_FACTOR: usize = 4;
+
+/// The estimate for the items of a transaction is at most this many times its length, even if `max-txn-ops` is very high.
+const ITEMS_LENGTH_FACTOR: usize = 8;
 
 /// Longer responses of a connection are sent one after another.
 const LONG_RESPONSE_BYTES: usize = 256 * 1024;
@@ -147,7 +153,13 @@ async fn read(
     if bytes_max > json_bytes_max {
         return Err(frame::too_long(bytes_max, json_bytes_max));
     }
-    let memory = MessageMemory::estimate(rpc, encoding, bytes_max);
+    let is_long_transaction = rpc.has_items && bytes_max > SHORT_REQUEST_BYTES_MAX;
+    let memory = match encoding {
+        Encoding::Protobuf if is_long_transaction => {
+            MessageMemory::of_long_transaction(bytes_max, &context.call.service().limits())
+        }
+        _ => MessageMemory::estimate(rpc, encoding, bytes_max),
+    };
     if !rpc.is_health_check {
         context.reserve(memory.bytes(), context.call.deadline()).await?;
         body.set_reserved_memory();
@@ -193,6 +205,13 @@ impl MessageMemory {
         }
     }
 
+    /// A long message cannot wait for more memory after it is read, so this includes all items that the limits allow.
+    fn of_long_transaction(length: usize, limits: &Limits) -> Self {
+        let items_max = NESTED_ITEMS_FACTOR * limits.transaction_operations_max;
+        let item_bytes = (items_max * frame::ITEM_BYTES).min(ITEMS_LENGTH_FACTOR * length);
+        Self { data_bytes: length, item_bytes }
+    }
+
     fn bytes(self) -> usize {
         (self.data_bytes + self.item_bytes).max(RESERVED_BYTES_MIN)
     }
@@ -226,5 +245,20 @@ impl MessageMemory {
 async fn discard(body: RequestBody, encoding: Encoding, deadline: Instant) {
     if encoding == Encoding::Json {
         body.refuse(deadline).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_transaction_reserves_its_allowed_items_at_once_and_no_more() {
+        // 512 empty comparisons.
+        let items = Encoded { encoding: Encoding::Protobuf, bytes: b"\x0a\x00".repeat(512).into() };
+        for length in [SHORT_REQUEST_BYTES_MAX + 1, 1024 * 1024] {
+            let memory = MessageMemory::of_long_transaction(length, &Limits::default());
+            assert_eq!(memory.bytes(), length + items.item_bytes());
+        }
     }
 }

@@ -1,12 +1,8 @@
 //! [`Access`]: the permission that can be checked before the body of a request is read.
 
-use http::request::Parts;
 use remex_model::auth::{Name, Need, Rules, Users, Verb};
 use remex_model::{Error, ErrorCode, Key, KeyRange};
 use remex_ops::Call;
-
-use crate::protocol::Protocol;
-use crate::server::Server;
 
 /// What a caller must have at least, whatever its body is. The store still checks the keys of the request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -67,7 +63,7 @@ impl Access {
         if identity.is_unrestricted || self.find_missing(&users.rules(), &name).is_none() {
             return Ok(());
         }
-        // The permission may be new. Before the node denies the role root, it catches up with the leader.
+        // The permission may be new. A node catches up with the leader before each denial, so this check updates the rules.
         match users.authorize(&context, Need::Root).await {
             Err(error) if error.code == ErrorCode::Denied => {}
             result => return result.map(drop),
@@ -91,19 +87,5 @@ impl Access {
             Self::Admin if lacks(Verb::Admin) => Some("admin"),
             _ => None,
         }
-    }
-}
-
-impl Server {
-    /// Checks what can be checked without the body of a request.
-    pub(crate) async fn check_access(
-        &self,
-        call: &Call,
-        access: Access,
-        protocol: &dyn Protocol,
-        head: &Parts,
-    ) -> Result<(), Error> {
-        let Some(users) = self.admin.users() else { return Ok(()) };
-        access.check(users, call, protocol.key(head)).await
     }
 }

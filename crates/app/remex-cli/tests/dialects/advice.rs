@@ -102,6 +102,45 @@ fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
 }
 
 #[test]
+fn removed_etcd_members_create_no_cluster_while_the_last_member_restarts() {
+    let sandbox = &mut Sandbox::new();
+    let clients = addresses::<3>();
+    let peers = addresses::<3>();
+    let members = [0, 1, 2].map(|at| format!("n{at}=http://{}", peers[at]));
+    let start = |sandbox: &mut Sandbox, at: usize, directory: &str| {
+        let cluster = if at == 0 { members[0].clone() } else { members.join(",") };
+        let line = format!(
+            "as etcd --name n{at} --listen-client-urls http://{} --listen-peer-urls http://{} \
+             --initial-cluster {cluster} --data-dir {directory}{at}",
+            clients[at], peers[at]
+        );
+        sandbox.start(&format!("n{at}"), &words(&line))
+    };
+    let last = start(sandbox, 0, "data");
+    sandbox.until(last, clients[0], ("PUT", "/v1/kv/color", "blue"), |reply| reply.status < 300);
+    let removed = [1, 2].map(|at| {
+        let node = start(sandbox, at, "data");
+        wait_for_color(sandbox, node, clients[at]);
+        let remove =
+            || send(clients[0], "DELETE", &format!("/v1/cluster/members/n{at}"), "").status;
+        wait::until("the removal", || matches!(remove(), ..300 | 404).then_some(()));
+        wait_for_error(sandbox, node);
+        let node = start(sandbox, at, "empty");
+        wait_for_log(sandbox, node, &format!("etcdctl member add n{at}"));
+        node
+    });
+    // After this write, the last member knows that it needs no other vote.
+    sandbox.until(last, clients[0], ("PUT", "/v1/kv/color", "blue"), |reply| reply.status < 300);
+
+    sandbox.process(last).kill().unwrap();
+    for node in removed {
+        wait_for_log(sandbox, node, "a cluster exists, but its member at");
+    }
+    let last = start(sandbox, 0, "data");
+    wait_for_color(sandbox, last, clients[0]);
+}
+
+#[test]
 fn restored_node_of_raftexample_gets_its_name_and_runs_alone() {
     let sandbox = &mut sandbox_with_snapshot();
     let [own, absent, http] = addresses();

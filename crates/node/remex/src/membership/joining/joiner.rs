@@ -51,6 +51,21 @@ struct JoinProgress<'a> {
     refused: bool,
     /// Number of attempts to join under the reserved node id that failed because too few members responded.
     unproven_rounds: usize,
+    /// The listed addresses whose last response came from a member of a cluster.
+    member_addresses: BTreeSet<String>,
+}
+
+impl JoinProgress<'_> {
+    fn note_members(&mut self, round: &DiscoveryRound) {
+        for (address, id) in &round.nodes_by_address {
+            let Some(id) = id else { continue };
+            if matches!(round.nodes.get(id), Some((_, Phase::Member { .. }))) {
+                self.member_addresses.insert(address.clone());
+            } else {
+                self.member_addresses.remove(address);
+            }
+        }
+    }
 }
 
 impl Joiner {
@@ -79,7 +94,12 @@ impl Joiner {
     ) -> Result<JoinedCluster, OpenError> {
         self.invitations.accept_pending()?;
         let applicant = Applicant::new(&self.local, &self.problem, addresses);
-        let mut progress = JoinProgress { applicant, refused: false, unproven_rounds: 0 };
+        let mut progress = JoinProgress {
+            applicant,
+            refused: false,
+            unproven_rounds: 0,
+            member_addresses: BTreeSet::new(),
+        };
         self.problem.clear();
         loop {
             let mut phase_changes = self.local.identity.subscribe();
@@ -135,6 +155,7 @@ impl Joiner {
         progress: &mut JoinProgress<'_>,
     ) -> Result<(), OpenError> {
         let round = contact_listed_nodes(&self.local, addresses).await;
+        progress.note_members(&round);
         let (local, nodes) = (self.local.member().id, &round.nodes);
         let others = other_clusters(nodes, local);
         let fresh = nodes.get(&local).is_some_and(|(_, phase)| *phase == Phase::Fresh);
@@ -142,6 +163,16 @@ impl Joiner {
             check_unique_names(nodes, local)?;
             if let Some(&only) = others.first().filter(|_| others.len() == 1) {
                 return self.join_existing(&round, only, expect, progress).await;
+            }
+            // Nodes that wait, such as removed members, must not replace a cluster whose members only restart.
+            if others.is_empty()
+                && let Some(address) = progress.member_addresses.first()
+            {
+                self.publish_problem(&format!(
+                    "a cluster exists, but its member at {address} no longer responds; start that \
+                     member, or restart this node to create a new, empty cluster"
+                ));
+                return Ok(());
             }
             self.publish_problem(&describe_connected_nodes(&round, expect, &others));
             if !others.is_empty() {

@@ -36,6 +36,7 @@ fn read_checkout() -> Option<String> {
     for name in ["HEAD", "logs/HEAD", &branch] {
         let path = git(&["rev-parse", "--git-path", name])?;
         // Cargo would take a missing file as changed, in every build.
+        #[expect(clippy::disallowed_methods, reason = "cargo could not examine the file either")]
         if Path::new(&path).exists() {
             println!("cargo::rerun-if-changed={path}");
         }

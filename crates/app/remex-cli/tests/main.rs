@@ -1,6 +1,7 @@
 //! Tests of the program `remex`. They are one executable, because cargo runs executables one after the other, and most
 //! of these tests wait for other processes.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
 #![expect(
     clippy::unwrap_used,
     reason = "clippy allows unwrap in test functions, but not in their helper functions"

@@ -9,6 +9,7 @@ use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
     KeyPair, KeyUsagePurpose, PublicKeyData, SubjectPublicKeyInfo,
 };
+use remex_input::lookup;
 use ring::hmac;
 use rustls::pki_types::CertificateDer;
 use rustls::sign::SigningKey;
@@ -83,16 +84,18 @@ impl Authority {
     /// # Errors
     /// Fails if the directory already has a CA, or cannot be written.
     pub fn create(directory: &Path) -> Result<Self, Error> {
+        lookup::find(&Files::of_ca(directory).cert).map_err(failed("cannot create a CA"))?;
         if Self::exists(directory) {
             return Err(Error::new(format!("{} already has a CA", directory.display())));
         }
         Self::create_beside(directory, Chain::new())
     }
 
-    /// Returns whether a directory has the certificate or the key of a CA.
+    /// Returns whether a directory has the certificate or the key of a CA. Also returns true if the directory cannot be
+    /// examined, so that no caller replaces a CA or continues without TLS.
     pub fn exists(directory: &Path) -> bool {
         let Files { cert, key, .. } = Files::of_ca(directory);
-        cert.exists() || key.exists()
+        lookup::may_exist(&cert) || lookup::may_exist(&key)
     }
 
     /// Creates a CA that signs all further certificates. The earlier CAs stay trusted.

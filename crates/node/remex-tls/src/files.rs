@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
+use remex_input::lookup;
 use rustls::pki_types::CertificateDer;
 
 use crate::{Error, failed};
@@ -67,7 +68,7 @@ impl Files {
         write(&self.joined_marker(), text, 0o644)?;
         let copy = self.cacert.with_file_name(format!("{name}.crt"));
         // An existing certificate must keep matching its key.
-        let has_key = copy.exists() && copy.with_extension("key").exists();
+        let has_key = lookup::may_exist(&copy) && lookup::may_exist(&copy.with_extension("key"));
         if has_key { Ok(()) } else { write_chain(&copy, &[certificate.into()]) }
     }
 }
@@ -90,7 +91,7 @@ fn write(path: &Path, text: &str, mode: u32) -> Result<(), Error> {
     let replace = || -> io::Result<()> {
         let path = std::path::absolute(path)?;
         let directory = path.parent().unwrap_or(&path);
-        let missing = directory.ancestors().take_while(|folder| !folder.exists()).count();
+        let missing = directory.ancestors().take_while(|folder| !lookup::may_exist(folder)).count();
         DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
         let new = path.with_added_extension("new");
         // A file from an interrupted write could have other permissions.

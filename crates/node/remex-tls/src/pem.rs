@@ -57,6 +57,7 @@ fn read<T>(path: &Path, wanted: Wanted, parse: fn(&[u8]) -> Option<T>) -> Result
         Err(error) => error.to_string(),
     };
     // A pipe cannot be read a second time.
+    #[expect(clippy::disallowed_methods, reason = "the first read has already found the error")]
     let bytes = path.is_file().then(|| text::read_bytes(path, FILE_BYTES_MAX).ok()).flatten();
     Err(Error::new(match describe_binary(&bytes.unwrap_or_default(), wanted) {
         Some(format) => format!("{} {format}", path.display()),

@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 
 use remex::{Config, Node, Security};
+use remex_input::lookup;
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use rustix::process::{Pid, test_kill_process};
@@ -57,15 +58,24 @@ fn problems(
     let folders = [&node.log_dir, &node.engine_dir, &node.snapshot_dir].into_iter().flatten();
     let mut results: Vec<_> =
         folders.chain([&node.data_dir]).map(|it| check_writable(it)).collect();
+    let directories = foreign_files::check_server(server, layers, adoption);
+    let can_describe = directories.is_ok();
+    results.push(directories);
+    // Both checks report a path that they cannot examine.
+    results.dedup();
     let has_folders = results.iter().all(Result::is_ok);
-    results.push(foreign_files::check_server(server, layers));
     results.extend(server.audit_file.iter().map(|file| check_audit_file(file, &node.data_dir)));
     results.extend(check_ports(server));
     if let Some(etcd) = &server.etcd {
         results.extend(sockets::check(etcd));
-        results.push(describe_data(adoption, etcd, &node).map(|lines| data.extend(lines)));
+        if can_describe {
+            results.push(describe_data(adoption, etcd, &node).map(|lines| data.extend(lines)));
+        }
         // Another name than the stored one is no error.
         node.name = None;
+    }
+    if let Some(adoption) = adoption {
+        node = adoption.first_config(&node);
     }
     results.push(secure::inspect(server).and_then(|security| {
         security.filter(|_| has_folders).map_or(Ok(()), |it| check_node(server, &node, it))
@@ -117,11 +127,11 @@ fn check_audit_file(file: &Path, data_dir: &Path) -> Result<(), Failure> {
     let folder = file.parent().filter(|it| !it.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let absolute = |path| std::path::absolute(path).unwrap_or_default();
     let cause = match access(file, Access::WRITE_OK) {
-        _ if file.is_dir() => "it is a directory".to_owned(),
+        _ if lookup::is_dir(file)? => "it is a directory".to_owned(),
         Ok(()) => return Ok(()),
         // The node creates its data directory before it opens the file.
         Err(Errno::NOENT)
-            if folder.is_dir() || absolute(data_dir).starts_with(absolute(folder)) =>
+            if lookup::is_dir(folder)? || absolute(data_dir).starts_with(absolute(folder)) =>
         {
             return check_writable(folder);
         }

@@ -6,37 +6,62 @@ use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use remex::{Config, offline};
+use remex::offline::{self, Contents};
+use remex::{Config, OpenError};
 
-use super::adopt::refuse_unrequested;
+use super::adopt::Adoption;
+use super::not_opened;
 use super::settings::{Layers, Server};
 use crate::terminal::exit::{Exit, Failure};
 
 /// Maximum number of file names in the error message.
 const NAMES_MAX: usize = 3;
 
-/// Like [`check`]. With the command line of etcd, only the data of etcd is refused, because programs such as k3s keep their
+/// Like [`check`]. With the command line of etcd, other files are allowed, because programs such as k3s keep their
 /// own files in its directory.
-pub(super) fn check_server(server: &Server, layers: &Layers) -> Result<(), Failure> {
-    match server.etcd {
-        Some(_) => refuse_unrequested(&server.node.data_dir),
-        None => check(&server.node, &layers.files()),
+pub(super) fn check_server(
+    server: &Server,
+    layers: &Layers,
+    adoption: Option<&Adoption>,
+) -> Result<(), Failure> {
+    match (&server.etcd, adoption) {
+        // The adoption makes its own checks first, which notice that an earlier data directory is missing.
+        (_, Some(adoption)) if !adoption.is_complete => Ok(()),
+        (Some(_), _) => check_data(&server.node),
+        (None, _) => check(&server.node, &layers.files()),
     }
+}
+
+/// The node repeats these checks. But by then, this process may have written certificates or contacted other nodes.
+fn check_data(node: &Config) -> Result<(), Failure> {
+    Contents::of(&node.data_dir)?.check(&node.data_dir)?;
+    offline::check_directories(node).map_err(not_opened)
 }
 
 /// Returns an error if the data directory contains files of other programs and no data of a node. The files in
 /// `settings` and the output of this process are allowed.
 pub(crate) fn check(node: &Config, settings: &[&str]) -> Result<(), Failure> {
     let data_dir = &node.data_dir;
-    refuse_unrequested(data_dir)?;
-    // If the directory cannot be read, the node reports the error when it opens the directory.
-    let mut names = offline::foreign_files(data_dir).unwrap_or_default();
+    Contents::of(data_dir)?.check(data_dir)?;
+    let usable = match offline::check_directories(node) {
+        Err(error @ OpenError::DataDir { .. }) => Err(not_opened(error)),
+        // The node reports other errors itself, after a wrong name that would require another restore.
+        _ => Ok(()),
+    };
+    let mut names = match offline::foreign_files(data_dir) {
+        Ok(names) => names,
+        Err(source) => {
+            // This error has the remedy for all files of the node.
+            usable?;
+            return Err(OpenError::DataDir { path: data_dir.clone(), source }.into());
+        }
+    };
     names.retain(|name| {
         let path = data_dir.join(name);
         !settings.iter().any(|file| is_inside(Path::new(file), &path)) && !is_output(&path)
     });
     if names.is_empty() {
-        return Ok(());
+        return usable;
     }
     let shown = names.iter().take(NAMES_MAX).map(|name| name.display().to_string());
     let mut shown: Vec<String> = shown.collect();

@@ -108,7 +108,7 @@ fn run_server(
     for warning in layers.warnings() {
         tracing::warn!(target: LOG_TARGET, "{warning}");
     }
-    foreign_files::check_server(server, layers)
+    foreign_files::check_server(server, layers, options.adoption.as_ref())
         .map_err(|failure| logged(failure.translated(option_names), format))?;
     runtime::raise_open_files_limit();
     runtime::disable_huge_pages();

@@ -7,6 +7,7 @@ mod config;
 mod contexts;
 mod damaged_files;
 mod data;
+mod data_directories;
 mod help;
 mod inputs;
 mod long_commands;

@@ -103,6 +103,15 @@ impl Members {
         response
     }
 
+    /// Replaces the directory of the first member by a copy, whose database is its newest file.
+    fn copy_directory(&self) {
+        let script = "cp -R n0 copy && rm -r n0 && mv copy n0 && touch n0/member/snap/db";
+        let mut command = new_command("sh");
+        assert!(
+            command.args(["-c", script]).current_dir(self.path("")).status().unwrap().success()
+        );
+    }
+
     fn path(&self, name: &str) -> PathBuf {
         self.sandbox.path().join(name)
     }
@@ -184,8 +193,31 @@ fn restored_directory_is_adopted_and_a_second_restore_is_noticed() {
     restore(&mut members, "first");
     members.start_remex(0, "--adopt");
     assert_eq!(members.read(0, ""), before);
+
+    // A copy also has new files, but it is no restore.
+    members.etcdctl(0, "put /b 1");
+    members.kill(0);
+    members.copy_directory();
+    fs::rename(members.path("n0/remex"), members.path("kept")).unwrap();
+    members.assert_refused(0, "--adopt", "lacks all writes since");
+    fs::rename(members.path("kept"), members.path("n0/remex")).unwrap();
+    members.start_remex(0, "--adopt");
+    assert_eq!(members.read(0, "")["count"], 2);
+
+    crate::cluster::file_modes::assert_private(&members.path("n0/remex/log"));
+
+    // A restore with `cp` writes into the existing files.
+    members.kill(0);
+    let database = members.path("n0/member/snap/db");
+    fs::write(&database, fs::read(&database).unwrap()).unwrap();
+    members.assert_refused(0, "--adopt", "has changed since Remex adopted it");
+
     restore(&mut members, "second");
     members.assert_refused(0, "--adopt", "has changed since Remex adopted it");
+    fs::remove_dir_all(members.path("n0/remex")).unwrap();
+    fs::remove_file(members.path("n0/proxy")).unwrap();
+    members.start_remex(0, "--adopt");
+    assert_eq!(members.read(0, ""), before);
 }
 
 #[test]

@@ -59,6 +59,10 @@ impl Writeback {
         }
     }
 
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a table that is missed here is synced at its end"
+    )]
     fn grown_tables(&mut self) -> Vec<PathBuf> {
         let path_of = |table: TableId| self.tables.join(table.to_string());
         // The storage library deletes an empty table, so a number can be missing.

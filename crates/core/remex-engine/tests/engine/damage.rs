@@ -1,5 +1,7 @@
 //! Tests that damaged files lead to an error with the file name, never to wrong rows.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};

@@ -1,5 +1,7 @@
 //! Tests the files of large values: their space, crashes, and sweeps beside reads and writes.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::ops::Bound::Unbounded;
 use std::path::{Path, PathBuf};

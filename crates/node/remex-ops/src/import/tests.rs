@@ -1,5 +1,7 @@
 //! Tests of the formats, and of whole imports into a fake store.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::os::unix::fs::symlink;
 use std::path::Path;

@@ -4,10 +4,10 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use remex_input::lookup;
+use remex_input::lookup::{self, Need};
 
 use super::{Storage, parse_name, partial_name};
-use crate::disk::file_ops::{create_durably, open_file, remove_file};
+use crate::disk::file_ops::{create_durably, if_exists, open_file, remove_file};
 use crate::disk::private;
 
 /// A file is synced after this many bytes. One large sync would delay the syncs of the log on the same disk.
@@ -18,8 +18,9 @@ pub(super) struct DirectoryStorage(pub(super) PathBuf);
 impl Storage for DirectoryStorage {
     fn list(&self) -> io::Result<Vec<(String, u64)>> {
         let mut files = Vec::new();
-        for name in lookup::list(&self.0)? {
-            let Ok(name) = name.into_string() else { continue };
+        lookup::check_access(&self.0, Need::Read)?;
+        for entry in if_exists(fs::read_dir(&self.0))?.into_iter().flatten() {
+            let Ok(name) = entry?.file_name().into_string() else { continue };
             match lookup::find(&self.0.join(&name)) {
                 Ok(Some(found)) if found.is_file() => files.push((name, found.len())),
                 // Without this backup in the list, a restore would take an older one.

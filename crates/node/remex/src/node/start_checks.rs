@@ -1,8 +1,11 @@
 //! Compares the configuration of a node with its identity and its certificate. No check changes a file.
 
+use remex_input::lookup;
 use remex_input::shell::quoted;
 
 use crate::config::security::SecurityOptions;
+use crate::disk::access::check_directories;
+use crate::disk::contents::Contents;
 use crate::disk::data_directory::{RESTORED, read_identity};
 use crate::disk::identity::{Identity, Phase};
 use crate::disk::protections::Protections;
@@ -13,6 +16,7 @@ use crate::{Config, OpenError};
 /// Runs the checks of a start that need no lock, so the node may be running.
 pub(super) fn check_unlocked(config: &Config, options: &SecurityOptions) -> Result<(), OpenError> {
     check_before_opening(config)?;
+    check_directories(config)?;
     Protections::check(&config.data_dir, &config.security, options)?;
     let identity = read_identity(&config.data_dir.join("identity"))?;
     match &identity {
@@ -26,12 +30,14 @@ pub(super) fn check_unlocked(config: &Config, options: &SecurityOptions) -> Resu
     Ok(())
 }
 
-/// Checks the settings, and the name of a restored node. Its user may have to repeat the restore, so the directories for
-/// log and snapshots must not belong to it yet.
+/// Checks the settings, whose data the directory has, and the name of a restored node. Its user may have to repeat the
+/// restore, so the directories for log and snapshots must not belong to it yet.
 pub(super) fn check_before_opening(config: &Config) -> Result<(), OpenError> {
     config.check()?;
     let directory = &config.data_dir;
-    let Some(name) = config.name.as_ref().filter(|_| directory.join(RESTORED).exists()) else {
+    Contents::of(directory)?.check(directory)?;
+    let is_restored = lookup::exists(&directory.join(RESTORED))?;
+    let Some(name) = config.name.as_ref().filter(|_| is_restored) else {
         return Ok(());
     };
     let other = read_identity(&directory.join("identity"))?.filter(|it| it.name != *name);
@@ -70,8 +76,11 @@ pub(super) fn check_identity(config: &Config, identity: &Identity) -> Result<(),
 /// The first node of a cluster often has no `--join`. After the loss of its data, it would create a cluster without
 /// users, where every client could get a certificate that the other members trust.
 pub(super) fn check_ca_has_no_cluster(config: &Config) -> Result<(), OpenError> {
-    let marker = config.security.tls.as_ref().map(|tls| tls.files().joined_marker());
-    let Some(marker) = marker.filter(|marker| marker.exists()) else { return Ok(()) };
+    let Some(tls) = &config.security.tls else { return Ok(()) };
+    let marker = tls.files().joined_marker();
+    if !lookup::exists(&marker)? {
+        return Ok(());
+    }
     Err(OpenError::Config(format!(
         "this node has no data, but its CA belongs to an existing cluster; add --join with the peer \
          address of a member, or delete {} to create a new cluster",

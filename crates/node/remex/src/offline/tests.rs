@@ -1,5 +1,7 @@
 //! Recovery from all combinations of engine, log and pending snapshot that a crash can leave.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;

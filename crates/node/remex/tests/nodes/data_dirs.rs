@@ -1,5 +1,7 @@
 //! Nodes whose log, engine and snapshots are on separate disks.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};

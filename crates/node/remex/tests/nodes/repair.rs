@@ -1,5 +1,7 @@
 //! Lost, damaged and old disks, and nodes that lag far behind.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs;
 use std::path::Path;
 

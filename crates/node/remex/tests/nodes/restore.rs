@@ -1,5 +1,7 @@
 //! A cluster that is restored from a snapshot uses no revision of the former cluster, and exists only once.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};

@@ -1,5 +1,7 @@
 //! [`Etcd`]: a process of the real etcd.
 
+#![expect(clippy::disallowed_methods, reason = "tests can access all files that they examine")]
+
 use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{RangeRequest, method};

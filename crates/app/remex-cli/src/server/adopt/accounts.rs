@@ -12,7 +12,7 @@ impl Adoption {
     ///
     /// The database is enough, because a change of the accounts that is only in the log stops the adoption anyway.
     pub(crate) fn check_accounts(&self, etcd: &EtcdSettings) -> Result<Vec<String>, Failure> {
-        if self.is_complete() {
+        if self.is_complete {
             return Ok(Vec::new());
         }
         let read = || KeptAccounts::read(&self.data_dir.join(DATABASE));

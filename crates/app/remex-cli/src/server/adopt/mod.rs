@@ -7,25 +7,27 @@
 //! proxy       keeps etcd from starting on its outdated files
 //! ```
 //!
-//! This module decides what the directory allows, and [`swap`] creates the data directory.
+//! This module decides what the directory allows, and [`swap`] creates the data directory. [`outdated`] makes sure that
+//! neither store serves data that the other one has superseded.
 
 mod accounts;
+mod outdated;
 mod swap;
 
 use std::fmt::Display;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
-use std::os::unix::fs::MetadataExt;
+use std::io;
 use std::path::{Path, PathBuf};
 
 use remex::Config;
-use remex::offline::adoption::{ADOPTED, Offer, Origin};
+use remex::offline::Contents;
+use remex::offline::adoption::{Offer, Origin};
 use remex_etcd::import::{Error, EtcdMember, EtcdSnapshot};
-use remex_model::{MemberRole, Term};
+use remex_input::lookup::{self, Inaccessible, Need};
+use remex_model::MemberRole;
 
 use super::conversion::{failed, raise_limits};
 use super::settings::Server;
-use crate::private_file;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::{output, shell};
 
@@ -35,18 +37,8 @@ pub(crate) const FOLDER: &str = "remex";
 const DATABASE: &str = "member/snap/db";
 const LOG: &str = "member/wal";
 
-/// Has the time of etcd's database at the last comparison, so that a restart need not read etcd's files.
-const COMPARED: &str = "remex/adopted-time";
-
-/// etcd refuses a directory that has both this name and `member`.
-const GUARD: &str = "proxy";
-
-const GUARD_TEXT: &str = "Remex has adopted this directory, and keeps its data in the folder remex.
-This file keeps etcd from starting, because the folder member lacks all writes since then.
-
-To go back to etcd with all writes, run `etcdctl snapshot save` against Remex, and
-`etcdutl snapshot restore` into a new directory. To go back without them, delete this file.
-";
+const SAME_DIRECTORIES: &str =
+    "use the same --data-dir and --wal-dir as etcd, and check that their disks are mounted";
 
 const FLUSH: &str = "start etcd again on all members, write any key, and stop the members with \
     SIGTERM before you start Remex";
@@ -59,6 +51,8 @@ const CHECK_ATTEMPTS: usize = 3;
 pub(crate) struct Adoption {
     data_dir: PathBuf,
     wal_dir: PathBuf,
+    /// Whether an earlier start has created the data directory of the node.
+    pub(super) is_complete: bool,
 }
 
 /// The content of etcd's files.
@@ -69,44 +63,45 @@ struct Found {
     state: Result<EtcdSnapshot, Failure>,
 }
 
-/// Returns an error if a node must not use this directory itself, because it is or was that of etcd.
-pub(crate) fn refuse_unrequested(data_dir: &Path) -> Result<(), Failure> {
-    let Some(adoption) = Adoption::find(data_dir, None, true) else { return Ok(()) };
-    let remedy = match adoption.is_complete() {
-        true => format!("start it with `remex as etcd`, which uses {}", adoption.quote(FOLDER)),
-        false => format!(
-            "to continue with this data, start all members with `remex as etcd --adopt` or \
-             REMEX_ADOPT=true; to copy it instead, run: remex import --from etcd-snapshot {} \
-             --data-dir NEW",
-            adoption.quote(DATABASE)
-        ),
-    };
-    let path = data_dir.display();
-    let message = format!("the directory {path} contains the data of etcd; nothing was changed");
-    Err(Failure::new(Exit::Protected, message).remedy(remedy))
-}
-
 impl Adoption {
     /// Returns `None` if the node starts as usual. Once a directory is adopted, it needs no request.
     pub(crate) fn find(
         data_dir: &Path,
         wal_dir: Option<&Path>,
         is_requested: bool,
-    ) -> Option<Self> {
+    ) -> Result<Option<Self>, Failure> {
         let wal_dir = wal_dir.map_or_else(|| data_dir.join(LOG), Path::to_owned);
-        let adoption = Self { data_dir: data_dir.to_owned(), wal_dir };
-        let has_etcd = [DATABASE, LOG].iter().any(|name| data_dir.join(name).exists());
-        let is_node = remex::offline::node_name(data_dir).is_some();
-        (adoption.is_complete() || is_requested && has_etcd && !is_node).then_some(adoption)
+        let contents = Contents::of(data_dir)?;
+        let is_complete = contents == Contents::Adopted;
+        let adoption = Self { data_dir: data_dir.to_owned(), wal_dir, is_complete };
+        if contents == Contents::Nothing && !adoption.list_log_files()?.is_empty() {
+            let cause = format!(
+                "its log is in {}, but its database is missing",
+                adoption.wal_dir.display()
+            );
+            return Err(adoption.refuse(cause).remedy(SAME_DIRECTORIES));
+        }
+        let adopts = is_complete || (is_requested && contents == Contents::Etcd);
+        Ok(adopts.then_some(adoption))
+    }
+
+    /// Returns the settings with the data directory that a start opens first.
+    pub(crate) fn first_config(&self, node: &Config) -> Config {
+        let mut config = node.clone();
+        if !self.is_complete {
+            config.data_dir.set_extension("new");
+        }
+        config
     }
 
     /// Creates the data directory of the node if necessary. Returns a lock that keeps etcd from opening its database.
     pub(crate) async fn run(&self, server: &Server) -> Result<Option<File>, Failure> {
+        self.check_readable(&self.data_dir.join(DATABASE))?;
         let lock = self.lock().map_err(|error| match error {
             TryLockError::WouldBlock => self.refuse("etcd still runs").remedy("stop it first"),
             TryLockError::Error(error) => self.unreadable(error),
         })?;
-        if self.is_complete() {
+        if self.is_complete {
             self.check_unchanged()?;
         } else {
             self.check_vacant()?;
@@ -114,15 +109,17 @@ impl Adoption {
             let this = self.clone();
             let found =
                 tokio::task::spawn_blocking(move || this.read()).await.map_err(failed)??;
+            self.check_current(&found.origin)?;
             Box::pin(swap::run(self, found, server)).await?;
         }
-        self.mark_outdated().map_err(failed)?;
+        self.mark_outdated()?;
         Ok(lock)
     }
 
     /// Describes what [`Adoption::run`] would do, or returns its error. Changes nothing, so etcd may be running.
     pub(crate) fn check(&self, node: &Config) -> Result<Vec<String>, Failure> {
-        if self.is_complete() {
+        self.check_readable(&self.data_dir.join(DATABASE))?;
+        if self.is_complete {
             self.check_unchanged()?;
             let folder = self.quote(FOLDER);
             return Ok(vec![format!(
@@ -140,6 +137,7 @@ impl Adoption {
             }
             attempts += 1;
         };
+        self.check_current(&origin)?;
         let mut lines = describe_members(&origin);
         match state {
             Err(failure) if is_running => lines.push(format!(
@@ -162,25 +160,42 @@ impl Adoption {
         Ok(lines)
     }
 
-    fn is_complete(&self) -> bool {
-        self.data_dir.join(FOLDER).join(ADOPTED).exists()
-    }
-
     fn check_vacant(&self) -> Result<(), Failure> {
-        if fs::read_dir(self.data_dir.join(FOLDER)).is_ok_and(|mut it| it.next().is_some()) {
-            let cause = format!("the folder {} has other files", self.quote(FOLDER));
-            return Err(self.refuse(cause).remedy("move it away"));
+        lookup::check_access(&self.data_dir, Need::Write)?;
+        let folder = self.data_dir.join(FOLDER);
+        if lookup::list(&folder)?.is_empty() {
+            return Ok(());
         }
-        // A database that is newer than the guard comes from a restore.
-        let time = |name| fs::metadata(self.data_dir.join(name)).and_then(|it| it.modified()).ok();
-        if self.has_text(GUARD, GUARD_TEXT) && time(DATABASE) <= time(GUARD) {
-            let (remex, guard) = (self.quote(FOLDER), self.quote(GUARD));
-            return Err(self.refuse("it lacks all writes since Remex adopted it").remedy(format!(
-                "put {remex} back, restore a snapshot, or replace this member with an empty \
-                 --data-dir and --wait; to accept the loss, delete {guard} on all members"
+        let name = self.quote(FOLDER);
+        if Contents::of(&folder)? == Contents::Node {
+            let cause = format!("the folder {name} has the data of a node");
+            return Err(self.refuse(cause).remedy(format!(
+                "to continue with that node, use --data-dir {name}; to continue with the data of \
+                 etcd, move the folder away"
             )));
         }
-        Ok(())
+        Err(self.refuse(format!("the folder {name} has other files")).remedy("move it away"))
+    }
+
+    /// Checks the access to a file or a folder of etcd, so that a wrong owner is never reported as damage.
+    fn check_readable(&self, path: &Path) -> Result<(), Inaccessible> {
+        lookup::check_access(path, Need::Read)
+            .map_err(|error| error.within(&self.wal_dir).within(&self.data_dir.join("member")))
+    }
+
+    fn list_log_files(&self) -> Result<Vec<PathBuf>, Inaccessible> {
+        self.check_readable(&self.wal_dir)?;
+        if !lookup::is_dir(&self.wal_dir)? {
+            return Ok(Vec::new());
+        }
+        let names = lookup::list(&self.wal_dir)?;
+        let mut files: Vec<PathBuf> = names.iter().map(|name| self.wal_dir.join(name)).collect();
+        files.retain(|file| file.extension().is_some_and(|extension| extension == "wal"));
+        Ok(files)
+    }
+
+    fn check_log_readable(&self) -> Result<(), Inaccessible> {
+        self.list_log_files()?.iter().try_for_each(|file| self.check_readable(file))
     }
 
     fn check_state(&self, state: &EtcdSnapshot, node: &Config) -> Result<(), Failure> {
@@ -193,7 +208,7 @@ impl Adoption {
     /// A running etcd has an exclusive lock on its database.
     fn lock(&self) -> Result<Option<File>, TryLockError> {
         let path = self.data_dir.join(DATABASE);
-        if !path.is_file() {
+        if !lookup::is_file(&path).map_err(|error| TryLockError::Error(error.into()))? {
             return Ok(None);
         }
         let file = File::open(path).map_err(TryLockError::Error)?;
@@ -201,6 +216,11 @@ impl Adoption {
     }
 
     fn read(&self) -> Result<Found, Failure> {
+        self.check_log_readable()?;
+        if self.list_log_files()?.is_empty() {
+            let cause = format!("{} has no log of etcd", self.wal_dir.display());
+            return Err(self.refuse(cause).remedy(SAME_DIRECTORIES));
+        }
         let member = EtcdMember::read(&self.data_dir.join(DATABASE), &self.wal_dir);
         let member = member.map_err(|error| self.unreadable(error))?;
         if member.members.iter().all(|(listed, _)| listed.id != member.id) {
@@ -222,58 +242,6 @@ impl Adoption {
         Ok(Found { origin: Origin { cluster, id, members, offer, fingerprint }, state })
     }
 
-    /// Returns when etcd has last written its database, which it does at each start.
-    fn read_time(&self) -> Option<String> {
-        let database = fs::metadata(self.data_dir.join(DATABASE)).ok()?;
-        Some(format!("{}.{:09}\n", database.mtime(), database.mtime_nsec()))
-    }
-
-    fn has_text(&self, name: impl AsRef<Path>, text: &str) -> bool {
-        fs::read(self.data_dir.join(name)).is_ok_and(|stored| stored == text.as_bytes())
-    }
-
-    /// Returns an error if etcd has got other data since the adoption. Then each store may have writes that the other lacks.
-    fn check_unchanged(&self) -> Result<(), Failure> {
-        let adopted = Path::new(FOLDER).join(ADOPTED);
-        // A log that ends in the term 1 comes from a restore. If its files are new, the same snapshot was restored again.
-        let was_compared = self.data_dir.join(COMPARED).metadata().is_ok_and(|it| it.len() > 0);
-        let is_same = |Found { origin, .. }| {
-            let is_restored_again = was_compared && origin.offer.last.0 == Term(1);
-            !is_restored_again && self.has_text(adopted, &origin.fingerprint)
-        };
-        if self.read_time().is_none_or(|time| self.has_text(COMPARED, &time))
-            || self.read().is_ok_and(is_same)
-        {
-            return Ok(());
-        }
-        let (etcd, remex) = (self.quote("member"), self.quote(FOLDER));
-        let message = format!(
-            "the data of etcd in {etcd} has changed since Remex adopted it, so each store may have \
-             writes that the other lacks; nothing was changed"
-        );
-        Err(Failure::new(Exit::Protected, message).remedy(format!(
-            "to continue with the data of etcd, move {remex} away on all members, and start them \
-             with --adopt; to continue with the data of Remex, move {etcd} away"
-        )))
-    }
-
-    /// Keeps etcd from starting on its files. Without them, the guard would make etcd start as a proxy, so it is removed.
-    fn mark_outdated(&self) -> io::Result<()> {
-        let (guard, has_guard) = (self.data_dir.join(GUARD), self.has_text(GUARD, GUARD_TEXT));
-        let Some(time) = self.read_time() else {
-            return if has_guard { fs::remove_file(guard) } else { Ok(()) };
-        };
-        if !has_guard {
-            let mut file = private_file::create(guard)?;
-            file.write_all(GUARD_TEXT.as_bytes())?;
-            file.sync_all()?;
-            File::open(&self.data_dir)?.sync_all()?;
-        }
-        // Without this file, the next start is only slower.
-        private_file::write(self.data_dir.join(COMPARED), time).ok();
-        Ok(())
-    }
-
     fn quote(&self, name: &str) -> String {
         shell::quoted(&self.data_dir.join(name).to_string_lossy())
     }
@@ -285,7 +253,7 @@ impl Adoption {
 
     fn unreadable(&self, error: io::Error) -> Failure {
         self.refuse(&error).remedy(match error.kind() {
-            io::ErrorKind::NotFound => "use the same --data-dir and --wal-dir as etcd",
+            io::ErrorKind::NotFound => SAME_DIRECTORIES,
             io::ErrorKind::PermissionDenied => "run Remex as the same user as etcd",
             _ => "start etcd again on all members, and replace this one if it does not catch up",
         })

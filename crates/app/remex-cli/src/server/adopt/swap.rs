@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use remex::Config;
 use remex::offline::adoption::{Adopter, Decision, Origin};
 use remex_etcd::import::{EtcdSnapshot, Importer, Progress};
+use remex_input::lookup;
 
 use super::{Adoption, FOLDER, Found};
 use crate::server::bind::bind;
@@ -31,7 +32,7 @@ pub(super) async fn run(adoption: &Adoption, found: Found, server: &Server) -> R
         (Ok(_), Some(etcd)) => adoption.check_accounts(etcd)?,
         _ => Vec::new(),
     };
-    let unfinished = server.node.data_dir.with_extension("new");
+    let unfinished = adoption.first_config(&server.node).data_dir;
     let (mut adopter, scratch) =
         (open(origin, &unfinished, server).await?, unfinished.join("import"));
     remove(&scratch)?;
@@ -133,7 +134,7 @@ fn announce(text: &str) {
 }
 
 fn remove(folder: &Path) -> Result<(), Failure> {
-    if folder.exists() { fs::remove_dir_all(folder).map_err(failed) } else { Ok(()) }
+    if lookup::exists(folder)? { fs::remove_dir_all(folder).map_err(failed) } else { Ok(()) }
 }
 
 fn excluded(adoption: &Adoption, name: &str) -> Failure {

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use remex::{ClientPort, Config, SecurityOptions, SpaceOptions};
 use remex_http::{ServerTls, TlsClients};
+use remex_input::lookup;
 use remex_model::Admin;
 use remex_tls::{Files, ForeignRules, NodeTls};
 use tokio::time::sleep;
@@ -132,7 +133,7 @@ impl EtcdSettings {
         let mut files = Files::of_node(&config.data_dir.join("tls/self-signed"), port);
         match tls.identity.clone() {
             Some(identity) => (files.cert, files.key) = identity,
-            None if files.cert.exists() => {}
+            None if lookup::exists(&files.cert)? => {}
             None => {
                 let subject = with_host_name(&config.node_name(), self.hosts.clone());
                 remex_tls::create_self_signed(&files, &subject).map_err(failed)?;

@@ -61,6 +61,7 @@ fn derived_default(setting: &Setting, server: &Server) -> Option<String> {
 
 /// No setting contains a secret. But a user may have written one in place of its path, or into a URL.
 fn without_secret(name: &str, text: &str) -> String {
+    #[expect(clippy::disallowed_methods, reason = "in doubt, the text stays hidden")]
     let exists = || remex_input::path::expand_home(Path::new(text)).is_ok_and(|path| path.exists());
     if [TOKEN_FILE.name, PEER_SECRET_FILE.name, KEY.name].contains(&name) && !exists() {
         return "(hidden, because no such file exists)".to_owned();

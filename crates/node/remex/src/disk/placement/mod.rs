@@ -157,12 +157,13 @@ impl DataDirs {
         };
         let mut places = Self { data_dir, parent_dirs, locks: Vec::new() };
         for part in DataPart::ALL {
-            if places.check(part, mark, PriorUse::HasLog).is_ok() {
-                continue;
-            }
+            let Err(error) = places.check(part, mark, PriorUse::HasLog) else { continue };
             let inside = places.data_dir.join(part.folder());
             if !lookup::is_dir(&inside)? {
-                check_parent_access(places.parent_dir(part))?;
+                // The folder may exist, but be inaccessible.
+                if matches!(error, OpenError::DataDir { .. }) {
+                    return Err(error);
+                }
                 return Err(OpenError::Identity(format!(
                     "the {} of this node is in {}, which does not exist; mount the disk, or copy \
                      the folder to {}",

@@ -103,6 +103,7 @@ async fn read(name: &str, options: ImportOptions, progress: &Progress) -> Result
     }
     progress.begin("Reading", None);
     let path = expand_home(Path::new(name)).map_err(Failure::usage)?;
+    #[expect(clippy::disallowed_methods, reason = "opening the path as a file reports the error")]
     if path.is_dir() && options.format.is_none() {
         return blocking(move || Source::directory(&path, &options, count)).await;
     }

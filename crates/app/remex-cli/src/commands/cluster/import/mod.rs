@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 use clap::{Args, ValueEnum};
 use remex_client::{DeletePrefix, Deleted};
 use remex_etcd::import::{self, Credentials, EtcdSnapshot, Importer, KeptAccounts, Link, Summary};
+use remex_input::lookup;
 use remex_model::Key;
 use remex_ops::import::{ImportFormat, ImportOptions};
 
@@ -146,13 +147,20 @@ impl Import {
     }
 
     /// Looks into regular files only, because a pipe can be read only once.
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the name may be that of a host, and reading a path reports its error"
+    )]
     fn source_kind(&self) -> SourceKind {
         let name = self.source.first().map_or("", String::as_str);
         let path = Path::new(name);
         let is_local = name == "-" || path.exists();
         let is_snapshot = || {
             let file = if path.is_dir() { &path.join("member/snap/db") } else { path };
-            let start = read_start(file, "").unwrap_or_default();
+            let Ok(start) = read_start(file, "") else {
+                // A database that cannot be read does not make its directory one of plain files.
+                return path.is_dir() && lookup::may_exist(file);
+            };
             EtcdSnapshot::is_start(&start) || remex::offline::is_snapshot(&start)
         };
         match self.from {

@@ -7,6 +7,7 @@ use clap::Args;
 use remex_client::Endpoint;
 use remex_etcd::Code;
 use remex_etcd::import::{Credentials, Error, EtcdSnapshot, Link};
+use remex_input::lookup::{self, Need};
 use remex_tls::ClientTls;
 
 use crate::commands::cluster::snapshot::verify::read_start;
@@ -75,7 +76,8 @@ pub(super) async fn read_file(arguments: &[String]) -> Result<EtcdSnapshot, Fail
         return Err(Failure::usage("--from etcd-snapshot takes one file"));
     };
     let database = Path::new(argument).join("member/snap/db");
-    let path = if database.exists() { database } else { argument.into() };
+    lookup::check_access(&database, Need::Read)?;
+    let path = if lookup::exists(&database)? { database } else { argument.into() };
     let name = path.display().to_string();
     let hint = "save a snapshot of etcd: etcdctl snapshot save FILE";
     if remex::offline::is_snapshot(&read_start(&path, hint)?) {

@@ -128,7 +128,7 @@ impl Directory {
         };
         let refuse_node = |data_dir: &Path| {
             let data_dir = shell::quoted(&data_dir.to_string_lossy());
-            refuse("the data of a node that remex dev did not create")
+            refuse("the data of a single node, such as a restored one")
                 .remedy(format!("to start that node, run: remex serve --data-dir {data_dir}"))
         };
         match Contents::of(path)? {

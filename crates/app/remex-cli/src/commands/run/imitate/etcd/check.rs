@@ -80,7 +80,8 @@ impl Report {
         let adopts = plan::with_options(&given, &options.flags)
             .is_ok_and(|(.., adoption)| adoption.is_some());
         given.values.insert("adopt", "true".to_owned());
-        let (plan, etcd, adoption) = plan::with_options(&given, &options.flags)?;
+        let (plan, etcd, adoption) =
+            plan::with_options(&given, &options.flags).map_err(|failure| failure.message)?;
         (self.notes, self.needs_adopt) = (plan.remarks, adoption.is_some() && !adopts);
         let layers = Layers::read(Flags(plan.settings), options.config.as_deref());
         let layers = layers.map_err(|failure| failure.message)?;

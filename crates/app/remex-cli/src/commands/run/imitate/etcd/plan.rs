@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use remex::{Config, SpaceOptions, offline};
 use remex_dialects::Plan;
+use remex_input::path::expand_home;
 use remex_input::time::duration;
 use remex_model::SettingId;
 use remex_tls::Subject;
@@ -17,6 +18,7 @@ use crate::commands::run::imitate::machine::ThisMachine;
 use crate::server::adopt::{self, Adoption};
 use crate::server::etcd::EtcdSettings;
 use crate::server::settings::{self, Flags};
+use crate::terminal::exit::Failure;
 
 /// The quota that etcd uses for the value 0.
 const DEFAULT_QUOTA_BYTES: u64 = 2 << 30;
@@ -33,8 +35,10 @@ const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 type Planned = (Plan, EtcdSettings, Option<Adoption>);
 
 /// Returns the settings for the options of etcd, and for those of `remex serve` that follow them.
-pub(super) fn with_options(given: &Given, flags: &Flags) -> Result<Planned, String> {
-    let (mut plan, mut etcd, adoption) = of(given)?;
+pub(super) fn with_options(given: &Given, flags: &Flags) -> Result<Planned, Failure> {
+    let name = name(given).map_err(Failure::usage)?;
+    let adoption = find_adoption(given, name)?;
+    let (mut plan, mut etcd) = of(given, name, adoption.is_some()).map_err(Failure::usage)?;
     let advertised = plan.setting("peer-advertise").map(str::to_owned);
     let is_list = |name: &str| settings::find(name).is_some_and(|setting| setting.is_list());
     plan.add_options(&flags.0, is_list, &ThisMachine);
@@ -42,19 +46,33 @@ pub(super) fn with_options(given: &Given, flags: &Flags) -> Result<Planned, Stri
     Ok((plan, etcd, adoption))
 }
 
-fn of(given: &Given) -> Result<Planned, String> {
-    let mut plan = Plan { remarks: given.remarks.clone(), ..Plan::default() };
+fn name(given: &Given) -> Result<&str, String> {
     let name = given.get("name").unwrap_or("default").trim_end_matches('\r');
     if name.len() > NAME_BYTES_MAX || name.contains(char::is_control) {
         return Err(format!(
             "--name has more than {NAME_BYTES_MAX} bytes or a control character; choose another name"
         ));
     }
+    Ok(name)
+}
+
+fn data_dir(given: &Given, name: &str) -> String {
+    given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned)
+}
+
+fn find_adoption(given: &Given, name: &str) -> Result<Option<Adoption>, Failure> {
+    let expand = |path: &str| expand_home(Path::new(path)).map_err(Failure::usage);
+    let data_dir = expand(&data_dir(given, name))?;
+    let wal_dir = given.get("wal-dir").map(expand).transpose()?;
+    Adoption::find(&data_dir, wal_dir.as_deref(), given.is_on("adopt"))
+}
+
+fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings), String> {
+    let mut plan = Plan { remarks: given.remarks.clone(), ..Plan::default() };
     let mut etcd = EtcdSettings { api: api(given)?, ..EtcdSettings::default() };
-    let data_dir = given.get("data-dir").map_or_else(|| format!("{name}.etcd"), str::to_owned);
-    let adoption = directories(given, Path::new(&data_dir), &mut plan);
-    etcd.accepts_account_loss = given.is_on("accept-account-loss");
-    etcd.is_adopted = adoption.is_some();
+    let data_dir = data_dir(given, name);
+    directories(given, Path::new(&data_dir), is_adopted, &mut plan);
+    etcd.is_adopted = is_adopted;
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
     clients(given, &mut plan, &mut etcd)?;
@@ -66,16 +84,15 @@ fn of(given: &Given) -> Result<Planned, String> {
     etcd.space = auto_compaction(given, &mut plan)?;
     etcd.space.quota_bytes = etcd.api.quota_bytes;
     log(given, &mut plan);
-    Ok((plan, etcd, adoption))
+    Ok((plan, etcd))
 }
 
 /// Chooses the directories for data and log. Beside the data of etcd, the node has its own folders.
-fn directories(given: &Given, data_dir: &Path, plan: &mut Plan) -> Option<Adoption> {
+fn directories(given: &Given, data_dir: &Path, is_adopted: bool, plan: &mut Plan) {
     let wal_dir = given.get("wal-dir").map(Path::new);
-    let adoption = Adoption::find(data_dir, wal_dir, given.is_on("adopt"));
-    let own = |directory: &Path| match adoption {
-        Some(_) => directory.join(adopt::FOLDER).display().to_string(),
-        None => directory.display().to_string(),
+    let own = |directory: &Path| match is_adopted {
+        true => directory.join(adopt::FOLDER).display().to_string(),
+        false => directory.display().to_string(),
     };
     plan.set("data-dir", own(data_dir));
     if let Some(wal_dir) = wal_dir {
@@ -89,7 +106,6 @@ fn directories(given: &Given, data_dir: &Path, plan: &mut Plan) -> Option<Adopti
             plan.set("log-dir", own(wal_dir));
         }
     }
-    adoption
 }
 
 /// Returns the absolute path without symbolic links, even if its end does not exist yet.
@@ -256,7 +272,7 @@ mod tests {
         let mut given = Given::read(&words, variables)?;
         given.refusals().next().map_or(Ok(()), Err)?;
         given.remarks.extend(given.describe_ignored());
-        of(&given).map(|(plan, etcd, _)| (plan, etcd))
+        of(&given, name(&given)?, false)
     }
 
     #[test]

@@ -19,6 +19,7 @@ const USUAL_NAMES: [&str; 3] = ["remex", "remex-data", "data"];
 const RESTORE_NAMES: [&str; 2] = ["member", "default.etcd"];
 
 /// The data in a directory.
+// Exhaustive: only the program uses it, and must decide for each new variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Contents {
     /// The directory is missing, or has no identity of a node and no data of etcd. It may have other files.

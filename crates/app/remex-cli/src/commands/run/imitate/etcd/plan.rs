@@ -73,6 +73,7 @@ fn of(given: &Given, name: &str, is_adopted: bool) -> Result<(Plan, EtcdSettings
     let data_dir = data_dir(given, name);
     directories(given, Path::new(&data_dir), is_adopted, &mut plan);
     etcd.is_adopted = is_adopted;
+    etcd.accepts_account_loss = given.is_on("accept-account-loss");
     let is_member = etcd.is_adopted || offline::is_member(Path::new(&data_dir));
     etcd.name = (given.get("name").is_some() || !is_member).then(|| name.to_owned());
     clients(given, &mut plan, &mut etcd)?;

@@ -73,7 +73,7 @@ fn start_errors_that_can_pass_have_exit_code_1() {
     let mut cluster = prepare(1);
     let dir = init(&cluster, "--node n1 --ttl 1ms");
     wait::until("expiry", || {
-        remex(&format!("cert show {dir}/n1.crt -o table")).stdout.contains("(-1 days")
+        remex(&format!("cert show {dir}/n1.crt -o table")).stdout.contains("(has expired)")
     });
     let error = refused(cluster.node(0), &format!("--tls {dir}"), 1);
     assert!(error.contains("clock"), "{error}");

@@ -80,11 +80,12 @@ fn seeds_have_all_faults_and_no_violation() {
     assert!(summary.operations > 50_000, "only {} operations were checked", summary.operations);
 }
 
-/// The first seed restarts a node many times. In the next two, a scenario ends with uncommitted entries. In the last one, a
-/// restarted leader offers an earlier snapshot than a follower has requested.
+/// The first seed restarts a node many times. In the next two, a scenario ends with uncommitted entries. In the fourth, a
+/// restarted leader offers an earlier snapshot than a follower has requested. In the last one, a lease ends just before the
+/// cluster must be idle.
 #[test]
 fn seeds_that_once_failed_have_no_violation() {
-    for seed in [62_895, 77_282, 81_675, 4_477] {
+    for seed in [62_895, 77_282, 81_675, 4_477, 34_559] {
         assert!(run(seed, None, None).violation.is_none(), "seed {seed}");
     }
 }

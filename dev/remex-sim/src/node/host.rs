@@ -67,6 +67,7 @@ impl SimulatedHost<'_> {
         }
         process.unsynced.push(number);
         process.needs_sync_mark = true;
+        process.log_written_us = env.now_us;
         process.log_requests.push(LogRequest::Write(LogWrite { number, hard_state, entries }));
         self.check(appended);
     }

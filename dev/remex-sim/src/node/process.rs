@@ -97,6 +97,8 @@ pub(crate) struct Process {
     pub(crate) space: Space,
     /// Whether the log has new writes since it was last marked as synced.
     pub(crate) needs_sync_mark: bool,
+    /// Time of the last write to the log.
+    pub(crate) log_written_us: u64,
     /// Requests that wait for the log thread.
     pub(crate) log_requests: Vec<LogRequest<MemoryDisk>>,
     /// Numbers of the log writes that are not synced.

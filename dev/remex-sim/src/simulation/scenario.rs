@@ -34,6 +34,9 @@ const APART_US: u64 = 100_000;
 /// Time after which a cluster without requests must be idle.
 const REST_US: u64 = 3_000_000;
 
+/// Time that nodes get after their last write to become idle. A lease can outlast [`REST_US`], and its end is a write.
+const QUIET_US: u64 = 1_000_000;
+
 /// Time limit for a response while another node has a full disk.
 const FULL_US: u64 = 4_000_000;
 
@@ -143,7 +146,10 @@ impl Simulation {
         let leads = |node: usize| {
             !inline_sync && self.nodes[node].running().is_some_and(|it| it.process.leads())
         };
+        let mut running = self.nodes.iter().filter_map(|node| node.running());
+        let is_quiet = |it: &Running| self.env.now_us >= it.process.log_written_us + QUIET_US;
         self.env.now_us >= until_us
+            && (current != Some(Scenario::Rest) || running.all(is_quiet))
             && (current != Some(Scenario::HungDisk) || !self.impaired.is_some_and(leads))
             && (current != Some(Scenario::FullDisk) || self.impaired.is_none_or(is_handled))
             && must_end.is_none_or(|(node, run)| self.nodes[node].has_ended(run))

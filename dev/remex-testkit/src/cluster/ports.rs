@@ -29,8 +29,15 @@ pub fn free_address() -> anyhow::Result<SocketAddr> {
     let below = ephemeral_range_start().filter(|start| *start > PORT_MIN);
     let chosen = (0..ATTEMPTS_MAX).filter_map(|_| Some(fastrand::u16(PORT_MIN..below?)));
     for port in chosen.chain(std::iter::repeat_n(0, ATTEMPTS_MAX)) {
+        // The test that has got this port may be about to bind it.
+        if taken.contains(&port) {
+            continue;
+        }
         let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) else { continue };
         let address = listener.local_addr().context("asking for the address of a listener")?;
+        // If another test starts a process now, that process has a copy of the socket until its `exec`. Unlike closing, a
+        // shutdown frees the port for all copies.
+        rustix::net::shutdown(&listener, rustix::net::Shutdown::Both).ok();
         if taken.insert(address.port()) {
             return Ok(address);
         }

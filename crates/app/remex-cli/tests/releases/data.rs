@@ -2,7 +2,7 @@
 //! requests whose responses the release has recorded.
 
 use std::fs::{self, File};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 
 use remex_testkit::cluster::{Cluster, Node, Plan, new_command};
@@ -67,6 +67,8 @@ fn adopted_directory_opens_whole() {
         command.args(["--listen-peer-urls", &peer, "--initial-advertise-peer-urls", &peer]);
         node.launch(command).unwrap();
         compare(node, &release.join("adopted.ndjson"), Identity::Same);
+        // The directory of etcd was open to other users.
+        assert_eq!(node.data_directory().metadata().unwrap().mode() & 0o777, 0o700);
     }
 }
 

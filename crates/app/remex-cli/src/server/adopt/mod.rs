@@ -15,8 +15,9 @@ mod outdated;
 mod swap;
 
 use std::fmt::Display;
-use std::fs::{self, File, TryLockError};
+use std::fs::{self, File, Permissions, TryLockError};
 use std::io;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use remex::Config;
@@ -113,7 +114,30 @@ impl Adoption {
             Box::pin(swap::run(self, found, server)).await?;
         }
         self.mark_outdated()?;
+        self.close_to_others()?;
         Ok(lock)
+    }
+
+    /// Makes the directory of etcd private, because a copied folder `member` can be readable for all users. The node
+    /// closes only its own folder.
+    fn close_to_others(&self) -> Result<(), Inaccessible> {
+        let names = lookup::list_contents(&self.data_dir)?;
+        let is_shared = names
+            .iter()
+            .any(|name| !["member", FOLDER, outdated::GUARD].iter().any(|own| name == own));
+        // Other programs must still reach their files.
+        let folder = if is_shared { self.data_dir.join("member") } else { self.data_dir.clone() };
+        let Some(found) = lookup::find(&folder)? else { return Ok(()) };
+        let mode = found.permissions().mode();
+        let private = mode & !0o077;
+        // Only the owner can change the mode, and a volume of Kubernetes belongs to root.
+        let has_changed = private != mode
+            && fs::set_permissions(&folder, Permissions::from_mode(private)).is_ok();
+        // After an adoption by release 0.4, the node logs the same for its own folder.
+        if has_changed && !self.is_complete {
+            tracing::info!(path = %folder.display(), "closed the directory of etcd to other users, with the mode 0700");
+        }
+        Ok(())
     }
 
     /// Describes what [`Adoption::run`] would do, or returns its error. Changes nothing, so etcd may be running.

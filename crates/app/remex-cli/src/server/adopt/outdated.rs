@@ -24,7 +24,7 @@ const COMPARED_TIME: &str = "remex/adopted-time";
 const COMPARED_FILES: &str = "remex/adopted-files";
 
 /// etcd refuses a directory that has both this name and `member`.
-const GUARD: &str = "proxy";
+pub(super) const GUARD: &str = "proxy";
 
 /// The fingerprint of the outdated files follows this text.
 const GUARD_TEXT: &str = "Remex has adopted this directory, and keeps its data in the folder remex.

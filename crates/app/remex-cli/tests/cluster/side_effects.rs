@@ -122,7 +122,7 @@ fn move_of_sibling_folders_asks_on_a_terminal() {
     terminal.type_line("n");
     terminal.wait_for("nothing was moved");
 
-    // Nobody could see this question.
+    // This question would be invisible.
     terminal.type_line(&format!("remex mv --prefix dev test -e {} 2>/dev/null", node.address()));
     terminal.wait_for("moved 1 key");
 }

@@ -138,7 +138,7 @@ impl Keys {
     }
 }
 
-/// A script that discards its errors still has the terminal as its input, but nobody would see a question.
+/// A script that discards its errors still has the terminal as its input, but a question would be invisible.
 fn is_interactive() -> bool {
     io::stdin().is_terminal() && io::stderr().is_terminal()
 }

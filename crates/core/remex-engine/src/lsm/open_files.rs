@@ -53,7 +53,7 @@ impl Drop for MergeFiles {
 }
 
 /// The storage library closes only the tables that it deletes. The others would stay in the cache, and keep their disk space
-/// after their directory is removed. Scans can outlive the engine, so the last owner of [`Indexing`] closes them.
+/// after their directory is removed. Scans can outlive the engine, so the last owner of `Indexing` closes them.
 impl Drop for LsmEngine {
     fn drop(&mut self) {
         // After a panic, the locks of the storage library can be poisoned.

@@ -7,7 +7,8 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use remex_client::{Client, Export, Import};
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::cluster::{Logs, Node, Process, new_command};
+use remex_testkit::cluster::{Cluster, Logs, Node, Plan, Process, TEST_TIMEOUT, new_command};
+use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 use serde_json::{Value, json};
 
@@ -36,7 +37,11 @@ fn portable(export: &str) -> Vec<Value> {
 
 #[test]
 fn export_moves_largest_values_and_leases_to_another_cluster() {
-    let (first, second) = (start(1), start(1));
+    // A debug build takes seconds for these values on a busy machine.
+    let plan = Plan::new(crate::binary(), 1, &["--request-timeout=60s"]);
+    let timeout = "--timeout=60s";
+    let first = Cluster::start(&plan).unwrap();
+    let second = Cluster::start(&plan).unwrap();
     let (folder, from, to) = (first.directory(), &first.nodes()[0], &second.nodes()[0]);
     let bytes = 3 << 19;
     let lines = [
@@ -44,10 +49,15 @@ fn export_moves_largest_values_and_leases_to_another_cluster() {
         json!({"key": "json", "json": true, "text": format!(" \"{}\" ", r"\\".repeat(bytes / 2 - 2))}),
         json!({"key": "leased", "text": "", "lease": "7b", "ttl_ms": 600_000}),
     ];
-    expect_success(import(from, folder, &lines.map(|line| format!("{line}\n")).concat(), &[]));
-    let export = expect_success(run_on(from, &["export"]));
-    expect_success(import(to, folder, &export, &[]));
-    let copy = portable(&expect_success(run_on(to, &["export"])));
+    expect_success(import(
+        from,
+        folder,
+        &lines.map(|line| format!("{line}\n")).concat(),
+        &[timeout],
+    ));
+    let export = expect_success(run_on(from, &["export", timeout]));
+    expect_success(import(to, folder, &export, &[timeout]));
+    let copy = portable(&expect_success(run_on(to, &["export", timeout])));
     assert!(copy == portable(&export) && copy.len() == 3);
     assert_eq!(
         (&copy[1]["lease"], &copy[1]["ttl_ms"]),
@@ -55,8 +65,9 @@ fn export_moves_largest_values_and_leases_to_another_cluster() {
     );
 
     // Each line is valid in a request of its own, although it is longer than max-request-bytes.
+    let mut client = HttpClient::new(to.address(), TEST_TIMEOUT);
     for line in export.lines() {
-        let reply = to.client().request("POST", "/v1/import", &[], line.as_bytes()).unwrap();
+        let reply = client.request("POST", "/v1/import", &[], line.as_bytes()).unwrap();
         assert_eq!(reply.json().unwrap()["unchanged"], 1, "{}", reply.text());
     }
 }

@@ -1,6 +1,7 @@
 //! `remex kube log` and `remex kube diff`. The objects are stored as JSON, which an API server can do too.
 
-use remex_testkit::cluster::Node;
+use remex_testkit::cluster::{Node, TEST_TIMEOUT};
+use remex_testkit::http::HttpClient;
 use serde_json::{Value, json};
 
 use crate::cluster::users::User;
@@ -42,8 +43,11 @@ fn list(node: &Node, line: &str) -> Vec<String> {
 /// Like [`list`], but follows the cursors of a route.
 fn list_pages(node: &Node, target: &str) -> Vec<String> {
     let (mut items, mut cursor) = (Vec::new(), String::new());
+    // A search among Nodes can take seconds on a busy machine.
+    let mut client = HttpClient::new(node.address(), TEST_TIMEOUT);
     loop {
-        let page = node.get(&format!("/v1/kube/{target}{cursor}")).unwrap().json().unwrap();
+        let reply = client.request("GET", &format!("/v1/kube/{target}{cursor}"), &[], b"");
+        let page = reply.unwrap().json().unwrap();
         items.extend(
             page["items"].as_array().unwrap_or_else(|| panic!("{page}")).iter().map(summarize),
         );

@@ -25,7 +25,7 @@ pub fn is_lock(key: &Key, lease: u64) -> bool {
     lease != 0 && key.as_bytes().ends_with(lock_key("", lease).as_bytes())
 }
 
-/// Returns whether a prefix can have siblings. One that ends with a separator, such as `app/` or `user:`, has none.
+/// Returns whether a prefix can have siblings. It cannot if it ends with a separator, as in `app/` or `user:`.
 pub fn ends_within_name(prefix: &[u8]) -> bool {
     let Some(last) = prefix.last() else { return false };
     // Names such as `c++` and `dev (old)` end with a sign, and others with a combining accent.

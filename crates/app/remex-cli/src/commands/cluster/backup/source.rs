@@ -122,7 +122,7 @@ impl Source {
     /// Lists the backups with the files and the credentials of this machine.
     pub(super) async fn find(&self, globals: &Globals) -> Result<Found, Failure> {
         let (mut cluster, mut own) = (self.cluster.clone(), None);
-        // After sudo, the working directory is often one that this user cannot enter.
+        // After sudo, this user often cannot enter the working directory.
         let is_bare_name = |it: &&String| {
             backup::parse_name(it, 0).is_some() && !lookup::exists(Path::new(it)).unwrap_or(false)
         };

@@ -1,4 +1,4 @@
-//! Finds the commit of the source code, for `remex::COMMIT`.
+//! Finds the commit of the source code. The crates `remex` and `remex-cli` share this file.
 
 use std::path::Path;
 use std::process::Command;
@@ -6,9 +6,19 @@ use std::{env, fs};
 
 /// Names the commit if the source code is not a Git checkout, as in the build of the image.
 const VARIABLE: &str = "REMEX_COMMIT";
+/// `.cargo/config.toml` sets this variable, so it applies only to builds within this repository.
+const PROGRAM_ONLY: &str = "COMMIT_ONLY_IN_REMEX_CLI";
+const FOLDERS: [&str; 2] = ["crates/node/remex/", "crates/app/remex-cli/"];
 const DIGITS: usize = 8;
 
 fn main() {
+    // With the commit in the library, every commit would rebuild it and all crates that depend on it.
+    println!("cargo::rerun-if-env-changed={PROGRAM_ONLY}");
+    let is_library = env!("CARGO_PKG_NAME") == "remex";
+    if is_library && env::var_os(PROGRAM_ONLY).is_some() {
+        return;
+    }
+
     println!("cargo::rerun-if-env-changed={VARIABLE}");
     let named = env::var(VARIABLE).ok().and_then(|hash| shorten(&hash));
     if let Some(commit) = named.or_else(read_package).or_else(read_checkout) {
@@ -30,7 +40,10 @@ fn read_package() -> Option<String> {
 
 fn read_checkout() -> Option<String> {
     // In a vendored copy, Git would find the repository of another project.
-    git(&["rev-parse", "--show-prefix"]).filter(|folder| folder == "crates/node/remex/")?;
+    let folder = git(&["rev-parse", "--show-prefix"])?;
+    if !FOLDERS.contains(&folder.as_str()) {
+        return None;
+    }
     let branch = git(&["rev-parse", "--symbolic-full-name", "HEAD"])?;
     // A packed branch has no file, but a commit still adds a line to the log.
     for name in ["HEAD", "logs/HEAD", &branch] {

@@ -41,6 +41,9 @@ use crate::terminal::output::{self, Label};
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
+    if let Some(commit) = version::COMMIT {
+        remex::set_program_commit(commit);
+    }
     let cli = match cli::parse(std::env::args_os()) {
         Ok(cli) => cli,
         Err(code) => return code,

@@ -1,5 +1,8 @@
 //! How the program names its version, its commit and its kind of build.
 
+/// The first digits of the Git commit, if the build script has found it.
+pub(crate) const COMMIT: Option<&str> = option_env!("COMMIT_OF_REMEX");
+
 /// What to do about a debug build, which `cargo dev` and `cargo build` produce.
 pub(crate) const DEBUG_BUILD_REMEDY: &str =
     "for full speed, build with --release, as in: cargo run --release -- dev";
@@ -11,5 +14,5 @@ pub(crate) fn describe(version: &str, commit: Option<&str>) -> String {
 
 /// Returns the version and the commit of this program.
 pub(crate) fn describe_own() -> String {
-    describe(remex::VERSION, remex::COMMIT)
+    describe(remex::VERSION, COMMIT)
 }

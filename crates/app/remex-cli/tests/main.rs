@@ -16,6 +16,9 @@ mod fault_injection;
 mod releases;
 mod terminal;
 
+/// The commit that the build script has found for the program.
+const COMMIT: Option<&str> = option_env!("COMMIT_OF_REMEX");
+
 /// The program under test.
 fn binary() -> &'static std::path::Path {
     env!("CARGO_BIN_EXE_remex").as_ref()

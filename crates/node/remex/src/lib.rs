@@ -129,12 +129,12 @@ mod shared;
 mod store;
 mod unpoisoned;
 
+pub use config::commit::{COMMIT, set_program_commit};
 pub use config::security::{ClientPort, Protection, Security, SecurityOptions};
 pub use config::settings::{Config, host_name};
 pub use error::OpenError;
 pub use node::handle::Node;
 pub use peers::protocol::enroll::enroll;
-pub use peers::protocol::handshake::COMMIT;
 pub use peers::protocol::port::PeerPort;
 /// The types that [`Node::service`] and [`Node::admin`] use.
 pub use remex_model as model;

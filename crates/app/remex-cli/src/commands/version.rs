@@ -24,7 +24,7 @@ impl Version {
         let format = output::choose(globals.output, &[Format::Value, Format::Json])?;
         match format {
             Format::Json => output::json(
-                &serde_json::json!({ "version": remex::VERSION, "commit": remex::COMMIT }),
+                &serde_json::json!({ "version": remex::VERSION, "commit": version::COMMIT }),
             ),
             _ => output::line(&format!("remex {}", version::describe_own())),
         }

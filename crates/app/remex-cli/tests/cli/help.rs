@@ -67,10 +67,10 @@ fn usage_errors_have_one_line_and_one_hint() {
 #[test]
 fn version_is_printed_by_command_and_option() {
     let version = env!("CARGO_PKG_VERSION");
-    let commit = remex::COMMIT.map(|commit| format!(" ({commit})")).unwrap_or_default();
+    let commit = crate::COMMIT.map(|commit| format!(" ({commit})")).unwrap_or_default();
     run(&["version"]).expect(0, &format!("remex {version}{commit}\n"));
     run(&["--version"]).expect(0, &format!("remex {version}{commit}\n"));
-    let json = serde_json::json!({"version": version, "commit": remex::COMMIT});
+    let json = serde_json::json!({"version": version, "commit": crate::COMMIT});
     run(&["version", "-o", "json"]).expect(0, &format!("{json}\n"));
 }
 

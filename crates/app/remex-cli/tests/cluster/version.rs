@@ -15,7 +15,10 @@ fn commit_is_that_of_the_checkout() {
         String::from_utf8(output.unwrap().stdout).unwrap()
     });
     let expected = option_env!("REMEX_COMMIT").or(head.as_deref());
-    assert_eq!(remex::COMMIT, expected.map(|hash| hash.get(..8).unwrap_or(hash)));
+    assert_eq!(crate::COMMIT, expected.map(|hash| hash.get(..8).unwrap_or(hash)));
+    if option_env!("COMMIT_ONLY_IN_REMEX_CLI").is_some() {
+        assert_eq!(remex::COMMIT, None, "each commit would rebuild the library");
+    }
 }
 
 #[test]
@@ -30,8 +33,8 @@ fn status_and_metric_show_version_and_commit() {
     }
     let version = node.get("/version").unwrap().json().unwrap();
     assert_eq!(version["version"], env!("CARGO_PKG_VERSION"));
-    assert_eq!(version["commit"].as_str(), remex::COMMIT);
-    let commit = remex::COMMIT.unwrap_or("unknown");
+    assert_eq!(version["commit"].as_str(), crate::COMMIT);
+    let commit = crate::COMMIT.unwrap_or("unknown");
     let series = format!(r#"remex_build_info{{version="{}",commit="{commit}","#, remex::VERSION);
     assert!(node.get("/metrics").unwrap().text().contains(&series), "{series}");
 }

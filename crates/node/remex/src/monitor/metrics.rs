@@ -12,7 +12,7 @@ use remex_model::backup::{BackupAdmin, Health, Job};
 use remex_model::{LogTime, Metric, MetricKind, MetricValue, NodeId, Series, VERSION};
 
 use super::{Monitor, etcd_metrics, refusals};
-use crate::peers::protocol::handshake::COMMIT;
+use crate::config::commit::program_commit;
 use crate::replica::handle::ReplicaHandle;
 use crate::requests::context::NodeContext;
 use crate::shared::clock::WallTime;
@@ -24,7 +24,8 @@ pub(crate) fn collect(monitor: &Monitor) -> Vec<Metric> {
     let node_context = &*monitor.node;
     let mut metrics = Vec::with_capacity(48);
     let build = if cfg!(debug_assertions) { "debug" } else { "release" };
-    let labels = [("version", VERSION), ("commit", COMMIT.unwrap_or("unknown")), ("build", build)];
+    let commit = program_commit().unwrap_or("unknown");
+    let labels = [("version", VERSION), ("commit", commit), ("build", build)];
     metrics.push(labelled(
         "remex_build_info",
         "Always 1; the labels name the version, the commit and the kind of build of the program.",

@@ -16,11 +16,11 @@ use remex_model::{
 };
 
 use crate::backup::service::BackupService;
+use crate::config::commit::program_commit;
 use crate::config::settings::host_name;
 use crate::membership::changes::forecast;
 use crate::monitor::{Monitor, metrics, observer, readiness, refusals, views};
 use crate::peers::protocol::ca_request::CaRequest;
-use crate::peers::protocol::handshake::COMMIT;
 use crate::peers::protocol::response::PeerResponse;
 use crate::requests::audit::describe_request;
 use crate::requests::context::NodeContext;
@@ -141,7 +141,7 @@ impl Admin for NodeAdmin {
 
     fn program_commit(&self, node: NodeId) -> Option<String> {
         if node == self.id() {
-            return COMMIT.map(str::to_owned);
+            return program_commit().map(str::to_owned);
         }
         self.node.requests.replica()?.cluster.peers().get(&node)?.info().program_commit
     }

@@ -25,8 +25,7 @@ use remex_model::{
 };
 use thiserror::Error;
 
-/// The first digits of the Git commit from which Remex was built. `None` if the build could not find it.
-pub const COMMIT: Option<&str> = option_env!("COMMIT_OF_REMEX");
+use crate::config::commit::program_commit;
 
 /// First bytes of every handshake. If peers and clients use the same port, these bytes distinguish the peers
 /// ([`super::port`]).
@@ -38,7 +37,7 @@ const READS_REPORTS: u32 = 1;
 /// The extension without data by which a node announces that it responds to [`super::request::PeerRequest::Report`].
 const IS_OBSERVABLE: u32 = 2;
 
-/// The extension whose data is the text of [`COMMIT`].
+/// The extension whose data is the text of [`program_commit`].
 const PROGRAM_COMMIT: u32 = 3;
 
 /// The format of a handshake, with its number in the encoding. The reply has the same format.
@@ -112,7 +111,7 @@ impl Handshake {
             session: 0,
             position: Mark::default(),
             version: VERSION.to_owned(),
-            program_commit: COMMIT.map(str::to_owned),
+            program_commit: program_commit().map(str::to_owned),
             supports: SupportedVersions::OWN,
             reads_reports: true,
             is_observable: true,

@@ -1,0 +1,1 @@
+../../node/remex/build.rs

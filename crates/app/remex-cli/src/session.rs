@@ -1,22 +1,46 @@
 //! The HTTP client of the data and cluster commands, configured by the global options.
 
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use remex_client::{Call, Client, Code, Endpoint, Error, Options, Response, Token};
 use remex_input::address::{Address, PEER_PORT};
+use remex_model::units;
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::options::Globals;
+use crate::options::{Globals, variables};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
 
-/// Time limit of one request, if `--timeout` is not given.
-pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default and the minimum of [`request_timeout`].
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// The highest limit that a node accepts.
+const REQUEST_TIMEOUT_MAX: Duration = Duration::from_hours(24);
+const REQUEST_TIMEOUT_VARIABLE: &str = "REMEX_REQUEST_TIMEOUT";
 
 /// Time for which [`Session::begin`] waits for a proxy that cannot reach a node, if `--timeout` is not given.
 const PROXY_WAIT: Duration = Duration::from_secs(30);
 /// Pause between two attempts of [`Session::begin`].
 const BEGIN_PAUSE: Duration = Duration::from_millis(500);
+
+/// Returns the time limit of one request, which applies if `--timeout` is not given.
+pub(crate) fn request_timeout() -> Duration {
+    static TIMEOUT: LazyLock<Duration> = LazyLock::new(read_request_timeout);
+    *TIMEOUT
+}
+
+/// The variable is also a setting of nodes. A command in the environment of a node must keep working, so a short or
+/// invalid value has no effect here.
+fn read_request_timeout() -> Duration {
+    let Some(text) = variables::variable(REQUEST_TIMEOUT_VARIABLE) else { return REQUEST_TIMEOUT };
+    match units::positive_duration(&text) {
+        Ok(timeout) => timeout.clamp(REQUEST_TIMEOUT, REQUEST_TIMEOUT_MAX),
+        Err(error) => {
+            output::note_line(&format!("warning: {REQUEST_TIMEOUT_VARIABLE} is ignored: {error}"));
+            REQUEST_TIMEOUT
+        }
+    }
+}
 
 /// An HTTP client for the requests of one command. All requests together must end within `--timeout`.
 #[derive(Debug)]
@@ -38,7 +62,7 @@ impl<'a> Session<'a> {
     /// limit of its requests, because the command would then hang on a connection that has died silently.
     pub(crate) fn open_long(globals: &'a Globals) -> Result<Self, Failure> {
         let session = Self::open(globals)?;
-        let timeout = globals.timeout.map_or(REQUEST_TIMEOUT, |it| it.min(REQUEST_TIMEOUT));
+        let timeout = globals.timeout.unwrap_or(Duration::MAX).min(request_timeout());
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
         let client = new_client(session.client.endpoints().cloned().collect(), options)?;
         Ok(Self { client, ..session })
@@ -77,7 +101,7 @@ impl<'a> Session<'a> {
         globals: &'a Globals,
         deadline: Option<Instant>,
     ) -> Result<Self, Failure> {
-        let timeout = globals.timeout.unwrap_or(REQUEST_TIMEOUT);
+        let timeout = globals.timeout.unwrap_or_else(request_timeout);
         let options = Options { timeout, retries: globals.retries, ..Options::default() };
         Ok(Self { globals, client: new_client(endpoints, options)?, deadline })
     }
@@ -124,9 +148,9 @@ impl<'a> Session<'a> {
         result
     }
 
-    /// Sends a request within [`REQUEST_TIMEOUT`].
+    /// Sends a request within [`request_timeout`].
     pub(crate) async fn send(&self, call: &Call) -> Result<Response, Error> {
-        self.send_within(call, REQUEST_TIMEOUT).await
+        self.send_within(call, request_timeout()).await
     }
 
     /// Sends a request. `timeout` is the time limit if `--timeout` is not given. With `--verbose`, the

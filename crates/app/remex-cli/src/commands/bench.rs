@@ -13,7 +13,7 @@ use crate::commands::dry_run::{self, DryRun};
 use crate::commands::transfer::counted;
 use crate::options::Globals;
 use crate::runtime;
-use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::session::{Session, request_timeout};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::version::DEBUG_BUILD_REMEDY;
@@ -62,7 +62,7 @@ impl Bench {
         let plan = Plan {
             endpoints: crate::options::without_prefix(globals.endpoints()?)?,
             stale: globals.consistency == Consistency::Stale,
-            timeout: globals.timeout.unwrap_or(REQUEST_TIMEOUT),
+            timeout: globals.timeout.unwrap_or_else(request_timeout),
             ..self.plan
         };
         let plan = plan

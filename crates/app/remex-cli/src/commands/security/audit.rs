@@ -8,7 +8,7 @@ use serde::Deserialize;
 use serde_json::value::RawValue;
 
 use crate::options::Globals;
-use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::session::{Session, request_timeout};
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -110,8 +110,8 @@ impl Audit {
         let call = Call::read("/v1/audit?page").query("from", &from.to_string());
         session.print_verbose(&call);
         // With `--follow`, a request on a dead connection must not use up a long `--timeout`.
-        let limit = if self.follow { REQUEST_TIMEOUT } else { Duration::MAX };
-        let timeout = session.time_left(REQUEST_TIMEOUT).min(limit);
+        let limit = if self.follow { request_timeout() } else { Duration::MAX };
+        let timeout = session.time_left(request_timeout()).min(limit);
         let response = session.client.send_within(&call, timeout).await?;
         let records: Result<Vec<Record>, _> =
             serde_json::Deserializer::from_slice(&response.body).into_iter().collect();

@@ -5,7 +5,7 @@ use remex_model::{Error, Key, Revision};
 use remex_ops::import::{BatchLimits, BatchReport, Entry, ImportCounts, Phase, Target};
 
 use crate::commands::transfer::{Progress, local_failure};
-use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::session::{Session, request_timeout};
 use crate::terminal::diff::Printer;
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output;
@@ -69,7 +69,7 @@ impl Remote<'_> {
         (import.dry_run, import.diff) = (phase == Phase::Compare, self.printer.is_some());
         let (call, session) = (import.call(lines), &self.session);
         session.print_verbose(&call);
-        let timeout = session.time_left(ATTEMPTS_MIN * REQUEST_TIMEOUT);
+        let timeout = session.time_left(ATTEMPTS_MIN * request_timeout());
         Ok(session.client.send_within(&call, timeout).await?.json()?)
     }
 

@@ -9,7 +9,7 @@ use remex_client::{
 
 use crate::commands::dry_run::{self, DryRun};
 use crate::options::Globals;
-use crate::session::{self, NodeAddress, REQUEST_TIMEOUT, Session};
+use crate::session::{self, NodeAddress, Session, request_timeout};
 use crate::terminal::exit::Failure;
 use crate::terminal::output::{self, Format};
 
@@ -49,7 +49,7 @@ impl Add {
         let session = Session::open(globals)?;
         let peer_address = match NodeAddress::parse(&self.peer_addr)? {
             NodeAddress::Client(node) => {
-                session::peer_address(&session.secured(node), session.time_left(REQUEST_TIMEOUT))
+                session::peer_address(&session.secured(node), session.time_left(request_timeout()))
                     .await?
             }
             NodeAddress::Peer(address) => address,

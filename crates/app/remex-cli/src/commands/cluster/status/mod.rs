@@ -16,7 +16,7 @@ pub(crate) use self::cause::Cause;
 use super::backup;
 use super::membership::{Commits, ago, read_commits, table};
 use crate::options::Globals;
-use crate::session::{REQUEST_TIMEOUT, Session};
+use crate::session::{Session, request_timeout};
 use crate::terminal::exit::{Exit, Failure};
 use crate::terminal::output::{self, Format};
 use crate::terminal::shell;
@@ -46,7 +46,7 @@ impl Status {
     pub(crate) async fn run(self, globals: &Globals) -> Result<(), Failure> {
         let format = output::choose(globals.output, &[Format::Table, Format::Json])?;
         let session = Session::open(globals)?;
-        let (mut cluster, mut response) = request(&session, REQUEST_TIMEOUT).await?;
+        let (mut cluster, mut response) = request(&session, request_timeout()).await?;
         // A node that was removed or waits for an invitation knows no cluster. Then the other endpoints are queried.
         let mut others = globals.endpoints()?;
         others.retain(|endpoint| endpoint.to_string() != response.endpoint);

@@ -243,7 +243,7 @@ mod tests {
     }
 
     fn client(address: SocketAddr) -> HttpClient {
-        HttpClient::new(address, Duration::from_secs(20))
+        HttpClient::new(address, crate::wait::TEST_TIMEOUT)
     }
 
     #[test]

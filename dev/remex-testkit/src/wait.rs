@@ -9,14 +9,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 
-/// Time limit for every event that a test waits for. It is long enough for a busy machine.
+/// Time limit for every event that a test waits for, and for every request of the harness, its nodes and its commands.
+/// It only catches a hang, so it is long enough for a busy machine.
 pub const TEST_TIMEOUT: Duration = Duration::from_secs(60);
 
-const POLL_PAUSE: Duration = Duration::from_millis(10);
+const POLL_PAUSE_MIN: Duration = Duration::from_millis(10);
+const POLL_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 /// Maximum time that one attempt takes from [`TEST_TIMEOUT`]. Without it, the limit would expire if the virtual machine
 /// is stopped for minutes.
-const ATTEMPT_COST_MAX: Duration = Duration::from_secs(1);
+const ATTEMPT_COST_MAX: Duration = Duration::from_secs(10);
 
 /// The result of a probe.
 pub trait Observation {
@@ -117,7 +119,7 @@ impl Deadline {
                 Ok(value) => return Ok(value),
                 Err(seen) => self.check(what, &seen)?,
             }
-            thread::sleep(POLL_PAUSE);
+            thread::sleep(self.pause());
         }
     }
 
@@ -136,8 +138,14 @@ impl Deadline {
                 Ok(value) => return value,
                 Err(seen) => self.check(what, &seen).unwrap_or_else(|error| panic!("{error}")),
             }
-            tokio::time::sleep(POLL_PAUSE).await;
+            tokio::time::sleep(self.pause()).await;
         }
+    }
+
+    /// Many probes start a process or fetch all metrics. A long wait polls less often, so that it leaves the
+    /// processor to the nodes.
+    fn pause(&self) -> Duration {
+        (self.spent / 8).clamp(POLL_PAUSE_MIN, POLL_PAUSE_MAX)
     }
 
     fn check(&mut self, what: &str, seen: &str) -> anyhow::Result<()> {

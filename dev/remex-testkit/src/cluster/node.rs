@@ -10,10 +10,7 @@ use rustix::process::Signal;
 
 use super::process::{Logs, Process, new_command};
 use crate::http::{Failure, HttpClient, Reply};
-use crate::wait;
-
-/// Time limit for one request to a node.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+use crate::wait::{self, TEST_TIMEOUT};
 
 /// A node of a test cluster. It may be stopped.
 #[derive(Debug)]
@@ -101,6 +98,11 @@ impl Node {
     /// Returns whether the node was started. A node that crashed counts as started until a method notices its exit.
     pub fn is_started(&self) -> bool {
         self.process.is_some()
+    }
+
+    /// Returns whether the node was started and is not paused, so that a request to it would not hang.
+    pub fn is_awake(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| !process.is_paused())
     }
 
     /// Returns the process id if the node runs.
@@ -252,7 +254,7 @@ impl Node {
     /// Waits until `/readyz` reports that the node accepts requests.
     ///
     /// # Errors
-    /// Fails if the node exits, or the time limit [`super::TEST_TIMEOUT`] passes. The error
+    /// Fails if the node exits, or the time limit [`TEST_TIMEOUT`] passes. The error
     /// contains its log.
     pub fn wait_ready(&mut self) -> anyhow::Result<()> {
         self.wait_reply("/readyz", |reply| reply.status == 200).map(drop)
@@ -261,7 +263,7 @@ impl Node {
     /// Repeats a GET request until the response meets a condition, and returns this response.
     ///
     /// # Errors
-    /// Fails if the node exits, or the time limit [`super::TEST_TIMEOUT`] passes. The error
+    /// Fails if the node exits, or the time limit [`TEST_TIMEOUT`] passes. The error
     /// contains the last response and the log.
     pub fn wait_reply(
         &mut self,
@@ -269,8 +271,7 @@ impl Node {
         is_right: impl Fn(&Reply) -> bool,
     ) -> anyhow::Result<Reply> {
         let address = self.address;
-        let get =
-            |_: &Logs| HttpClient::new(address, REQUEST_TIMEOUT).get(target)?.require(&is_right);
+        let get = |_: &Logs| HttpClient::new(address, TEST_TIMEOUT).get(target)?.require(&is_right);
         let reply = self.running()?.wait_until(&format!("the expected response to {target}"), get);
         if reply.is_err() && self.running()?.exit_status()?.is_some() {
             self.process = None;
@@ -308,14 +309,14 @@ impl Node {
 
     /// Returns a new client for this node.
     pub fn client(&self) -> HttpClient {
-        HttpClient::new(self.address, REQUEST_TIMEOUT)
+        HttpClient::new(self.address, TEST_TIMEOUT)
     }
 }
 
 /// Waits until any of these nodes has logged a line that contains all parts. A line can appear after a response.
 ///
 /// # Panics
-/// Panics after [`super::TEST_TIMEOUT`], or if a log cannot be read.
+/// Panics after [`TEST_TIMEOUT`], or if a log cannot be read.
 pub fn wait_for_log_line(nodes: &[&Node], parts: &[&str]) {
     let has_line = |node: &&Node| {
         let log = node.logs.stderr().expect("the log of a node is readable");

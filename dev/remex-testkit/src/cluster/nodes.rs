@@ -155,13 +155,13 @@ impl Cluster {
         outcome.with_context(|| self.log_tails())
     }
 
-    /// Returns the node that reports itself as leader with the highest term.
+    /// Returns the node that reports itself as leader with the highest term. Paused nodes are left out.
     pub fn leader(&self) -> Option<usize> {
         let leads = |(index, node): (usize, &Node)| {
             let status = node.get("/v1/status").ok()?.json().ok()?;
             (status["role"] == "leader").then(|| (status["term"].as_u64(), index))
         };
-        let leaders = self.nodes.iter().enumerate().filter(|(_, node)| node.is_started());
+        let leaders = self.nodes.iter().enumerate().filter(|(_, node)| node.is_awake());
         leaders.filter_map(leads).max().map(|(_, index)| index)
     }
 

@@ -4,6 +4,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File, OpenOptions};
 use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail, ensure};
@@ -19,8 +20,12 @@ const LOG_BYTES_SHOWN: usize = 8 * 1024;
 const SEGMENT_BYTES: (&str, &str) = ("REMEX_SEGMENT_BYTES", "4MiB");
 
 /// Like [`Command::new`], but the process inherits no `REMEX_*` variable, and no ignored or blocked signal.
+///
+/// Nodes and commands of `remex` give each request [`TEST_TIMEOUT`]. A test of a timeout passes `--request-timeout` or
+/// `--timeout`.
 pub fn new_command(program: impl AsRef<OsStr>) -> Command {
     let mut command = with_default_signals(program);
+    command.env("REMEX_REQUEST_TIMEOUT", format!("{}s", TEST_TIMEOUT.as_secs()));
     remove_inherited_settings(&mut command);
     command
 }
@@ -39,6 +44,7 @@ fn remove_inherited_settings(command: &mut Command) {
 pub struct Process {
     child: Child,
     exited: Option<ExitStatus>,
+    is_paused: AtomicBool,
     logs: Logs,
 }
 
@@ -76,7 +82,7 @@ impl Process {
         command.stdout(logs.open("stdout")?).stderr(logs.open("stderr")?);
         let program = command.get_program().to_string_lossy().into_owned();
         let child = command.spawn().with_context(|| format!("starting {program}"))?;
-        Ok(Self { child, exited: None, logs: logs.clone() })
+        Ok(Self { child, exited: None, is_paused: AtomicBool::new(false), logs: logs.clone() })
     }
 
     /// Returns the standard input if the command has created a pipe for it. Returns `None` for
@@ -112,8 +118,15 @@ impl Process {
         if let Some(status) = self.exited {
             bail!("the process has exited ({status})\n{}", self.logs.tail());
         }
+        if signal == Signal::STOP || signal == Signal::CONT {
+            self.is_paused.store(signal == Signal::STOP, Ordering::Relaxed);
+        }
         kill_process(Pid::from_child(&self.child), signal)
             .with_context(|| format!("sending {signal:?}"))
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed)
     }
 
     /// Returns the exit status, or `None` if the process is still running.

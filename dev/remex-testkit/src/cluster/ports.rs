@@ -9,12 +9,13 @@ use std::fs;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::{Mutex, PoisonError};
 
-use anyhow::Context;
-
 /// Smaller ports belong to well-known services.
 const PORT_MIN: u16 = 10_240;
 
-/// Number of random ports to try before the system selects one.
+/// With fewer ports below the automatic range, tests also use that range.
+const CHOICES_MIN: u16 = 8_000;
+
+/// Number of random ports to try.
 const ATTEMPTS_MAX: usize = 1_000;
 
 /// Ports that this process has selected. No port is returned twice, even if it is free.
@@ -25,24 +26,44 @@ static TAKEN: Mutex<BTreeSet<u16>> = Mutex::new(BTreeSet::new());
 /// # Errors
 /// Fails if no port is free.
 pub fn free_address() -> anyhow::Result<SocketAddr> {
+    free_base(&[0]).map(loopback)
+}
+
+/// Selects the ports at these distances from a base, and returns the base. A program that computes its ports from a
+/// base needs this, because another test could otherwise get one of them while the program is down.
+///
+/// # Errors
+/// Fails if no such ports are free.
+pub fn free_base(distances: &[u16]) -> anyhow::Result<u16> {
     let mut taken = TAKEN.lock().unwrap_or_else(PoisonError::into_inner);
-    let below = ephemeral_range_start().filter(|start| *start > PORT_MIN);
-    let chosen = (0..ATTEMPTS_MAX).filter_map(|_| Some(fastrand::u16(PORT_MIN..below?)));
-    for port in chosen.chain(std::iter::repeat_n(0, ATTEMPTS_MAX)) {
-        // The test that has got this port may be about to bind it.
-        if taken.contains(&port) {
-            continue;
-        }
-        let Ok(listener) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) else { continue };
-        let address = listener.local_addr().context("asking for the address of a listener")?;
-        // If another test starts a process now, that process has a copy of the socket until its `exec`. Unlike closing, a
-        // shutdown frees the port for all copies.
-        rustix::net::shutdown(&listener, rustix::net::Shutdown::Both).ok();
-        if taken.insert(address.port()) {
-            return Ok(address);
+    let span = distances.iter().copied().max().unwrap_or(0);
+    let end = match ephemeral_range_start() {
+        Some(start) if start.saturating_sub(span) >= PORT_MIN + CHOICES_MIN => start,
+        _ => u16::MAX,
+    };
+    for _ in 0..ATTEMPTS_MAX {
+        let base = fastrand::u16(PORT_MIN..end - span);
+        let ports: Vec<u16> = distances.iter().map(|distance| base + distance).collect();
+        // A taken port is not probed, because its test may be about to bind it.
+        if ports.iter().all(|port| !taken.contains(port) && is_free(loopback(*port))) {
+            taken.extend(ports);
+            return Ok(base);
         }
     }
     anyhow::bail!("no free port on 127.0.0.1 after {ATTEMPTS_MAX} attempts")
+}
+
+/// Returns whether a server could listen on this address now.
+pub fn is_free(address: SocketAddr) -> bool {
+    let Ok(listener) = TcpListener::bind(address) else { return false };
+    // If another test starts a process now, that process has a copy of the socket until its `exec`. Unlike closing, a
+    // shutdown frees the port for all copies.
+    rustix::net::shutdown(&listener, rustix::net::Shutdown::Both).ok();
+    true
+}
+
+fn loopback(port: u16) -> SocketAddr {
+    SocketAddr::from((Ipv4Addr::LOCALHOST, port))
 }
 
 /// Returns the first port that Linux assigns automatically.
@@ -54,6 +75,13 @@ fn ephemeral_range_start() -> Option<u16> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_ports_of_a_base_are_reserved() {
+        let base = free_base(&[0, 1, 10]).unwrap();
+        let reserved = BTreeSet::from([base, base + 1, base + 10]);
+        assert!(TAKEN.lock().unwrap().is_superset(&reserved));
+    }
 
     #[test]
     fn addresses_are_free_and_unique() {

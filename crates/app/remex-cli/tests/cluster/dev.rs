@@ -8,7 +8,6 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Duration;
 
 use remex_testkit::cluster::{Logs, Process, Signal, TEST_TIMEOUT, new_command, ports};
 use remex_testkit::http::HttpClient;
@@ -48,7 +47,10 @@ impl Addresses {
                     let exited = process.exit_status().unwrap();
                     assert!(exited.is_none(), "{exited:?}\n{}", tail());
                 }
-                self.client(node).get("/readyz").is_ok_and(|reply| reply.status == 200)
+                match self.client(node).get("/readyz") {
+                    Ok(reply) if reply.status == 200 => Ok(()),
+                    _ => Err(tail()),
+                }
             });
         }
     }
@@ -56,7 +58,7 @@ impl Addresses {
     /// Waits until all ports are free, which means that all node processes have exited.
     fn wait_free(&self) {
         for address in self.0.iter().flatten() {
-            wait::until("free port of an exited node", || TcpListener::bind(address).is_ok());
+            wait::until("free port of an exited node", || ports::is_free(*address));
         }
     }
 }
@@ -132,28 +134,18 @@ fn local(port: u16) -> SocketAddr {
 }
 
 fn client(address: SocketAddr) -> HttpClient {
-    HttpClient::new(address, Duration::from_secs(20))
-}
-
-/// Returns a port such that the ports at all these distances from it are free.
-fn free_port(distances: impl Iterator<Item = u16> + Clone) -> u16 {
-    loop {
-        let first = ports::free_address().unwrap().port();
-        let free = |port: u16| TcpListener::bind(local(port)).is_ok();
-        if distances.clone().all(|distance| free(first + distance)) {
-            return first;
-        }
-    }
+    HttpClient::new(address, TEST_TIMEOUT)
 }
 
 /// Returns a value for `--port-base` whose six ports are free.
 fn free_base() -> u16 {
-    free_port((0..NODES).flat_map(|node| [node * STRIDE, node * STRIDE + 1]))
+    let distances = (0..NODES).flat_map(|node| [node * STRIDE, node * STRIDE + 1]);
+    ports::free_base(&Vec::from_iter(distances)).unwrap()
 }
 
 /// Returns the first ports of three separate ranges of free ports, one port per node.
 fn free_ranges() -> [u16; 3] {
-    let first = free_port(0..3 * NODES);
+    let first = ports::free_base(&Vec::from_iter(0..3 * NODES)).unwrap();
     [first + NODES, first, first + 2 * NODES]
 }
 
@@ -392,9 +384,9 @@ fn contradicting_options_are_usage_errors() {
 #[test]
 fn r9_every_node_serves_dialect_on_its_own_port() {
     let directory = tempfile::tempdir().unwrap();
-    let base = free_port(
-        (0..NODES).flat_map(|node| [node * STRIDE, node * STRIDE + 1, node * STRIDE + 2]),
-    );
+    let distances =
+        (0..NODES).flat_map(|node| [node * STRIDE, node * STRIDE + 1, node * STRIDE + 2]);
+    let base = ports::free_base(&Vec::from_iter(distances)).unwrap();
     let dialect = format!("raftexample={}+{STRIDE}", base + 2);
     let dev = DevProcess::start(directory.path(), base, &["--dialect", &dialect]);
     let dialect_client = |node: u16| client(local(base + node * STRIDE + 2));

@@ -22,13 +22,7 @@ fn text(bytes: &[u8]) -> String {
 
 /// Returns the first of six unused ports.
 fn free_ports() -> u16 {
-    loop {
-        let base = ports::free_address().unwrap().port();
-        let all = (base..base.saturating_add(6)).map(|port| ("127.0.0.1", port));
-        if base < 60_000 && all.into_iter().all(|port| std::net::TcpListener::bind(port).is_ok()) {
-            return base;
-        }
-    }
+    ports::free_base(&[0, 1, 2, 3, 4, 5]).unwrap()
 }
 
 #[test]

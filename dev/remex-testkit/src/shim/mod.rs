@@ -13,6 +13,7 @@ mod synced_files;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::LazyLock;
 
 use tempfile::TempDir;
 
@@ -21,6 +22,24 @@ pub use self::synced_files::SyncedFiles;
 
 /// Source code of the library.
 const SOURCE: &str = include_str!("shim.c");
+
+/// The bytes of the library. A file in a static would never be deleted.
+static COMPILED: LazyLock<Vec<u8>> = LazyLock::new(compile);
+
+fn compile() -> Vec<u8> {
+    let directory = tempfile::tempdir().expect("a test can create a temporary directory");
+    let library = directory.path().join("shim.so");
+    let source = directory.path().join("shim.c");
+    fs::write(&source, SOURCE).expect("a test can write to its temporary directory");
+    let compiler = Command::new("cc")
+        .args(["-shared", "-fPIC", "-O1", "-o"])
+        .args([&library, &source])
+        .output()
+        .expect("the C compiler cc is installed");
+    let messages = String::from_utf8_lossy(&compiler.stderr);
+    assert!(compiler.status.success(), "cannot compile shim.c: {messages}");
+    fs::read(library).expect("the compiler has written the library")
+}
 
 /// The fault that happens at a system call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,22 +114,14 @@ pub struct Shim {
 }
 
 impl Shim {
-    /// Compiles `shim.c` to a library.
+    /// Writes the library to a temporary file. The first call compiles it.
     ///
     /// # Panics
     /// Panics if the compiler `cc` is missing or reports an error.
     pub fn build() -> Self {
         let directory = tempfile::tempdir().expect("a test can create a temporary directory");
         let library = directory.path().join("shim.so");
-        let source = directory.path().join("shim.c");
-        fs::write(&source, SOURCE).expect("a test can write to its temporary directory");
-        let compiler = Command::new("cc")
-            .args(["-shared", "-fPIC", "-O1", "-o"])
-            .args([&library, &source])
-            .output()
-            .expect("the C compiler cc is installed");
-        let messages = String::from_utf8_lossy(&compiler.stderr);
-        assert!(compiler.status.success(), "cannot compile shim.c: {messages}");
+        fs::write(&library, &*COMPILED).expect("a test can write to its temporary directory");
         Self { library, _directory: directory }
     }
 

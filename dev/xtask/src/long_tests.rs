@@ -36,8 +36,8 @@ pub fn crash(arguments: &[&str]) -> anyhow::Result<()> {
     test("crash", &filter, &variables)
 }
 
-/// Runs the outside judges in the folder `dev/acceptance`, and the tests that need root or other
-/// programs, except for the test of [`upgrade`]. Names select judges or tests.
+/// Runs the outside judges in the folder `dev/acceptance`, and the second tier of
+/// tests, except for the test of [`upgrade`]. Names select judges or tests.
 ///
 /// # Errors
 /// Fails if a judge or a test fails, a program is not installed, or an argument is unknown.

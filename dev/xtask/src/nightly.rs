@@ -56,18 +56,27 @@ const STEPS: &[(&str, Step)] = &[
     ("etcd-faults", |it| {
         let seed = first_seed()?;
         let variables = [("REMEX_FAULTS_SEED", &*seed), ("REMEX_FAULTS_RUNS", it.etcd_fault_runs)];
-        test("etcd's API under faults", &["etcd_faults::"], &variables)
+        test("etcd's API under faults", &["etcd_faults::", "--include-ignored"], &variables)
     }),
     ("acceptance", |it| {
         acceptance(&["--timed", "--seed", &first_seed()?, "--operations", it.operations])
     }),
     ("frames", |it| {
-        test("false frames", &["false_frames::"], &[("REMEX_FUZZ_SEEDS", it.frame_seeds)])
+        test(
+            "false frames",
+            &["false_frames::", "--include-ignored"],
+            &[("REMEX_FUZZ_SEEDS", it.frame_seeds)],
+        )
     }),
     ("manifests", |_| commands::rehearse(&["manifests", "--binary", &release_program()?])),
     ("upgrade", |_| EARLIER_RELEASES.into_iter().try_for_each(upgrade)),
     ("without-s3", |_| {
-        test_in(&["--no-default-features", "--test=main"], "without S3", &["backups::"], &[])
+        test_in(
+            &["--no-default-features", "--test=main"],
+            "without S3",
+            &["backups::", "--include-ignored"],
+            &[],
+        )
     }),
 ];
 

@@ -5,7 +5,7 @@
 //! lists the commands. This updates the output after a change of the protocol:
 //!
 //! ```text
-//! REMEX_GOLDEN=write cargo test -p remex-consensus transcripts
+//! REMEX_GOLDEN=write cargo test --workspace transcripts
 //! ```
 
 mod describe;

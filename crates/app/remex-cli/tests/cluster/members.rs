@@ -3,19 +3,24 @@
 use std::thread;
 use std::time::Duration;
 
-use remex_testkit::cluster::{Cluster, TEST_TIMEOUT};
-use remex_testkit::http::{HttpClient, Reply};
+use remex_testkit::cluster::{Cluster, Plan, TEST_TIMEOUT};
+use remex_testkit::http::Reply;
 use remex_testkit::wait;
 
-use crate::cluster::load::Load;
+use crate::cluster::load::{HistoryCounts, Load};
 use crate::cluster::{expect_success, get, put, run_on, start, start_small, wait_for_log_line};
 
 /// Exit code of a removed node and of a refused change that would lose the quorum.
 const PROTECTED: i32 = 9;
 
 /// Requests a membership change. Returns `None` if there was no response.
-fn request_change(cluster: &Cluster, node: usize, change: &Change) -> Option<Reply> {
-    let mut client = HttpClient::new(cluster.nodes()[node].address(), TEST_TIMEOUT);
+fn request_change(
+    cluster: &Cluster,
+    node: usize,
+    change: &Change,
+    headers: &[(&str, &str)],
+) -> Option<Reply> {
+    let mut client = cluster.nodes()[node].client();
     let (method, path, body) = match change {
         Change::Add(number) => {
             let peer = cluster.nodes()[*number].peer_address();
@@ -26,7 +31,7 @@ fn request_change(cluster: &Cluster, node: usize, change: &Change) -> Option<Rep
             ("DELETE", format!("/v1/cluster/members/n{}", number + 1), String::new())
         }
     };
-    client.request(method, &path, &[], body.as_bytes()).ok()
+    client.request(method, &path, headers, body.as_bytes()).ok()
 }
 
 enum Change {
@@ -56,7 +61,7 @@ impl ChangingCluster {
         self.kill_during(change);
         wait::until("the membership change", || {
             let node = self.members[self.random.usize(..self.members.len())];
-            match (request_change(&self.cluster, node, change), change) {
+            match (request_change(&self.cluster, node, change, &[]), change) {
                 (Some(reply), Change::Add(_)) if matches!(reply.status, 200 | 202) => return Ok(()),
                 (Some(reply), Change::Remove(_)) if matches!(reply.status, 200 | 404) => {
                     return Ok(());
@@ -82,12 +87,14 @@ impl ChangingCluster {
     fn kill_during(&mut self, change: &Change) {
         let through = self.members[self.random.usize(..self.members.len())];
         let delay = Duration::from_millis(self.random.u64(0..250));
+        // Without its leader, a small cluster has no quorum, so only this limit ends the request.
+        let limit = [("remex-timeout-ms", "3000")];
         let Self { cluster, .. } = self;
         let leader = cluster.wait_leader().unwrap();
         thread::scope(|scope| {
             let asking = scope.spawn(|| {
                 // There is no response if the node that received the request is the killed leader.
-                request_change(cluster, through, change).is_some()
+                request_change(cluster, through, change, &limit).is_some()
             });
             thread::sleep(delay);
             cluster.nodes()[leader].kill_process().unwrap();
@@ -100,9 +107,22 @@ impl ChangingCluster {
 }
 
 #[test]
+fn cluster_replaces_its_node_while_leaders_are_killed() {
+    grow_and_shrink(2, &[0], 10);
+}
+
+#[test]
+#[ignore = "slow"]
 fn cluster_grows_and_shrinks_while_leaders_are_killed() {
+    // Remove the nodes in another order than they were added.
+    let counts = grow_and_shrink(5, &[2, 0, 4, 1], 30);
+    assert!(counts.kept > 5 && counts.written > 200, "{counts:?}");
+}
+
+/// Grows a single node to `nodes`, and then removes some. Each change has one kill, and is followed by `writes`.
+fn grow_and_shrink(nodes: usize, removals: &[usize], writes: u64) -> HistoryCounts {
     let mut cluster = start_small(1);
-    for _ in 0..4 {
+    for _ in 1..nodes {
         let added = cluster.add(&["--wait"]).unwrap();
         cluster.node(added).start().unwrap();
         cluster.node(added).wait_reply("/livez", |reply| reply.status == 200).unwrap();
@@ -110,31 +130,35 @@ fn cluster_grows_and_shrinks_while_leaders_are_killed() {
     put(&cluster.nodes()[0], "color", "blue");
     let load = Load::start(&mut cluster, 4);
     load.use_nodes(&[0]);
-    load.wait_writes(30);
+    load.wait_writes(writes);
     let random = fastrand::Rng::with_seed(5);
     let mut changing = ChangingCluster { cluster, members: vec![0], random, kills: 0 };
-    for added in 1..5 {
+    for added in 1..nodes {
         changing.change(&Change::Add(added));
         load.use_nodes(&changing.members);
-        load.wait_writes(30);
+        load.wait_writes(writes);
     }
     for node in changing.cluster.nodes_mut() {
         // With `--wait`, a removed node would wait for a new cluster instead of exiting.
         node.set_flags(&[]);
     }
-    // Remove the nodes in another order than they were added.
-    for removed in [2, 0, 4, 1] {
+    for &removed in removals {
         changing.change(&Change::Remove(removed));
         load.use_nodes(&changing.members);
         let node = changing.cluster.node(removed);
         let status = node.wait_exit(TEST_TIMEOUT).unwrap();
         assert_eq!(status.code(), Some(PROTECTED), "{}", node.logs().tail());
-        load.wait_writes(30);
+        load.wait_writes(writes);
     }
-    assert_eq!(changing.kills, 8);
-    let counts = load.check_history_on(&[3]);
-    assert!(counts.kept > 5 && counts.written > 200, "{counts:?}");
-    assert_eq!(get(&changing.cluster.nodes()[3], "color"), "blue");
+    assert_eq!(changing.kills, nodes - 1 + removals.len());
+    let counts = load.check_history_on(&changing.members);
+    assert_eq!(get(&changing.cluster.nodes()[changing.members[0]], "color"), "blue");
+    counts
+}
+
+/// Starts three nodes that hold no election just because a busy machine delays some heartbeats.
+pub(super) fn start_with_steady_leader() -> Cluster {
+    Cluster::start(&Plan::new(crate::binary(), 3, &["--election-timeout=10s"])).unwrap()
 }
 
 fn term(cluster: &Cluster, node: usize) -> u64 {
@@ -144,7 +168,7 @@ fn term(cluster: &Cluster, node: usize) -> u64 {
 
 #[test]
 fn removed_leader_transfers_leadership_and_no_write_fails() {
-    let mut cluster = start(3);
+    let mut cluster = start_with_steady_leader();
     let load = Load::start(&mut cluster, 4);
     load.wait_writes(50);
     let leader = cluster.wait_leader().unwrap();

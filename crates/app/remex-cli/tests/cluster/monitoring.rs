@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use remex_testkit::cluster::{Cluster, Node, Plan, SECRET};
-use remex_testkit::http::HttpClient;
+use remex_testkit::cluster::{Cluster, Node, Plan, SECRET, TEST_TIMEOUT};
 use remex_testkit::wait;
 
 use crate::cluster::{expect_success, get, plan, put, run, run_on, start};
@@ -139,7 +138,7 @@ fn json_logs_have_documented_fields_and_no_values() {
     let batch = format!("[{{\"put\":{{\"key\":\"a\",\"text\":\"{SECRET}\"}}}},");
     let reply = node.client().request("POST", "/v1/batch", &[], batch.as_bytes()).unwrap();
     assert_eq!(reply.status, 400);
-    let mut client = HttpClient::new(node.address(), std::time::Duration::from_secs(20));
+    let mut client = node.client();
     let json = [("Content-Type", "application/json")];
     let bad = format!("{{{SECRET}");
     let reply = client.request("PUT", "/v1/kv/bad", &json, bad.as_bytes()).unwrap();
@@ -156,7 +155,7 @@ fn json_logs_have_documented_fields_and_no_values() {
     cluster.wait_ready().unwrap();
     for node in cluster.nodes_mut() {
         node.terminate().unwrap();
-        let status = node.wait_exit(std::time::Duration::from_secs(10)).unwrap();
+        let status = node.wait_exit(TEST_TIMEOUT).unwrap();
         assert!(status.success(), "{status}\n{}", node.logs().tail());
     }
     cluster.nodes().iter().for_each(assert_json_log);

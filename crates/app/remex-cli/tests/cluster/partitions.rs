@@ -6,9 +6,6 @@ use remex_testkit::cluster::PeerNetwork;
 use crate::cluster::load::Load;
 use crate::cluster::prepare;
 
-/// Number of writes that each node with a majority must acknowledge during a partition.
-const WRITES: u64 = 40;
-
 const LEADER: usize = 0;
 const FIRST: usize = 1;
 const SECOND: usize = 2;
@@ -61,16 +58,27 @@ const PARTITIONS: [Partition; 7] = [
 ];
 
 #[test]
-#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn connected_majority_serves_without_its_leader_or_a_follower() {
+    serve_during(&PARTITIONS[1..3], 2, 5);
+}
+
+#[test]
+#[ignore = "slow"]
 fn connected_majority_serves_during_every_partition() {
+    serve_during(&PARTITIONS, 6, 40);
+}
+
+/// Each node with a majority must acknowledge `writes` during a partition, and all nodes after it.
+#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn serve_during(partitions: &[Partition], clients: u64, writes: u64) {
     let mut cluster = prepare(3);
     let network = PeerNetwork::attach(&mut cluster).unwrap();
     for node in cluster.nodes_mut() {
         node.start().unwrap();
     }
     cluster.wait_ready().unwrap();
-    let load = Load::start(&mut cluster, 6);
-    for partition in &PARTITIONS {
+    let load = Load::start(&mut cluster, clients);
+    for partition in partitions {
         let leader = cluster.wait_leader().unwrap();
         let node = |role: usize| (leader + role) % 3;
         for (from, to) in partition.cuts {
@@ -79,12 +87,12 @@ fn connected_majority_serves_during_every_partition() {
         println!("{}; the leader was n{}", partition.name, leader + 1);
         for role in partition.serving {
             load.use_nodes(&[node(*role)]);
-            load.wait_writes(WRITES);
+            load.wait_writes(writes);
         }
         network.heal();
         for healed in 0..3 {
             load.use_nodes(&[healed]);
-            load.wait_writes(WRITES);
+            load.wait_writes(writes);
         }
         load.use_nodes(&[0, 1, 2]);
     }

@@ -191,9 +191,9 @@ fn alert_rules_pass_their_tests() {
 /// Enables users, and follows the guide to write the files of Prometheus into the directory of the certificates.
 fn configure_prometheus(cluster: &Cluster, dir: &str) {
     let node = &cluster.nodes()[0];
-    let root_token = expect_success(remex_on(node, dir, "auth enable --timeout 60s"));
+    let root_token = expect_success(remex_on(node, dir, "auth enable"));
     let commands = GUIDE.split("```sh").nth(1).unwrap().split("```").next().unwrap();
-    let script = format!("remex() {{ \"$0\" \"$@\" --timeout 60s; }}{commands}");
+    let script = format!("remex() {{ \"$0\" \"$@\"; }}{commands}");
     let mut shell = new_command("sh");
     shell.args(["-ec", &script]).arg(binary()).current_dir(dir);
     shell.env("REMEX_ENDPOINTS", node.address().to_string()).env("REMEX_CACERT", "ca.crt");
@@ -230,7 +230,7 @@ fn prometheus_scrapes_with_users_and_tls_and_notices_killed_nodes() {
     let (mut cluster, dir) = start_with_tls("");
     configure_prometheus(&cluster, &dir);
     let run_as = |user: &str, line: &str| {
-        let line = format!("{line} --timeout 60s --token-file {dir}/{user}.token");
+        let line = format!("{line} --token-file {dir}/{user}.token");
         remex_on(&cluster.nodes()[0], &dir, &line)
     };
     expect_success(run_as("root", "put color blue"));

@@ -82,15 +82,27 @@ fn quota_is_visible_when_it_refuses_or_is_used_up_and_only_root_sees_its_name() 
     }
 }
 
+/// The cause that a full table reports, and a request that adds the entry with the number `#`.
+type Table = (&'static str, &'static str);
+
+const ROLES: Table = ("auth_table_full", r#"POST /v1/auth/roles {"name":"r#x"}"#);
+const QUOTAS: Table = ("quota_table_full", r#"PUT /v1/quotas/q# {"prefix":"p#/","keys":5}"#);
+const SETTINGS: Table = ("settings_table_full", "PUT /v1/settings/history-age?prefix=#/ 1h");
+
 #[test]
+fn full_tables_of_quotas_and_settings_are_visible() {
+    fill_tables([QUOTAS, SETTINGS]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn full_tables_are_visible() {
+    fill_tables([ROLES, QUOTAS, SETTINGS]);
+}
+
+fn fill_tables<const N: usize>(tables: [Table; N]) {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
-    let tables = [
-        ("auth_table_full", r#"POST /v1/auth/roles {"name":"r#x"}"#),
-        ("quota_table_full", r#"PUT /v1/quotas/q# {"prefix":"p#/","keys":5}"#),
-        ("settings_table_full", "PUT /v1/settings/history-age?prefix=#/ 1h"),
-    ];
     for (cause, request) in tables {
         assert!(!is_refusing(node, cause));
         let send = |number: usize| User(node, "").send(&request.replace('#', &number.to_string()));

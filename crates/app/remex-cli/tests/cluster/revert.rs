@@ -41,7 +41,7 @@ fn put_many(user: &User<'_>, numbers: std::ops::Range<usize>, value: usize) {
 fn run_printed(message: &str, node: &Node) -> String {
     let command = &message[message.rfind("remex revert").unwrap() + "remex".len()..];
     let yes = if command.contains("--yes") { "" } else { " --yes" };
-    let script = format!("\"$0\"{yes} --timeout 60s{} 2>&1", command.trim_end());
+    let script = format!("\"$0\"{yes}{} 2>&1", command.trim_end());
     let mut shell = new_command("bash");
     shell.args(["-c", &script]).arg(binary()).env("REMEX_ENDPOINTS", node.address().to_string());
     let output = shell.output().unwrap();

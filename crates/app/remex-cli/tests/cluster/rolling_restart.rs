@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use remex_client::{Client, Put};
-use remex_testkit::cluster::{Cluster, Plan, SECRET};
+use remex_client::{Client, Endpoint, Options, Put};
+use remex_testkit::cluster::{Cluster, Plan, SECRET, TEST_TIMEOUT};
 use remex_testkit::wait;
 use tokio::runtime::Builder;
 
@@ -21,21 +21,34 @@ const EXIT_LIMIT: Duration = Duration::from_secs(10);
 /// Number of clients that send requests with the client library of Remex.
 const CLIENTS: usize = 6;
 
+/// How fast the clients work during the restarts.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Pace {
+    /// Requests of the client library that must succeed before each stop and each start.
+    requests: u64,
+    /// Pause of each client after a write and a read.
+    pause: Duration,
+}
+
+pub(crate) const FULL_LOAD: Pace = Pace { requests: 100, pause: Duration::ZERO };
+const LIGHT_LOAD: Pace = Pace { requests: 12, pause: Duration::from_millis(200) };
+
 /// Numbers of successful requests: with the client library, and with the commands `remex put` and `remex get`.
 #[derive(Default)]
 struct Progress {
+    pace: Pace,
     stop: AtomicBool,
     library: AtomicU64,
     commands: AtomicU64,
 }
 
 impl Progress {
-    /// Waits until this many more requests have succeeded with the client library, and with `remex` commands.
-    fn wait(&self, library: u64, commands: u64) {
+    /// Waits until more requests have succeeded with the client library, and with `remex` commands.
+    fn wait(&self) {
         let now = || (self.library.load(Ordering::Relaxed), self.commands.load(Ordering::Relaxed));
         let begin = now();
-        wait::until("requests of the library", || now().0 >= begin.0 + library);
-        wait::until("requests of commands", || now().1 >= begin.1 + commands);
+        wait::until("requests of the library", || now().0 >= begin.0 + self.pace.requests);
+        wait::until("requests of commands", || now().1 > begin.1);
     }
 
     fn is_running(&self) -> bool {
@@ -43,9 +56,15 @@ impl Progress {
     }
 }
 
+/// Like [`Client::connect`], with the time limit of the harness.
+pub(super) fn connect(endpoints: &str) -> Client {
+    let options = Options { timeout: TEST_TIMEOUT, ..Options::default() };
+    Client::new(Endpoint::parse_list(endpoints).unwrap(), options).unwrap()
+}
+
 /// Writes and reads one key through the client library, in a loop. Returns the failed requests.
 async fn run_library_client(endpoints: String, id: usize, progress: Arc<Progress>) -> Vec<String> {
-    let client = Client::connect(&endpoints).unwrap();
+    let client = connect(&endpoints);
     let (mut failed, mut number) = (Vec::new(), 0_u64);
     let key = format!("client/{id}");
     while progress.is_running() {
@@ -60,6 +79,10 @@ async fn run_library_client(endpoints: String, id: usize, progress: Arc<Progress
             other => failed.push(format!("get {number}: {other:?}")),
         }
         progress.library.fetch_add(2, Ordering::Relaxed);
+        // Even a sleep of zero waits for the next tick of the timer.
+        if !progress.pace.pause.is_zero() {
+            tokio::time::sleep(progress.pace.pause).await;
+        }
     }
     failed
 }
@@ -80,6 +103,7 @@ fn run_command_client(endpoints: &str, progress: &Progress) -> Vec<String> {
             failed.push(format!("get {number}: {got:?}"));
         }
         progress.commands.fetch_add(2, Ordering::Relaxed);
+        thread::sleep(progress.pace.pause);
     }
     failed
 }
@@ -87,11 +111,11 @@ fn run_command_client(endpoints: &str, progress: &Progress) -> Vec<String> {
 /// Stops each node, starts it with this program, and waits until the node is ready.
 fn restart_all(cluster: &mut Cluster, progress: &Progress, program: &Path) {
     for node in 0..cluster.nodes().len() {
-        progress.wait(100, 2);
+        progress.wait();
         cluster.nodes()[node].terminate().unwrap();
         let status = cluster.node(node).wait_exit(EXIT_LIMIT).unwrap();
         assert!(status.success(), "{status}\n{}", cluster.nodes()[node].logs().tail());
-        progress.wait(100, 2);
+        progress.wait();
         cluster.node(node).set_binary(program);
         cluster.node(node).start().unwrap();
         cluster.node(node).wait_ready().unwrap();
@@ -99,11 +123,11 @@ fn restart_all(cluster: &mut Cluster, progress: &Progress, program: &Path) {
 }
 
 /// Restarts all nodes with each of the programs while clients write and read. All requests must succeed.
-pub(crate) fn restart_under_load(cluster: &mut Cluster, programs: &[&Path]) {
+pub(crate) fn restart_under_load(cluster: &mut Cluster, programs: &[&Path], pace: Pace) {
     let endpoints: Vec<String> =
         cluster.nodes().iter().map(|node| format!("http://{}", node.address())).collect();
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let progress = Arc::new(Progress::default());
+    let progress = Arc::new(Progress { pace, ..Progress::default() });
     let clients: Vec<_> = (0..CLIENTS)
         .map(|id| {
             // Each client gets the endpoints in another order, because a client prefers its first endpoint.
@@ -119,7 +143,7 @@ pub(crate) fn restart_under_load(cluster: &mut Cluster, programs: &[&Path]) {
     for program in programs {
         restart_all(cluster, &progress, program);
     }
-    progress.wait(100, 2);
+    progress.wait();
     progress.stop.store(true, Ordering::Relaxed);
     let mut failed = commands.join().unwrap();
     for client in clients {
@@ -129,8 +153,14 @@ pub(crate) fn restart_under_load(cluster: &mut Cluster, programs: &[&Path]) {
 }
 
 #[test]
+fn rolling_restart_under_light_load_fails_no_request() {
+    restart_under_load(&mut start(3), &[binary()], LIGHT_LOAD);
+}
+
+#[test]
+#[ignore = "slow"]
 fn rolling_restart_fails_no_request() {
-    restart_under_load(&mut start(3), &[binary(), binary()]);
+    restart_under_load(&mut start(3), &[binary(), binary()], FULL_LOAD);
 }
 
 #[test]
@@ -138,7 +168,7 @@ fn rolling_restart_fails_no_request() {
 fn upgrade_and_downgrade_fail_no_request() {
     let previous = previous_release();
     let mut cluster = Cluster::start(&Plan { binary: previous.clone(), ..plan(3) }).unwrap();
-    restart_under_load(&mut cluster, &[binary(), &previous, binary()]);
+    restart_under_load(&mut cluster, &[binary(), &previous, binary()], FULL_LOAD);
 }
 
 #[test]

@@ -43,14 +43,14 @@ fn node_with_lost_disk_replaces_its_member_with_a_valid_token() {
     let dir = init(&cluster, "");
     start_with(cluster.node(0), &format!("--tls {dir}"));
     let file = format!("{dir}/token");
-    let token = expect_success(remex_on(cluster.node(0), &dir, "cluster join-token --timeout 60s"));
+    let token = expect_success(remex_on(cluster.node(0), &dir, "cluster join-token"));
     fs::write(&file, &token).unwrap();
     let flags = format!("--join {} --token-file {file}", cluster.node(0).peer_address());
     for _ in 0..2 {
         let new = cluster.add(&[]).unwrap();
         start_with(cluster.node(new), &flags);
     }
-    expect_success(remex_on(cluster.node(2), &dir, "put a kept --timeout 60s"));
+    expect_success(remex_on(cluster.node(2), &dir, "put a kept"));
     cluster.node(2).kill().unwrap();
     fs::remove_dir_all(cluster.node(2).data_directory()).unwrap();
 
@@ -61,9 +61,9 @@ fn node_with_lost_disk_replaces_its_member_with_a_valid_token() {
 
     fs::write(&file, &token).unwrap();
     start_with(cluster.node(2), &flags);
-    let value = expect_success(remex_on(cluster.node(2), &dir, "get a --timeout 60s"));
+    let value = expect_success(remex_on(cluster.node(2), &dir, "get a"));
     assert_eq!(value.trim(), "kept");
-    let members = remex_on(cluster.node(0), &dir, "cluster members -o table --timeout 60s");
+    let members = remex_on(cluster.node(0), &dir, "cluster members -o table");
     assert_eq!(expect_success(members).matches("n3").count(), 1);
 }
 

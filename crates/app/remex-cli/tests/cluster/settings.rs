@@ -1,5 +1,7 @@
 //! Settings of the cluster are equal on all nodes, whatever options the nodes have.
 
+use std::thread;
+
 use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
 
@@ -46,19 +48,26 @@ fn limit_is_equal_on_nodes_with_different_options() {
 
 #[test]
 fn retention_applies_to_prefix_or_to_store() {
-    for limit in ["history-revisions 2", "history-age 1s", "history-bytes 1KiB"] {
-        let cluster = start(1);
-        let node = &cluster.nodes()[0];
-        settings(node, &format!("{limit} --prefix log/"));
-        let status = |key: &str| {
-            ["log/a", "other"].iter().for_each(|key| put(node, key, &"v".repeat(1000)));
-            node.get(&format!("/v1/kv/{key}?rev=3")).unwrap().status
-        };
-        wait::until(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
-        assert_eq!(status("other"), 200, "{limit}");
-        settings(node, limit);
-        wait::until(&format!("effect of {limit} on the store"), || status("other") == 410);
-    }
+    // Each case mostly waits for the maintenance of its node.
+    thread::scope(|scope| {
+        for limit in ["history-revisions 2", "history-age 1s", "history-bytes 1KiB"] {
+            scope.spawn(move || check_retention(limit));
+        }
+    });
+}
+
+fn check_retention(limit: &str) {
+    let cluster = start(1);
+    let node = &cluster.nodes()[0];
+    settings(node, &format!("{limit} --prefix log/"));
+    let status = |key: &str| {
+        ["log/a", "other"].iter().for_each(|key| put(node, key, &"v".repeat(1000)));
+        node.get(&format!("/v1/kv/{key}?rev=3")).unwrap().status
+    };
+    wait::until(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
+    assert_eq!(status("other"), 200, "{limit}");
+    settings(node, limit);
+    wait::until(&format!("effect of {limit} on the store"), || status("other") == 410);
 }
 
 #[test]

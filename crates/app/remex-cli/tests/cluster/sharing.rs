@@ -31,6 +31,7 @@ fn count_accepted(requests: usize, send: impl Fn(usize) -> u16 + Sync) -> usize 
 }
 
 #[test]
+#[ignore = "slow"]
 fn admin_of_a_prefix_leaves_space_for_the_erased_keys_of_others() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];

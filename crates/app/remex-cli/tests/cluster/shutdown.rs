@@ -6,17 +6,29 @@ use std::time::Duration;
 
 use remex_testkit::wait::Deadline;
 
-use crate::cluster::load::Load;
+use crate::cluster::load::{HistoryCounts, Load};
+use crate::cluster::members::start_with_steady_leader;
 use crate::cluster::{get, put, start};
 
 /// Documented time limit of a graceful stop.
 const EXIT_LIMIT: Duration = Duration::from_secs(10);
 
 #[test]
+fn u18_one_stop_of_the_leader_loses_no_write() {
+    stop_leaders_under_load(1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn u18_stopping_leader_transfers_leadership_without_lost_writes() {
+    let counts = stop_leaders_under_load(4);
+    assert!(counts.written >= 280 && counts.refused > 0, "{counts:?}");
+}
+
+fn stop_leaders_under_load(stops: usize) -> HistoryCounts {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 6);
-    for _ in 0..4 {
+    for _ in 0..stops {
         load.wait_writes(50);
         let leader = cluster.wait_leader().unwrap();
         cluster.nodes()[leader].terminate().unwrap();
@@ -29,13 +41,12 @@ fn u18_stopping_leader_transfers_leadership_without_lost_writes() {
         cluster.node(leader).start().unwrap();
         cluster.wait_ready().unwrap();
     }
-    let counts = load.check_history();
-    assert!(counts.written >= 280 && counts.refused > 0, "{counts:?}");
+    load.check_history()
 }
 
 #[test]
 fn stopping_leader_causes_one_election() {
-    let mut cluster = start(3);
+    let mut cluster = start_with_steady_leader();
     let leader = cluster.wait_leader().unwrap();
     let term = |node: usize, cluster: &remex_testkit::cluster::Cluster| {
         let status = cluster.nodes()[node].get("/v1/status").unwrap().json().unwrap();

@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
+use remex_testkit::http::HttpClient;
 use remex_testkit::shim::{Shim, SlowDisk};
 use remex_testkit::wait;
 
@@ -12,9 +13,6 @@ use crate::cluster::load::Load;
 use crate::cluster::{kill, prepare, rolling_restart};
 
 const SYNC: Duration = Duration::from_millis(3);
-
-/// Number of writes that must succeed while a disk hangs. Without a leader, or with a full queue, no write succeeds.
-const WRITES: u64 = 300;
 
 struct SlowCluster {
     cluster: Cluster,
@@ -37,29 +35,55 @@ fn start_slow() -> SlowCluster {
 }
 
 #[test]
+#[ignore = "slow"]
 fn nodes_with_slow_disks_keep_every_acknowledged_write() {
     let SlowCluster { mut cluster, disks: _disks, _shim } = start_slow();
     kill::kill_nodes_under_load(&mut cluster, 10);
 }
 
 #[test]
+#[ignore = "slow"]
 fn rolling_restart_with_slow_disks_fails_no_request() {
     let SlowCluster { mut cluster, disks: _disks, _shim } = start_slow();
-    rolling_restart::restart_under_load(&mut cluster, &[crate::cluster::binary()]);
+    rolling_restart::restart_under_load(
+        &mut cluster,
+        &[crate::cluster::binary()],
+        rolling_restart::FULL_LOAD,
+    );
 }
 
 #[test]
+fn cluster_serves_while_the_disk_of_its_leader_hangs() {
+    hang_disks(&[Victim::Leader], 2, 10);
+}
+
+#[test]
+#[ignore = "slow"]
 fn cluster_serves_while_any_disk_hangs() {
+    hang_disks(&[Victim::Leader, Victim::Follower], 6, 300);
+}
+
+enum Victim {
+    Leader,
+    Follower,
+}
+
+/// Lets one disk after the other hang, while each other node must acknowledge `writes`. Without a leader, or with a full
+/// queue, no write succeeds.
+fn hang_disks(victims: &[Victim], clients: u64, writes: u64) {
     let SlowCluster { mut cluster, disks, _shim } = start_slow();
-    let load = Load::start(&mut cluster, 6);
-    load.wait_writes(WRITES);
-    for hangs_leader in [true, false] {
+    let load = Load::start(&mut cluster, clients);
+    load.wait_writes(writes);
+    for victim in victims {
         let leader = cluster.wait_leader().unwrap();
-        let victim = if hangs_leader { leader } else { (leader + 1) % 3 };
+        let victim = match victim {
+            Victim::Leader => leader,
+            Victim::Follower => (leader + 1) % 3,
+        };
         disks[victim].hang();
         for other in (0..3).filter(|node| *node != victim) {
             load.use_nodes(&[other]);
-            load.wait_writes(WRITES);
+            load.wait_writes(writes);
         }
         // The node with the hanging disk must not believe that it still leads.
         wait::until("other leader", || {
@@ -72,7 +96,7 @@ fn cluster_serves_while_any_disk_hangs() {
         disks[victim].resume();
         // The node catches up and serves again.
         load.use_nodes(&[victim]);
-        load.wait_writes(WRITES);
+        load.wait_writes(writes);
         load.use_nodes(&[0, 1, 2]);
     }
     cluster.wait_ready().unwrap();
@@ -90,8 +114,9 @@ fn node_is_not_ready_while_it_waits_for_its_engine() {
     node.wait_ready().unwrap();
     disk.hang();
     wait::until("failed readiness check", || {
-        // The put fails once the write buffers are full.
-        drop(node.client().request("PUT", "/v1/kv/a", &[], &[b'v'; 16 * 1024]));
+        // The put gets no response once the write buffers are full.
+        let mut client = HttpClient::new(node.address(), Duration::from_millis(500));
+        drop(client.request("PUT", "/v1/kv/a", &[], &[b'v'; 16 * 1024]));
         node.get("/readyz/disk").unwrap().status == 503
     });
     disk.resume();
@@ -99,7 +124,17 @@ fn node_is_not_ready_while_it_waits_for_its_engine() {
 }
 
 #[test]
+fn node_serves_a_few_requests_while_its_engine_writes_the_list_of_tables() {
+    serve_while_the_list_of_tables_hangs(15);
+}
+
+#[test]
+#[ignore = "slow"]
 fn node_serves_while_its_engine_writes_the_list_of_tables() {
+    serve_while_the_list_of_tables_hangs(100);
+}
+
+fn serve_while_the_list_of_tables_hangs(rounds: usize) {
     let shim = Shim::build();
     let mut cluster = prepare(1);
     let node = cluster.node(0);
@@ -121,7 +156,7 @@ fn node_serves_while_its_engine_writes_the_list_of_tables() {
     disk.hang();
     (0..80).for_each(|key| put(key, 16 * 1024));
     wait::until("flush", || tables() > tables_before);
-    for key in 80..180 {
+    for key in 80..80 + rounds {
         put(key, 1);
         for (path, status) in [("/v1/kv/missing", 404), ("/v1/kv?limit=1", 200), ("/metrics", 200)]
         {

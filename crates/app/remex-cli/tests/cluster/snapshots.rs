@@ -83,12 +83,24 @@ const STEP: Duration = Duration::from_millis(1);
 const FILE_LIMIT_KIB: u32 = 4 * 1024;
 
 #[test]
+fn killed_receiver_resumes_its_snapshot_transfer() {
+    assert!(interrupt_transfers(1) >= 1, "no transfer was interrupted");
+}
+
+#[test]
+#[ignore = "slow"]
 fn interrupted_snapshot_transfer_is_resumed() {
+    let cuts = interrupt_transfers(4);
+    assert!(cuts >= 3, "only {cuts} transfers were interrupted");
+}
+
+/// Tries to interrupt this many transfers, of which one must be resumed. Returns the number of interruptions.
+fn interrupt_transfers(wanted: usize) -> usize {
     let mut cluster = start_small(3);
     let (mut cuts, mut resumed) = (0, 0);
     let lagging = (cluster.wait_leader().unwrap() + 1) % 3;
     for round in 0..8 {
-        if cuts >= 4 && resumed > 0 {
+        if cuts >= wanted && resumed > 0 {
             break;
         }
         kill_until_log_is_removed(&mut cluster, lagging);
@@ -122,13 +134,14 @@ fn interrupted_snapshot_transfer_is_resumed() {
             assert_eq!(get(node, "round"), round.to_string());
         }
     }
-    assert!(cuts >= 3, "only {cuts} transfers were interrupted");
     assert!(resumed > 0, "none of {cuts} interrupted transfers was resumed");
+    cuts
 }
 
 /// The log must keep all entries after the snapshot, however many follow during the transfer. Otherwise the node would
 /// need another snapshot, and would never catch up under steady writes.
 #[test]
+#[ignore = "slow"]
 fn log_is_kept_during_slow_snapshot_transfer() {
     let mut cluster = start_small(3);
     let lagging = (cluster.wait_leader().unwrap() + 1) % 3;

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use remex_testkit::cluster::Cluster;
+use remex_testkit::http::HttpClient;
 use remex_testkit::shim::{Shim, SlowDisk};
 use remex_testkit::wait;
 
@@ -66,7 +67,7 @@ fn change_after_forced_loss_of_quorum_names_what_helps() {
     let [leader, healthy, stuck] = [0, 1, 2].map(|offset| &cluster.nodes()[(first + offset) % 3]);
     disks[(first + 2) % 3].hang();
     let remove = |name: &str| format!("/v1/cluster/members/{name}?force=true");
-    let mut client = leader.client();
+    let mut client = HttpClient::new(leader.address(), Duration::from_secs(5));
     // The removal cannot finish, so the request gets no response in time.
     assert!(client.request("DELETE", &remove(healthy.name()), &[], b"").is_err());
     let refused =

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::{self, JoinHandle};
+use std::time::Duration;
 
 use remex_client::{Client, ClientTls, Endpoint, Options, Put};
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
@@ -47,7 +48,11 @@ pub(super) fn launch(node: &mut Node, flags: &str) {
     node.start().unwrap();
 }
 
-/// A client that writes and reads without a pause. A failed request fails the test.
+/// A pause of [`Load`] that leaves the processor to other tests.
+const LIGHT_PAUSE: Duration = Duration::from_millis(150);
+
+/// A client that writes and reads. It pauses between rounds, unless the test waits for them.
+/// A failed request fails the test.
 struct Load {
     rounds: Arc<AtomicU64>,
     stops: Arc<AtomicBool>,
@@ -55,7 +60,7 @@ struct Load {
 }
 
 impl Load {
-    fn start(nodes: &[Node], dir: Option<&str>, retries: u32) -> Self {
+    fn start(nodes: &[Node], dir: Option<&str>, retries: u32, pause: Duration) -> Self {
         let tls =
             dir.map(|dir| ClientTls::load(Some(&Path::new(dir).join("ca.crt")), None).unwrap());
         let endpoint = |node: &Node| node.address().to_string().parse::<Endpoint>().unwrap();
@@ -74,6 +79,7 @@ impl Load {
                 let written = client.put(&key, "1", &Put::default()).await.unwrap();
                 assert_eq!(client.get(&key).await.unwrap().unwrap().revision, written.revision);
                 done.fetch_add(1, Ordering::Relaxed);
+                thread::park_timeout(pause);
             }
         };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -85,6 +91,7 @@ impl Load {
     fn advance(&self) {
         let goal = self.rounds.load(Ordering::Relaxed) + 3;
         wait::until("requests", || {
+            self.thread.thread().unpark();
             self.thread.is_finished() || self.rounds.load(Ordering::Relaxed) >= goal
         });
     }
@@ -92,31 +99,43 @@ impl Load {
     fn finish(self) {
         self.advance();
         self.stops.store(true, Ordering::Relaxed);
+        self.thread.thread().unpark();
         self.thread.join().expect("no request fails");
     }
 }
 
-fn restart_under_load(cluster: &mut Cluster, dir: Option<&str>, flags: &str) {
-    let load = Load::start(cluster.nodes(), dir, 100);
+fn restart_under_load(cluster: &mut Cluster, dir: Option<&str>, flags: &str, pause: Duration) {
+    let load = Load::start(cluster.nodes(), dir, 100, pause);
     for node in cluster.nodes_mut() {
-        start_with(node, &format!("{flags} --request-timeout 60s"));
+        start_with(node, flags);
         load.advance();
     }
     load.finish();
 }
 
 #[test]
+fn change_to_tls_and_rotation_under_light_load_fail_no_request() {
+    change_to_tls_and_rotate(LIGHT_PAUSE);
+}
+
+#[test]
+#[ignore = "slow"]
 fn change_to_tls_and_rotation_of_certificates_and_ca_fail_no_request() {
+    change_to_tls_and_rotate(Duration::ZERO);
+}
+
+fn change_to_tls_and_rotate(pause: Duration) {
     let mut cluster = start(3);
     let dir = init(&cluster, "--node n1 --node n2 --node n3");
-    restart_under_load(&mut cluster, None, &format!("--tls {dir} --security-transition"));
-    restart_under_load(&mut cluster, Some(&dir), &format!("--tls {dir}"));
+    restart_under_load(&mut cluster, None, &format!("--tls {dir} --security-transition"), pause);
+    restart_under_load(&mut cluster, Some(&dir), &format!("--tls {dir}"), pause);
     let nodes = cluster.nodes();
     let plain = run_on(&nodes[0], &["get", "n1"]);
     assert!(plain.stderr.contains("requires TLS"), "{plain:?}");
 
     // Each client has one endpoint and never retries.
-    let loads: Vec<Load> = nodes.chunks(1).map(|node| Load::start(node, Some(&dir), 0)).collect();
+    let loads: Vec<Load> =
+        nodes.chunks(1).map(|node| Load::start(node, Some(&dir), 0, pause)).collect();
     let old = cluster.directory().display().to_string();
     fs::copy(format!("{dir}/ca.crt"), format!("{old}/ca.crt")).unwrap();
     let count = |node: &Node, text| node.logs().stderr().unwrap().matches(text).count();
@@ -135,19 +154,29 @@ fn change_to_tls_and_rotation_of_certificates_and_ca_fail_no_request() {
     });
     loads.into_iter().for_each(Load::finish);
     for node in nodes {
-        expect_success(remex_on(node, &dir, "get n1 --timeout 60s"));
+        expect_success(remex_on(node, &dir, "get n1"));
         assert_eq!(remex_on(node, &old, "get n1").code, Some(5));
     }
 }
 
 #[test]
+fn change_to_peer_secret_under_light_load_fails_no_request() {
+    change_to_peer_secret(LIGHT_PAUSE);
+}
+
+#[test]
+#[ignore = "slow"]
 fn change_to_peer_secret_fails_no_request_and_keeps_other_nodes_out() {
+    change_to_peer_secret(Duration::ZERO);
+}
+
+fn change_to_peer_secret(pause: Duration) {
     let mut cluster = start(3);
     let file = cluster.directory().join("secret");
     fs::write(&file, "0123456789abcdef\n").unwrap();
     let flags = format!("--peer-secret-file {}", file.display());
-    restart_under_load(&mut cluster, None, &format!("{flags} --security-transition"));
-    restart_under_load(&mut cluster, None, &flags);
+    restart_under_load(&mut cluster, None, &format!("{flags} --security-transition"), pause);
+    restart_under_load(&mut cluster, None, &flags, pause);
     fs::write(&file, "another secret of a stranger").unwrap();
     let member = cluster.node(0).peer_address();
     for flags in [&flags, ""] {
@@ -166,16 +195,12 @@ fn join_token_works_at_any_member_but_not_for_the_name_of_a_member() {
     let file = format!("{dir}/token");
     // n2 does not have the key of the CA.
     for member in 0..2 {
-        let token = expect_success(remex_on(
-            cluster.node(member),
-            &dir,
-            "cluster join-token --timeout 60s",
-        ));
+        let token = expect_success(remex_on(cluster.node(member), &dir, "cluster join-token"));
         fs::write(&file, &token).unwrap();
         let flags = format!("--join {} --token-file {file}", cluster.node(member).peer_address());
         let new = cluster.add(&[]).unwrap();
         start_with(cluster.node(new), &flags);
-        expect_success(remex_on(cluster.node(new), &dir, "put a 1 --timeout 60s"));
+        expect_success(remex_on(cluster.node(new), &dir, "put a 1"));
         let ports = "--listen 127.0.0.1:0 --single-port";
         let twin = remex(&format!("serve --name n1 --data-dir {dir}/twin {ports} {flags}"));
         assert!(twin.code == Some(5) && twin.stderr.contains("already has a member"), "{twin:?}");
@@ -198,14 +223,14 @@ fn join_token_works_at_any_member_but_not_for_the_name_of_a_member() {
 fn join_token_does_not_outlast_the_securing_of_a_cluster() {
     let mut cluster = prepare(1);
     let dir = init(&cluster, "");
-    let (node, create) = (cluster.node(0), "cluster join-token --timeout 60s");
+    let (node, create) = (cluster.node(0), "cluster join-token");
     start_with(node, &format!("--tls {dir} --security-transition"));
     assert!(remex_on(node, &dir, create).stderr.contains("clients without TLS"));
 
     start_with(node, &format!("--tls {dir}"));
     let token = expect_success(remex_on(node, &dir, create));
     fs::write(format!("{dir}/token"), &token).unwrap();
-    let root = expect_success(remex_on(node, &dir, "auth enable --timeout 60s"));
+    let root = expect_success(remex_on(node, &dir, "auth enable"));
     fs::write(format!("{dir}/root"), root).unwrap();
     let join = format!("--listen 127.0.0.1:0 --single-port --join {}", node.peer_address());
     let serve = format!("serve --name new --data-dir {dir}/new {join} --token-file");
@@ -237,11 +262,7 @@ fn client_certificate_names_user_and_expiry_is_reported() {
     let node = cluster.node(0);
     start_with(node, &format!("--tls {dir} --require-client-cert"));
     let with = |name: &str, line: &str| {
-        remex_on(
-            node,
-            &dir,
-            &format!("{line} --cert {dir}/{name}.crt --key {dir}/{name}.key --timeout 60s"),
-        )
+        remex_on(node, &dir, &format!("{line} --cert {dir}/{name}.crt --key {dir}/{name}.key"))
     };
     let without = remex_on(node, &dir, "get a");
     assert!(without.stderr.contains("requires a client certificate"), "{without:?}");

@@ -5,6 +5,7 @@ use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
+use std::time::Duration;
 
 use remex_client::{Client, Endpoint, Options, Put};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT, new_command};
@@ -21,7 +22,7 @@ impl User<'_> {
         let mut command = new_command(binary());
         command
             .args(line.split(' '))
-            .args(["--timeout", "60s"])
+            .arg(format!("--timeout={}s", TEST_TIMEOUT.as_secs()))
             .env("REMEX_TOKEN", self.1)
             .env("REMEX_ENDPOINTS", self.0.address().to_string());
         CommandOutput::with_input(&mut command, input.as_bytes())
@@ -65,7 +66,18 @@ impl User<'_> {
 }
 
 #[test]
+fn cluster_under_light_load_moves_to_users_without_a_failed_request() {
+    move_to_users(2, Duration::from_millis(100));
+}
+
+#[test]
+#[ignore = "slow"]
 fn running_cluster_moves_to_users_without_a_failed_request() {
+    move_to_users(10, Duration::ZERO);
+}
+
+/// After each step of the move, every client completes more than `step_rounds`, with a pause after each round.
+fn move_to_users(step_rounds: u64, pause: Duration) {
     let mut cluster = start(3);
     let (stop, rounds) =
         (Arc::new(AtomicBool::new(false)), Arc::new([(); 3].map(|()| AtomicU64::new(0))));
@@ -84,6 +96,7 @@ fn running_cluster_moves_to_users_without_a_failed_request() {
                 let version = client.put(&key, "v", &Put::default()).await.unwrap().version;
                 assert!(client.get(&key).await.unwrap().is_some());
                 assert_eq!(version, rounds[index].fetch_add(1, Ordering::SeqCst) + 1);
+                thread::sleep(pause);
             }
         };
         thread::spawn(|| {
@@ -98,7 +111,7 @@ fn running_cluster_moves_to_users_without_a_failed_request() {
     let wait_for_requests = || {
         for count in rounds.iter() {
             let before = count.load(Ordering::SeqCst);
-            wait::until("further requests", || count.load(Ordering::SeqCst) > before + 10);
+            wait::until("further requests", || count.load(Ordering::SeqCst) > before + step_rounds);
         }
     };
     let operator = User(&cluster.nodes()[0], "");
@@ -292,6 +305,7 @@ fn login_and_recovery_work_and_store_no_secret() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn settings_of_an_admin_are_bounded_and_do_not_block_root() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];

@@ -14,10 +14,9 @@ use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
 use crate::cluster::load::Load;
+use crate::cluster::rolling_restart::connect;
 use crate::cluster::{binary, expect_success, put, run_on, start};
 
-/// Number of writes between two failures.
-const WRITES: u64 = 100;
 /// Key of the last write.
 const LAST_KEY: &str = "last";
 
@@ -29,7 +28,7 @@ type Endpoint = Arc<Mutex<String>>;
 
 /// Returns all events up to the write of [`LAST_KEY`].
 async fn read_events(endpoints: String, endpoint: Endpoint) -> Vec<Seen> {
-    let client = Client::connect(&endpoints).unwrap();
+    let client = connect(&endpoints);
     let watch = Watch { from: Some(2), ..Watch::default() };
     let mut stream = client.watch(watch).await.unwrap();
     let mut seen = Vec::new();
@@ -67,13 +66,25 @@ fn read_command_output(endpoints: &str) -> Vec<String> {
 
 /// Returns the node that serves a watch.
 fn serving_node(cluster: &Cluster, endpoint: &Endpoint) -> usize {
+    wait::until("the first event", || !endpoint.lock().unwrap().is_empty());
     let url = endpoint.lock().unwrap().clone();
     let serves = |node: &remex_testkit::cluster::Node| url == format!("http://{}", node.address());
     cluster.nodes().iter().position(serves).expect("the watch has an event")
 }
 
 #[test]
+fn watches_get_every_revision_once_despite_one_failure_of_each_kind() {
+    watch_during_failures(1, 10);
+}
+
+#[test]
+#[ignore = "slow"]
 fn watches_get_every_revision_once_despite_failures() {
+    watch_during_failures(3, 100);
+}
+
+/// Kills the nodes of up to three watches, stops a node, and changes the leader. `writes` lie between two failures.
+fn watch_during_failures(kills: usize, writes: u64) {
     let mut cluster = start(3);
     let urls: Vec<String> =
         cluster.nodes().iter().map(|node| format!("http://{}", node.address())).collect();
@@ -90,24 +101,24 @@ fn watches_get_every_revision_once_despite_failures() {
     let endpoints = urls.join(",");
     let command = thread::spawn(move || read_command_output(&endpoints));
     let load = Load::start(&mut cluster, 3);
-    load.wait_writes(WRITES);
-    for (_, endpoint) in &readers {
+    load.wait_writes(writes);
+    for (_, endpoint) in &readers[..kills] {
         let node = serving_node(&cluster, endpoint);
         cluster.node(node).kill().unwrap();
-        load.wait_writes(WRITES);
+        load.wait_writes(writes);
         cluster.node(node).start().unwrap();
         cluster.node(node).wait_ready().unwrap();
     }
     let node = serving_node(&cluster, &readers[0].1);
     cluster.nodes()[node].terminate().unwrap();
     assert!(cluster.node(node).wait_exit(TEST_TIMEOUT).unwrap().success());
-    load.wait_writes(WRITES);
+    load.wait_writes(writes);
     cluster.node(node).start().unwrap();
     cluster.wait_ready().unwrap();
     let leader = cluster.wait_leader().unwrap();
     let next = cluster.nodes()[(leader + 1) % 3].name().to_owned();
     expect_success(run_on(&cluster.nodes()[leader], &["cluster", "transfer", &next]));
-    load.wait_writes(WRITES);
+    load.wait_writes(writes);
     load.check_history();
     put(&cluster.nodes()[0], LAST_KEY, "1");
     let idle = run_on(&cluster.nodes()[0], &["watch", "absent", "--timeout", "1s"]);
@@ -135,9 +146,10 @@ async fn read_late(history_bytes: u64) -> (Vec<u64>, Option<String>) {
     let node = Node::open(config).await.unwrap();
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let config = ServerConfig::new(node.service(), node.admin());
+    let mut config = ServerConfig::new(node.service(), node.admin());
+    config.options.request_timeout_ms = TEST_TIMEOUT.as_millis().try_into().unwrap();
     let server = tokio::spawn(remex_http::serve([listener.into()], config, std::future::pending()));
-    let client = Client::connect(&address).unwrap();
+    let client = connect(&address);
     let mut stream = client.watch(Watch::prefix("key")).await.unwrap();
     let value = format!("{SECRET}{}", "v".repeat(16_000));
     for _ in 0..64 {
@@ -162,6 +174,7 @@ async fn read_late(history_bytes: u64) -> (Vec<u64>, Option<String>) {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn slow_watch_continues_from_history_or_ends_as_compacted() {
     let all: Vec<u64> = (2..=65).collect();
     let (revisions, code) = read_late(1 << 30).await;
@@ -181,7 +194,9 @@ async fn watch_does_not_return_to_silent_node() {
     let client = Client::new(endpoints.collect(), options).unwrap();
     let mut stream = client.watch(Watch::key("a")).await.unwrap();
     nodes[0].pause().unwrap();
-    let write = || nodes[1].client().request("PUT", "/v1/kv/a", &[], b"1");
+    // A write that is forwarded to the paused node gets no response.
+    let limit = [("remex-timeout-ms", "1000")];
+    let write = || nodes[1].client().request("PUT", "/v1/kv/a", &limit, b"1");
     wait::until("write", || write().is_ok_and(|reply| reply.status < 300));
     let event = tokio::time::timeout(TEST_TIMEOUT, stream.next()).await.unwrap().unwrap();
     assert_eq!(event.changes[0].value_bytes(), "1");

@@ -38,7 +38,6 @@ fn names_stay_text_in_commands_certificates_and_the_audit_log() {
         let options = [
             "-e",
             &client,
-            "--timeout=60s",
             "--cacert=tls/ca.crt",
             "--cert=tls/client-svc%2F..%2Fapp.crt",
             "--key=tls/client-svc%2F..%2Fapp.key",
@@ -134,7 +133,8 @@ fn accounts_survive_the_move_and_the_way_back_and_a_loss_needs_consent() {
         format!("{} --advertise-client-urls=http://{client} {own}", plain_urls([client, peer]));
     let endpoint = format!("--endpoints={client}");
     let etcdctl = |sandbox: &Sandbox, user: &str, line: &str| {
-        let mut words = vec![&*endpoint, "--command-timeout=30s", "--user", user, "--password=pw"];
+        let timeout = format!("--command-timeout={}s", TEST_TIMEOUT.as_secs());
+        let mut words = vec![&*endpoint, &timeout, "--user", user, "--password=pw"];
         words.extend(line.split(' '));
         run_tool(sandbox, "etcdctl", &words)
     };

@@ -85,7 +85,8 @@ impl Members {
 
     fn try_etcdctl(&self, at: usize, line: &str) -> Result<String, String> {
         let mut command = new_command("etcdctl");
-        command.arg(format!("--endpoints={}", self.addresses[at][0])).arg("--command-timeout=30s");
+        command.arg(format!("--endpoints={}", self.addresses[at][0]));
+        command.arg(format!("--command-timeout={}s", TEST_TIMEOUT.as_secs()));
         let ended = CommandOutput::from(command.args(line.split_whitespace()).output().unwrap());
         if ended.code == Some(0) { Ok(ended.stdout) } else { Err(ended.stderr) }
     }

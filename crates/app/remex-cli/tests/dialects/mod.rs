@@ -104,6 +104,11 @@ fn send(address: SocketAddr, method: &str, target: &str, body: &str) -> Reply {
     send_with(address, method, target, &[], body)
 }
 
+/// Sends a request that may wait for a quorum in vain. The node gives up after half a second.
+fn send_briefly(address: SocketAddr, method: &str, target: &str, body: &str) -> Reply {
+    send_with(address, method, target, &[("remex-timeout-ms", "500")], body)
+}
+
 /// Sends a request with headers.
 fn send_with(
     address: SocketAddr,

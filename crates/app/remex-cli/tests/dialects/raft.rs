@@ -4,7 +4,7 @@ use remex_testkit::cluster::{Cluster, Plan};
 use remex_testkit::http::Reply;
 use remex_testkit::wait;
 
-use crate::dialects::{binary, cluster, send, send_with};
+use crate::dialects::{binary, cluster, send, send_briefly, send_with};
 
 const JSON: (&str, &str) = ("Content-Type", "application/json");
 
@@ -135,7 +135,10 @@ fn u5_forward_timeout_has_status_500() {
     cluster.node(other).start().unwrap();
     cluster.wait_ready().unwrap();
     let follower = cluster.nodes()[other].address();
-    assert_eq!(send(follower, "POST", "/v1/data", r#"{"k":"a","v":"1"}"#).status, 200);
+    // On a busy machine, even a running leader can miss the short limit.
+    wait::until("a forwarded write", || {
+        send(follower, "POST", "/v1/data", r#"{"k":"a","v":"1"}"#).status == 200
+    });
     cluster.nodes()[0].pause().unwrap();
     for (method, target, body, expected) in [
         ("POST", "/v1/data", r#"{"k":"a","v":"2"}"#, "read the key before you try again"),
@@ -166,12 +169,15 @@ fn u4_request_without_a_leader_has_status_500() {
     cluster.node(0).kill().unwrap();
     cluster.node(1).kill().unwrap();
     // The node may not have noticed yet that the leader is dead. The status is 500 in any case.
-    let reply = send(last, "POST", "/v1/data", r#"{"k":"a","v":"2"}"#);
+    let reply = send_briefly(last, "POST", "/v1/data", r#"{"k":"a","v":"2"}"#);
     assert_try_again(&reply);
-    let reply = send(last, "GET", "/v1/data/a", "");
+    wait::until("a node that knows no leader", || {
+        cluster.nodes()[2].metric("remex_has_leader", "").unwrap() == Some(0.0)
+    });
+    let reply = send_briefly(last, "GET", "/v1/data/a", "");
     assert_try_again(&reply);
     assert!(reply.text().contains("leader"), "{}", reply.text());
-    assert_try_again(&send(last, "DELETE", "/v1/data/a", ""));
+    assert_try_again(&send_briefly(last, "DELETE", "/v1/data/a", ""));
     cluster.node(0).start().unwrap();
     let reply = wait::until("a leader again", || {
         let reply = send(last, "GET", "/v1/data/a", "");

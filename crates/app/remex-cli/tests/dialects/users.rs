@@ -1,5 +1,8 @@
 //! All APIs of a node with users enabled.
 
+use remex_testkit::cluster::TEST_TIMEOUT;
+use remex_testkit::http::HttpClient;
+
 use crate::dialects::across::AllDialects;
 use crate::dialects::dialect_node::DialectNode;
 use crate::dialects::{send, send_with};
@@ -54,9 +57,10 @@ fn cve_2026_33413_every_route_refuses_a_request_without_credentials() {
         "/openapi.json",
     ];
     for address in [node.native, node.hraftd, node.raft_example, node.raftexample] {
+        let mut client = HttpClient::new(address, TEST_TIMEOUT);
         for path in &paths {
             for method in ["GET", "PUT", "POST", "PATCH", "DELETE"] {
-                let reply = send(address, method, path, "");
+                let reply = client.request(method, path, &[], b"").unwrap();
                 let is_refused =
                     (reply.status, reply.header("www-authenticate")) == (401, Some("Bearer"));
                 assert_ne!(

@@ -30,12 +30,27 @@ const FAULTS: [(Fault, &str, Calls, usize); 10] = [
 ];
 
 #[test]
+fn failed_sync_of_the_log_loses_no_acknowledged_write() {
+    fail_calls(&[(Fault::Eio, "/log/", Calls::Syncs, 1)], 1);
+}
+
+#[test]
+fn lack_of_space_for_the_engine_loses_no_acknowledged_write() {
+    fail_calls(&[(Fault::Enospc, "/engine/", Calls::All, 1)], 1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn failed_calls_lose_no_acknowledged_write() {
+    fail_calls(&FAULTS, number("REMEX_RIG_POINTS", DEFAULT_POINTS) / FAULTS.len());
+}
+
+/// Injects each fault at `wanted` different calls.
+fn fail_calls(faults: &[(Fault, &'static str, Calls, usize)], wanted: usize) {
     let shim = Shim::build();
     let start_time = Instant::now();
-    let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS) / FAULTS.len();
     let mut points = Vec::new();
-    for (fault, only, calls, span) in FAULTS {
+    for &(fault, only, calls, span) in faults {
         let (mut cluster, mut writers) = (prepare(1), writers());
         let plan = Plan { only, calls, fault: None };
         let counted = run_with_faults(&mut cluster, &mut writers, &shim, plan).trace.calls();

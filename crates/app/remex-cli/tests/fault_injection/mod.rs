@@ -14,8 +14,8 @@
 //! After each fault, the node restarts normally. All acknowledged writes must exist with their revisions and versions, and
 //! no refused write may exist.
 //!
-//! `cargo test` runs a sample of the faults, and `cargo xtask crash` runs more. Tests that need root are ignored
-//! by default.
+//! `cargo test` runs a few faults, the slow tests run a larger sample, and `cargo xtask crash` can run all. Tests that need
+//! root are ignored by default.
 
 mod disks;
 mod doctor;

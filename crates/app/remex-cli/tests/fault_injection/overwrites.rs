@@ -9,7 +9,7 @@ use std::thread;
 use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Logs, Node, Plan, Process};
-use remex_testkit::wait;
+use remex_testkit::{random_text, wait};
 
 use crate::fault_injection::settings::{binary, number, print};
 
@@ -30,6 +30,33 @@ const SMALL_MIB_MAX: u64 = 64;
 const VALUE_BYTES: u64 = 16 * 1024;
 
 #[test]
+fn space_of_overwritten_values_is_freed() {
+    const BYTES_MAX: u64 = 8 << 20;
+    let cluster = start(&[
+        "--segment-bytes=1MiB",
+        "--max-request-bytes=64KiB",
+        "--max-batch-ops=64",
+        "--log-keep-bytes=0",
+        "--buffer-bytes=1MiB",
+    ]);
+    let node = &cluster.nodes()[0];
+    let mut client = node.client();
+    let reply = client.request("PUT", "/v1/settings/history-bytes", &[], b"256KiB");
+    assert_eq!(reply.unwrap().status, 200);
+    // Compression must not be what keeps the files small.
+    let value = random_text(&mut fastrand::Rng::with_seed(1), 60_000);
+    for _ in (0..2 * BYTES_MAX).step_by(value.len()) {
+        let reply = client.request("PUT", "/v1/kv/a", &[], value.as_bytes()).unwrap();
+        assert!(reply.status < 300, "{}", reply.text());
+    }
+    wait::until("free space", || match size(node.data_directory()) {
+        ..BYTES_MAX => Ok(()),
+        used => Err(format!("{used} bytes")),
+    });
+}
+
+#[test]
+#[ignore = "slow"]
 fn overwrites_do_not_fill_the_disk() {
     match number("REMEX_RIG_MINUTES", 0) {
         0 => overwrite_with_small_limits(),

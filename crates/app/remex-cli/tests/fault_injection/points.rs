@@ -40,6 +40,8 @@ struct Start {
 }
 
 impl Start {
+    const FIRST: Self = Self { name: "first start", data: None, has_separate_directories: false };
+
     /// Returns a stopped node, and the test clients that have written its keys.
     fn prepare(&self) -> (Cluster, Vec<Writer>) {
         let mut cluster = prepare(1);
@@ -60,17 +62,24 @@ impl Start {
 }
 
 #[test]
+fn node_killed_halfway_keeps_acknowledged_writes() {
+    kill_during_runs(&[Start::FIRST], 1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn node_killed_at_any_call_keeps_acknowledged_writes() {
+    let folder = tempfile::tempdir().unwrap();
+    let starts = [Start::FIRST, start_after_kill(&folder)];
+    kill_during_runs(&starts, number("REMEX_RIG_POINTS", DEFAULT_POINTS) / 4);
+}
+
+/// Injects each fatal fault at `wanted` different calls after each start.
+fn kill_during_runs(starts: &[Start], wanted: usize) {
     let shim = Shim::build();
     let start_time = Instant::now();
-    let folder = tempfile::tempdir().unwrap();
-    let starts = [
-        Start { name: "first start", data: None, has_separate_directories: false },
-        start_after_kill(&folder),
-    ];
-    let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS);
     let mut points = Vec::new();
-    for start in &starts {
+    for start in starts {
         let (mut cluster, mut writers) = start.prepare();
         let calls = run_with_faults(&mut cluster, &mut writers, &shim, Plan::COUNT).trace.calls();
         restart_and_verify(cluster.node(0), &mut writers);
@@ -78,7 +87,7 @@ fn node_killed_at_any_call_keeps_acknowledged_writes() {
         print(&format!("{}: {calls} system calls, {acknowledged} changes", start.name));
         assert!(calls > 300 && acknowledged > 150, "too few calls or changes for a useful test");
         for fault in FATAL {
-            points.extend(spread(calls, wanted / 4).into_iter().map(|point| (start, fault, point)));
+            points.extend(spread(calls, wanted).into_iter().map(|point| (start, fault, point)));
         }
     }
     let reached = AtomicUsize::new(0);
@@ -91,12 +100,22 @@ fn node_killed_at_any_call_keeps_acknowledged_writes() {
 }
 
 #[test]
+fn first_start_with_separate_directories_can_be_killed_halfway() {
+    kill_during_first_start(1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn first_start_with_separate_directories_can_be_killed_at_any_call() {
+    kill_during_first_start(number("REMEX_RIG_POINTS", DEFAULT_POINTS) / 2);
+}
+
+/// Injects each fatal fault at `wanted` different calls.
+fn kill_during_first_start(wanted: usize) {
     let shim = Shim::build();
     let start_time = Instant::now();
     let start =
         Start { name: "with separate directories", data: None, has_separate_directories: true };
-    let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS) / 2;
     let points = spread(FIRST_START_CALLS, wanted).into_iter();
     let points: Vec<(Fault, usize)> =
         points.flat_map(|point| FATAL.map(|fault| (fault, point))).collect();

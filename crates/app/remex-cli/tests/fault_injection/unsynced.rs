@@ -11,7 +11,7 @@ use remex_testkit::shim::{Calls, Fault, Plan, Shim, SyncedFiles, Trace};
 use crate::fault_injection::run::{
     Context, SMALL_LIMITS, copy, load, prepare, verify_present, writers,
 };
-use crate::fault_injection::settings::{binary, print};
+use crate::fault_injection::settings::{binary, print, spread};
 use crate::fault_injection::writer::Writer;
 
 /// Runs a command that changes files in a directory, and then removes all unsynced changes.
@@ -79,7 +79,18 @@ fn certificates_survive_power_failure() {
 }
 
 #[test]
+fn recovery_can_be_repeated_after_an_early_or_a_late_power_failure() {
+    cut_power_during_recovery(2);
+}
+
+#[test]
+#[ignore = "slow"]
 fn recovery_can_be_repeated_after_power_failure() {
+    cut_power_during_recovery(usize::MAX);
+}
+
+/// Lets the power fail at up to `wanted` different syncs.
+fn cut_power_during_recovery(wanted: usize) {
     let shim = Shim::build();
     let (mut cluster, mut writers) = (prepare(1), writers());
     let node = cluster.node(0);
@@ -128,10 +139,12 @@ fn recovery_can_be_repeated_after_power_failure() {
         .map(|(point, _)| point)
         .collect();
     assert!(points.len() > 8, "too few syncs for a useful test: {points:?}");
-    for point in &points {
+    let sample = spread(points.len(), wanted);
+    for position in &sample {
+        let point = points[position - 1];
         let context = Context(format!("power failure at sync {point} of the recovery"));
-        recover(Some(*point));
+        recover(Some(point));
         drop(context);
     }
-    print(&format!("{} power failures during a recovery", points.len()));
+    print(&format!("{} power failures during a recovery", sample.len()));
 }

@@ -31,7 +31,19 @@ const FAULTS: [(Fault, &str, Calls); 5] = [
 const ERASED_KEY: &str = "w1/k000000";
 
 #[test]
+fn half_written_value_file_loses_nothing() {
+    interrupt_change(&[(Fault::Half, "/engine/values", Calls::Writes)], 1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn interrupted_change_to_value_files_loses_nothing_and_continues() {
+    let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS).div_ceil(FAULTS.len());
+    interrupt_change(&FAULTS, wanted);
+}
+
+/// Injects each fault at `wanted` different calls.
+fn interrupt_change(faults: &[(Fault, &'static str, Calls)], wanted: usize) {
     let (shim, mut old, mut old_writers) = (Shim::build(), prepare(1), writers());
     let old = old.node(0);
     old.start().unwrap();
@@ -58,9 +70,8 @@ fn interrupted_change_to_value_files_loses_nothing_and_continues() {
         drop(context);
         result.trace
     };
-    let wanted = number("REMEX_RIG_POINTS", DEFAULT_POINTS).div_ceil(FAULTS.len());
     let (planned, reached) = (AtomicUsize::new(0), AtomicUsize::new(0));
-    in_parallel(&FAULTS, JOBS, |&(fault, only, calls)| {
+    in_parallel(faults, JOBS, |&(fault, only, calls)| {
         let counted = run(Plan { only, calls, fault: None }).calls();
         assert!(counted >= 3, "two flushes and a sweep have made {counted} calls in {only}");
         for point in spread(counted, wanted) {

@@ -5,14 +5,11 @@
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::time::Duration;
 
+use remex_testkit::cluster::TEST_TIMEOUT;
 use remex_testkit::http::{Failure, HttpClient, Reply};
 use remex_testkit::random_text;
 use serde_json::Value;
-
-/// Time limit of one request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Number of keys of one writer.
 const KEYS: usize = 24;
@@ -278,7 +275,7 @@ impl Writer {
 }
 
 pub(crate) fn client(address: SocketAddr) -> HttpClient {
-    HttpClient::new(address, REQUEST_TIMEOUT)
+    HttpClient::new(address, TEST_TIMEOUT)
 }
 
 /// Returns the revision of the store after a linearizable read.

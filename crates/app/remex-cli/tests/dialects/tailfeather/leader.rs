@@ -5,7 +5,7 @@ use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use super::{DOCUMENT, error, follow, raw, read, set, sorted, value};
-use crate::dialects::{binary, cluster, send, send_with};
+use crate::dialects::{binary, cluster, send, send_briefly, send_with};
 
 #[test]
 fn t17_follower_redirects_writes_with_path_and_query() {
@@ -81,7 +81,8 @@ fn t18_write_without_a_leader_has_status_412() {
     cluster.node(0).kill().unwrap();
     cluster.node(1).kill().unwrap();
     let reply = wait::until("a node that knows no leader", || {
-        Some(set(last, "k", "2")).filter(|reply| reply.status == 412)
+        let reply = send_briefly(last, "GET", "/tailfeather/key-val/set?key=k&val=2", "");
+        Some(reply).filter(|reply| reply.status == 412)
     });
     assert_eq!(error(&reply, 412), "No current leader, try again later");
     assert!(reply.header("retry-after").is_some());

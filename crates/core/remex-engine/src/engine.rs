@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use crate::EngineError;
+use crate::{EngineError, HeadLength, LazyRows, LazyValue};
 
 /// The key and value of one row, or a read error.
 pub type Row = Result<(Bytes, Bytes), EngineError>;
@@ -32,9 +32,6 @@ pub enum Direction {
 /// whose key was written once, because otherwise an older value of the key could reappear. For
 /// a value that is stored apart from its key, it gets an empty one.
 pub type DropFilter = dyn Fn(&[u8], &[u8]) -> bool + Send + Sync;
-
-/// Gets each key of a scan in order, and returns whether the caller needs its value.
-pub type ValueFilter = dyn FnMut(&[u8]) -> bool + Send;
 
 /// Receives the rows of a sorted run in strictly ascending order of their keys.
 pub trait RowSink {
@@ -98,6 +95,18 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Fails if the store cannot be read or is damaged.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>, EngineError>;
 
+    /// Like [`Engine::get`], but does not read a value that is stored apart from its key.
+    ///
+    /// # Errors
+    /// See [`Engine::get`].
+    fn get_lazy(&self, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
+        Ok(self.get(key)?.map(LazyValue::Loaded))
+    }
+
+    /// Tells the engine to keep a copy of the [head](crate::UnreadValue::head) of each large value. Only the first call
+    /// counts. [`Engine::maintain`] copies the heads of earlier values.
+    fn keep_heads(&self, _length: HeadLength) {}
+
     /// Tells the engine that [`Engine::get`] is mostly called for keys below `bound`. The engine may use
     /// some bytes of memory for each such key to find and scan it faster. Only the first call counts.
     /// The [`DropFilter`] must keep such a key if it has a large value. The large value of any other key can keep its space
@@ -110,27 +119,19 @@ pub trait Engine: fmt::Debug + Send + Sync + 'static {
     /// Returns the rows between two keys. Later changes do not affect the iterator.
     fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows;
 
-    /// Like [`Engine::scan`], for work that is optional. The scan ends with an error once it has
-    /// read deleted rows with this [`crate::row_cost`].
-    fn scan_limited(
+    /// Like [`Engine::scan`], but does not read the values that are stored apart from their keys. The scan ends with an
+    /// error once it has read deleted rows with the [`crate::row_cost`] `deleted_cost_max`, which limits optional work.
+    fn scan_lazy(
         &self,
         start: Bound<&[u8]>,
         end: Bound<&[u8]>,
         direction: Direction,
         _deleted_cost_max: u64,
-    ) -> Rows {
-        self.scan(start, end, direction)
-    }
-
-    /// Like [`Engine::scan`], but a value that the caller does not need may be empty, which can save a read.
-    fn scan_sparse(
-        &self,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-        direction: Direction,
-        _needs_value: Box<ValueFilter>,
-    ) -> Rows {
-        self.scan(start, end, direction)
+    ) -> LazyRows {
+        Box::new(self.scan(start, end, direction).map(|row| {
+            let (key, value) = row?;
+            Ok((key, LazyValue::Loaded(value)))
+        }))
     }
 
     /// Writes rows as one atomic sorted run. `fill` passes the rows to the sink. When this function

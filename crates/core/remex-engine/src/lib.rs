@@ -24,11 +24,13 @@
 mod engine;
 mod error;
 mod gaps;
+mod lazy_value;
 mod lsm;
 mod memory;
 
-pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub, ValueFilter};
+pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
 pub use error::EngineError;
 pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
-pub use lsm::{LsmEngine, LsmOptions, Pace};
+pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, ValueHead};
+pub use lsm::{LsmEngine, LsmOptions, Pace, UnreadValue};
 pub use memory::MemoryEngine;

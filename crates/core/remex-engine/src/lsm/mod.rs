@@ -76,12 +76,16 @@ use self::key_index::Indexing;
 use self::manifest::Manifest;
 pub use self::merging::Pace;
 use self::read_ahead::ReadAhead;
-use self::scan::with_values;
+use self::scan::{with_lazy_values, with_values};
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
+pub use self::values::UnreadValue;
 use self::values::{Folder, Sweeper, Thoroughness};
 use self::view::Views;
-use crate::{Direction, DropFilter, Engine, EngineError, RowSink, Rows, Scrub, ValueFilter};
+use crate::{
+    Direction, DropFilter, Engine, EngineError, HeadLength, LazyRows, LazyValue, RowSink, Rows,
+    Scrub,
+};
 
 /// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
 /// it too, so that it removes all overwritten rows and the library releases unused files
@@ -199,7 +203,7 @@ impl LsmEngine {
         });
         let failed_writes = FailedWrites::default();
         let (compacting, ingesting) = (Mutex::default(), Mutex::default());
-        let folder = Folder { path: directory.join("values"), indexing: Arc::clone(&indexing) };
+        let folder = Folder::new(directory, Arc::clone(&indexing));
         Ok(Self {
             views: Views::open(&tree, &folder)?,
             folder,
@@ -236,7 +240,8 @@ impl LsmEngine {
         let merged = self.merge_tables(position, pace)? || pace == Pace::Calm && self.descend()?;
         let indexed = self.views.current().build_indexes(INDEXED_TABLES_MAX);
         let swept = self.sweep(SWEPT_TABLES_MAX * self.options.table_bytes, pace)?;
-        Ok(merged || indexed || swept)
+        let has_built_heads = pace == Pace::Calm && self.build_heads()?;
+        Ok(merged || indexed || swept || has_built_heads)
     }
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
@@ -309,28 +314,26 @@ impl Engine for LsmEngine {
         self.views.current().get(key)
     }
 
-    fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
-        with_values(self.start_scan(start, end, direction), |_| true)
+    fn get_lazy(&self, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
+        self.views.current().get_lazy(key)
     }
 
-    fn scan_limited(
+    fn keep_heads(&self, length: HeadLength) {
+        self.folder.heads.length.get_or_init(|| length);
+    }
+
+    fn scan(&self, start: Bound<&[u8]>, end: Bound<&[u8]>, direction: Direction) -> Rows {
+        with_values(self.start_scan(start, end, direction))
+    }
+
+    fn scan_lazy(
         &self,
         start: Bound<&[u8]>,
         end: Bound<&[u8]>,
         direction: Direction,
         deleted_cost_max: u64,
-    ) -> Rows {
-        with_values(self.start_scan(start, end, direction).limit(deleted_cost_max), |_| true)
-    }
-
-    fn scan_sparse(
-        &self,
-        start: Bound<&[u8]>,
-        end: Bound<&[u8]>,
-        direction: Direction,
-        needs_value: Box<ValueFilter>,
-    ) -> Rows {
-        with_values(self.start_scan(start, end, direction), needs_value)
+    ) -> LazyRows {
+        with_lazy_values(self.start_scan(start, end, direction).limit(deleted_cost_max))
     }
 
     fn ingest(

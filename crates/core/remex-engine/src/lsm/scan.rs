@@ -10,10 +10,12 @@ use lsm_tree::UserKey;
 use super::cursor::Versions;
 use super::damage::{convert_error, locate_damage};
 use super::key_index::IndexedTable;
-use super::values::{Reference, Window};
+use super::values::{Reference, ValueSource, Window};
 use super::view::View;
 use crate::engine::{END, is_empty};
-use crate::{Direction, EngineError, Row, Rows, SEEK_COST, range_through, row_cost};
+use crate::{
+    Direction, EngineError, LazyRows, LazyValue, Row, Rows, SEEK_COST, range_through, row_cost,
+};
 
 /// A sequence of tombstones becomes a gap if reading it has cost this much.
 const GAP_COST_MIN: u64 = 4 * SEEK_COST;
@@ -57,7 +59,7 @@ impl Scan {
         }
     }
 
-    /// See [`crate::Engine::scan_limited`].
+    /// See [`crate::Engine::scan_lazy`].
     pub(super) fn limit(self, deleted_cost_max: u64) -> Self {
         Self { deleted_cost_left: deleted_cost_max, ..self }
     }
@@ -168,20 +170,28 @@ impl Iterator for Scan {
     }
 }
 
-/// Replaces the references in the rows of a scan by their values. See [`crate::Engine::scan_sparse`] for `needs_value`.
-pub(super) fn with_values(
-    mut scan: Scan,
-    mut needs_value: impl FnMut(&[u8]) -> bool + Send + 'static,
-) -> Rows {
+/// Replaces the references in the rows of a scan by values that the caller can read later.
+pub(super) fn with_lazy_values(scan: Scan) -> LazyRows {
+    let source = ValueSource::new(Arc::clone(&scan.view));
+    Box::new(scan.map(move |row| {
+        let (key, stored) = row?;
+        match Reference::decode(&stored) {
+            Some(reference) => Ok((key, source.value(reference))),
+            None => Ok((key, LazyValue::Loaded(stored))),
+        }
+    }))
+}
+
+/// Replaces the references in the rows of a scan by their values.
+pub(super) fn with_values(mut scan: Scan) -> Rows {
     if scan.view.values.is_unused() {
         return Box::new(scan);
     }
     let (view, mut window) = (Arc::clone(&scan.view), Window::default());
     let mut resolve = move |(key, row): (Bytes, Bytes)| {
-        let value = match (Reference::decode(&row), needs_value(&key)) {
-            (None, _) => Some(row),
-            (Some(_), false) => Some(Bytes::new()),
-            (Some(reference), true) => view.reader().read_cached(&key, reference, &mut window)?,
+        let value = match Reference::decode(&row) {
+            Some(reference) => view.reader().read_row(&key, reference, &mut window)?,
+            None => Some(row),
         };
         Ok(value.map(|value| (key, value)))
     };

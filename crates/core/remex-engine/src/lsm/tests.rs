@@ -254,7 +254,7 @@ fn limited_scan_fails_instead_of_ending_early() {
     let (directory, engine) = drained();
     drop(engine);
     let engine = reopen(&directory);
-    let rows = engine.scan_limited(Bound::Unbounded, Bound::Unbounded, Direction::Forward, 100);
+    let rows = engine.scan_lazy(Bound::Unbounded, Bound::Unbounded, Direction::Forward, 100);
     assert_eq!(rows.map(|row| row.is_ok()).collect::<Vec<_>>(), [true, false]);
 }
 

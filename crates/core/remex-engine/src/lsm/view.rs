@@ -15,11 +15,11 @@ use lsm_tree::{AbstractTree, AnyTree, Table};
 use super::damage::{convert_error, locate_damage};
 use super::key_index::{IndexedTable, Indexing, Stored};
 use super::run_filter::RunFilters;
-use super::values::{FileList, Folder, Reader, Reference};
+use super::values::{FileList, Folder, Reader, Reference, ValueSource};
 use super::version::to_bytes;
 use super::view_gaps::ViewGaps;
-use crate::EngineError;
 use crate::engine::END;
+use crate::{EngineError, LazyValue};
 
 /// The tables and value files of the store at one moment. Their files exist as long as the view does.
 pub(crate) struct View {
@@ -128,6 +128,14 @@ impl View {
             Stored::Reference(reference) => self.reader().read(key, reference),
             Stored::Deleted => Ok(None),
         }
+    }
+
+    pub(super) fn get_lazy(self: Arc<Self>, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
+        Ok(match self.row(key)? {
+            Stored::Value(value) => Some(LazyValue::Loaded(to_bytes(&value, 0..value.len()))),
+            Stored::Reference(reference) => Some(ValueSource::new(self).value(reference)),
+            Stored::Deleted => None,
+        })
     }
 
     /// Returns the reference of a key with a large value.

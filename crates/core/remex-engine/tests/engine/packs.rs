@@ -78,8 +78,10 @@ fn damaged_pack_fails_all_reads_that_need_it() {
         let error = error.unwrap().to_string();
         assert!(error.starts_with("the store is damaged") && error.contains("values/"), "{error}");
     }
+    let rows = engine.scan_lazy(Unbounded, Unbounded, Direction::Forward, u64::MAX);
     let rows =
-        engine.scan_sparse(Unbounded, Unbounded, Direction::Forward, Box::new(|key| key[0] == 55));
-    let rows = rows.map(Result::unwrap).filter(|(key, value)| map[&key[..]] == *value);
+        rows.map(Result::unwrap).filter(|(key, value)| key[0] == 55 || value.loaded_bytes() > 0);
+    let rows = rows.map(|(key, value)| (key, value.read().unwrap()));
+    let rows = rows.filter(|(key, value)| map[&key[..]] == *value);
     assert_eq!(rows.count(), 12);
 }

@@ -55,7 +55,7 @@ pub(super) fn check_guard(guard: &Guard, layers: &Layers<impl Engine>) -> Result
     let (mut keys, mut what) = (0, None);
     for found in layers.records(&guard.range) {
         let (key, record) = found?;
-        if record.mod_revision > guard.revision {
+        if record.mod_revision() > guard.revision {
             what = Some(format!("the key `{}` was written", String::from_utf8_lossy(&key)));
         }
         keys += 1;

@@ -4,7 +4,7 @@ use remex_command::{Action, Declined, Footprint, Keys, Touch};
 use remex_engine::Engine;
 use remex_model::{Comparison, Error, ErrorCode, Failure, KeyRange, Transaction, Write};
 
-use super::comparison::Comparer;
+use super::comparison::{Comparer, needs_value};
 use super::stop::Stop;
 use crate::layers::{Fetched, Layers};
 use crate::state::State;
@@ -20,12 +20,27 @@ pub(super) struct Planner<'a, E> {
     comparer: Comparer,
     /// Whether the comparisons of each transaction hold, in the order of execution.
     branches: Vec<bool>,
+    /// A write usually replaces the compared key, and then needs its value for the history.
+    may_write: bool,
 }
 
 impl<'a, E: Engine> Planner<'a, E> {
     pub(super) fn new(state: &'a State<E>, fetched: &'a mut Fetched, keys_max: u64) -> Self {
         let (layers, leases, comparer) = (&state.layers, &state.tables.leases, Comparer::default());
-        Self { layers, leases, fetched, keys_left: keys_max, comparer, branches: Vec::new() }
+        Self {
+            layers,
+            leases,
+            fetched,
+            keys_left: keys_max,
+            comparer,
+            branches: Vec::new(),
+            may_write: true,
+        }
+    }
+
+    /// Declares that the command only reads.
+    pub(super) fn without_writes(self) -> Self {
+        Self { may_write: false, ..self }
     }
 
     /// Returns the selected branches of these writes.
@@ -95,12 +110,17 @@ impl<'a, E: Engine> Planner<'a, E> {
 
     fn compare(&mut self, comparison: &Comparison) -> Result<bool, Stop> {
         if let Some(key) = comparison.range.as_key() {
+            if !self.may_write && !needs_value(comparison) {
+                let record = self.layers.get_without_value(key.bytes(), None)?;
+                return Ok(self.comparer.holds(comparison, record.as_ref())?);
+            }
             let record = self.layers.current(key.bytes(), self.fetched)?;
             return Ok(self.comparer.holds(comparison, record)?);
         }
         let mut is_empty = true;
         for found in self.layers.records(&comparison.range) {
-            if !self.comparer.holds(comparison, Some(&found?.1))? {
+            let record = found?.1.read(needs_value(comparison))?.record;
+            if !self.comparer.holds(comparison, Some(&record))? {
                 return Ok(false);
             }
             is_empty = false;

@@ -69,6 +69,7 @@ fn plan(
             step.remaining = Some(KeyRange { start: key, end: range.end.clone() });
             break;
         }
+        let record = record.load()?;
         bytes += key.len() + record.value.bytes.len();
         if record.mod_revision <= through {
             step.writes.push(Write::Delete { key: Key::new(key.clone()) });

@@ -42,8 +42,9 @@ pub(super) fn read(
 ) -> Result<TransactionResult, Stop> {
     // Only this node executes the transaction, so the cluster version does not matter.
     let keys_max = Write::LARGE_RANGE_KEYS_MAX;
-    let branches =
-        Planner::new(state, &mut Fetched::new(), keys_max).plan_transaction(&transaction)?;
+    let branches = Planner::new(state, &mut Fetched::new(), keys_max)
+        .without_writes()
+        .plan_transaction(&transaction)?;
     let mut reads = Reads::new();
     Ok(execute(transaction, &mut branches.into_iter(), &mut |operation| match operation {
         Operation::Read(list) => reads.execute(state, list).map(OperationResult::Read),

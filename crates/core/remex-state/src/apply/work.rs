@@ -12,8 +12,9 @@ use remex_command::{Action, Footprint, Keys, Op};
 use remex_engine::Engine;
 use remex_model::{Comparison, Field, Guard, Order, Transaction, Write};
 
-use super::comparison::{Comparer, embedded_bytes_max, json_bytes};
+use super::comparison::{Comparer, embedded_bytes_max, json_bytes, needs_value};
 use crate::error::ReadError;
+use crate::layers::lazy_record::PartialRecord;
 use crate::layers::merge::{Merge, existing_records};
 use crate::layers::record::StoredRecord;
 use crate::state::State;
@@ -115,18 +116,23 @@ enum Access {
     /// All nodes read the record, and write it to the history.
     Replace,
     /// All nodes read the record.
-    Compare,
-    /// The responding node reads at most this number of records.
-    List(Order, u64),
+    Compare { needs_value: bool },
+    /// The responding node reads at most `keys_max` records.
+    List { order: Order, keys_max: u64, keys_only: bool },
 }
 
 impl Access {
-    fn bytes(self, key: &[u8], record: &StoredRecord) -> usize {
-        let bytes = key.len() + record.value.bytes.len();
+    fn bytes(self, key: &[u8], found: &PartialRecord) -> usize {
+        let value_bytes = match self {
+            // Such a list reads only the values that the meter had to read too.
+            Self::List { keys_only: true, .. } => found.record.value.bytes.len(),
+            Self::List { .. } | Self::Replace | Self::Compare { .. } => found.value_bytes,
+        };
+        let bytes = key.len() + value_bytes;
         match self {
             Self::Replace => bytes,
-            Self::Compare => bytes / 2,
-            Self::List(..) => (LISTED_KEY_BYTES + bytes) / 4,
+            Self::Compare { .. } => bytes / 2,
+            Self::List { .. } => (LISTED_KEY_BYTES + bytes) / 4,
         }
     }
 }
@@ -148,9 +154,11 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
                 Action::Branch if !counts_both => {
                     footprint.select(std::mem::replace(&mut succeeded, true))
                 }
-                Action::Check(_) => self.visit(touch.keys, Access::Compare, |_| true)?,
+                Action::Check(_) => {
+                    self.visit(touch.keys, Access::Compare { needs_value: false }, |_| true)?
+                }
                 Action::Guard(guard) => {
-                    self.visit(touch.keys, Access::Compare, |record| {
+                    self.visit(touch.keys, Access::Compare { needs_value: false }, |record| {
                         succeeded = record.mod_revision <= guard.revision;
                         succeeded
                     })?;
@@ -162,7 +170,9 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
                     // The values of a result have their own limit. Beyond it, a read still visits two keys.
                     let listed = if read.keys_only { read.limit as u64 } else { 1 };
                     let keys_max = listed.max(read.count_max).saturating_add(1);
-                    self.visit(touch.keys, Access::List(read.order, keys_max), |_| true)?;
+                    let access =
+                        Access::List { order: read.order, keys_max, keys_only: read.keys_only };
+                    self.visit(touch.keys, access, |_| true)?;
                 }
                 _ if touch.changes_keys() => self.visit(touch.keys, Access::Replace, |_| true)?,
                 _ => {}
@@ -182,7 +192,8 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
         };
         let (mut result, mut bytes) = (None, self.work.json_bytes);
         let mut embedded_bytes = 0;
-        self.visit(Keys::Range(&comparison.range), Access::Compare, |record| {
+        let access = Access::Compare { needs_value: needs_value(comparison) };
+        self.visit(Keys::Range(&comparison.range), access, |record| {
             if let Field::Json { .. } = comparison.field {
                 embedded_bytes += embedded_bytes_max(&record.value.bytes);
             }
@@ -204,27 +215,30 @@ impl<E: Engine, S: Deref<Target = State<E>>, G: Fn() -> S> Meter<G> {
     ) -> Result<(), ReadError> {
         let Self { state, work, .. } = self;
         let Some(first) = keys.start().filter(|_| !work.is_too_much()) else { return Ok(()) };
+        let needs_value = matches!(access, Access::Compare { needs_value: true });
         let range = match keys {
             Keys::Range(range) if range.as_key().is_none() => range,
             _ => {
-                let found = state().layers.get(first, None)?;
+                let found = state().layers.get_lazy(first, None)?;
                 if let Some(record) = found {
-                    work.bytes += access.bytes(first, &record);
-                    should_continue(&record);
+                    let found = record.read(needs_value)?;
+                    work.bytes += access.bytes(first, &found);
+                    should_continue(&found.record);
                 }
                 return Ok(());
             }
         };
         let (order, keys_max) = match access {
-            Access::List(order, keys_max) => (order, keys_max),
-            Access::Replace | Access::Compare => (Order::Ascending, u64::MAX),
+            Access::List { order, keys_max, .. } => (order, keys_max),
+            Access::Replace | Access::Compare { .. } => (Order::Ascending, u64::MAX),
         };
         let merge = |bounds, keys| Merge::new(&state().layers, bounds, order, None, keys);
         for (_, found) in (0..keys_max).zip(existing_records(range, order, merge)) {
             let (key, record) = found?;
-            work.bytes += access.bytes(&key, &record);
-            work.range_keys += u64::from(!matches!(access, Access::List(..)));
-            if !should_continue(&record) || work.is_too_much() {
+            let found = record.read(needs_value)?;
+            work.bytes += access.bytes(&key, &found);
+            work.range_keys += u64::from(!matches!(access, Access::List { .. }));
+            if !should_continue(&found.record) || work.is_too_much() {
                 break;
             }
         }

@@ -272,7 +272,7 @@ impl<'a, E: Engine> RevisionWriter<'a, E> {
             self.state.layers.records(&range).take(max).collect::<Result<Vec<_>, Fatal>>()?;
         let mut count = 0;
         for (key, record) in found {
-            count += u64::from(self.delete(key, Some(record))?.is_some());
+            count += u64::from(self.delete(key, Some(record.load()?))?.is_some());
         }
         Ok(WriteResult::Deleted { count, previous: None })
     }

@@ -66,7 +66,7 @@ fn last_deleted(
         let Ok((key, None)) = found else {
             // An error is usually the limit. Other errors are left to the reads that need the rows.
             let record = found.ok().and_then(|(_, record)| record);
-            *cost += record.map_or(SEARCH_COST_MAX, |it| row_cost(it.value.bytes.len()));
+            *cost += record.map_or(SEARCH_COST_MAX, |it| row_cost(it.loaded_bytes()));
             break;
         };
         deleted_cost += cost_of(&layers.active, &key).max(1);

@@ -9,6 +9,7 @@ use remex_engine::{Direction, Engine};
 use remex_model::Revision;
 
 use super::buffer::{Buffer, Lookup};
+use super::lazy_record::LazyRecord;
 use super::record::StoredRecord;
 use super::record_cache::RecordCache;
 use super::rows;
@@ -42,6 +43,19 @@ impl<E: Engine> LowerLayers<E> {
                 }
                 Ok(found)
             }
+        }
+    }
+
+    /// Like [`Self::record`], but leaves a large value unread.
+    pub(crate) fn lazy_record(
+        &self,
+        key: &Bytes,
+        at: Option<Revision>,
+    ) -> Result<Option<LazyRecord>, Fatal> {
+        match self.look_up_frozen(key, at) {
+            Lookup::Record(record) => Ok(Some(LazyRecord::Loaded(record.clone()))),
+            Lookup::Absent => Ok(None),
+            Lookup::Unknown => find_stored(&*self.engine, key, at),
         }
     }
 
@@ -90,14 +104,26 @@ fn read_stored<E: Engine>(
     key: &[u8],
     at: Option<Revision>,
 ) -> Result<Option<StoredRecord>, Fatal> {
+    if at.is_some() {
+        // The current value may not be the wanted one.
+        return find_stored(engine, key, at)?.map(LazyRecord::load).transpose();
+    }
     let mut row_key = Vec::new();
     rows::current_key(key, &mut row_key);
-    let current = match engine.get(&row_key)? {
-        Some(row) => Some(StoredRecord::decode("current", row)?),
-        None => None,
-    };
+    engine.get(&row_key)?.map(|row| StoredRecord::decode("current", row)).transpose()
+}
+
+/// Like [`read_stored`], but leaves a large value unread.
+fn find_stored<E: Engine>(
+    engine: &E,
+    key: &[u8],
+    at: Option<Revision>,
+) -> Result<Option<LazyRecord>, Fatal> {
+    let mut row_key = Vec::new();
+    rows::current_key(key, &mut row_key);
+    let current = engine.get_lazy(&row_key)?.map(LazyRecord::current).transpose()?;
     match (at, &current) {
-        (Some(at), Some(record)) if record.mod_revision > at => read_history(engine, key, at),
+        (Some(at), Some(record)) if record.mod_revision() > at => read_history(engine, key, at),
         (Some(at), None) => read_history(engine, key, at),
         _ => Ok(current),
     }
@@ -109,12 +135,17 @@ pub(crate) fn read_history<E: Engine>(
     engine: &E,
     key: &[u8],
     at: Revision,
-) -> Result<Option<StoredRecord>, Fatal> {
+) -> Result<Option<LazyRecord>, Fatal> {
     let (mut start, mut end) = (Vec::new(), Vec::new());
     rows::history_key(key, at, &mut start);
     rows::history_key(key, Revision(u64::MAX), &mut end);
-    let mut rows = engine.scan(Bound::Excluded(&start), Bound::Included(&end), Direction::Forward);
+    let mut rows = engine.scan_lazy(
+        Bound::Excluded(&start),
+        Bound::Included(&end),
+        Direction::Forward,
+        u64::MAX,
+    );
     let Some(row) = rows.next() else { return Ok(None) };
-    let record = StoredRecord::decode("history", row?.1)?;
-    Ok((record.mod_revision <= at).then_some(record))
+    let record = LazyRecord::replaced(row?.1)?;
+    Ok(record.filter(|record| record.mod_revision() <= at))
 }

@@ -15,8 +15,8 @@ use remex_model::{Key, KeyRange, Order, Revision};
 use super::Layers;
 use super::bounds::Bounds;
 use super::buffer::{Buffer, Lookup};
+use super::lazy_record::LazyRecord;
 use super::past::{Found, StoredHistory, stored_current};
-use super::record::StoredRecord;
 use crate::error::Fatal;
 
 /// Number of keys that [`existing_records`] copies from each write buffer at a time.
@@ -41,7 +41,7 @@ pub(crate) fn existing_records(
     range: &KeyRange,
     order: Order,
     merge: impl Fn(Bounds, usize) -> Merge,
-) -> impl Iterator<Item = Result<(Bytes, StoredRecord), Fatal>> {
+) -> impl Iterator<Item = Result<(Bytes, LazyRecord), Fatal>> {
     let mut page = merge(Bounds::of(range), PAGE_KEYS);
     std::iter::from_fn(move || {
         loop {
@@ -61,7 +61,7 @@ pub(crate) fn existing_records(
 /// The keys that were copied from a buffer.
 #[derive(Default)]
 struct Copied {
-    found: Vec<(Bytes, Lookup<StoredRecord>)>,
+    found: Vec<(Bytes, Lookup<LazyRecord>)>,
     /// The parts of the range that must be read in the lower layers, in order.
     below: Vec<Bounds>,
     /// The last copied key, if the buffer may have more keys within the range.
@@ -86,7 +86,10 @@ fn copy(
             Order::Descending => chains.next_back(),
         } {
             match chain.at(at) {
-                Lookup::Record(it) => copied.found.push((key.clone(), Lookup::Record(it.clone()))),
+                Lookup::Record(record) => {
+                    let record = LazyRecord::Loaded(record.clone());
+                    copied.found.push((key.clone(), Lookup::Record(record)));
+                }
                 Lookup::Absent => copied.found.push((key.clone(), Lookup::Absent)),
                 Lookup::Unknown => {}
             }
@@ -130,7 +133,7 @@ impl Merge {
         Self::limited(source, bounds, order, at, buffered_max, u64::MAX)
     }
 
-    /// Like [`Self::new`], with the limit of [`Engine::scan_limited`].
+    /// Like [`Self::new`], with the limit of [`Engine::scan_lazy`].
     pub(crate) fn limited<E: Engine>(
         source: &Layers<E>,
         mut bounds: Bounds,
@@ -197,7 +200,7 @@ fn precedes(key: &[u8], other: &[u8], order: Order) -> bool {
 }
 
 impl Iterator for Merge {
-    type Item = Result<(Bytes, Option<StoredRecord>), Fatal>;
+    type Item = Result<(Bytes, Option<LazyRecord>), Fatal>;
 
     fn next(&mut self) -> Option<Self::Item> {
         let position = self.next_layer()?;

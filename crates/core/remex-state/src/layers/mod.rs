@@ -7,6 +7,7 @@ pub(crate) mod bounds;
 pub(crate) mod buffer;
 pub(crate) mod counts;
 pub(crate) mod deleted_keys;
+pub(crate) mod lazy_record;
 mod lower;
 pub(crate) mod merge;
 pub(crate) mod past;
@@ -26,6 +27,7 @@ use remex_model::{KeyRange, Order, Revision};
 
 use self::buffer::{Buffer, Effect, Lookup, ValueArena, Version};
 use self::counts::Counts;
+use self::lazy_record::LazyRecord;
 use self::lower::LowerLayers;
 use self::merge::{Merge, existing_records};
 use self::record::StoredRecord;
@@ -64,6 +66,7 @@ impl<E: Engine> Layers<E> {
         seed: u64,
     ) -> Self {
         engine.expect_gets_below(&[rows::HISTORY]);
+        engine.keep_heads(StoredRecord::head_length);
         let flush_bytes = flush_bytes(buffer_bytes_max, engine.disk_bytes(), 0);
         let record_cache = RecordCache::new(cache_bytes_max, seed);
         Self {
@@ -119,6 +122,31 @@ impl<E: Engine> Layers<E> {
         }
     }
 
+    /// Like [`Self::get`], for a caller that may not need the value.
+    pub(crate) fn get_lazy(
+        &self,
+        key: &Bytes,
+        at: Option<Revision>,
+    ) -> Result<Option<LazyRecord>, Fatal> {
+        match self.active.chain(key).map_or(Lookup::Unknown, |chain| chain.at(at)) {
+            Lookup::Record(record) => Ok(Some(LazyRecord::Loaded(record.clone()))),
+            Lookup::Absent => Ok(None),
+            Lookup::Unknown => self.lower.lazy_record(key, at),
+        }
+    }
+
+    /// Like [`Self::get`], but the value of the record is empty.
+    pub(crate) fn get_without_value(
+        &self,
+        key: &Bytes,
+        at: Option<Revision>,
+    ) -> Result<Option<StoredRecord>, Fatal> {
+        let Some(found) = self.get_lazy(key, at)? else { return Ok(None) };
+        let mut record = found.head()?.record;
+        record.value.bytes = Bytes::new();
+        Ok(Some(record))
+    }
+
     /// Returns the newest record of a key.
     pub(crate) fn current<'a>(
         &'a self,
@@ -138,7 +166,7 @@ impl<E: Engine> Layers<E> {
     pub(crate) fn records(
         &self,
         range: &KeyRange,
-    ) -> impl Iterator<Item = Result<(Bytes, StoredRecord), Fatal>> {
+    ) -> impl Iterator<Item = Result<(Bytes, LazyRecord), Fatal>> {
         let order = Order::Ascending;
         existing_records(range, order, move |bounds, keys| {
             Merge::new(self, bounds, order, None, keys)

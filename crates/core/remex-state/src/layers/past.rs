@@ -5,13 +5,13 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use remex_engine::{Direction, Engine, Row, Rows};
+use remex_engine::{Direction, Engine, LazyRow, LazyRows};
 use remex_model::Revision;
 
 use super::bounds::Bounds;
 use super::buffer::Lookup;
+use super::lazy_record::LazyRecord;
 use super::lower::read_history;
-use super::record::StoredRecord;
 use super::rows;
 use crate::error::Fatal;
 
@@ -20,7 +20,7 @@ use crate::error::Fatal;
 const LINEAR_ROWS: usize = 16;
 
 /// A key in a write buffer or in the engine, with its record at the requested revision.
-pub(crate) type Found = Result<(Bytes, Lookup<StoredRecord>), Fatal>;
+pub(crate) type Found = Result<(Bytes, Lookup<LazyRecord>), Fatal>;
 
 /// Reads the table `current`. Records that were written after the revision `at` are
 /// [`Lookup::Unknown`].
@@ -44,12 +44,12 @@ pub(crate) fn stored_current<E: Engine>(
         Bound::Unbounded => Bound::Excluded(vec![rows::CURRENT + 1]),
         bound => bound.as_ref().map(row_key),
     };
-    engine.scan_limited(slice(&start), slice(&end), direction, deleted_cost_max).map(move |row| {
+    engine.scan_lazy(slice(&start), slice(&end), direction, deleted_cost_max).map(move |row| {
         let (mut key, value) = row?;
         // Removes the byte of the table. `slice` would allocate a reference count.
         key.advance(1);
-        let record = StoredRecord::decode("current", value)?;
-        let is_old = at.is_none_or(|at| record.mod_revision <= at);
+        let record = LazyRecord::current(value)?;
+        let is_old = at.is_none_or(|at| record.mod_revision() <= at);
         Ok((key, if is_old { Lookup::Record(record) } else { Lookup::Unknown }))
     })
 }
@@ -64,7 +64,7 @@ pub(crate) struct StoredHistory<E: Engine> {
     /// range.
     start: Bound<Vec<u8>>,
     end: Bound<Vec<u8>>,
-    rows: Peekable<Rows>,
+    rows: Peekable<LazyRows>,
 }
 
 impl<E: Engine> StoredHistory<E> {
@@ -89,12 +89,12 @@ impl<E: Engine> StoredHistory<E> {
             Bound::Included(key) => Bound::Included(after(key)),
             Bound::Excluded(key) => Bound::Excluded(before(key)),
         };
-        let rows = scan(&*engine, &start, &end, direction, at).peekable();
+        let rows = scan(&*engine, &start, &end, direction).peekable();
         Self { engine, at, direction, start, end, rows }
     }
 
     /// Returns the key of `row`, and the value that this key had at the revision `at`.
-    fn key(&mut self, row: Row) -> Found {
+    fn key(&mut self, row: LazyRow) -> Found {
         let (row_key, value) = row?;
         let (key, superseded) = rows::parse_history_key(&row_key)?;
         let prefix = row_key.slice(..row_key.len() - 8);
@@ -102,7 +102,7 @@ impl<E: Engine> StoredHistory<E> {
         // The wanted record is the first record that was replaced after the revision `at`.
         let mut first = Some((superseded, value)).filter(|(by, _)| *by > at);
         for read in 1.. {
-            let same = |row: &Row| {
+            let same = |row: &LazyRow| {
                 matches!(row, Ok((other, _)) if other.len() == row_key.len()
                     && other.starts_with(&prefix))
             };
@@ -118,10 +118,9 @@ impl<E: Engine> StoredHistory<E> {
                 first = Some((superseded, value));
             }
         }
-        // If the wanted row was erased, this is a later one without its value.
-        let first = first.filter(|(_, value)| !value.is_empty());
-        let record = first.map(|(_, value)| StoredRecord::decode("history", value)).transpose()?;
-        let record = record.filter(|record| record.mod_revision <= at);
+        let Some((_, value)) = first else { return Ok((key, Lookup::Unknown)) };
+        let record = LazyRecord::replaced(value)?;
+        let record = record.filter(|record| record.mod_revision() <= at);
         Ok((key, record.map_or(Lookup::Unknown, Lookup::Record)))
     }
 
@@ -133,7 +132,7 @@ impl<E: Engine> StoredHistory<E> {
             }
             Direction::Backward => self.end = Bound::Excluded(prefix.to_vec()),
         }
-        self.rows = scan(&*self.engine, &self.start, &self.end, self.direction, self.at).peekable();
+        self.rows = scan(&*self.engine, &self.start, &self.end, self.direction).peekable();
     }
 }
 
@@ -146,24 +145,13 @@ impl<E: Engine> Iterator for StoredHistory<E> {
     }
 }
 
-/// Only the first row of each key after `at` needs its value.
 fn scan<E: Engine>(
     engine: &E,
     start: &Bound<Vec<u8>>,
     end: &Bound<Vec<u8>>,
     direction: Direction,
-    at: Revision,
-) -> Rows {
-    let mut found = Vec::new();
-    let needs_value = move |row_key: &[u8]| {
-        let Some((prefix, _)) = row_key.split_last_chunk::<8>() else { return true };
-        let is_needed = rows::superseded(row_key) > Some(at) && found != prefix;
-        if is_needed && direction == Direction::Forward {
-            prefix.clone_into(&mut found);
-        }
-        is_needed
-    };
-    engine.scan_sparse(slice(start), slice(end), direction, Box::new(needs_value))
+) -> LazyRows {
+    engine.scan_lazy(slice(start), slice(end), direction, u64::MAX)
 }
 
 fn slice(bound: &Bound<Vec<u8>>) -> Bound<&[u8]> {

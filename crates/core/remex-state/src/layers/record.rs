@@ -51,6 +51,13 @@ impl StoredRecord {
         encoder.raw(&value.bytes);
     }
 
+    /// Returns the length of the part of a row before its value.
+    pub(crate) fn head_length(row: &[u8]) -> u8 {
+        let has_owner = matches!(row, [_, flags, ..] if flags & HAS_OWNER != 0);
+        let numbers = if has_owner { 6 } else { 5 };
+        2 + 8 * numbers
+    }
+
     /// Decodes a row. The record shares the memory of `row`.
     pub(crate) fn decode(table: &'static str, row: Bytes) -> Result<Self, Fatal> {
         rows::decode_value(table, row, |decoder| {
@@ -103,7 +110,10 @@ mod tests {
             value: Value::json("7"),
         };
         let mut row = Vec::new();
-        record.encode(&mut row);
+        for owner in [8, 0] {
+            StoredRecord { owner, ..record.clone() }.encode(&mut row);
+            assert_eq!(&row[StoredRecord::head_length(&row).into()..], b"7");
+        }
         assert_eq!(StoredRecord::decode("current", Bytes::from(row.clone())).unwrap(), record);
         row[0] = 2;
         let error = StoredRecord::decode("current", Bytes::from(row)).unwrap_err();

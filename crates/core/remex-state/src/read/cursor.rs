@@ -8,8 +8,8 @@ use remex_model::{Item, Key, KeyRange, Order, Revision};
 
 use crate::error::ReadError;
 use crate::layers::bounds::Bounds;
+use crate::layers::lazy_record::LazyRecord;
 use crate::layers::merge::Merge;
-use crate::layers::record::StoredRecord;
 use crate::state::State;
 
 /// Number of keys that the first part copies from each write buffer, in addition to the page size.
@@ -112,7 +112,7 @@ impl Cursor {
         &mut self,
         state: &impl Fn() -> S,
         should_continue: &impl Fn() -> bool,
-    ) -> Result<Option<(Bytes, StoredRecord)>, ReadError> {
+    ) -> Result<Option<(Bytes, LazyRecord)>, ReadError> {
         loop {
             self.visited += 1;
             if self.visited.is_multiple_of(KEYS_BETWEEN_CHECKS) && !should_continue() {
@@ -120,10 +120,7 @@ impl Cursor {
             }
             match self.merge.next().transpose()? {
                 Some((key, Some(record))) => {
-                    if let Some(left) = &mut self.short_bytes_left {
-                        let bytes = size_of::<Item>() + key.len() + record.value.bytes.len();
-                        *left = left.checked_sub(bytes).ok_or(ReadError::Stopped)?;
-                    }
+                    self.charge(size_of::<Item>() + key.len() + record.loaded_bytes())?;
                     return Ok(Some((key, record)));
                 }
                 Some((_, None)) => {}
@@ -134,6 +131,31 @@ impl Cursor {
                 },
             }
         }
+    }
+
+    /// Completes a result of [`Self::next`]. Reads its value unless `keys_only` is set.
+    pub(super) fn read_item(
+        &mut self,
+        (mut key, record): (Bytes, LazyRecord),
+        keys_only: bool,
+    ) -> Result<Item, ReadError> {
+        let charged_bytes = record.loaded_bytes();
+        let mut record = record.read(!keys_only)?.record;
+        self.charge(record.value.bytes.len() - charged_bytes)?;
+        if keys_only {
+            // A key from a write buffer can share its memory with the value, and `clear` would keep that memory too.
+            key = Bytes::copy_from_slice(&key);
+            record.value.bytes = Bytes::new();
+        }
+        Ok(Item { key: Key::new(key), record: record.into() })
+    }
+
+    /// Counts bytes that were read for the limit of a short cursor.
+    pub(super) fn charge(&mut self, bytes: usize) -> Result<(), ReadError> {
+        if let Some(left) = &mut self.short_bytes_left {
+            *left = left.checked_sub(bytes).ok_or(ReadError::Stopped)?;
+        }
+        Ok(())
     }
 
     /// Starts the next part after the key `last`, at the same revision.

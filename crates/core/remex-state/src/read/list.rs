@@ -2,9 +2,8 @@
 
 use std::ops::Deref;
 
-use bytes::Bytes;
 use remex_engine::Engine;
-use remex_model::{Item, Key, List, ListResponse, Revision};
+use remex_model::{Key, List, ListResponse, Revision};
 
 use super::cursor::{BUFFERED_GROWTH, BUFFERED_KEYS, Cursor};
 use crate::error::ReadError;
@@ -100,17 +99,14 @@ fn read_page<E: Engine, S: Deref<Target = State<E>>>(
     let (limit, count_max) = (request.limit.max(1), request.count_max);
     let mut items = Vec::with_capacity(limit.min(ITEMS_RESERVED_MAX));
     let (mut more, mut bytes) = (false, 0);
-    while let Some((key, mut record)) = cursor.next(state, should_continue)? {
+    while let Some(found) = cursor.next(state, should_continue)? {
         if items.len() == limit || bytes > PAGE_BYTES_MAX {
             more = true;
             break;
         }
-        if request.keys_only {
-            // `clear` would keep the memory of the value.
-            record.value.bytes = Bytes::new();
-        }
-        bytes += record.value.bytes.len();
-        items.push(Item { key: Key::new(key), record: record.into() });
+        let item = cursor.read_item(found, request.keys_only)?;
+        bytes += item.record.value.bytes.len();
+        items.push(item);
     }
     let count_on = |cursor: &mut Cursor, counted: u64| {
         let keys_max = count_max.saturating_add(1).saturating_sub(counted);

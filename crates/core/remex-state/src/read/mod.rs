@@ -58,10 +58,10 @@ impl<E: Engine> State<E> {
         };
         // Each failed compare-and-swap reads one key. A lookup uses the caches and filters, which a scan cannot.
         let (revision, at) = self.tables.timeline().listed_revision(request)?;
-        let mut record = self.get(&key, at)?.record;
-        if let Some(record) = record.as_mut().filter(|_| request.keys_only) {
-            record.value.bytes = Bytes::new();
-        }
+        let record = match request.keys_only {
+            true => self.layers.get_without_value(key.bytes(), at)?.map(Into::into),
+            false => self.get(&key, at)?.record,
+        };
         let items: Vec<Item> = record.map(|record| Item { key, record }).into_iter().collect();
         let count = (request.count_max > 0).then_some(items.len() as u64);
         Ok(ListResponse { revision, items, more: false, count })

@@ -3,7 +3,6 @@
 use std::fmt;
 use std::ops::Deref;
 
-use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{Item, Key, KeyRange, Order, Revision, Scan, ScanPage};
 
@@ -140,17 +139,14 @@ impl Attempt {
         let (mut page, mut bytes) = (ScanPage::default(), 0);
         page.revision = self.newest;
         while self.returned < request.limit && bytes <= PAGE_BYTES_MAX {
-            let Some((mut key, mut record)) = self.cursor.next(state, should_continue)? else {
+            let Some(found) = self.cursor.next(state, should_continue)? else {
                 page.count = Some(self.returned as u64);
                 break;
             };
-            if request.keys_only {
-                // A key from a write buffer can share its memory with the value.
-                (key, record.value.bytes) = (Bytes::copy_from_slice(&key), Bytes::new());
-            }
-            bytes += size_of::<Item>() + key.len() + record.value.bytes.len();
+            let item = self.cursor.read_item(found, request.keys_only)?;
+            bytes += size_of::<Item>() + item.key.bytes().len() + item.record.value.bytes.len();
             self.returned += 1;
-            page.items.push(Item { key: Key::new(key), record: record.into() });
+            page.items.push(item);
         }
         if let Some(item) = page.items.last() {
             self.last = Some(item.key.clone());

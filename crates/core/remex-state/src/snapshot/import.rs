@@ -32,6 +32,7 @@ pub fn import<E: Engine, R: Read>(
         row?;
         return Err(SnapshotError::Occupied);
     }
+    engine.keep_heads(StoredRecord::head_length);
     let mut membership = membership.map(Arc::new);
     let mut failure = None;
     let ingested = engine.ingest(&mut |sink| {

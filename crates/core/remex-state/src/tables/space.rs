@@ -2,10 +2,13 @@
 //!
 //! All of this concerns only one node, and is not stored. It changes no outcome and no state hash.
 
-use remex_engine::Engine;
+use std::ops::Bound;
+
+use remex_engine::{Direction, Engine};
 
 use super::usage::Amount;
 use crate::error::Fatal;
+use crate::layers::lazy_record::LazyRecord;
 use crate::layers::record::StoredRecord;
 use crate::layers::rows;
 use crate::options::{Options, Retention, SpaceOptions};
@@ -63,9 +66,11 @@ impl Space {
 /// Counts all keys in an engine.
 fn count_keys(engine: &impl Engine) -> Result<Amount, Fatal> {
     let mut total = Amount::default();
-    for row in rows::scan(engine, rows::CURRENT..=rows::CURRENT) {
+    let start = Bound::Included(&[rows::CURRENT][..]);
+    let end = Bound::Excluded(&[rows::CURRENT + 1][..]);
+    for row in engine.scan_lazy(start, end, Direction::Forward, u64::MAX) {
         let (key, value) = row?;
-        total = total.plus(Amount::of(&key[1..], Some(&StoredRecord::decode("current", value)?)));
+        total = total.plus(Amount::of_lazy(&key[1..], LazyRecord::current(value)?)?);
     }
     Ok(total)
 }

@@ -102,7 +102,7 @@ pub(crate) fn time_of(
     let Some((key, _)) = keys.iter().find(|(_, kind)| *kind == ChangeKind::Put) else {
         return Ok(None);
     };
-    let record = layers.record_at(key, Some(revision))?;
+    let record = layers.get_without_value(key, Some(revision))?;
     Ok(record.filter(|it| it.mod_revision == revision).map(|it| it.time_ms))
 }
 

@@ -20,6 +20,7 @@ use remex_model::{DecodeError, Decoder, Encoder, KeyRange};
 
 use super::leases::Leases;
 use crate::error::Fatal;
+use crate::layers::lazy_record::LazyRecord;
 use crate::layers::record::StoredRecord;
 use crate::layers::{Layers, rows};
 
@@ -41,6 +42,13 @@ impl Amount {
 
     pub(crate) fn of(key: &[u8], record: Option<&StoredRecord>) -> Self {
         record.map_or_else(Self::default, |it| Self::of_key(key, &it.value.bytes, it.lease))
+    }
+
+    pub(super) fn of_lazy(key: &[u8], record: LazyRecord) -> Result<Self, Fatal> {
+        let head = record.read(false)?;
+        let mut amount = Self::of_key(key, &[], head.record.lease);
+        amount.bytes += head.value_bytes as u64;
+        Ok(amount)
     }
 
     pub(crate) fn plus(self, other: Self) -> Self {
@@ -207,7 +215,7 @@ impl Usage {
                 uncounted = Some(key);
                 break;
             }
-            step = step.plus(Amount::of(&key, Some(&record)));
+            step = step.plus(Amount::of_lazy(&key, record)?);
         }
         self.prefixes
             .entry(prefix)

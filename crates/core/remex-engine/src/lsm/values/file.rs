@@ -6,10 +6,12 @@
 //! end      u64 XXH3-64 of the extents
 //! ```
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
+use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
@@ -17,16 +19,77 @@ use bytes::{Buf, BufMut};
 use lsm_tree::GlobalTableId;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::head_file::HeadFile;
+use super::head_folder::HeadFolder;
 use crate::EngineError;
 use crate::error::{corrupt, read_error};
 use crate::lsm::key_index::Indexing;
 
 /// What the value files of one engine have in common.
-#[derive(Clone)]
 pub(crate) struct Folder {
     pub(crate) path: PathBuf,
     /// Tables and value files share the limit for open files.
     pub(crate) indexing: Arc<Indexing>,
+    pub(crate) heads: HeadFolder,
+}
+
+impl Folder {
+    /// `directory` is that of the engine.
+    pub(crate) fn new(directory: &Path, indexing: Arc<Indexing>) -> Self {
+        let heads = HeadFolder::new(directory.join("heads"));
+        Self { path: directory.join("values"), indexing, heads }
+    }
+}
+
+pub(super) fn file_name(id: u64) -> String {
+    format!("{id:016x}")
+}
+
+/// Returns the files in a folder whose names are ids.
+pub(super) fn stored_files(folder: &Path) -> io::Result<BTreeMap<u64, PathBuf>> {
+    let mut files = BTreeMap::new();
+    let entries = match fs::read_dir(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(files),
+        entries => entries?,
+    };
+    for entry in entries {
+        let entry = entry?;
+        if let Ok(id) = u64::from_str_radix(&entry.file_name().to_string_lossy(), 16) {
+            files.insert(id, entry.path());
+        }
+    }
+    Ok(files)
+}
+
+/// The place of one file in the cache of open files.
+pub(super) struct CachedFile {
+    id: GlobalTableId,
+    indexing: Arc<Indexing>,
+}
+
+impl CachedFile {
+    pub(super) fn new(folder: &Folder, id: u64) -> Self {
+        Self { id: (folder.indexing.tree, id).into(), indexing: Arc::clone(&folder.indexing) }
+    }
+
+    pub(super) fn open(&self, path: &Path) -> io::Result<Arc<File>> {
+        if let Some(file) = self.indexing.files.access_for_blob_file(&self.id) {
+            return Ok(file);
+        }
+        let file = Arc::new(File::open(path)?);
+        self.indexing.files.insert_for_blob_file(self.id, Arc::clone(&file));
+        Ok(file)
+    }
+
+    pub(super) fn close(&self) {
+        self.indexing.files.remove_for_blob_file(&self.id);
+    }
+}
+
+impl Drop for CachedFile {
+    fn drop(&mut self) {
+        self.close();
+    }
 }
 
 /// Frames with consecutive addresses, up to the offset of the next extent.
@@ -51,7 +114,8 @@ pub(crate) struct Entry {
 pub(crate) struct ValueFile {
     pub(crate) entry: Entry,
     pub(crate) path: PathBuf,
-    indexing: Arc<Indexing>,
+    descriptor: CachedFile,
+    pub(super) heads: HeadFile,
     /// They are read at the first use, so that a start reads no value file.
     extents: OnceLock<Box<[Extent]>>,
     /// Whether the list on disk may name the file. Otherwise, dropping it deletes the file.
@@ -62,8 +126,9 @@ impl ValueFile {
     pub(super) fn new(folder: &Folder, entry: Entry, is_listed: bool) -> Self {
         Self {
             entry,
-            path: folder.path.join(format!("{:016x}", entry.id)),
-            indexing: Arc::clone(&folder.indexing),
+            path: folder.path.join(file_name(entry.id)),
+            descriptor: CachedFile::new(folder, entry.id),
+            heads: HeadFile::new(folder, entry.id),
             extents: OnceLock::new(),
             is_listed: is_listed.into(),
         }
@@ -82,17 +147,8 @@ impl ValueFile {
         Err(corrupt(&self.path, &what))
     }
 
-    fn descriptor_id(&self) -> GlobalTableId {
-        (self.indexing.tree, self.entry.id).into()
-    }
-
     pub(crate) fn open(&self) -> Result<Arc<File>, EngineError> {
-        if let Some(file) = self.indexing.files.access_for_blob_file(&self.descriptor_id()) {
-            return Ok(file);
-        }
-        let file = Arc::new(File::open(&self.path).map_err(|error| read_error(&self.path, error))?);
-        self.indexing.files.insert_for_blob_file(self.descriptor_id(), Arc::clone(&file));
-        Ok(file)
+        self.descriptor.open(&self.path).map_err(|error| read_error(&self.path, error))
     }
 
     /// Replaces the content of `out` by a part of the file.
@@ -102,7 +158,7 @@ impl ValueFile {
         bytes: u64,
         out: &mut Vec<u8>,
     ) -> Result<(), EngineError> {
-        out.resize(usize::try_from(bytes).map_err(std::io::Error::other)?, 0);
+        out.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
         self.open()?.read_exact_at(out, offset).map_err(|error| read_error(&self.path, error))
     }
 
@@ -142,10 +198,10 @@ impl ValueFile {
 
 impl Drop for ValueFile {
     fn drop(&mut self) {
-        self.indexing.files.remove_for_blob_file(&self.descriptor_id());
         if !*self.is_listed.get_mut() {
             // After an error, the next start deletes the file.
             fs::remove_file(&self.path).ok();
+            self.heads.delete();
         }
     }
 }
@@ -157,7 +213,7 @@ pub(super) fn encode_extents(extents: &[Extent]) -> Vec<u8> {
     stored
 }
 
-fn decode_extents(stored: &[u8]) -> Option<Box<[Extent]>> {
+pub(super) fn decode_extents(stored: &[u8]) -> Option<Box<[Extent]>> {
     let (extents, checksum) = stored.split_last_chunk()?;
     let decode = |mut it: &[u8]| Extent { address: it.get_u64_le(), offset: it.get_u64_le() };
     (xxh3_64(extents) == u64::from_le_bytes(*checksum))

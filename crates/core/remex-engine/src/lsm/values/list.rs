@@ -6,12 +6,12 @@
 //! ```
 
 use std::collections::BTreeSet;
+use std::fs;
 use std::sync::Arc;
-use std::{fs, io};
 
 use bytes::{Buf, BufMut};
 
-use super::file::{Entry, Folder, ValueFile};
+use super::file::{Entry, Folder, ValueFile, stored_files};
 use crate::EngineError;
 use crate::error::corrupt;
 
@@ -34,18 +34,12 @@ impl FileList {
         let list =
             list.ok_or_else(|| corrupt(&folder.path, "the list of value files is invalid"))?;
         list.files.iter().try_for_each(|file| file.check_length())?;
-        let entries = match fs::read_dir(&folder.path) {
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(list),
-            entries => entries?,
-        };
-        let listed: BTreeSet<_> = list.files.iter().map(|file| file.entry.id).collect();
-        for entry in entries {
-            let entry = entry?;
-            let id = entry.file_name().to_str().and_then(|name| u64::from_str_radix(name, 16).ok());
-            if id.is_some_and(|id| !listed.contains(&id)) {
-                fs::remove_file(entry.path())?;
-            }
+        let mut unlisted = stored_files(&folder.path)?;
+        for file in &list.files {
+            unlisted.remove(&file.entry.id);
         }
+        unlisted.values().try_for_each(fs::remove_file)?;
+        folder.heads.open(&list.files)?;
         Ok(list)
     }
 
@@ -89,7 +83,7 @@ impl FileList {
     }
 
     pub(crate) fn disk_bytes(&self) -> u64 {
-        self.files.iter().map(|file| file.entry.file_bytes).sum()
+        self.files.iter().map(|file| file.entry.file_bytes + file.heads.bytes()).sum()
     }
 
     /// Returns the file and the offset of a frame, unless a sweep has removed it.

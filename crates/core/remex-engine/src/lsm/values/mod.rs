@@ -5,6 +5,8 @@
 //! adjacent files. They keep their addresses, so no row changes, and several rows can share a value. A `copy` may consist
 //! of several files, which are *siblings*: the list has the same first address for all of them.
 //!
+//! Each value file has a small `head_file`, for reads that need only the first bytes of its values.
+//!
 //! Invariants:
 //!
 //! - The [`FileList`] is the value of the last row of each sorted run, so rows and files change in one atomic step.
@@ -18,11 +20,14 @@
 mod copy;
 mod file;
 mod format;
+mod head_file;
+mod head_folder;
 mod list;
 mod needed;
 mod plan;
 mod reader;
 mod sweep;
+mod unread;
 mod writer;
 
 pub(super) use self::file::{Folder, ValueFile};
@@ -31,4 +36,6 @@ pub(super) use self::list::FileList;
 pub(super) use self::plan::Thoroughness;
 pub(super) use self::reader::{Reader, Window};
 pub(super) use self::sweep::Sweeper;
+pub use self::unread::UnreadValue;
+pub(super) use self::unread::ValueSource;
 pub(super) use self::writer::Appender;

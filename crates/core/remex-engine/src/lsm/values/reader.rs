@@ -72,30 +72,47 @@ impl Reader<'_> {
     ) -> Result<Option<Bytes>, EngineError> {
         let mut window = Window::default();
         if reference.part().is_some() {
-            return self.read_cached(key, reference, &mut window);
+            return self.read_row(key, reference, &mut window);
         }
-        let Some((file, offset)) = self.locate(key, reference.span)? else { return Ok(None) };
+        let Some((file, offset)) = self.files.locate(reference.span.address)? else {
+            return self.removed(key, reference.span);
+        };
         window.frame(file, offset, reference.span)?;
         into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
     }
 
-    /// Reads a value for a scan, through the block cache.
-    pub(crate) fn read_cached(
+    /// Reads the value of a row of a scan.
+    pub(crate) fn read_row(
         &self,
         key: &[u8],
         reference: Reference,
         window: &mut Window,
     ) -> Result<Option<Bytes>, EngineError> {
-        let (span, part) = (reference.span, reference.part());
-        let (cache, table) = (&self.indexing.cache, (self.indexing.tree, CACHED_TABLE).into());
-        let value = match cache.get_block(table, BlockOffset(span.address)) {
-            Some(block) => block.data,
+        match self.read_cached(reference, window)? {
+            Some(value) => Ok(Some(value)),
+            None => self.removed(key, reference.span),
+        }
+    }
+
+    /// Reads a value through the block cache.
+    pub(super) fn read_cached(
+        &self,
+        reference: Reference,
+        window: &mut Window,
+    ) -> Result<Option<Bytes>, EngineError> {
+        let span = reference.span;
+        let part = reference.part();
+        let cache = FrameCache { indexing: self.indexing, table: CACHED_TABLE };
+        let value = match cache.get(span.address) {
+            Some(value) => value,
             None => {
-                let Some((file, offset)) = self.locate(key, span)? else { return Ok(None) };
+                let Some((file, offset)) = self.files.locate(span.address)? else {
+                    return Ok(None);
+                };
                 let value = window.value(file, offset, span)?;
                 // The scan soon needs the other values of a pack.
                 if part.is_some() || admits(self.indexing) {
-                    cache.insert_block(table, BlockOffset(span.address), to_block(span, &value));
+                    cache.insert(span.address, &value);
                 }
                 value
             }
@@ -104,25 +121,39 @@ impl Reader<'_> {
         Ok(Some(Bytes::copy_from_slice(value.get(part).ok_or_else(|| missing(span))?)))
     }
 
-    fn locate(&self, key: &[u8], span: Span) -> Result<Option<(&ValueFile, u64)>, EngineError> {
-        match self.files.locate(span.address)? {
-            // The drop filter keeps the indexed keys. Without this error, such a key would silently be lost.
-            None if self.indexing.contains(key) => Err(missing(span)),
-            place => Ok(place),
-        }
+    /// Returns the result for a row whose value is in no file.
+    fn removed(&self, key: &[u8], span: Span) -> Result<Option<Bytes>, EngineError> {
+        // The drop filter keeps the indexed keys. Without this error, such a key would silently be lost.
+        if self.indexing.contains(key) { Err(missing(span)) } else { Ok(None) }
     }
 }
 
-fn to_block(span: Span, value: &Slice) -> Block {
-    let header = Header {
-        block_type: BlockType::Data,
-        checksum: Checksum::from_raw(0),
-        data_length: span.bytes,
-        uncompressed_length: u32::try_from(value.len()).unwrap_or(u32::MAX),
-    };
-    Block { header, data: value.clone() }
+/// Keeps decoded frames in the block cache, as the blocks of a table that does not exist.
+pub(super) struct FrameCache<'a> {
+    pub(super) indexing: &'a Indexing,
+    pub(super) table: TableId,
 }
 
-fn missing(span: Span) -> EngineError {
+impl FrameCache<'_> {
+    pub(super) fn get(&self, address: u64) -> Option<Slice> {
+        let table = (self.indexing.tree, self.table).into();
+        Some(self.indexing.cache.get_block(table, BlockOffset(address))?.data)
+    }
+
+    pub(super) fn insert(&self, address: u64, content: &Slice) {
+        let bytes = u32::try_from(content.len()).unwrap_or(u32::MAX);
+        let header = Header {
+            block_type: BlockType::Data,
+            checksum: Checksum::from_raw(0),
+            data_length: bytes,
+            uncompressed_length: bytes,
+        };
+        let table = (self.indexing.tree, self.table).into();
+        let block = Block { header, data: content.clone() };
+        self.indexing.cache.insert_block(table, BlockOffset(address), block);
+    }
+}
+
+pub(super) fn missing(span: Span) -> EngineError {
     EngineError::Corrupt(format!("no value file has the value at address {}", span.address))
 }

@@ -11,6 +11,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use super::file::{Entry, Extent, Folder, ValueFile, encode_extents};
 use super::format::{Span, encode_frame};
+use super::head_file::Heads;
 use super::list::FileList;
 use crate::EngineError;
 use crate::lsm::sync_parent;
@@ -23,6 +24,7 @@ const WRITE_BYTES: usize = 256 * 1024;
 pub(super) struct FileWriter {
     out: File,
     file: ValueFile,
+    heads: Option<Heads>,
     unwritten: Vec<u8>,
     extents: Vec<Extent>,
     next_address: Option<u64>,
@@ -40,10 +42,19 @@ impl FileWriter {
             File::options().read(true).write(true).create_new(true).mode(0o600).open(&file.path)?;
         file.set_listed(false);
         let (unwritten, extents, next_address, hasher, steps, synced_bytes) = Default::default();
-        Ok(Self { out, file, unwritten, extents, next_address, hasher, steps, synced_bytes })
+        let heads = folder.heads.begin_file()?;
+        Ok(Self { out, file, heads, unwritten, extents, next_address, hasher, steps, synced_bytes })
     }
 
+    /// Adds an intact frame of another file.
     pub(super) fn push(&mut self, address: u64, frame: &[u8]) -> io::Result<()> {
+        if let Some(heads) = &mut self.heads {
+            heads.add_frame(address, frame)?;
+        }
+        self.push_without_head(address, frame)
+    }
+
+    fn push_without_head(&mut self, address: u64, frame: &[u8]) -> io::Result<()> {
         assert!(self.next_address <= Some(address), "the addresses in a file ascend");
         if self.next_address != Some(address) {
             self.extents.push(Extent { address, offset: self.file.entry.frame_bytes });
@@ -75,6 +86,9 @@ impl FileWriter {
         self.write(self.unwritten.len())?;
         self.out.sync_all()?;
         self.file.entry.checksum = self.hasher.digest128();
+        if let Some(heads) = self.heads {
+            self.file.heads.write(heads)?;
+        }
         Ok(Arc::new(self.file))
     }
 }
@@ -108,7 +122,10 @@ impl<'a> Appender<'a> {
             Some(writer) => writer,
             None => self.writer.insert(FileWriter::create(self.folder, address)?),
         };
-        writer.push(address, &self.frame)?;
+        if let Some(heads) = &mut writer.heads {
+            heads.add(address, value)?;
+        }
+        writer.push_without_head(address, &self.frame)?;
         self.list.next_address += u64::from(bytes);
         if writer.file.entry.frame_bytes >= self.file_bytes {
             self.end_file()?;

@@ -33,6 +33,16 @@ pub(crate) fn json_bytes(comparison: &Comparison, record: &StoredRecord) -> usiz
     pointer.len() + operand.len() + record.value.bytes.len()
 }
 
+/// Returns whether the result of a comparison depends on the value of a record.
+pub(crate) fn needs_value(comparison: &Comparison) -> bool {
+    match comparison.field {
+        Field::Value(_) | Field::Json { .. } => true,
+        Field::CreateRevision(_) | Field::ModRevision(_) | Field::Version(_) | Field::Lease(_) => {
+            false
+        }
+    }
+}
+
 impl Comparer {
     /// Returns whether a comparison is true for a key, or a failure above the limit for JSON. `record` is `None` if the key
     /// does not exist.

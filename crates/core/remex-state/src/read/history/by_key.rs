@@ -7,7 +7,7 @@ use std::ops::{Bound, Deref};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_engine::{Direction, Engine, Rows, SEEK_COST, row_cost};
+use remex_engine::{Direction, Engine, LazyRows, LazyValue, SEEK_COST, row_cost};
 use remex_model::{KeyRange, Revision};
 
 use super::STEP_COST;
@@ -15,8 +15,8 @@ use super::selection::Selection;
 use crate::error::Fatal;
 use crate::layers::bounds::Bounds;
 use crate::layers::buffer::{Chain, Lookup};
+use crate::layers::lazy_record::LazyRecord;
 use crate::layers::past::{Found, stored_current};
-use crate::layers::record::StoredRecord;
 use crate::layers::rows;
 use crate::read::list::PAGE_BYTES_MAX;
 use crate::state::State;
@@ -74,8 +74,8 @@ impl<E: Engine> KeySearch<E> {
                 }
                 Phase::Current(rows) => match rows.next().transpose()? {
                     Some((key, Lookup::Record(record))) => {
-                        selection.offer(record.mod_revision, &key);
-                        cost += row_cost(record.value.bytes.len());
+                        selection.offer(record.mod_revision(), &key);
+                        cost += row_cost(record.loaded_bytes());
                         self.stored_keys += 1;
                     }
                     Some((_, Lookup::Absent | Lookup::Unknown)) => {}
@@ -137,7 +137,7 @@ fn search_chain(key: &Bytes, chain: &Chain, selection: &mut Selection) -> u64 {
 /// before or after the page.
 struct Replaced {
     start: Vec<u8>,
-    rows: Rows,
+    rows: LazyRows,
     /// The key of the last row, the cost of its useless rows, and the size of its selected values.
     key: Bytes,
     useless_cost: u64,
@@ -153,11 +153,11 @@ impl Replaced {
         if let Some(key) = &range.end {
             rows::history_bound(key, &mut end);
         }
-        let rows = engine.scan_sparse(
+        let rows = engine.scan_lazy(
             Bound::Included(&start),
             Bound::Excluded(&end),
             Direction::Backward,
-            selection.needs_value(),
+            u64::MAX,
         );
         Self { start, rows, key: Bytes::new(), useless_cost: 0, bytes: 0 }
     }
@@ -173,11 +173,15 @@ impl Replaced {
         if key != self.key {
             (self.key, self.useless_cost, self.bytes) = (key, 0, 0);
         }
-        let cost = row_cost(value.len());
+        let mut cost = row_cost(value.loaded_bytes());
         let is_too_old =
             by <= selection.oldest_of(&self.key) || selection.is_after_end(by, &self.key);
-        if !is_too_old && self.offer(by, value, selection)? <= selection.start.revision {
-            return Ok(Some(cost));
+        if !is_too_old {
+            let Some(offered) = self.offer(by, value, selection)? else { return Ok(Some(cost)) };
+            cost = row_cost(offered.read_bytes);
+            if offered.written <= selection.start.revision {
+                return Ok(Some(cost));
+            }
         }
         self.useless_cost += cost;
         if self.useless_cost < SEEK_COST {
@@ -190,37 +194,47 @@ impl Replaced {
         if !is_too_old {
             // Of the skipped rows, only the oldest one can have been written before the start of the page.
             let (start, end) = (Bound::Excluded(&end[..]), Bound::Excluded(&row_key[..]));
-            if let Some(row) = engine.scan(start, end, Direction::Forward).next() {
+            if let Some(row) = engine.scan_lazy(start, end, Direction::Forward, u64::MAX).next() {
                 let (row_key, value) = row?;
                 self.offer(rows::parse_history_key(&row_key)?.1, value, selection)?;
             }
         }
-        self.rows = engine.scan_sparse(
+        self.rows = engine.scan_lazy(
             Bound::Included(&self.start),
             Bound::Included(&end),
             Direction::Backward,
-            selection.needs_value(),
+            u64::MAX,
         );
         Ok(Some(cost + SEEK_COST))
     }
 
-    /// Offers the two changes of a row, and returns the revision that wrote its record.
+    /// Offers the two changes of a row, unless it has expired during the search.
     fn offer(
         &mut self,
         by: Revision,
-        row: Bytes,
+        row: LazyValue,
         selection: &mut Selection,
-    ) -> Result<Revision, Fatal> {
-        let record = StoredRecord::decode("history", row)?;
-        let written = record.mod_revision;
+    ) -> Result<Option<Offered>, Fatal> {
+        let Some(record) = LazyRecord::replaced(row)? else { return Ok(None) };
+        let written = record.mod_revision();
+        let mut read_bytes = record.loaded_bytes();
         selection.offer(by, &self.key);
         selection.offer(written, &self.key);
         if selection.wants(written, &self.key) {
-            self.bytes += record.value.bytes.len();
+            let head = record.head()?;
+            read_bytes = head.record.value.bytes.len();
+            self.bytes += head.value_bytes;
             if self.bytes > PAGE_BYTES_MAX {
                 selection.end_with(written, &self.key);
             }
         }
-        Ok(written)
+        Ok(Some(Offered { written, read_bytes }))
     }
+}
+
+/// The record in a row of the table `history`.
+struct Offered {
+    written: Revision,
+    /// How much of its value the search has read.
+    read_bytes: usize,
 }

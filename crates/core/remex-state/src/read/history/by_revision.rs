@@ -73,8 +73,8 @@ impl RevisionSearch {
                 Entry::Occupied(entry) => *entry.get(),
                 Entry::Vacant(entry) => {
                     cost += SEEK_COST + key.len() as u64;
-                    let record = state().layers.record_at(&key, Some(selection.oldest_of(&key)))?;
-                    *entry.insert(record.map(|record| record.mod_revision))
+                    let record = state().layers.get_lazy(&key, Some(selection.oldest_of(&key)))?;
+                    *entry.insert(record.map(|record| record.mod_revision()))
                 }
             };
             if first == Some(revision) {

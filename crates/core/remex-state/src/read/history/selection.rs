@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use remex_engine::{Engine, ValueFilter};
+use remex_engine::Engine;
 use remex_model::{HistoryPosition, Key, KeyRange, ReadHistory, Revision};
 
 use crate::error::ReadError;
 use crate::state::State;
-use crate::tables::droppable::is_expired;
 use crate::tables::forgotten::Forgotten;
 use crate::tables::settings::{PrefixLimits, oldest_of_key};
 
@@ -69,12 +68,6 @@ impl Selection {
             }
         }
         Ok(selection)
-    }
-
-    /// Returns which rows of `history` have not expired. A scan would skip the others uncounted if their values are gone.
-    pub(super) fn needs_value(&self) -> Box<ValueFilter> {
-        let (oldest, prefixes) = (self.oldest, self.prefixes.clone());
-        Box::new(move |row| !is_expired(row, &[], oldest, 0, &prefixes))
     }
 
     /// Returns [`State::oldest_of`] at the start of the read.

@@ -30,6 +30,7 @@ pub async fn preview(call: &Call, key: &Key) -> Result<Forgotten, Error> {
     Limits { key_chars_max: Limits::KEY_CHARS_CEILING, ..Limits::default() }.admit_key(key)?;
     let mut read = ReadHistory::default();
     (read.range, read.limit) = (KeyRange::single(key), COUNTED_MAX);
+    read.keys_only = true;
     let consistency = Consistency::Linearizable;
     call.permitted(Verb::Admin, read.range.clone(), consistency).await?;
     let page = history::read(call, read, consistency).await?;

@@ -14,6 +14,8 @@ pub struct ReadHistory {
     pub start: Option<HistoryPosition>,
     /// Maximum number of changes in the page. 0 has the same effect as 1.
     pub limit: usize,
+    /// Whether the page may leave out the values of its records.
+    pub keys_only: bool,
 }
 
 /// A position between two changes of the history.

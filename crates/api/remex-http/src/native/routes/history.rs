@@ -106,6 +106,7 @@ pub(crate) async fn changes(Extension(call): Extension<Call>, parts: Parts) -> H
         }
     };
     read.limit = paged.limit;
+    read.keys_only = keys_only && !has_diff;
     let mut page = history::read(&call, read.clone(), paged.consistency).await?;
     let mut differences = Vec::new();
     if has_diff {

@@ -16,9 +16,11 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Deref;
 
+use bytes::Bytes;
 use remex_engine::Engine;
 use remex_model::{
-    HistoryEnd, HistoryPage, HistoryPosition, Key, KeyRange, PastChange, ReadHistory, Revision,
+    HistoryEnd, HistoryPage, HistoryPosition, Key, KeyRange, PastChange, ReadHistory, Record,
+    Revision,
 };
 
 use self::by_key::KeySearch;
@@ -71,7 +73,7 @@ pub fn history<E: Engine, S: Deref<Target = State<E>>>(
     }
     page.next =
         selection.next().or(unread.map(|revision| HistoryPosition { revision, after: None }));
-    read_changes(&state, &selection, &mut page)?;
+    read_changes(&state, &selection, request.keys_only, &mut page)?;
     if page.next.is_none() {
         page.end = end_of_changes(&state(), request)?;
     }
@@ -115,19 +117,18 @@ fn search_range<E: Engine, S: Deref<Target = State<E>>>(
 fn read_changes<E: Engine, S: Deref<Target = State<E>>>(
     state: &impl Fn() -> S,
     selection: &Selection,
+    keys_only: bool,
     page: &mut HistoryPage,
 ) -> Result<(), Fatal> {
-    let (mut reader, mut bytes) = (ChangeReader::default(), 0);
+    let mut reader = ChangeReader { keys_only, ..ChangeReader::default() };
     for (revision, key) in selection.changes() {
-        if let Some(last) = page.changes.last().filter(|_| bytes > PAGE_BYTES_MAX) {
+        if let Some(last) = page.changes.last().filter(|_| reader.read_bytes > PAGE_BYTES_MAX) {
             let after = Some(last.key.clone());
             page.next = Some(HistoryPosition { revision: last.revision, after });
             break;
         }
         let Some(change) = reader.read(&state(), revision, key)? else { continue };
-        let records = change.record.iter().chain(&change.previous);
-        bytes += change.key.as_bytes().len();
-        bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
+        reader.read_bytes += change.key.as_bytes().len();
         page.changes.push(change);
     }
     Ok(())
@@ -136,6 +137,9 @@ fn read_changes<E: Engine, S: Deref<Target = State<E>>>(
 /// Reads the changes of a page, and remembers what several of them have in common.
 #[derive(Default)]
 struct ChangeReader {
+    keys_only: bool,
+    /// The size of the keys and values so far.
+    read_bytes: usize,
     users: BTreeMap<u64, Option<String>>,
     expiries: BTreeMap<Revision, bool>,
 }
@@ -149,12 +153,11 @@ impl ChangeReader {
         key: Key,
     ) -> Result<Option<PastChange>, Fatal> {
         let oldest = state.oldest_of(&key);
-        let record = state.layers.record_at(key.bytes(), Some(revision.max(oldest)))?;
-        let mut change = PastChange::new(revision, key, record.map(Into::into));
+        let record = self.read_record(state, &key, revision.max(oldest))?;
+        let mut change = PastChange::new(revision, key, record);
         if revision > oldest {
             let before = Revision(revision.get() - 1);
-            change.previous =
-                state.layers.record_at(change.key.bytes(), Some(before))?.map(Into::into);
+            change.previous = self.read_record(state, &change.key, before)?;
         }
         let ends_erased_value =
             || revision == oldest && oldest > state.oldest_in(&KeyRange::single(&change.key));
@@ -183,6 +186,21 @@ impl ChangeReader {
             };
         }
         Ok(Some(change))
+    }
+
+    fn read_record(
+        &mut self,
+        state: &State<impl Engine>,
+        key: &Key,
+        at: Revision,
+    ) -> Result<Option<Record>, Fatal> {
+        let Some(found) = state.layers.get_lazy(key.bytes(), Some(at))? else { return Ok(None) };
+        let mut record = found.read(!self.keys_only)?.record;
+        self.read_bytes += record.value.bytes.len();
+        if self.keys_only {
+            record.value.bytes = Bytes::new();
+        }
+        Ok(Some(record.into()))
     }
 }
 

@@ -36,7 +36,7 @@ pub use ports::service::{ResultFuture, Service};
 pub use ports::snapshot::SnapshotSource;
 pub use ports::{monitor, padding};
 pub use reads::history::{HistoryEnd, HistoryPage, HistoryPosition, PastChange, ReadHistory};
-pub use reads::scan::{Scan, ScanPage, Scanner};
+pub use reads::scan::{Rank, Scan, ScanFilter, ScanPage, Scanner};
 pub use reads::watch::{Change, ExtendedChanges, RevisionChanges, Watch, Watcher};
 pub use reason::{ExtendedError, Reason};
 pub use remex_command::{

@@ -1,5 +1,7 @@
 //! Scans, which read a range of any size at one revision.
 
+use std::ops::RangeInclusive;
+
 use crate::{Item, KeyRange, Order, ResultFuture, Revision};
 
 /// A read of the first keys of a range, which also counts all keys of the range.
@@ -16,6 +18,45 @@ pub struct Scan {
     pub keys_only: bool,
     /// The revision to read. `None` is the newest one, which works even if the store keeps no history.
     pub at: Option<Revision>,
+    /// Lets a scan without a limit leave out the keys that the caller would discard.
+    pub filter: Option<ScanFilter>,
+}
+
+/// The keys of a [`Scan`] that its caller will keep, so that the other values need not be read. The default keeps all.
+///
+/// The scan may return other keys too, so the caller must still filter, sort and cut the result.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ScanFilter {
+    /// The allowed revisions of the last change of a key.
+    pub mod_revisions: RangeInclusive<u64>,
+    /// The allowed revisions of the creation of a key.
+    pub create_revisions: RangeInclusive<u64>,
+    /// How the caller sorts the keys. With this, only keys of equal rank keep the order of the scan.
+    pub sort: Option<(Rank, Order)>,
+    /// The caller keeps only this number of the first keys.
+    pub limit: usize,
+}
+
+impl Default for ScanFilter {
+    fn default() -> Self {
+        Self {
+            mod_revisions: 0..=u64::MAX,
+            create_revisions: 0..=u64::MAX,
+            sort: None,
+            limit: usize::MAX,
+        }
+    }
+}
+
+/// The number by which a [`ScanFilter`] sorts.
+// Exhaustive: these are the counters of a record, which cannot get another field.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[expect(missing_docs, reason = "the variants are the fields of a record")]
+pub enum Rank {
+    Version,
+    CreateRevision,
+    ModRevision,
 }
 
 /// The result of one step of a [`Scan`].
@@ -29,6 +70,8 @@ pub struct ScanPage {
     pub items: Vec<Item>,
     /// Number of keys in the whole range. Only the last page has it.
     pub count: Option<u64>,
+    /// Number of keys that this step has left out only because of [`ScanFilter::limit`].
+    pub beyond_limit: u64,
 }
 
 /// An open [`Scan`]. A node allows only a few at a time, so do not wait for a client between two pages.

@@ -6,6 +6,7 @@
 
 mod changes;
 mod cursor;
+mod filtered;
 mod history;
 mod list;
 mod scan;

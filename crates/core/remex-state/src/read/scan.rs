@@ -7,6 +7,7 @@ use remex_engine::Engine;
 use remex_model::{Item, Key, KeyRange, Order, Revision, Scan, ScanPage};
 
 use super::cursor::{BUFFERED_KEYS, BUFFERED_KEYS_MAX, Cursor};
+use super::filtered::FilteredScan;
 use super::list::PAGE_BYTES_MAX;
 use crate::error::ReadError;
 use crate::layers::counts::Counted;
@@ -41,6 +42,7 @@ struct Attempt {
     /// The revision of the store at the start.
     newest: Revision,
     cursor: Cursor,
+    filtered: Option<FilteredScan>,
     returned: usize,
     /// The last returned key.
     last: Option<Key>,
@@ -127,7 +129,7 @@ impl RangeScan {
 
 impl Attempt {
     fn new(newest: Revision, cursor: Cursor, larger: Option<(u64, Cursor)>) -> Self {
-        Self { newest, cursor, returned: 0, last: None, larger, skipped: 0 }
+        Self { newest, cursor, filtered: None, returned: 0, last: None, larger, skipped: 0 }
     }
 
     fn step<E: Engine, S: Deref<Target = State<E>>>(
@@ -138,6 +140,12 @@ impl Attempt {
     ) -> Result<ScanPage, ReadError> {
         let (mut page, mut bytes) = (ScanPage::default(), 0);
         page.revision = self.newest;
+        if self.filtered.is_none() {
+            self.filtered = FilteredScan::new(request);
+        }
+        if let Some(filtered) = &mut self.filtered {
+            return filtered.step(&mut self.cursor, state, should_continue, page);
+        }
         while self.returned < request.limit && bytes <= PAGE_BYTES_MAX {
             let Some(found) = self.cursor.next(state, should_continue)? else {
                 page.count = Some(self.returned as u64);

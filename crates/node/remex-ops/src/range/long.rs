@@ -80,6 +80,7 @@ impl LongRange {
             if page.revision != extent.newest {
                 (extent, passed) = (Extent { newest: page.revision, ..Extent::default() }, 0);
             }
+            passed += page.beyond_limit;
             for item in page.items.iter().filter(|item| query.accepts(&item.record)) {
                 passed += 1;
                 if extent.keys < query.limit {

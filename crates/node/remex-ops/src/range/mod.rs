@@ -1,6 +1,7 @@
 //! Reads a range of any size at one revision, with an exact count, filters and a sort order.
 //!
-//! Filters and sorting apply before the limit. They read the whole range, but keep only twice the limit in memory.
+//! Filters and sorting apply before the limit. They examine the whole range, but keep only twice the limit in memory. Only a
+//! sort by value needs the values of the keys that are not returned.
 
 mod long;
 
@@ -9,7 +10,8 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use remex_model::{
-    Consistency, Error, ErrorCode, Get, Item, KeyRange, Order, ReadOptions, Record, Revision, Scan,
+    Consistency, Error, ErrorCode, Get, Item, KeyRange, Order, Rank, ReadOptions, Record, Revision,
+    Scan, ScanFilter,
 };
 
 pub use self::long::{Extent, LongRange};
@@ -89,17 +91,48 @@ impl Query {
 
     /// Returns whether the result consists of the first keys of a scan.
     fn follows_scan(&self) -> bool {
-        let is_filtered = self.mod_revisions != ANY || self.create_revisions != ANY;
-        self.limit == 0 || (self.is_in_key_order() && !is_filtered)
+        self.limit == 0 || (self.is_in_key_order() && !self.is_filtered())
+    }
+
+    fn is_filtered(&self) -> bool {
+        self.mod_revisions != ANY || self.create_revisions != ANY
+    }
+
+    /// Returns whether the query returns or compares any value.
+    pub(crate) fn needs_values(&self) -> bool {
+        self.limit > 0 && (!self.keys_only || self.field == SortField::Value)
     }
 
     fn scan(&self, range: KeyRange, at: Option<Revision>) -> Scan {
         let mut scan = Scan::default();
         (scan.range, scan.at) = (range, at);
-        scan.keys_only = self.keys_only && self.field != SortField::Value;
+        scan.keys_only = !self.needs_values();
         scan.limit = if self.follows_scan() { self.limit } else { usize::MAX };
         scan.order = if self.is_in_key_order() { self.order } else { Order::Ascending };
+        if !self.follows_scan() {
+            scan.filter = Some(self.scan_filter());
+        }
         scan
+    }
+
+    fn scan_filter(&self) -> ScanFilter {
+        let mut filter = ScanFilter::default();
+        filter.mod_revisions = self.mod_revisions.clone();
+        filter.create_revisions = self.create_revisions.clone();
+        if self.limit == usize::MAX {
+            // All values are returned, and reading them in the order of their keys is faster.
+            return filter;
+        }
+        filter.sort = match self.field {
+            SortField::Key => None,
+            SortField::Version => Some((Rank::Version, self.order)),
+            SortField::CreateRevision => Some((Rank::CreateRevision, self.order)),
+            SortField::ModRevision => Some((Rank::ModRevision, self.order)),
+            // The scan cannot know which keys come first.
+            SortField::Value => return filter,
+        };
+        filter.limit = self.limit;
+        filter
     }
 
     fn accepts(&self, record: &Record) -> bool {
@@ -153,7 +186,12 @@ pub async fn read<E: From<Error>>(
     consistency: Consistency,
     claim: impl Fn(usize) -> Result<(), E>,
 ) -> Result<(Revision, Selection), E> {
-    if let (Some(key), None) = (range.as_key(), at) {
+    // A get is faster than a scan, but always reads the value.
+    if let Some(key) = range.as_key()
+        && at.is_none()
+        && query.needs_values()
+        && !query.is_filtered()
+    {
         match call.get(Get { key: key.clone(), options: ReadOptions::default() }, consistency).await
         {
             Ok(found) => {
@@ -192,7 +230,7 @@ async fn read_pages<E: From<Error>>(
             (items, passed, bytes) = (Vec::new(), 0, 0);
         }
         page.items.retain(|item| query.accepts(&item.record));
-        passed += page.items.len() as u64;
+        passed += page.items.len() as u64 + page.beyond_limit;
         bytes += memory_bytes(&page.items);
         if items.is_empty() {
             items = page.items;

@@ -119,7 +119,7 @@ impl Executed {
         LargeRead { position, range, query }: &LargeRead,
         claim: impl Fn(usize) -> Result<(), E>,
     ) -> Result<Selection, E> {
-        let all = &Query::default();
+        let all = &Query { keys_only: !query.needs_values(), ..Query::default() };
         // This node has applied the transaction, so it needs no leader for these revisions.
         let read = |range, at, query| {
             range::read(call, (range, Some(at)), query, Consistency::Stale, &claim)

@@ -13,8 +13,8 @@ mod executed;
 mod request;
 
 use remex_model::{
-    Command, Consistency, Error, ErrorCode, Failure, Get, KeyRange, Outcome, ReadOptions, Revision,
-    Transaction, TransactionResult, Write, WriteResult,
+    Command, Consistency, Effect, Error, ErrorCode, Failure, Get, KeyRange, Outcome, ReadOptions,
+    Revision, Transaction, TransactionResult, Write, WriteResult,
 };
 
 pub use executed::{Executed, StepResult};
@@ -42,24 +42,38 @@ pub async fn execute<E: From<Error>>(
     let (writes, deadline) = (request.any(&Kind::is_write), call.deadline());
     let consistency = if writes { Consistency::Linearizable } else { consistency };
     let page_keys = call.service().limits().list_keys_max;
+    let mut omits_values = request.any(&Kind::reads_only_keys);
     loop {
         if request.any(&Kind::needs_preparation) {
             // The box keeps the future of other transactions small.
             Box::pin(prepare(call, &mut request, consistency, &oldest, &claim)).await?;
         }
         if writes {
-            let transaction = Box::new(request.plan(Plan { writes: true, page_keys }));
+            let transaction =
+                Box::new(request.plan(Plan { writes: true, page_keys, omits_values }));
             let command =
                 Command { writes: vec![Write::Transaction(transaction)], ..Command::default() };
-            let outcome = call.write_with(command, request.any(&Kind::needs_record)).await?;
+            let outcome = match call.write_with(command, request.any(&Kind::needs_record)).await {
+                Err(error) if omits_values && may_list_too_many_keys(&error) => {
+                    omits_values = false;
+                    continue;
+                }
+                outcome => outcome?,
+            };
             if !matches!(outcome, Outcome::Failed { failure: Failure::ABORTED, .. }) {
                 let (revision, result) = result_of(outcome)?;
                 return Ok(Executed::new(request, result, revision));
             }
         }
         // After an abort, the comparisons show which step has caused it.
-        let reads = request.plan(Plan { writes: false, page_keys });
-        let (revision, result) = Box::pin(read(call, reads, consistency)).await?;
+        let reads = request.plan(Plan { writes: false, page_keys, omits_values });
+        let (revision, result) = match Box::pin(read(call, reads, consistency)).await {
+            Err(error) if omits_values && may_list_too_many_keys(&error) => {
+                omits_values = false;
+                continue;
+            }
+            read => read?,
+        };
         match request.first_failed_read(&result) {
             None if !writes => return Ok(Executed::new(request, result, revision)),
             Some((at, error)) if error.code != ErrorCode::FutureRevision || at > revision => {
@@ -72,6 +86,11 @@ pub async fn execute<E: From<Error>>(
             }
         }
     }
+}
+
+/// The node can refuse lists without values as too much work. It accepts them with values, because it can then end them early.
+fn may_list_too_many_keys(error: &Error) -> bool {
+    error.code == ErrorCode::RequestTooLarge && error.effect == Effect::None
 }
 
 /// Deletes a range that is too large for a transaction, at several revisions. Returns the last of them, and the number of deleted

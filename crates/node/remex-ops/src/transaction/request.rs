@@ -56,6 +56,8 @@ pub(super) struct Plan {
     pub(super) writes: bool,
     /// The limit of each read.
     pub(super) page_keys: usize,
+    /// Whether the reads that need no values leave them out.
+    pub(super) omits_values: bool,
 }
 
 impl Step {
@@ -93,7 +95,9 @@ impl Request {
     pub fn has_duplicate_key(&self) -> bool {
         let may_have = |steps: &[Step]| matches!(steps, [Step(Kind::Transaction(_))] | [_, _, ..]);
         (may_have(&self.then) || may_have(&self.otherwise))
-            && self.plan(Plan { writes: true, page_keys: 1 }).has_duplicate_key()
+            && self
+                .plan(Plan { writes: true, page_keys: 1, omits_values: false })
+                .has_duplicate_key()
     }
 
     /// Returns the size of the keys and values that the larger branch puts. `None` if no branch has a put.
@@ -187,6 +191,10 @@ impl Kind {
         matches!(self, Self::Put { .. } | Self::Delete { .. })
     }
 
+    pub(super) fn reads_only_keys(&self) -> bool {
+        matches!(self, Self::Read { query, .. } if !query.needs_values())
+    }
+
     pub(super) fn needs_preparation(&self) -> bool {
         matches!(self, Self::PastRead { .. } | Self::Put { keeps_lease: true, .. })
     }
@@ -201,12 +209,14 @@ impl Kind {
     }
 
     fn add_operations(&self, plan: Plan, operations: &mut Vec<Operation>) {
-        let read = |range: &KeyRange| {
+        let read = |range: &KeyRange, keys_only| {
             let limit = if range.as_key().is_some() { 1 } else { plan.page_keys };
-            Operation::Read(List { range: range.clone(), limit, ..List::default() })
+            Operation::Read(List { range: range.clone(), limit, keys_only, ..List::default() })
         };
         match self {
-            Self::Read { range, .. } => operations.push(read(range)),
+            Self::Read { range, .. } => {
+                operations.push(read(range, plan.omits_values && self.reads_only_keys()))
+            }
             Self::Transaction(inner) => operations.push(nest(inner.plan(plan))),
             _ if !plan.writes => {}
             Self::PastRead { result, .. } => {
@@ -224,7 +234,7 @@ impl Kind {
             Self::Delete { range, wants_previous } => match range.as_key() {
                 Some(key) => operations.push(Operation::Write(Write::Delete { key })),
                 None => {
-                    operations.extend(wants_previous.then(|| read(range)));
+                    operations.extend(wants_previous.then(|| read(range, false)));
                     operations.push(Operation::Write(Write::DeleteRange { range: range.clone() }));
                 }
             },

@@ -147,20 +147,36 @@ pub async fn page_with(
     list: &List,
     browse: &Browse,
     decode: Decode,
-    mut consistency: Consistency,
+    consistency: Consistency,
 ) -> Result<Page, Error> {
     browse.check(&list.range)?;
     if list.range.is_empty() {
         let revision = call.list(list.clone(), consistency).await?.revision;
         return Ok(Page { revision, ..Page::default() });
     }
+    let walk = || Walk::new(list, browse, decode);
+    match read_page(call, list, walk().with_names_first(), consistency).await {
+        // Without a history, a write between two reads removes their revision. A small folder needs only one read this way.
+        Err(error) if error.code == ErrorCode::Compacted && list.options.at.is_none() => {
+            read_page(&call.clone().with_follow_up(true), list, walk(), consistency).await
+        }
+        page => page,
+    }
+}
+
+async fn read_page(
+    call: &Call,
+    list: &List,
+    mut walk: Walk,
+    mut consistency: Consistency,
+) -> Result<Page, Error> {
     let end = now() + PAGE_TIME_MAX.min(call.deadline().saturating_duration_since(now()) / 2);
     let mut parts = call.permitted(Verb::Read, list.range.clone(), consistency).await?;
     if list.order == Order::Descending {
         parts.reverse();
     }
-    let (mut call, mut options, mut walk) =
-        (call.clone(), list.options, Walk::new(list, browse, decode));
+    let mut call = call.clone();
+    let mut options = list.options;
     let mut is_complete = true;
     'parts: for part in parts {
         while let Some(read) = walk.next_read(&part) {
@@ -177,7 +193,7 @@ pub async fn page_with(
                 is_complete = false;
                 break 'parts;
             }
-            if !found.more {
+            if !found.more && !walk.lacks_values() {
                 break;
             }
         }

@@ -43,7 +43,8 @@ async fn large_folder_is_skipped_and_search_reads_it_in_bounded_pages() {
     fake.apply(Command::put("last".into(), Value::raw("Needle")));
     assert_eq!(pages(&call, b"", &Browse::folders("/"), 100).await, ["last +big/"]);
     let lists = std::mem::take(&mut fake.state().lists);
-    assert_eq!(lists.iter().map(|list| list.limit).collect::<Vec<_>>(), [16, 16]);
+    let reads = Vec::from_iter(lists.iter().map(|list| (list.limit, list.keys_only)));
+    assert_eq!(reads, [(16, true), (16, true), (1, false)], "only the value of `last` is read");
     assert_eq!(lists[1].options.at, Some(Revision(2)));
     assert_eq!(pages(&call, b"", &Browse::search("needle").with_values(), 100).await, ["", "last"]);
     assert_eq!(pages(&call, b"l", &Browse::search("needle"), 100).await, [""]);

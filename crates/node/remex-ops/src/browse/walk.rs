@@ -16,6 +16,17 @@ pub(super) const VISITS_MAX: usize = 20_000;
 /// A page ends after it has collected keys and values of this size, in bytes.
 const PAGE_BYTES_MAX: usize = 4 << 20;
 
+/// What the next read returns. A page that shows values reads names first, because it needs no value from within a folder.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Reading {
+    /// Everything that the page shows.
+    AtOnce,
+    /// Keys without their values.
+    Names,
+    /// This number of keys with their values. None of them is in a folder.
+    Values(usize),
+}
+
 /// The state of one page.
 #[derive(Debug)]
 pub(super) struct Walk {
@@ -27,6 +38,7 @@ pub(super) struct Walk {
     rest: KeyRange,
     page: Page,
     read_keys: usize,
+    reading: Reading,
     visits: usize,
     read_bytes: usize,
     page_bytes: usize,
@@ -43,6 +55,7 @@ impl Walk {
             rest: list.range.clone(),
             page: Page::default(),
             read_keys: READ_KEYS.0,
+            reading: Reading::AtOnce,
             visits: 0,
             read_bytes: 0,
             page_bytes: 0,
@@ -52,6 +65,23 @@ impl Walk {
             walk.pass(after, walk.folder_of(after).as_ref());
         }
         walk
+    }
+
+    /// Avoids the values of the keys in folders, at the price of more reads.
+    pub(super) fn with_names_first(mut self) -> Self {
+        if self.needs_values() && !self.browse.delimiter.is_empty() {
+            self.reading = Reading::Names;
+        }
+        self
+    }
+
+    fn needs_values(&self) -> bool {
+        !self.list.keys_only || self.searches_values()
+    }
+
+    /// Returns whether some keys of the last read must be read again.
+    pub(super) fn lacks_values(&self) -> bool {
+        matches!(self.reading, Reading::Values(_))
     }
 
     pub(super) fn is_search(&self) -> bool {
@@ -79,20 +109,41 @@ impl Walk {
     /// Returns the next read in a part of the range, or `None` if the walk has passed that part.
     pub(super) fn next_read(&self, part: &KeyRange) -> Option<List> {
         let range = Some(self.rest.intersection(part)).filter(|range| !range.is_empty())?;
-        let keys_only = self.list.keys_only && !self.searches_values();
-        let (limit, order) = (self.read_keys, self.list.order);
-        Some(List { range, limit, order, keys_only, ..List::default() })
+        let mut list =
+            List { range, limit: self.read_keys, order: self.list.order, ..List::default() };
+        match self.reading {
+            Reading::AtOnce => list.keys_only = !self.needs_values(),
+            Reading::Names => list.keys_only = true,
+            Reading::Values(keys) => list.limit = keys,
+        }
+        Some(list)
     }
 
     /// Adds the keys of a read to the page, until it overflows.
     pub(super) fn visit(&mut self, items: Vec<Item>) {
         self.read_bytes += memory_bytes(&items);
-        let (count, mut useful) = (items.len(), 0);
+        let count = items.len();
+        let mut useful = 0;
+        let mut lacking = 0;
         for (position, item) in items.into_iter().enumerate() {
-            if !self.has_overflowed && self.rest.contains(item.key.as_bytes()) {
-                useful = position + 1;
+            if self.has_overflowed || !self.rest.contains(item.key.as_bytes()) {
+                continue;
+            }
+            if self.reading == Reading::Names && self.folder_of(&item.key).is_none() {
+                lacking += 1;
+            } else if lacking > 0 {
+                break;
+            } else {
                 self.add(item);
             }
+            useful = position + 1;
+        }
+        if self.lacks_values() {
+            self.reading = Reading::Names;
+            return;
+        }
+        if lacking > 0 {
+            self.reading = Reading::Values(lacking);
         }
         let keys = if 2 * useful > count { 2 * count } else { useful };
         self.read_keys = keys.clamp(READ_KEYS.0, READ_KEYS.1);

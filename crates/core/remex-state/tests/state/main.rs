@@ -26,6 +26,8 @@ mod sessions;
 mod settings;
 mod snapshot;
 mod transactions;
+#[cfg(target_os = "linux")]
+mod unread_values;
 mod value_files;
 
 use bytes::Bytes;

@@ -17,11 +17,11 @@ use crate::history::apply_at;
 use crate::listing::put;
 use crate::member;
 
-fn open(directory: &Path) -> Arc<LsmEngine> {
+pub(crate) fn open(directory: &Path) -> Arc<LsmEngine> {
     Arc::new(LsmEngine::open(directory, LsmOptions::default()).unwrap())
 }
 
-fn raise(state: &mut State<LsmEngine>, version: ClusterVersion) {
+pub(crate) fn raise(state: &mut State<LsmEngine>, version: ClusterVersion) {
     let (id, changes) =
         (ProposalId { session: 1, sequence: 1 }, vec![MemberChange::RaiseVersion(version)]);
     let payload = MembershipChange { id, changes }.encode().into();

@@ -10,7 +10,7 @@ use lsm_tree::UserKey;
 use super::cursor::Versions;
 use super::damage::{convert_error, locate_damage};
 use super::key_index::IndexedTable;
-use super::values::{Reference, ValueSource, Window};
+use super::values::{Reference, ValueSource, Windows};
 use super::view::View;
 use crate::engine::{END, is_empty};
 use crate::{
@@ -187,10 +187,11 @@ pub(super) fn with_values(mut scan: Scan) -> Rows {
     if scan.view.values.is_unused() {
         return Box::new(scan);
     }
-    let (view, mut window) = (Arc::clone(&scan.view), Window::default());
+    let view = Arc::clone(&scan.view);
+    let mut windows = Windows::default();
     let mut resolve = move |(key, row): (Bytes, Bytes)| {
         let value = match Reference::decode(&row) {
-            Some(reference) => view.reader().read_row(&key, reference, &mut window)?,
+            Some(reference) => view.reader().read_row(&key, reference, &mut windows)?,
             None => Some(row),
         };
         Ok(value.map(|value| (key, value)))

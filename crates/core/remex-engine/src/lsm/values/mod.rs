@@ -34,7 +34,7 @@ pub(super) use self::file::{Folder, ValueFile};
 pub(super) use self::format::{Content, Reference};
 pub(super) use self::list::FileList;
 pub(super) use self::plan::Thoroughness;
-pub(super) use self::reader::{Reader, Window};
+pub(super) use self::reader::{Reader, Windows};
 pub(super) use self::sweep::Sweeper;
 pub use self::unread::UnreadValue;
 pub(super) use self::unread::ValueSource;

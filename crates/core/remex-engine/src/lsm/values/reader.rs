@@ -17,7 +17,7 @@ const CACHED_TABLE: TableId = TableId::MAX;
 
 /// The part of a file that was read last. It grows while the caller asks for one frame after the other.
 #[derive(Default)]
-pub(crate) struct Window {
+pub(super) struct Window {
     file: u64,
     start: u64,
     stored: Vec<u8>,
@@ -57,6 +57,28 @@ impl Window {
     }
 }
 
+/// A scan reads ahead in at most this many files.
+const WINDOWS_MAX: usize = 16;
+
+/// The windows of one scan. After overwrites, neighboring keys are in different files, but each file has them in order.
+#[derive(Default)]
+pub(crate) struct Windows {
+    /// The most recently used one is the last.
+    windows: Vec<Window>,
+}
+
+impl Windows {
+    fn select(&mut self, file: &ValueFile) -> &mut Window {
+        let window = match self.windows.iter().rposition(|it| it.file == file.entry.id) {
+            Some(position) => self.windows.remove(position),
+            None if self.windows.len() == WINDOWS_MAX => self.windows.remove(0),
+            None => Window::default(),
+        };
+        self.windows.push(window);
+        self.windows.last_mut().expect("a window was just added")
+    }
+}
+
 /// Reads the values of one view. A result is `None` if a sweep has removed the value.
 pub(crate) struct Reader<'a> {
     pub(crate) files: &'a FileList,
@@ -70,13 +92,13 @@ impl Reader<'_> {
         key: &[u8],
         reference: Reference,
     ) -> Result<Option<Bytes>, EngineError> {
-        let mut window = Window::default();
         if reference.part().is_some() {
-            return self.read_row(key, reference, &mut window);
+            return self.read_row(key, reference, &mut Windows::default());
         }
         let Some((file, offset)) = self.files.locate(reference.span.address)? else {
             return self.removed(key, reference.span);
         };
+        let mut window = Window::default();
         window.frame(file, offset, reference.span)?;
         into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
     }
@@ -86,9 +108,9 @@ impl Reader<'_> {
         &self,
         key: &[u8],
         reference: Reference,
-        window: &mut Window,
+        windows: &mut Windows,
     ) -> Result<Option<Bytes>, EngineError> {
-        match self.read_cached(reference, window)? {
+        match self.read_cached(reference, windows)? {
             Some(value) => Ok(Some(value)),
             None => self.removed(key, reference.span),
         }
@@ -98,7 +120,7 @@ impl Reader<'_> {
     pub(super) fn read_cached(
         &self,
         reference: Reference,
-        window: &mut Window,
+        windows: &mut Windows,
     ) -> Result<Option<Bytes>, EngineError> {
         let span = reference.span;
         let part = reference.part();
@@ -109,7 +131,7 @@ impl Reader<'_> {
                 let Some((file, offset)) = self.files.locate(span.address)? else {
                     return Ok(None);
                 };
-                let value = window.value(file, offset, span)?;
+                let value = windows.select(file).value(file, offset, span)?;
                 // The scan soon needs the other values of a pack.
                 if part.is_some() || admits(self.indexing) {
                     cache.insert(span.address, &value);

@@ -6,19 +6,19 @@ use std::sync::{Arc, Mutex, PoisonError};
 use bytes::Bytes;
 
 use super::format::{Content, Reference};
-use super::reader::{Window, missing};
+use super::reader::{Windows, missing};
 use crate::lsm::view::View;
 use crate::{EngineError, LazyValue, ValueHead};
 
 /// What the unread values of one scan share.
 pub(crate) struct ValueSource {
     view: Arc<View>,
-    window: Mutex<Window>,
+    windows: Mutex<Windows>,
 }
 
 impl ValueSource {
     pub(crate) fn new(view: Arc<View>) -> Arc<Self> {
-        Arc::new(Self { view, window: Mutex::default() })
+        Arc::new(Self { view, windows: Mutex::default() })
     }
 
     pub(crate) fn value(self: &Arc<Self>, reference: Reference) -> LazyValue {
@@ -54,8 +54,8 @@ impl UnreadValue {
     /// # Errors
     /// Fails if the store cannot be read or is damaged, or if the value [is removed](Self::is_removed).
     pub fn read(&self) -> Result<Bytes, EngineError> {
-        let mut window = self.source.window.lock().unwrap_or_else(PoisonError::into_inner);
-        let value = self.source.view.reader().read_cached(self.reference, &mut window)?;
+        let mut windows = self.source.windows.lock().unwrap_or_else(PoisonError::into_inner);
+        let value = self.source.view.reader().read_cached(self.reference, &mut windows)?;
         value.ok_or_else(|| missing(self.reference.span))
     }
 

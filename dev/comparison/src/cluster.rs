@@ -14,6 +14,7 @@ use remex_testkit::cluster::{self, Node, Plan};
 use remex_testkit::http::HttpClient;
 use serde_json::json;
 
+use crate::grpc::Connection;
 use crate::process::{allocated_bytes, files, processor_time, size_mb, sync_file_system};
 use crate::slow_disk::SlowDisk;
 use crate::wait;
@@ -179,6 +180,10 @@ impl Cluster {
             })
         };
         wait::until("a leader", START_TIMEOUT, || Ok(self.processes.nodes().iter().position(leads)))
+    }
+
+    pub(crate) fn connect_to_leader(&self) -> anyhow::Result<Connection> {
+        Connection::open(self.addresses()[self.wait_leader()?])
     }
 
     /// Lets the work that earlier loads have caused end, so that it does not count for the next load.

@@ -1,6 +1,6 @@
 //! `cargo xtask throughput`: measures Remex beside etcd, and writes the tables and the chart of docs/performance.md.
 //!
-//! Each part starts new clusters of three nodes on this machine, and `remex bench` sends the loads to both stores. If a
+//! Each part starts new clusters of three nodes on this machine, and `remex bench` sends most of the loads. If a
 //! step fails, the run continues without its figures, and the page names the failure. The program needs Linux.
 
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "it shows its progress and results")]
@@ -8,10 +8,13 @@
 mod chart;
 mod cluster;
 mod failover;
+mod grpc;
 mod heartbeats;
 mod kubernetes;
 mod loads;
 mod process;
+mod ranges;
+mod renewals;
 mod report;
 mod results;
 mod rounds;
@@ -41,9 +44,10 @@ const USAGE: &str = "usage: cargo xtask throughput [OPTIONS]
   --api-server PATH  kube-apiserver [default: that of `dev/acceptance/install kubernetes`]
   --only PART,...    run these parts, and keep the other results if the programs are the same
   --quick            test the command with few keys; its figures mean nothing
+  --size PERCENT     use this share of the keys, objects and rates [default: 100; with --quick, 1]
   --page FILE        where to write the tables, and the chart beside them
-                     [default: docs/performance.md; with --quick, without etcd or if parts
-                     lack results, in target/comparison]
+                     [default: docs/performance.md; with --quick or --size, without etcd or if
+                     parts lack results, in target/comparison]
 The data is in TMPDIR [default: /var/tmp], and needs 20 GB. The parts are:";
 
 /// Has the results as JSON, and the page of a run that is not for the documentation.
@@ -51,14 +55,18 @@ const SCRATCH: &str = "target/comparison";
 
 type Part = (&'static str, fn(&mut Run));
 
-const PARTS: [Part; 8] = [
+const PARTS: [Part; 12] = [
     ("sustained-large", sustained::large_values),
     ("sustained-small", sustained::small_values),
     ("heartbeats", heartbeats::measure),
     ("small-values", loads::small_values),
     ("large-values", loads::large_values),
     ("slow-disk", loads::slow_disk),
-    ("kubernetes", kubernetes::measure),
+    ("lists", ranges::lists::measure),
+    ("counts", ranges::counts::measure),
+    ("renewals", renewals::measure),
+    ("kubernetes", kubernetes::idle::measure),
+    ("kubernetes-objects", kubernetes::objects::measure),
     ("failover", failover::measure),
 ];
 
@@ -80,6 +88,7 @@ struct Options {
     page: Option<PathBuf>,
     only: Option<Vec<String>>,
     is_quick: bool,
+    size_percent: Option<u64>,
 }
 
 impl Options {
@@ -93,6 +102,7 @@ impl Options {
                 "--api-server" => options.api_server = Some(value()?.into()),
                 "--page" => options.page = Some(value()?.into()),
                 "--only" => options.only = Some(value()?.split(',').map(part_name).collect()),
+                "--size" => options.size_percent = Some(parse_size(&value()?)?),
                 "--quick" => options.is_quick = true,
                 _ => bail!("unknown option {flag}\n{}", usage()),
             }
@@ -101,6 +111,28 @@ impl Options {
             ensure!(PARTS.iter().any(|part| part.0 == name), "unknown part {name}\n{}", usage());
         }
         Ok(options)
+    }
+
+    fn size_percent(&self) -> u64 {
+        self.size_percent.unwrap_or(if self.is_quick { 1 } else { 100 })
+    }
+
+    /// Returns the first words of the page if the loads are not those that its tables name.
+    fn warning(&self) -> Option<String> {
+        if self.is_quick {
+            return Some("**Quick run: the figures mean nothing.** ".to_owned());
+        }
+        match self.size_percent() {
+            100 => None,
+            percent => Some(format!("**The loads have only {percent}% of their stated size.** ")),
+        }
+    }
+}
+
+fn parse_size(text: &str) -> anyhow::Result<u64> {
+    match text.parse() {
+        Ok(percent @ 1..=100) => Ok(percent),
+        _ => bail!("--size needs a whole number from 1 to 100, not {text}"),
     }
 }
 
@@ -124,14 +156,15 @@ fn main() -> anyhow::Result<()> {
     let options = Options::read(arguments.into_iter())?;
     wait::catch_signals()?;
     let mut run = prepare(&options)?;
-    let file = Path::new(SCRATCH).join(if run.is_quick { "quick.json" } else { "results.json" });
+    let is_reduced = options.warning().is_some();
+    let file = Path::new(SCRATCH).join(if is_reduced { "quick.json" } else { "results.json" });
     if options.only.is_some() {
         run.results.resume(&file);
     }
     let is_chosen =
         |part: &&Part| options.only.iter().all(|only| only.iter().any(|it| it == part.0));
     let is_whole = PARTS.iter().all(|part| is_chosen(&part) || run.results.has_part(part.0));
-    let is_for_docs = is_whole && !run.is_quick && run.etcd.is_some();
+    let is_for_docs = is_whole && !is_reduced && run.etcd.is_some();
     let folder = Path::new(if is_for_docs { "docs" } else { SCRATCH });
     let page = options.page.clone().unwrap_or_else(|| folder.join("performance.md"));
     fs::create_dir_all(SCRATCH)?;
@@ -170,10 +203,18 @@ fn prepare(options: &Options) -> anyhow::Result<Run> {
     // `/tmp` is often in memory, where a sync takes no time.
     let parent = env::var_os("TMPDIR").unwrap_or_else(|| "/var/tmp".into());
     let directory = tempfile::Builder::new().prefix("remex-comparison-").tempdir_in(parent)?;
-    let setup = describe(&remex, etcd.as_deref(), directory.path(), options.is_quick)?;
+    let setup = describe(&remex, etcd.as_deref(), directory.path(), options)?;
     let results = Results::new(setup, format!("{:?}", fs::metadata(&remex)?.modified()?));
-    let (is_quick, begin) = (options.is_quick, Instant::now());
-    Ok(Run { remex, etcd, api_server, is_quick, directory, begin, results })
+    Ok(Run {
+        remex,
+        etcd,
+        api_server,
+        is_quick: options.is_quick,
+        size_percent: options.size_percent(),
+        directory,
+        begin: Instant::now(),
+        results,
+    })
 }
 
 /// Names the programs, their settings and the machine.
@@ -181,7 +222,7 @@ fn describe(
     remex: &Path,
     etcd: Option<&Path>,
     data: &Path,
-    is_quick: bool,
+    options: &Options,
 ) -> anyhow::Result<String> {
     let version = |program: &Path| {
         let text = output(Command::new(program).arg("--version"))?;
@@ -196,7 +237,7 @@ fn describe(
     let file_system = output(Command::new("df").arg("--output=fstype").arg(data))?;
     Ok(format!(
         "{}Remex {}{} on {} cores ({}) with {:.0} GB of memory, {} and Linux {}.{}",
-        if is_quick { "**Quick run: the figures mean nothing.** " } else { "" },
+        options.warning().unwrap_or_default(),
         version(remex)?,
         etcd.unwrap_or_default(),
         std::thread::available_parallelism()?,

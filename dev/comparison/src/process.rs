@@ -10,11 +10,15 @@ use anyhow::{Context, ensure};
 
 /// Returns the standard output of a command that must succeed.
 pub(crate) fn output(command: &mut Command) -> anyhow::Result<String> {
+    Ok(String::from_utf8_lossy(&output_bytes(command)?).trim().to_owned())
+}
+
+pub(crate) fn output_bytes(command: &mut Command) -> anyhow::Result<Vec<u8>> {
     let program = command.get_program().display().to_string();
     let output = command.output().with_context(|| format!("starting {program}"))?;
     let errors = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{program}: {}: {}", output.status, errors.trim());
-    Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    Ok(output.stdout)
 }
 
 pub(crate) fn sync_file_system(path: &Path) -> anyhow::Result<()> {

@@ -16,9 +16,6 @@ use crate::slow_disk::SlowDisk;
 use crate::usage::Usage;
 use crate::wait;
 
-/// `--quick` divides the numbers of keys and the rates by this number.
-const QUICK_DIVISOR: u64 = 100;
-
 /// With `--quick`, no warm-up or measurement takes longer.
 const QUICK_TIME_MAX: Duration = Duration::from_secs(1);
 
@@ -37,6 +34,7 @@ pub(crate) struct Run {
     pub(crate) etcd: Option<PathBuf>,
     pub(crate) api_server: PathBuf,
     pub(crate) is_quick: bool,
+    pub(crate) size_percent: u64,
     /// Contains all data of the run.
     pub(crate) directory: TempDir,
     pub(crate) begin: Instant,
@@ -50,7 +48,7 @@ impl Run {
 
     /// Scales a number of keys, watchers or requests per second.
     pub(crate) fn scale(&self, count: u64) -> u64 {
-        if self.is_quick { count.div_ceil(QUICK_DIVISOR) } else { count }
+        (count * self.size_percent).div_ceil(100)
     }
 
     pub(crate) fn rounds(&self) -> usize {

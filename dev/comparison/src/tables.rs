@@ -39,6 +39,37 @@ const HEARTBEATS: [Row; 7] = [
     ("backlog", "updates still unsent at the end"),
 ];
 
+const OBJECTS: [Row; 8] = [
+    ("cpu", "**CPU time of all nodes, s**"),
+    ("cpu-create", "of this, for the creations"),
+    ("cpu-update", "for the updates and lists"),
+    ("cpu-restart", "for the restart of the API server"),
+    ("memory", "peak memory of a node, MB"),
+    ("p99", "p99 latency of a request to the store, ms"),
+    ("mean", "its mean latency, ms"),
+    ("ready", "time until the restarted API server is ready, s"),
+];
+
+const LISTS: [Row; 6] = [
+    ("mixed", "pages of 500 keys and puts, requests per second"),
+    ("counts", "counts per second, directly after overwrites"),
+    ("first", "CPU time for the first key of a range, µs"),
+    ("earlier", "the same at an earlier revision, µs"),
+    ("oldest", "CPU time for the oldest key of a range, µs"),
+    ("changed", "CPU time for the keys changed since a revision, µs"),
+];
+
+const COUNTS: [Row; 6] = [
+    ("small.current", "count of 100,000 keys, µs"),
+    ("large.current", "count of 1,000,000 keys, µs"),
+    ("small.earlier", "count of 100,000 keys at an earlier revision, µs"),
+    ("large.earlier", "count of 1,000,000 keys at an earlier revision, µs"),
+    ("small.writes", "writes per second with 100,000 keys"),
+    ("large.writes", "writes per second with 1,000,000 keys"),
+];
+
+const RENEWALS: [Row; 1] = [("rate", "renewals per second")];
+
 const FOOTPRINT: [Row; 3] = [
     ("idle.memory", "memory, MB"),
     ("idle.cpu", "CPU time, ms per second"),
@@ -52,7 +83,7 @@ const FAILURES: [Row; 3] = [
 ];
 
 /// Returns the name and the text of each generated block of the page.
-pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 7] {
+pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 11] {
     let long_load = |part, title, rows: &[Row]| {
         (part, figures(results, title, &format!("{part}."), rows) + &notes(results, &[part]))
     };
@@ -66,6 +97,10 @@ pub(crate) fn blocks(results: &Results) -> [(&'static str, String); 7] {
         ),
         long_load("heartbeats", "10,000 updates due per second", &HEARTBEATS),
         ("rates", rates(results) + &notes(results, &["small-values", "large-values", "slow-disk"])),
+        ("kubernetes-objects", figures(results, "50,000 objects", "objects.", &OBJECTS)),
+        ("lists", figures(results, "values of 2 KiB, 100,000 keys", "lists.", &LISTS)),
+        ("counts", figures(results, "2,000 writes due per second", "counts.", &COUNTS)),
+        ("renewals", figures(results, "one client, one lease", "renewals.", &RENEWALS)),
         ("footprint", figures(results, "one node", "", &FOOTPRINT)),
         ("failures", figures(results, "time without writes, ms", "", &FAILURES)),
     ]

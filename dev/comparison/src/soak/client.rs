@@ -4,8 +4,8 @@ use std::ops::Range;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use super::grpc::{Connection, Message, Request};
 use super::ledger::{Entry, Write};
+use crate::grpc::{Connection, Message, Request};
 
 pub(super) const VALUE_BYTES: usize = 4096;
 const PREFIX: &str = "soak/";
@@ -59,10 +59,7 @@ impl Client {
             "KV/Put",
             &Vec::from_iter(writes.iter().map(encode)),
             |position, response| {
-                acknowledge(Write {
-                    revision: Message(&response).part(1).number(3),
-                    ..writes[position]
-                });
+                acknowledge(Write { revision: Message(&response).revision(), ..writes[position] });
             },
         )
     }
@@ -70,7 +67,7 @@ impl Client {
     /// Returns the revision of the put. The lease 0 means no lease.
     pub(super) fn put(&mut self, key: &str, value: &str, lease: u64) -> anyhow::Result<u64> {
         let request = Request::default().bytes(1, key).bytes(2, value).number(3, lease);
-        Ok(Message(&self.0.call("KV/Put", &request)?).part(1).number(3))
+        Ok(Message(&self.0.call("KV/Put", &request)?).revision())
     }
 
     pub(super) fn read(&mut self, keys: &Range<usize>) -> anyhow::Result<Vec<Entry>> {

@@ -11,10 +11,10 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::client::{Client, value_of};
-use super::grpc::Connection;
 use super::ledger::{Ledger, Write};
 use super::record::Counts;
 use crate::cluster::NODES;
+use crate::grpc::Connection;
 
 /// The first one watches all keys, and each other one a hundredth of them.
 pub(super) const WATCHERS: usize = 10;

@@ -6,7 +6,6 @@
 
 mod chart;
 mod client;
-mod grpc;
 mod kills;
 mod ledger;
 mod load;
@@ -133,7 +132,7 @@ pub(crate) fn run(arguments: &[String]) -> anyhow::Result<()> {
 fn measure(options: &Options) -> anyhow::Result<(Record, PathBuf)> {
     wait::catch_signals()?;
     let run = crate::prepare(&options.run)?;
-    let setup = crate::describe(&run.remex, None, run.directory.path(), run.is_quick)?;
+    let setup = crate::describe(&run.remex, None, run.directory.path(), &options.run)?;
     run.show(&setup);
     let (rate, sustained_rate) = match options.rate {
         Some(rate) => (rate, None),

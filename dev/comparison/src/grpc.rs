@@ -28,7 +28,7 @@ const END_HEADERS: u8 = 4;
 const INITIAL_WINDOW_SIZE: [u8; 2] = [0, 4];
 
 #[derive(Debug)]
-pub(super) struct Connection {
+pub(crate) struct Connection {
     socket: BufReader<TcpStream>,
     output: Vec<u8>,
     /// For the stream of each current call, the part of the response that the caller has not taken.
@@ -41,7 +41,7 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    pub(super) fn open(address: SocketAddr) -> anyhow::Result<Self> {
+    pub(crate) fn open(address: SocketAddr) -> anyhow::Result<Self> {
         let socket = TcpStream::connect_timeout(&address, TIMEOUT)?;
         socket.set_nodelay(true)?;
         socket.set_read_timeout(Some(TIMEOUT))?;
@@ -61,14 +61,14 @@ impl Connection {
     }
 
     /// Calls a method of etcd that has one response, such as `KV/Put`.
-    pub(super) fn call(&mut self, method: &str, request: &Request) -> anyhow::Result<Vec<u8>> {
+    pub(crate) fn call(&mut self, method: &str, request: &Request) -> anyhow::Result<Vec<u8>> {
         let mut response = Vec::new();
         self.call_all(method, std::slice::from_ref(request), |_, it| response = it)?;
         Ok(response)
     }
 
     /// Makes several calls at the same time, and passes on each response with its position, also if another call fails.
-    pub(super) fn call_all(
+    pub(crate) fn call_all(
         &mut self,
         method: &str,
         requests: &[Request],
@@ -86,11 +86,16 @@ impl Connection {
     }
 
     /// Begins a call whose responses the caller takes with [`Self::receive`].
-    pub(super) fn begin(&mut self, method: &str, request: &Request) -> anyhow::Result<()> {
+    pub(crate) fn begin(&mut self, method: &str, request: &Request) -> anyhow::Result<()> {
         self.send(method, request, 0)
     }
 
-    pub(super) fn receive(&mut self) -> anyhow::Result<Vec<u8>> {
+    /// Adds a request to the call of [`Self::begin`].
+    pub(crate) fn send_next(&mut self, request: &Request) -> anyhow::Result<()> {
+        self.queue_message(request, 0)
+    }
+
+    pub(crate) fn receive(&mut self) -> anyhow::Result<Vec<u8>> {
         loop {
             if let Some(message) = self.bodies.get_mut(&self.stream).and_then(take_message) {
                 return Ok(message);
@@ -112,6 +117,10 @@ impl Connection {
             headers.extend([name, &[u8::try_from(value.len())?], value.as_bytes()].concat());
         }
         self.queue(HEADERS, END_HEADERS, self.stream, &headers);
+        self.queue_message(request, flags)
+    }
+
+    fn queue_message(&mut self, request: &Request, flags: u8) -> anyhow::Result<()> {
         let length = u32::try_from(request.0.len())?.to_be_bytes();
         self.queue(DATA, flags, self.stream, &[&[0][..], &length, &request.0].concat());
         Ok(())
@@ -170,14 +179,14 @@ fn take_message(body: &mut Vec<u8>) -> Option<Vec<u8>> {
 
 /// An encoded message. It must fit into one frame of 16 KiB.
 #[derive(Debug, Default)]
-pub(super) struct Request(pub(super) Vec<u8>);
+pub(crate) struct Request(pub(crate) Vec<u8>);
 
 impl Request {
-    pub(super) fn number(self, field: u64, value: u64) -> Self {
+    pub(crate) fn number(self, field: u64, value: u64) -> Self {
         self.varint(field << 3).varint(value)
     }
 
-    pub(super) fn bytes(self, field: u64, value: impl AsRef<[u8]>) -> Self {
+    pub(crate) fn bytes(self, field: u64, value: impl AsRef<[u8]>) -> Self {
         let mut request = self.varint(field << 3 | 2).varint(value.as_ref().len() as u64);
         request.0.extend_from_slice(value.as_ref());
         request
@@ -195,18 +204,23 @@ impl Request {
 
 /// A received message. Missing and incomplete fields are zero or empty.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Message<'a>(pub(super) &'a [u8]);
+pub(crate) struct Message<'a>(pub(crate) &'a [u8]);
 
 impl Message<'_> {
-    pub(super) fn number(self, field: u64) -> u64 {
+    /// Returns the revision in the header of a response.
+    pub(crate) fn revision(self) -> u64 {
+        self.part(1).number(3)
+    }
+
+    pub(crate) fn number(self, field: u64) -> u64 {
         self.find(field).next().map_or(0, |(number, _)| number)
     }
 
-    pub(super) fn part(self, field: u64) -> Self {
+    pub(crate) fn part(self, field: u64) -> Self {
         self.parts(field).next().unwrap_or_default()
     }
 
-    pub(super) fn parts(self, field: u64) -> impl Iterator<Item = Self> {
+    pub(crate) fn parts(self, field: u64) -> impl Iterator<Item = Self> {
         self.find(field).map(|(_, part)| part)
     }
 

@@ -32,5 +32,5 @@ pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
 pub use error::EngineError;
 pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
 pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, ValueHead};
-pub use lsm::{LsmEngine, LsmOptions, Pace, UnreadValue};
+pub use lsm::{Cleanup, LsmEngine, LsmOptions, Pace, UnreadValue};
 pub use memory::MemoryEngine;

@@ -2,7 +2,7 @@
 //!
 //! The state ends leases only while it applies a batch, by the clock of the leader in this batch. So the leader
 //! proposes an empty write when a lease ends, and every second while there are leases. Without a quorum,
-//! the write is not committed, and no lease ends.
+//! the write is not committed, and no lease ends. The same writes let the history and the audit log of an idle cluster expire.
 
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -85,7 +85,7 @@ impl<S: Storage, R> Replica<S, R> {
         }
     }
 
-    /// Proposes an empty write if this node is the leader and the leases need the time of a batch.
+    /// Proposes an empty write if this node is the leader and the state needs the time of a batch.
     pub(crate) fn advance_leases(&mut self, host: &impl Host<S, R>) {
         let leadership = self.core.leadership();
         if leadership.role != Role::Leader
@@ -97,6 +97,7 @@ impl<S: Storage, R> Replica<S, R> {
         let is_due = {
             let state = self.state.read().unwrap_or_else(PoisonError::into_inner);
             state.needs_lease_batch(leadership.term, self.millis(self.lease_clock.time, host))
+                || state.needs_expiry_batch(self.now)
         };
         if is_due {
             let (sequence, ttl_ticks) = (self.next_sequence(), self.ticks(TIMEOUT));

@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError};
 
 use remex_engine::Engine;
-use remex_model::Index;
+use remex_model::{Index, Revision};
 
 use crate::error::Fatal;
 use crate::layers::buffer::Buffer;
@@ -97,6 +97,11 @@ impl<E: Engine> State<E> {
         self.layers.lower.frozen.is_some()
     }
 
+    /// Returns whether the engine includes the entry `applied`, and needs no history before the revision `oldest`.
+    pub fn is_durable(&self, applied: Index, oldest: Revision) -> bool {
+        self.durable >= applied && self.durable_oldest_revision() >= oldest
+    }
+
     /// Freezes the write buffer and starts a new one. Returns `None` during another flush, or if
     /// there are no changes.
     pub fn freeze(&mut self) -> Option<FrozenBuffer<E>> {
@@ -104,9 +109,8 @@ impl<E: Engine> State<E> {
             self.durable <= self.tables.meta.applied,
             "the engine contains only applied entries"
         );
-        let is_written = self.tables.meta.applied == self.durable
-            && !self.drops_history
-            && self.durable_oldest_revision() >= self.oldest_revision();
+        let is_written =
+            self.is_durable(self.applied(), self.oldest_revision()) && !self.drops_history;
         (self.layers.lower.frozen.is_none() && !is_written).then(|| self.freeze_active())
     }
 

@@ -59,6 +59,7 @@ mod read;
 pub mod snapshot;
 mod state;
 mod tables;
+mod turnover;
 
 pub use apply::{AppliedEntry, AppliedMembership, REVIVED_LEASE_MS, Rewound, work};
 pub use error::{Fatal, ReadError};
@@ -75,3 +76,4 @@ pub use tables::forgotten::ForgottenView;
 pub use tables::leases::LeaseTime;
 pub use tables::maintenance::MaintenanceView;
 pub use tables::short_history::{HistoryLimit, ShortHistory};
+pub use turnover::Turnover;

@@ -11,9 +11,6 @@ use super::LsmEngine;
 use super::reclaim::ABOVE;
 use crate::EngineError;
 
-/// A descent ends early if flushes would have to wait for the split of more than this many tables.
-const SPLIT_TABLES_MAX: u64 = 8;
-
 #[derive(Default)]
 pub(super) struct Descents {
     finished: AtomicU32,
@@ -41,12 +38,10 @@ impl LsmEngine {
             return Ok(false);
         }
         is_running.store(true, Ordering::Relaxed);
-        let upper_bytes = self.views.current().upper_bytes();
-        let merged =
-            match self.must_split() && upper_bytes > SPLIT_TABLES_MAX * self.options.table_bytes {
-                true => Ok(false),
-                false => self.reclaim_step().and_then(|merged| self.pack_levels().map(|()| merged)),
-            };
+        let merged = match self.needs_long_split() {
+            true => Ok(false),
+            false => self.reclaim_step().and_then(|merged| self.pack_levels().map(|()| merged)),
+        };
         if !matches!(merged, Ok(true)) || !self.is_filled(ABOVE) {
             finished.fetch_add(1, Ordering::Relaxed);
             changed_bytes.store(0, Ordering::Relaxed);

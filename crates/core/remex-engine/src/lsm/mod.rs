@@ -27,6 +27,7 @@
 mod archive;
 mod block_rows;
 mod block_starts;
+mod cleanup;
 mod cursor;
 mod damage;
 mod descent;
@@ -68,6 +69,7 @@ use lsm_tree::{
     AbstractTree, AnyTree, Cache, CompressionType, Config, SeqNo, SequenceNumberCounter,
 };
 
+pub use self::cleanup::Cleanup;
 use self::damage::{check_table, convert_error, locate_damage};
 use self::descent::Descents;
 use self::failed_writes::FailedWrites;
@@ -262,6 +264,34 @@ impl LsmEngine {
         })
     }
 
+    /// Merges all tables in one step. The caller holds the lock `compacting`.
+    fn rewrite_tables(&self) -> Result<(), EngineError> {
+        self.rewrite(|| {
+            self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
+            let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
+            compacted.map_err(|error| self.locate_damage(error))
+        })
+    }
+
+    /// See [`Engine::compact`]. The caller holds the lock `compacting`.
+    fn rewrite_store(&self) -> Result<(), EngineError> {
+        let sweep = |thoroughness| {
+            self.plan_sweep(thoroughness)?;
+            while self.continue_sweep(SWEPT_TABLES_MAX * self.options.table_bytes)? {}
+            Ok(())
+        };
+        // This frees space for the new tables.
+        sweep(Thoroughness::Regular)?;
+        // A pack keeps its unneeded values as long as it has a needed one.
+        let unpack =
+            |view| *self.hooks.unpacked.write().unwrap_or_else(PoisonError::into_inner) = view;
+        unpack(Some(self.views.current()));
+        let rewritten = self.rewrite_tables();
+        unpack(None);
+        rewritten?;
+        sweep(Thoroughness::Complete)
+    }
+
     /// Finds the damaged table after an error of an operation that reads whole tables.
     fn locate_damage(&self, error: lsm_tree::Error) -> EngineError {
         let version = self.tree.current_version();
@@ -394,24 +424,7 @@ impl Engine for LsmEngine {
 
     fn compact(&self) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        let sweep = |thoroughness| {
-            self.plan_sweep(thoroughness)?;
-            while self.continue_sweep(SWEPT_TABLES_MAX * self.options.table_bytes)? {}
-            Ok(())
-        };
-        // This frees space for the new tables.
-        sweep(Thoroughness::Regular)?;
-        self.rewrite(|| {
-            // A pack keeps its unneeded values as long as it has a needed one.
-            let unpack =
-                |view| *self.hooks.unpacked.write().unwrap_or_else(PoisonError::into_inner) = view;
-            unpack(Some(self.views.current()));
-            self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
-            let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
-            unpack(None);
-            compacted.map_err(|error| self.locate_damage(error))
-        })?;
-        sweep(Thoroughness::Complete)
+        self.rewrite_store()
     }
 
     fn scrub(&self) -> Scrub {

@@ -19,7 +19,7 @@ use super::damage::convert_error;
 use super::hooks::is_unneeded;
 use super::values::Thoroughness;
 use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy};
-use crate::{Engine, EngineError};
+use crate::{EngineError, RowSink};
 
 /// The lowest level of the store, the level above it, and a spare level that is used only while
 /// tables are split.
@@ -32,18 +32,24 @@ const SPARE: u8 = ABOVE - 1;
 const SPLIT_TABLES: u64 = 4;
 const WIDE_TABLES: u64 = 12;
 
+/// The split of more tables than this delays flushes too long, unless the disk is almost full.
+const LONG_SPLIT_TABLES: u64 = 8;
+
 impl LsmEngine {
-    /// Makes [`Engine::reclaim`] rewrite each table with a row from `start` on that the drop filter accepts. Compaction
+    /// Makes [`crate::Engine::reclaim`] rewrite each table with a row from `start` on that the drop filter accepts. Compaction
     /// visits only tables that newer rows overlap, so this function deletes one such row of each table. It also plans a
     /// sweep of the value files.
     ///
     /// # Errors
-    /// See [`Engine::maintain`].
+    /// See [`crate::Engine::maintain`].
     pub fn mark_unneeded(&self, start: &[u8]) -> Result<(), EngineError> {
-        {
-            let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-            self.plan_sweep(Thoroughness::Tight)?;
-        }
+        let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
+        self.plan_sweep(Thoroughness::Tight)?;
+        self.mark_tables(start)
+    }
+
+    /// The part of [`Self::mark_unneeded`] for the tables. The caller holds the lock `compacting`.
+    pub(super) fn mark_tables(&self, start: &[u8]) -> Result<(), EngineError> {
         let Some(filter) = self.hooks.drop_filter() else { return Ok(()) };
         let tables = (0..=LOWEST).flat_map(|level| self.tables(level));
         let mut keys = BTreeSet::new();
@@ -60,7 +66,8 @@ impl LsmEngine {
         if keys.is_empty() {
             return Ok(());
         }
-        self.ingest(&mut |sink| keys.iter().try_for_each(|key| sink.delete(key)))
+        self.make_room_for_run()?;
+        self.write_run(|run| keys.iter().try_for_each(|key| run.delete(key))).map(drop)
     }
 
     /// Frees some disk space by compacting a part of the store. Returns whether the store has
@@ -84,8 +91,11 @@ impl LsmEngine {
         Ok(())
     }
 
-    /// Returns whether the next [`Self::reclaim_step`] splits tables, for which sorted runs must wait.
-    pub(super) fn must_split(&self) -> bool {
+    /// Returns whether the next [`Self::reclaim_step`] splits many tables, for which sorted runs must wait.
+    pub(super) fn needs_long_split(&self) -> bool {
+        if self.views.current().upper_bytes() <= LONG_SPLIT_TABLES * self.options.table_bytes {
+            return false;
+        }
         let lowest = self.tables(LOWEST);
         !self.tables(ABOVE).iter().any(|table| is_narrow(table, &lowest, self.options.table_bytes))
     }
@@ -159,7 +169,7 @@ impl LsmEngine {
     }
 
     /// Returns the tables of a level. Tables of a merged level are ordered by their keys.
-    fn tables(&self, level: u8) -> Vec<Table> {
+    pub(super) fn tables(&self, level: u8) -> Vec<Table> {
         let version = self.tree.current_version();
         let runs = version.level(level.into()).into_iter().flat_map(|level| level.iter());
         runs.flat_map(|run| run.iter().cloned()).collect()

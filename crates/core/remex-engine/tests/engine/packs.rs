@@ -11,7 +11,7 @@ use crate::damage::files;
 use crate::{Map, check};
 
 /// Writes and merges 12 runs of cold rows. The second byte of a key is the number of its run.
-fn filled(directory: &Path) -> (LsmEngine, Map) {
+pub(crate) fn filled(directory: &Path) -> (LsmEngine, Map) {
     let options = LsmOptions { table_bytes: 50_000, ..LsmOptions::default() };
     let (engine, mut map) = (LsmEngine::open(directory, options).unwrap(), Map::new());
     let mut rng = Rng::with_seed(1);

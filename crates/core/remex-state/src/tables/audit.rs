@@ -41,6 +41,25 @@ struct Kept {
     bytes: u64,
 }
 
+/// What each class may keep at one time.
+struct Limits {
+    oldest_ms: u64,
+    bytes_max: u64,
+}
+
+impl Limits {
+    fn at(now_ms: u64, settings: &ClusterSettings) -> Self {
+        Self {
+            oldest_ms: now_ms.saturating_sub(settings.value(SettingId::AUDIT_AGE)),
+            bytes_max: settings.value(SettingId::AUDIT_BYTES),
+        }
+    }
+
+    fn are_exceeded_by(&self, kept: Kept) -> bool {
+        kept.bytes > self.bytes_max || kept.first_ms < self.oldest_ms
+    }
+}
+
 /// The first row of the table: `u64 newest number`, and for each class `u64 first number, u64 its time, u64 bytes`.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct AuditIndex {
@@ -207,6 +226,21 @@ impl AuditIndex {
         buffer.audit[class as usize].push((self.newest, row.into()));
     }
 
+    pub(crate) fn kept_bytes(&self) -> u64 {
+        self.classes.iter().map(|kept| kept.bytes).fold(0, u64::saturating_add)
+    }
+
+    /// Returns whether [`Self::trim`] would remove records from a class of at least `bytes_min`.
+    pub(crate) fn needs_trim(
+        &self,
+        settings: &ClusterSettings,
+        now_ms: u64,
+        bytes_min: u64,
+    ) -> bool {
+        let limits = Limits::at(now_ms, settings);
+        self.classes.iter().any(|kept| kept.bytes >= bytes_min && limits.are_exceeded_by(*kept))
+    }
+
     /// Removes some records above the limits of age and size. `before` is the index before the current batch.
     pub(crate) fn trim(
         &mut self,
@@ -215,14 +249,10 @@ impl AuditIndex {
         settings: &ClusterSettings,
         now_ms: u64,
     ) -> Result<(), Fatal> {
-        let age_ms = settings.value(SettingId::AUDIT_AGE);
-        let bytes_max = settings.value(SettingId::AUDIT_BYTES);
-        let oldest_ms = now_ms.saturating_sub(age_ms);
+        let limits = Limits::at(now_ms, settings);
         for (class, before) in before.classes.iter().enumerate() {
             let bytes_min = before.bytes.saturating_sub(STEP_BYTES);
-            let is_due = |kept: Kept| {
-                kept.bytes > bytes_min && (kept.bytes > bytes_max || kept.first_ms < oldest_ms)
-            };
+            let is_due = |kept: Kept| kept.bytes > bytes_min && limits.are_exceeded_by(kept);
             let mut kept = self.classes[class];
             if !is_due(kept) {
                 continue;

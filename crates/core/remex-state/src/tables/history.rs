@@ -28,8 +28,13 @@ const STEPS: u64 = 1024;
 
 /// One log entry increases the age of the history by at most the age limit divided by this number.
 /// With a limit of one day, that is 11 minutes. A higher number would tolerate more clock jumps,
-/// but keep rarely written history longer.
+/// but an idle cluster would need more entries to let its history expire.
 const AGE_STEPS: u64 = 128;
+
+/// Returns the longest time between two log entries that fully counts for the age of the history.
+pub(crate) fn age_step_ms(retention: &Retention) -> u64 {
+    retention.history_age_ms.div_ceil(AGE_STEPS)
+}
 
 /// A revision, the time of its entry, and the total size of the history at that time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -156,6 +161,32 @@ impl History {
         (self.bytes - self.oldest.bytes, self.bytes)
     }
 
+    /// Returns the size of all changes plus that of the expired ones. A record counts twice, because one row becomes
+    /// unneeded when it is replaced, and another one when it expires.
+    pub(crate) fn turnover_bytes(&self) -> u64 {
+        self.bytes.saturating_add(self.oldest.bytes)
+    }
+
+    /// Returns the total size of the history at the last mark up to a revision.
+    pub(crate) fn bytes_through(&self, revision: Revision) -> u64 {
+        self.last_mark(|mark| mark.revision <= revision).bytes
+    }
+
+    /// Estimates the size of the readable history of a prefix. Where its marks are [empty](Self::without_sizes), it may have
+    /// all changes of the store.
+    pub(crate) fn prefix_bytes_max(&self, store: &Self) -> u64 {
+        let last_empty = self.last_mark(|mark| mark.bytes == 0).revision;
+        let unknown_bytes =
+            store.bytes_through(last_empty).saturating_sub(store.bytes_through(self.oldest()));
+        self.sizes().0.saturating_add(unknown_bytes)
+    }
+
+    /// Returns the last one of the first marks that meet a condition, or else the oldest mark.
+    fn last_mark(&self, is_early: impl FnMut(&Mark) -> bool) -> &Mark {
+        let end = self.marks.partition_point(is_early);
+        self.marks.range(..end).next_back().unwrap_or(&self.oldest)
+    }
+
     /// Returns the first marked revision after which at most half of the readable history remains.
     pub(crate) fn middle(&self) -> Option<Revision> {
         let half = self.sizes().0 / 2;
@@ -206,7 +237,7 @@ impl History {
     /// are the times in the previous and in the new log entry.
     pub(crate) fn adapt_marks(&mut self, before_ms: u64, now_ms: u64, retention: &Retention) {
         let passed_ms = now_ms.saturating_sub(before_ms);
-        let aged_ms = passed_ms.min(retention.history_age_ms / AGE_STEPS);
+        let aged_ms = passed_ms.min(age_step_ms(retention));
         if now_ms >= before_ms && aged_ms == passed_ms {
             return;
         }

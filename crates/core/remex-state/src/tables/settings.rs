@@ -166,7 +166,7 @@ impl StoredSettings {
 
     /// Returns the limits of a prefix with its own history, and the prefix for which they are stored. An expendable folder
     /// inherits those of a shorter prefix, and has at most the size limit of the store.
-    pub(super) fn retention_of_prefix<'a>(
+    pub(crate) fn retention_of_prefix<'a>(
         &'a self,
         prefix: &'a Bytes,
         bytes_max: u64,

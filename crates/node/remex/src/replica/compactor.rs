@@ -8,6 +8,7 @@
 //!
 //! The same steps free the space for a snapshot that another member needs.
 //! The first step also keeps the files of the engine within a quota, for which the state itself shortens the history.
+//! While there is enough space, the [`Cleaner`] frees what regular compaction leaves.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -19,6 +20,7 @@ use remex_replica::{Capacity, SharedState, snapshot_bytes_max};
 use remex_state::FIRST_EXPIRING_ROW;
 
 use crate::disk::replica_storage::capacity;
+use crate::replica::cleaner::{Cleaner, Next};
 use crate::replica::recovery::RecoveredReplica;
 use crate::shared::driver_inbox::{DriverInbox, Input};
 use crate::shared::status::PublishedStatus;
@@ -63,6 +65,7 @@ pub(crate) struct Compactor {
     reported_for_quota: Revision,
     warned_at: Option<Instant>,
     write_rate: WriteRate,
+    cleaner: Cleaner,
 }
 
 /// Measures whether clients write at least [`BUSY_BYTES_PER_SECOND`].
@@ -109,6 +112,7 @@ impl Compactor {
             reported_for_quota: Revision(0),
             warned_at: None,
             write_rate: WriteRate { since: Instant::now(), written_bytes: 0, pace: Pace::Calm },
+            cleaner: Cleaner::new(&parts.engine, &parts.state, Instant::now()),
         }
     }
 
@@ -124,9 +128,17 @@ impl Compactor {
         }
         let position = self.status.membership().voters().position(|voter| voter == self.node);
         let pace = self.write_rate.pace(Instant::now(), read(&self.state).written_bytes());
-        let has_ample_space = self.disk().is_some_and(|disk| disk.unmerged_bytes_max().is_none());
+        let disk = self.disk();
+        // Half of the space stays for the writes that arrive during a copy.
+        let available_bytes = disk.map_or(0, Capacity::available_bytes) / 2;
+        let next = self.cleaner.step(Instant::now(), pace, available_bytes)?;
+        if next == Next::Flush {
+            self.inbox.push(Input::Flush);
+        }
+        let has_ample_space = disk.is_some_and(|disk| disk.unmerged_bytes_max().is_none());
         let pace = if has_ample_space { pace } else { Pace::Calm };
-        self.engine.maintain_staggered(position.unwrap_or(0), pace)
+        let has_worked = self.engine.maintain_staggered(position.unwrap_or(0), pace)?;
+        Ok(has_worked || next == Next::Continue)
     }
 
     fn free_space(&mut self) -> Result<bool, EngineError> {

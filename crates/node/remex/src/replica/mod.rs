@@ -4,6 +4,7 @@
 //! and to [`snapshots`]. Client requests reach the running replica through its [`handle`].
 
 pub(crate) mod background;
+mod cleaner;
 mod committed;
 pub(crate) mod compactor;
 pub(crate) mod driver;

@@ -55,11 +55,7 @@ async fn rewrite(replica: &ReplicaHandle) -> Result<(), Error> {
         (state.applied(), state.oldest_revision())
     };
     replica.inbox.push(Input::Flush);
-    let is_flushed = || {
-        let state = read(&replica.state);
-        state.durable() >= applied && state.durable_oldest_revision() >= oldest
-    };
-    while !is_flushed() {
+    while !read(&replica.state).is_durable(applied, oldest) {
         replica.check_running(Ok(()))?;
         tokio::time::sleep(FLUSH_PAUSE).await;
     }

@@ -69,7 +69,7 @@ impl LsmEngine {
         };
         let Some(mut heads) = self.folder.heads.begin_file()? else { return Ok(false) };
         if !planned.contains_key(&file.entry.id) {
-            let groups = self.find_needed(&view)?.into_iter().flatten();
+            let groups = self.find_needed(&view)?.files.into_iter().flatten();
             for (file, group) in view.values.files.iter().zip(groups) {
                 if file.heads.is_missing() {
                     planned.insert(file.entry.id, group.needed.iter().map(|it| it.span).collect());

@@ -17,17 +17,29 @@ use crate::lsm::key_index::{IndexedTable, write_key};
 use crate::lsm::view::View;
 use crate::{DropFilter, EngineError};
 
+/// What the rows of a view need from its value files.
+#[derive(Default)]
+pub(super) struct Needs {
+    /// A group for each file, with siblings in one list.
+    pub(super) files: Vec<Vec<Group>>,
+    /// See [`super::Sweeper::unneeded_packed_bytes`].
+    pub(super) unneeded_packed_bytes: u64,
+}
+
 impl LsmEngine {
-    /// Returns a group for each value file, with siblings in one list.
-    pub(super) fn find_needed(&self, view: &View) -> Result<Vec<Vec<Group>>, EngineError> {
+    pub(super) fn find_needed(&self, view: &View) -> Result<Needs, EngineError> {
         let (files, filter) = (&view.values.files, self.hooks.drop_filter());
         if files.is_empty() {
-            return Ok(Vec::new());
+            return Ok(Needs::default());
         }
         let firsts = siblings(files).filter_map(|files| files.first());
         let starts: Vec<u64> = firsts.map(|file| file.entry.first_address).collect();
         let mut needed = vec![Vec::<Needed>::new(); starts.len()];
-        let mut add = |frame: Needed| {
+        let mut used_bytes = 0;
+        let mut add = |reference: Reference, expiry| {
+            let frame = Needed { span: reference.span, expiry };
+            used_bytes +=
+                reference.part().map_or(frame.span.bytes.into(), |part| part.len() as u64);
             let position = starts.partition_point(|it| *it <= frame.span.address).checked_sub(1);
             if let Some(frames) = position.and_then(|position| needed.get_mut(position))
                 && frames.last().is_none_or(|last| last.span != frame.span)
@@ -39,16 +51,19 @@ impl LsmEngine {
             read_table(view, table, filter.as_deref(), &mut add)
                 .map_err(|error| self.locate_damage(error))?;
         }
-        siblings(files).zip(needed).map(|(files, frames)| assign(files, frames)).collect()
+        let files = siblings(files).zip(needed).map(|(files, frames)| assign(files, frames));
+        let files = files.collect::<Result<Vec<_>, _>>()?;
+        let frame_bytes: u64 = files.iter().flatten().map(|file| file.needed_bytes).sum();
+        Ok(Needs { files, unneeded_packed_bytes: frame_bytes.saturating_sub(used_bytes) })
     }
 }
 
-/// Calls `add` for each needed row of a table that has a reference.
+/// Calls `add` for each needed row of a table that has a reference, with its [`Needed::expiry`].
 fn read_table(
     view: &View,
     table: &Arc<IndexedTable>,
     filter: Option<&DropFilter>,
-    add: &mut impl FnMut(Needed),
+    add: &mut impl FnMut(Reference, SeqNo),
 ) -> lsm_tree::Result<()> {
     let mut key = Vec::new();
     for block in table.read_blocks()? {
@@ -59,14 +74,14 @@ fn read_table(
                 return Ok(());
             }
             let value = row.value.and_then(|value| block.as_slice().get(value.0..value.1));
-            let Some(Reference { span, .. }) = value.and_then(Reference::decode) else { continue };
+            let Some(reference) = value.and_then(Reference::decode) else { continue };
             if filter.is_some_and(|drops| drops(&key, &[])) {
                 continue;
             }
             if !view.indexing.contains(&key) {
-                add(Needed { span, expiry: table.table.global_seqno().saturating_add(row.seqno) });
+                add(reference, table.table.global_seqno().saturating_add(row.seqno));
             } else if !view.is_replaced(&key, table)? {
-                add(Needed { span, expiry: SeqNo::MAX });
+                add(reference, SeqNo::MAX);
             }
         }
     }

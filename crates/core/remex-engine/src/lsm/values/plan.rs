@@ -15,6 +15,8 @@ const SMALL_FILES_MAX: usize = 8;
 pub(crate) enum Thoroughness {
     /// Leaves the files below 1.5 times the size of the needed values.
     Regular,
+    /// For a store with few writes.
+    Cleanup,
     /// For a disk that is almost full.
     Tight,
     /// Leaves no unneeded value on the disk.
@@ -22,9 +24,15 @@ pub(crate) enum Thoroughness {
 }
 
 impl Thoroughness {
+    /// Returns whether so much of some data is unneeded that the rest should be copied.
+    pub(crate) fn is_sparse(self, unneeded_bytes: u64, all_bytes: u64) -> bool {
+        unneeded_bytes * 100 > all_bytes * self.unneeded_percent_max()
+    }
+
     fn unneeded_percent_max(self) -> u64 {
         match self {
             Self::Regular => 30,
+            Self::Cleanup => 8,
             Self::Tight => 4,
             Self::Complete => 0,
         }
@@ -76,9 +84,7 @@ pub(super) fn choose(
     thoroughness: Thoroughness,
     file_bytes: u64,
 ) -> VecDeque<Group> {
-    let is_sparse = |file: &Group| {
-        file.unneeded_bytes * 100 > file.bytes() * thoroughness.unneeded_percent_max()
-    };
+    let is_sparse = |file: &Group| thoroughness.is_sparse(file.unneeded_bytes, file.bytes());
     let may_move = |file: &Group| is_sparse(file) || file.bytes() < file_bytes / SMALL_FILE_PART;
     let (mut empty, mut used) = (Vec::new(), Vec::new());
     for mut siblings in files {

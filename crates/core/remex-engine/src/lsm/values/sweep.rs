@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use super::copy::copy;
+use super::needed::Needs;
 use super::plan::{Group, Thoroughness, choose};
 use crate::EngineError;
 use crate::lsm::LsmEngine;
@@ -26,12 +27,14 @@ const RUNS_MAX: u64 = 64;
 const RARITY_MAX: u64 = 8;
 
 /// The state of the sweeps of one engine.
+#[derive(Default)]
 pub(crate) struct Sweeper {
     /// It is used only under the lock `compacting`.
     plan: Mutex<VecDeque<Group>>,
     /// The space that the rest of the plan frees, and the unneeded space that it leaves.
     planned_bytes: AtomicU64,
     left_bytes: AtomicU64,
+    unneeded_packed_bytes: AtomicU64,
     /// The sorted runs since the last plan.
     runs: AtomicU64,
     changed_bytes: AtomicU64,
@@ -40,8 +43,7 @@ pub(crate) struct Sweeper {
 impl Sweeper {
     /// The first sorted run makes a sweep due if most data is in value files, so that restarts do not postpone it.
     pub(crate) fn new() -> Self {
-        let (plan, planned_bytes, left_bytes, changed_bytes) = Default::default();
-        Self { plan, planned_bytes, left_bytes, runs: (RUNS_MAX - 1).into(), changed_bytes }
+        Self { runs: (RUNS_MAX - 1).into(), ..Self::default() }
     }
 
     /// Counts a sorted run that has appended or replaced values of this size.
@@ -52,6 +54,11 @@ impl Sweeper {
 
     pub(crate) fn planned_bytes(&self) -> u64 {
         self.planned_bytes.load(Ordering::Relaxed)
+    }
+
+    /// Returns a lower limit for the unneeded values that the last plan leaves because their packs are still needed.
+    pub(crate) fn unneeded_packed_bytes(&self) -> u64 {
+        self.unneeded_packed_bytes.load(Ordering::Relaxed)
     }
 
     /// Estimates the size of the unneeded values.
@@ -74,10 +81,11 @@ impl Sweeper {
 impl LsmEngine {
     /// Replaces the plan.
     pub(crate) fn plan_sweep(&self, thoroughness: Thoroughness) -> Result<(), EngineError> {
-        let Sweeper { plan, planned_bytes, left_bytes, runs, changed_bytes } = &self.sweeper;
+        let Sweeper { plan, planned_bytes, left_bytes, runs, changed_bytes, .. } = &self.sweeper;
         runs.store(0, Ordering::Relaxed);
         changed_bytes.store(0, Ordering::Relaxed);
-        let files = self.find_needed(&self.views.current())?;
+        let Needs { files, unneeded_packed_bytes } = self.find_needed(&self.views.current())?;
+        self.sweeper.unneeded_packed_bytes.store(unneeded_packed_bytes, Ordering::Relaxed);
         let all_bytes = unneeded_bytes(files.iter().flatten());
         let groups = choose(files, thoroughness, self.options.table_bytes);
         planned_bytes.store(unneeded_bytes(&groups), Ordering::Relaxed);

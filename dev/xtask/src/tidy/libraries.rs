@@ -77,10 +77,24 @@ const LIBRARY_RULES: &[LibraryRule] = &[
     },
 ];
 
+/// Only this folder may name the storage library, whose hidden items can change in any release.
+const STORAGE_MODULE: &str = "crates/core/remex-engine/src/lsm/library/";
+
+fn check_storage_module(tree: &Tree) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (path, text) in tree.files_ending(".rs") {
+        let is_outside = path.starts_with("crates/") && !path.starts_with(STORAGE_MODULE);
+        if is_outside && text.contains("lsm_tree") {
+            findings.push(format!("{path}: it names lsm_tree; add a wrapper to {STORAGE_MODULE}"));
+        }
+    }
+    findings
+}
+
 pub(super) fn check(tree: &Tree) -> Vec<Finding> {
     // The check in `crates` has already reported the manifests that cannot be read.
     let (manifests, _) = manifests::read(tree);
-    let mut findings = Vec::new();
+    let mut findings = check_storage_module(tree);
     for (name, manifest) in &manifests {
         let path = &manifest.path;
         if !manifest.inherits_lints {
@@ -120,6 +134,14 @@ mod tests {
         assert_eq!(findings("remex-state", &dev).len(), 1);
         let tokio = format!("{LINTS}[dependencies]\ntokio = \"1\"");
         assert_eq!(findings("remex-state", &tokio).len(), 1);
+    }
+
+    #[test]
+    fn storage_library_outside_of_its_module_is_found() {
+        for (file, count) in [("library/table.rs", 0), ("view.rs", 1)] {
+            let path = format!("crates/core/remex-engine/src/lsm/{file}");
+            assert_eq!(check(&Tree::of(&[(&path, "use lsm_tree::Table;")])).len(), count);
+        }
     }
 
     #[test]

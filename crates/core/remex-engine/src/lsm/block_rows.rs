@@ -10,15 +10,8 @@ use std::ops::{Bound, Range, RangeBounds};
 use std::os::unix::fs::FileExt;
 use std::sync::atomic::Ordering;
 
-use lsm_tree::coding::Decode;
-use lsm_tree::table::block::Header;
-use lsm_tree::table::data_block::DataBlockParsedItem;
-use lsm_tree::table::{Block, BlockOffset, DataBlock};
-use lsm_tree::{CompressionType, Slice};
-use xxhash_rust::xxh3::xxh3_128;
-
-use super::key_index::{IndexedTable, Indexing, data_block, write_key};
-use super::lz4::Lz4;
+use super::key_index::{IndexedTable, Indexing};
+use super::library::{self, Block, BlockRow};
 use super::version::Version;
 
 /// The first read of a long range has this size, because the scan may stop early. Each further read is twice as long as
@@ -40,7 +33,7 @@ pub(super) struct BlockRows {
     /// Whether the cache takes the blocks of this part.
     is_admitted: bool,
     /// The remaining rows of the current block, from the last to the first.
-    rows: Vec<DataBlockParsedItem>,
+    rows: Vec<BlockRow>,
 }
 
 impl BlockRows {
@@ -63,7 +56,7 @@ impl BlockRows {
         indexing: &Indexing,
         bounds: (Bound<&[u8]>, Bound<&[u8]>),
         version: &mut Version,
-    ) -> lsm_tree::Result<bool> {
+    ) -> library::Result<bool> {
         let is_within = |key: &[u8]| RangeBounds::<[u8]>::contains(&bounds, key);
         loop {
             while self.next_row(version) {
@@ -89,7 +82,7 @@ impl BlockRows {
         table: &IndexedTable,
         indexing: &Indexing,
         version: &mut Version,
-    ) -> lsm_tree::Result<()> {
+    ) -> library::Result<()> {
         self.open(table, indexing, version)?;
         match self.next_row(version) && table.only_key(self.current()) == Some(&version.key) {
             true => Ok(()),
@@ -105,8 +98,9 @@ impl BlockRows {
     /// Replaces `version` by the next row of the current block, and returns whether there is one.
     fn next_row(&mut self, version: &mut Version) -> bool {
         let Some(row) = self.rows.pop() else { return false };
-        write_key(&row, &version.data, &mut version.key);
-        (version.value, version.is_unread) = (row.value.map(|value| value.0..value.1), false);
+        row.write_key(&version.data, &mut version.key);
+        version.value = row.value_range();
+        version.is_unread = false;
         true
     }
 
@@ -116,12 +110,12 @@ impl BlockRows {
         table: &IndexedTable,
         indexing: &Indexing,
         version: &mut Version,
-    ) -> lsm_tree::Result<()> {
+    ) -> library::Result<()> {
         let offsets = &table.block_offsets()[self.current()..=self.blocks.end];
         let block = self.load(table, indexing, offsets)?;
-        self.rows.extend(block.iter());
+        self.rows.extend(block.rows());
         self.rows.reverse();
-        version.data = block.inner.data;
+        version.data = block.into_data();
         Ok(())
     }
 
@@ -131,25 +125,25 @@ impl BlockRows {
         table: &IndexedTable,
         indexing: &Indexing,
         offsets: &[u64],
-    ) -> lsm_tree::Result<DataBlock> {
-        let (id, start, end) = (table.id(indexing), offsets[0], offsets[1]);
-        if let Some(block) = indexing.cache.get_block(id, BlockOffset(start)) {
-            return data_block(block);
+    ) -> library::Result<Block> {
+        let start = offsets[0];
+        let end = offsets[1];
+        if let Some(block) = indexing.caches.block(&table.table, start) {
+            return block;
         }
         if end > self.stored_start + self.stored.len() as u64 {
             self.read(&*table.file(indexing)?, offsets)?;
             self.is_admitted = admits(indexing);
         }
         let skipped = usize::try_from(start - self.stored_start).map_err(io::Error::other)?;
-        let compression = table.table.metadata.data_block_compression;
-        let block = data_block(decode(&self.stored[skipped..], compression)?)?;
+        let block = table.table.decode_block(&self.stored[skipped..])?;
         self.used_bytes += end - start;
         // This was one large block, which should not be in memory twice.
         if self.stored.len() as u64 > READ_BYTES_MAX {
             self.stored = Vec::new();
         }
         if self.is_admitted {
-            indexing.cache.insert_block(id, BlockOffset(start), block.inner.clone());
+            indexing.caches.insert_block(&table.table, start, &block);
         }
         Ok(block)
     }
@@ -169,61 +163,8 @@ impl BlockRows {
 }
 
 /// Returns whether the cache takes the blocks of one more read.
-pub(super) fn admits(Indexing { cache, reads_with_full_cache, .. }: &Indexing) -> bool {
+pub(super) fn admits(Indexing { caches, reads_with_full_cache, .. }: &Indexing) -> bool {
     // The shards of the cache do not fill evenly.
-    cache.size() < cache.capacity() / 8 * 7
+    caches.block_bytes() < caches.block_bytes_max() / 8 * 7
         || reads_with_full_cache.fetch_add(1, Ordering::Relaxed).is_multiple_of(READS_PER_ADMISSION)
-}
-
-/// Decodes the block at the start of `stored`. The storage library would first copy it, so it only handles errors.
-fn decode(mut stored: &[u8], compression: CompressionType) -> lsm_tree::Result<Block> {
-    let intact = (compression == CompressionType::Lz4).then(|| decompress(stored)).flatten();
-    intact.map_or_else(|| Block::from_reader(&mut stored, compression), Ok)
-}
-
-fn decompress(mut stored: &[u8]) -> Option<Block> {
-    let header = Header::decode_from(&mut stored).ok()?;
-    let compressed = stored.get(..header.data_length as usize)?;
-    if xxh3_128(compressed) != header.checksum.into_u128() {
-        return None;
-    }
-    let data =
-        Slice::from_reader(&mut Lz4(compressed), header.uncompressed_length as usize).ok()?;
-    Some(Block { header, data })
-}
-
-#[cfg(test)]
-mod tests {
-    use lsm_tree::table::block::BlockType;
-
-    use super::*;
-
-    fn stored(data: &[u8], compression: CompressionType) -> Vec<u8> {
-        let mut stored = Vec::new();
-        Block::write_into(&mut stored, data, BlockType::Data, compression).unwrap();
-        stored
-    }
-
-    #[test]
-    fn block_of_the_library_is_decoded_whatever_follows_it() {
-        let mut rng = fastrand::Rng::with_seed(1);
-        for (bytes, symbols) in [(1, 1), (20, 255), (21, 2), (4200, 1), (4200, 255), (70_000, 4)] {
-            let data: Vec<u8> = (0..bytes).map(|_| rng.u8(..symbols)).collect();
-            let followed = |compression| [stored(&data, compression), vec![7; 50]].concat();
-            assert_eq!(decompress(&followed(CompressionType::Lz4)).unwrap().data, data);
-            let plain = decode(&followed(CompressionType::None), CompressionType::None);
-            assert_eq!(plain.unwrap().data, data);
-        }
-    }
-
-    #[test]
-    fn each_changed_or_missing_byte_is_an_error() {
-        let stored = stored(&b"a row, and another row. ".repeat(9), CompressionType::Lz4);
-        for position in 0..stored.len() {
-            let mut changed = stored.clone();
-            changed[position] ^= 1;
-            assert!(decode(&changed, CompressionType::Lz4).is_err(), "{position}");
-            assert!(decode(&stored[..position], CompressionType::Lz4).is_err(), "{position}");
-        }
-    }
 }

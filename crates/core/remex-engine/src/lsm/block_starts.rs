@@ -2,8 +2,6 @@
 
 use std::ops::{Bound, Range};
 
-use lsm_tree::table::util::longest_shared_prefix_length;
-
 /// Keys with a long common prefix could need as much memory as the table itself. Blocks have 4 KiB or more.
 const BYTES_PER_BLOCK_MAX: usize = 256;
 
@@ -25,7 +23,7 @@ impl BlockStarts {
         if starts_block {
             let length = match is_single && key.len() <= BYTES_PER_BLOCK_MAX {
                 true => key.len(),
-                false => key.len().min(longest_shared_prefix_length(&self.last, key) + 1),
+                false => key.len().min(shared_bytes(&self.last, key) + 1),
             };
             self.is_only_key.push(is_single && length == key.len());
             let position = |keys: &[u8]| u32::try_from(keys.len()).unwrap_or(u32::MAX);
@@ -73,6 +71,11 @@ impl BlockStarts {
         });
         first..first + blocks
     }
+}
+
+/// Returns the length of the common prefix.
+fn shared_bytes(first: &[u8], second: &[u8]) -> usize {
+    first.iter().zip(second).take_while(|(a, b)| a == b).count()
 }
 
 #[cfg(test)]

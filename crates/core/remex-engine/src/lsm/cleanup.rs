@@ -8,11 +8,9 @@ use std::io::Write;
 use std::os::unix::fs::OpenOptionsExt;
 use std::sync::{Arc, PoisonError};
 
-use lsm_tree::table::DataBlock;
-use lsm_tree::{AbstractTree, TableId};
-
 use super::hooks::is_unneeded;
-use super::key_index::{IndexedTable, write_key};
+use super::key_index::IndexedTable;
+use super::library::{self, Block, TableId};
 use super::reclaim::ABOVE;
 use super::values::Thoroughness;
 use super::view::View;
@@ -113,7 +111,7 @@ impl LsmEngine {
     ) -> Result<Option<Stage>, EngineError> {
         self.pack_levels()?;
         if !self.is_filled(ABOVE) {
-            if self.tables(0).iter().all(|table| table.id() >= first_later) {
+            if self.tree.level(0).iter().all(|table| table.id() >= first_later) {
                 return Ok(None);
             }
         } else if self.needs_long_split() && self.views.current().table_bytes() <= available_bytes {
@@ -170,14 +168,14 @@ struct Sample<'a> {
 }
 
 impl Sample<'_> {
-    fn unneeded_bytes(&self) -> lsm_tree::Result<u64> {
-        let distance_bytes = self.table.table.metadata.file_size / SAMPLED_BLOCKS;
+    fn unneeded_bytes(&self) -> library::Result<u64> {
+        let distance_bytes = self.table.table.file_bytes() / SAMPLED_BLOCKS;
         let mut unneeded_bytes = 0;
         // A sampled block stands for the bytes since the previous one, so no large block is skipped.
         let mut passed_bytes = 0;
-        for block in self.table.read_blocks()? {
+        for block in self.table.table.read_blocks()? {
             let block = block?;
-            passed_bytes += u64::from(block.inner.header.data_length);
+            passed_bytes += block.stored_bytes();
             if passed_bytes >= distance_bytes {
                 unneeded_bytes += passed_bytes * self.unneeded_percent(&block)? / 100;
                 passed_bytes = 0;
@@ -186,13 +184,13 @@ impl Sample<'_> {
         Ok(unneeded_bytes)
     }
 
-    fn unneeded_percent(&self, block: &DataBlock) -> lsm_tree::Result<u64> {
+    fn unneeded_percent(&self, block: &Block) -> library::Result<u64> {
         let mut key = Vec::new();
         let mut all_bytes = 0;
         let mut unneeded_bytes = 0;
-        for row in block.iter() {
-            write_key(&row, block.as_slice(), &mut key);
-            let value = row.value.map(|value| &block.as_slice()[value.0..value.1]);
+        for row in block.rows() {
+            row.write_key(block.data(), &mut key);
+            let value = block.value(&row);
             let bytes = (key.len() + value.unwrap_or_default().len()) as u64;
             all_bytes += bytes;
             if !self.is_needed(&key, value)? {
@@ -203,7 +201,7 @@ impl Sample<'_> {
     }
 
     /// A tombstone has no value.
-    fn is_needed(&self, key: &[u8], value: Option<&[u8]>) -> lsm_tree::Result<bool> {
+    fn is_needed(&self, key: &[u8], value: Option<&[u8]>) -> library::Result<bool> {
         let Some(value) = value else { return Ok(false) };
         if self.filter.is_some_and(|filter| is_unneeded(filter, key, value)) {
             return Ok(false);

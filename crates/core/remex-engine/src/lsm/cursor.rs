@@ -6,10 +6,9 @@
 use std::cmp::Ordering;
 use std::ops::{Bound, Range};
 
-use lsm_tree::{InternalValue, UserKey};
-
 use super::block_rows::BlockRows;
 use super::key_index::IndexedTable;
+use super::library::{self, TableRow, UserKey};
 use super::version::Version;
 use super::view::View;
 use crate::Direction;
@@ -27,13 +26,11 @@ pub(super) struct Versions {
 }
 
 impl Versions {
-    pub(super) fn new(view: &View, bounds: Bounds, direction: Direction) -> lsm_tree::Result<Self> {
+    pub(super) fn new(view: &View, bounds: Bounds, direction: Direction) -> library::Result<Self> {
         let (start, end) = as_slices(&bounds);
         let mut cursors = Vec::with_capacity(view.runs.len());
         for (run, tables) in view.runs.iter().enumerate() {
-            let overlaps = |it: &IndexedTable, bounds| {
-                it.table.metadata.key_range.overlaps_with_bounds(&bounds)
-            };
+            let overlaps = |it: &IndexedTable, bounds| it.table.overlaps(bounds);
             let tables = tables.partition_point(|it| !overlaps(it, (start, Bound::Unbounded)))
                 ..tables.partition_point(|it| overlaps(it, (Bound::Unbounded, end)));
             let mut cursor = Cursor { run, tables, source: None, version: Version::default() };
@@ -51,7 +48,7 @@ impl Versions {
     }
 
     /// Like [`Self::first`], but reads the version if only its key is known.
-    pub(super) fn read_first(&mut self, view: &View) -> lsm_tree::Result<Option<&Version>> {
+    pub(super) fn read_first(&mut self, view: &View) -> library::Result<Option<&Version>> {
         let Some(&first) = self.order.first() else { return Ok(None) };
         let Cursor { run, source, version, .. } = &mut self.cursors[first];
         if let (true, Some(Source::Blocks(table, rows))) = (version.is_unread, source) {
@@ -61,7 +58,7 @@ impl Versions {
     }
 
     /// Removes the first version.
-    pub(super) fn advance(&mut self, view: &View) -> lsm_tree::Result<()> {
+    pub(super) fn advance(&mut self, view: &View) -> library::Result<()> {
         let Self { bounds, direction, cursors, order } = self;
         let Some(&first) = order.first() else { return Ok(()) };
         if !cursors[first].advance(view, bounds, *direction)? {
@@ -95,7 +92,7 @@ struct Cursor {
 
 /// The remaining rows of a table.
 enum Source {
-    Library(Box<dyn DoubleEndedIterator<Item = lsm_tree::Result<InternalValue>> + Send>),
+    Library(Box<dyn DoubleEndedIterator<Item = library::Result<TableRow>> + Send>),
     Blocks(usize, BlockRows),
 }
 
@@ -115,7 +112,7 @@ impl Cursor {
         view: &View,
         bounds: &Bounds,
         direction: Direction,
-    ) -> lsm_tree::Result<bool> {
+    ) -> library::Result<bool> {
         let (tables, version) = (&view.runs[self.run], &mut self.version);
         loop {
             let has_version = match &mut self.source {

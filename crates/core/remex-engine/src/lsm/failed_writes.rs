@@ -8,9 +8,7 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use lsm_tree::{AbstractTree, AnyTree, Table, TableId};
-
-use super::manifest::Manifest;
+use super::library::{Manifest, TableId, Tree};
 use super::private;
 use crate::EngineError;
 
@@ -35,7 +33,7 @@ impl FailedWrites {
     /// Runs an operation that writes tables of the engine.
     pub(super) fn write<T>(
         &self,
-        tree: &AnyTree,
+        tree: &Tree,
         write: impl FnOnce() -> Result<T, EngineError>,
     ) -> Result<T, EngineError> {
         {
@@ -69,26 +67,25 @@ impl FailedWrites {
 
 /// A failed write may still have replaced the list of tables on disk. Its files are then in use, and the store must be
 /// opened again.
-pub(super) fn is_list_unchanged(tree: &AnyTree) -> Result<bool, EngineError> {
-    let stored = Manifest::read(&tree.tree_config().path)?.map(|manifest| manifest.number);
-    Ok(stored == Some(tree.current_version().id()))
+pub(super) fn is_list_unchanged(tree: &Tree) -> Result<bool, EngineError> {
+    let stored = Manifest::read(tree.directory())?.map(|manifest| manifest.number);
+    Ok(stored == Some(tree.list_number()))
 }
 
 impl WriteState {
     /// Records which tables are in use now. This happens at the start and at the end of each write,
     /// so that no table is missed.
-    fn note(&mut self, tree: &AnyTree) {
+    fn note(&mut self, tree: &Tree) {
         let first = self.first;
-        let version = tree.current_version();
-        self.listed.extend(version.iter_tables().map(Table::id).filter(|id| *id >= first));
+        self.listed.extend(tree.table_ids().into_iter().filter(|id| *id >= first));
     }
 
     /// Removes the unused tables of failed writes, if no write is in progress.
-    fn remove(&mut self, tree: &AnyTree) -> Result<(), EngineError> {
+    fn remove(&mut self, tree: &Tree) -> Result<(), EngineError> {
         if self.writers > 0 || !self.failed {
             return Ok(());
         }
-        let directory = &tree.tree_config().path;
+        let directory = tree.directory();
         if !is_list_unchanged(tree)? {
             let what = "a failed write may still exist on disk";
             return Err(EngineError::Io(std::io::Error::other(what)));

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 
-use lsm_tree::compaction::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
-
+use super::library;
+use super::library::filter::{CompactionFilter, Context, Factory, ItemAccessor, Verdict};
 use super::values::Reference;
 use super::view::View;
 use super::writeback::Writeback;
@@ -56,7 +56,7 @@ struct Filter {
 }
 
 impl CompactionFilter for Filter {
-    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> lsm_tree::Result<Verdict> {
+    fn filter_item(&mut self, item: ItemAccessor<'_>, _: &Context) -> library::Result<Verdict> {
         let value = item.value()?;
         self.writeback.add(item.key().len() + value.len());
         // `Destroy` removes the row without a tombstone. This is correct because its key was

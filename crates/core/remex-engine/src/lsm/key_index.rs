@@ -8,20 +8,14 @@
 //! and the [`References`] to large values.
 
 use std::fs::File;
-use std::io::BufReader;
 use std::ops::{Bound, Range};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, OnceLock};
 
-use lsm_tree::table::block::{BlockType, Header};
-use lsm_tree::table::data_block::DataBlockParsedItem;
-use lsm_tree::table::filter::standard_bloom::Builder;
-use lsm_tree::table::{Block, BlockHandle, BlockOffset, DataBlock};
-use lsm_tree::{Cache, DescriptorTable, GlobalTableId, InternalValue, Slice, Table, TreeId};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use super::NEWEST;
 use super::block_starts::BlockStarts;
+use super::library::{self, BlockPlace, Caches, Slice, Table, TableRow};
 use super::values::Reference;
 
 /// A table with more blocks gets no index, because too few bits of a slot would remain for the hash.
@@ -33,10 +27,7 @@ pub(crate) struct Indexing {
     pub(super) bound: OnceLock<Box<[u8]>>,
     /// Clients must not know it, or they could choose keys that make the hash tables slow.
     pub(super) seed: u64,
-    pub(super) tree: TreeId,
-    /// The open files and the cached blocks, which the storage library uses too.
-    pub(super) files: Arc<DescriptorTable>,
-    pub(super) cache: Arc<Cache>,
+    pub(super) caches: Caches,
     /// The ids of the tables that the engine had when it was dropped.
     pub(super) last_tables: OnceLock<Vec<u64>>,
     pub(super) reads_with_full_cache: AtomicU64,
@@ -76,7 +67,7 @@ struct References {
 impl References {
     fn get(&self, key: &[u8], hash: u64) -> Option<Reference> {
         self.index.blocks(hash).find_map(|place| {
-            let row = &self.rows[usize::try_from(*place.offset()).ok()?..][..place.size() as usize];
+            let row = &self.rows[usize::try_from(place.offset).ok()?..][..place.bytes as usize];
             Reference::decode(row.strip_suffix(key)?)
         })
     }
@@ -89,12 +80,12 @@ pub(super) enum Stored {
     Deleted,
 }
 
-impl From<InternalValue> for Stored {
-    fn from(row: InternalValue) -> Self {
-        match Reference::decode(&row.value) {
+impl From<TableRow> for Stored {
+    fn from(row: TableRow) -> Self {
+        match Reference::decode(row.value()) {
             _ if row.is_tombstone() => Self::Deleted,
             Some(reference) => Self::Reference(reference),
-            None => Self::Value(row.value),
+            None => Self::Value(row.into_value()),
         }
     }
 }
@@ -131,14 +122,14 @@ impl KeyIndex {
     }
 
     /// Returns the blocks that may contain a key. A block with a newer version of the key comes first.
-    fn blocks(&self, hash: u64) -> impl Iterator<Item = BlockHandle> {
+    fn blocks(&self, hash: u64) -> impl Iterator<Item = BlockPlace> {
         let slots = self.positions(hash).map(|position| self.slots[position]);
         let tag = self.tag(hash);
         let matching = slots.take_while(|slot| *slot != 0);
         matching.filter(move |slot| slot & !self.block_mask == tag).map(|slot| {
             let next = (slot & self.block_mask) as usize;
             let (start, end) = (self.offsets[next - 1], self.offsets[next]);
-            BlockHandle::new(BlockOffset(start), u32::try_from(end - start).unwrap_or(u32::MAX))
+            BlockPlace { offset: start, bytes: u32::try_from(end - start).unwrap_or(u32::MAX) }
         })
     }
 }
@@ -164,7 +155,7 @@ impl IndexedTable {
         if indexing.bound.get().is_none() || self.index.get().is_some() {
             return false;
         }
-        if !indexing.contains(self.table.metadata.key_range.min()) {
+        if !indexing.contains(self.table.first_key()) {
             self.index.set(KeyIndex::new(&[], vec![0])).ok();
             return false;
         }
@@ -173,32 +164,21 @@ impl IndexedTable {
         true
     }
 
-    /// Reads all blocks in order, without displacing others from the cache.
-    pub(super) fn read_blocks(
-        &self,
-    ) -> lsm_tree::Result<impl Iterator<Item = lsm_tree::Result<DataBlock>>> {
-        let metadata = &self.table.metadata;
-        let mut file = BufReader::with_capacity(64 << 10, File::open(&*self.table.path)?);
-        let read =
-            move |_| data_block(Block::from_reader(&mut file, metadata.data_block_compression)?);
-        Ok((0..metadata.data_block_count).map(read))
-    }
-
-    fn read_index(&self, indexing: &Indexing) -> lsm_tree::Result<Option<KeyIndex>> {
+    fn read_index(&self, indexing: &Indexing) -> library::Result<Option<KeyIndex>> {
         let (mut keys, mut offsets, mut end) = (Vec::new(), vec![0], 0);
         let (mut key, mut starts) = (Vec::new(), BlockStarts::default());
         let (mut large_keys, mut row_ends, mut rows) = (Vec::new(), vec![0], Vec::new());
-        'blocks: for (number, block) in (1..=u32::MAX).zip(self.read_blocks()?) {
+        'blocks: for (number, block) in (1..=u32::MAX).zip(self.table.read_blocks()?) {
             let block = block?;
-            end += Header::serialized_len() as u64 + u64::from(block.inner.header.data_length);
+            end += block.stored_bytes();
             offsets.push(end);
-            let is_single = block.len() == 1;
-            for (position, row) in block.iter().enumerate() {
-                write_key(&row, block.as_slice(), &mut key);
+            let is_single = block.row_count() == 1;
+            for (position, row) in block.rows().enumerate() {
+                row.write_key(block.data(), &mut key);
                 let Some(hash) = indexing.hash(&key) else { break 'blocks };
                 starts.push(&key, position == 0, is_single);
                 keys.push((hash, number));
-                let value = row.value.map(|value| &block.as_slice()[value.0..value.1]);
+                let value = block.value(&row);
                 if let Some(reference) = value.filter(|value| Reference::decode(value).is_some()) {
                     large_keys.push((hash, u32::try_from(row_ends.len()).unwrap_or(u32::MAX)));
                     rows.extend_from_slice(reference);
@@ -240,21 +220,17 @@ impl IndexedTable {
         key: &[u8],
         hash: Option<u64>,
         indexing: &Indexing,
-    ) -> lsm_tree::Result<Option<Stored>> {
+    ) -> library::Result<Option<Stored>> {
         let Some((hash, index)) = hash.zip(self.index()) else {
-            return match self.table.metadata.key_range.contains_key(key) {
-                true => Ok(self.table.get(key, NEWEST, Builder::get_hash(key))?.map(Stored::from)),
-                false => Ok(None),
-            };
+            return Ok(self.table.get(key)?.map(Stored::from));
         };
-        for handle in index.blocks(hash) {
+        for place in index.blocks(hash) {
             if let Some(reference) = self.reference(key, hash) {
                 return Ok(Some(Stored::Reference(reference)));
             }
             // The caller caches the row, so the block is not cached.
-            let compression = self.table.metadata.data_block_compression;
-            let block = data_block(Block::from_file(&*self.file(indexing)?, handle, compression)?)?;
-            if let Some(row) = block.point_read(key, NEWEST) {
+            let block = self.table.read_block(&*self.file(indexing)?, place)?;
+            if let Some(row) = block.get(key) {
                 return Ok(Some(row.into()));
             }
         }
@@ -267,7 +243,7 @@ impl IndexedTable {
     }
 
     /// Returns the block that most likely contains a key.
-    pub(super) fn block(&self, hash: u64) -> Option<BlockHandle> {
+    pub(super) fn block(&self, hash: u64) -> Option<BlockPlace> {
         self.index()?.blocks(hash).next()
     }
 
@@ -296,18 +272,8 @@ impl IndexedTable {
         self.index().map_or(&[], |index| &index.offsets)
     }
 
-    pub(super) fn id(&self, indexing: &Indexing) -> GlobalTableId {
-        (indexing.tree, self.table.id()).into()
-    }
-
     pub(super) fn file(&self, indexing: &Indexing) -> std::io::Result<Arc<File>> {
-        let id = self.id(indexing);
-        if let Some(file) = indexing.files.access_for_table(&id) {
-            return Ok(file);
-        }
-        let file = Arc::new(File::open(&*self.table.path)?);
-        indexing.files.insert_for_table(id, Arc::clone(&file));
-        Ok(file)
+        indexing.caches.open_table(&self.table)
     }
 }
 
@@ -317,28 +283,12 @@ pub(super) fn short_hash(hash: u64, bits: u32) -> usize {
     (u32::from_le_bytes([a, b, c, d]) >> (u32::BITS - bits)) as usize
 }
 
-/// Replaces `key` by the key of a row in a block.
-pub(super) fn write_key(row: &DataBlockParsedItem, block: &[u8], key: &mut Vec<u8>) {
-    key.clear();
-    for part in row.prefix.iter().chain([&row.key]) {
-        key.extend_from_slice(&block[part.0..part.1]);
-    }
-}
-
-pub(super) fn data_block(block: Block) -> lsm_tree::Result<DataBlock> {
-    let kind = block.header.block_type;
-    if kind != BlockType::Data {
-        return Err(lsm_tree::Error::InvalidTag(("BlockType", kind.into())));
-    }
-    Ok(DataBlock::new(block))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn starts(index: &KeyIndex, hash: u64) -> Vec<u64> {
-        index.blocks(hash).map(|block| *block.offset()).collect()
+        index.blocks(hash).map(|block| block.offset).collect()
     }
 
     #[test]

@@ -5,13 +5,10 @@
 //! scans have paid too much for that.
 
 use std::ops::Bound;
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use lsm_tree::AbstractTree;
-use lsm_tree::compaction::Leveled;
-
 use super::LsmEngine;
+use super::library::Compaction;
 use super::open_files::pending_runs_max;
 use super::scan::Scan;
 use crate::{Direction, EngineError};
@@ -53,7 +50,7 @@ impl LsmEngine {
 
     /// The caller holds the lock `compacting`.
     pub(super) fn make_room_for_run(&self) -> Result<(), EngineError> {
-        while self.tree.l0_run_count() >= pending_runs_max() && self.merge_tables(0, Pace::Calm)? {}
+        while self.tree.new_runs() >= pending_runs_max() && self.merge_tables(0, Pace::Calm)? {}
         Ok(())
     }
 
@@ -69,14 +66,15 @@ impl LsmEngine {
         let more_tables = [0, tables / 4, tables / 2][position % 3];
         // With a low limit for open files, the merge must still begin before writes have to wait for it.
         let tables_max = u8::try_from(pending_runs_max() * 3 / 4).unwrap_or(u8::MAX);
-        let strategy = Leveled::default()
-            .with_l0_threshold(tables.saturating_add(more_tables).min(tables_max))
-            .with_table_target_size(self.options.table_bytes)
-            .with_level_ratio_policy(vec![LEVEL_RATIO]);
+        let compaction = Compaction::Leveled {
+            new_tables_max: tables.saturating_add(more_tables).min(tables_max),
+            table_bytes: self.options.table_bytes,
+            ratio: LEVEL_RATIO,
+        };
         self.pack_levels()?;
-        let runs = self.tree.l0_run_count();
-        let has_merged = self.compact_with(Arc::new(strategy))?;
-        if self.tree.l0_run_count() < runs.max(usize::from(usual) / 2) {
+        let runs = self.tree.new_runs();
+        let has_merged = self.compact_with(compaction)?;
+        if self.tree.new_runs() < runs.max(usize::from(usual) / 2) {
             self.scanned_runs.store(0, Ordering::Relaxed);
         }
         Ok(has_merged)

@@ -1,7 +1,7 @@
 //! The engine on disk, based on the storage library lsm-tree (a log-structured merge tree).
 //!
 //! This module uses only three functions of the storage library: sorted ingestion, reads and
-//! compaction. The memtable of the library stays empty.
+//! compaction. The memtable of the library stays empty. All calls go through the module `library`.
 //!
 //! A sorted run becomes durable in this order (lsm-tree 3.1.10): the storage library syncs the new
 //! tables, their directory, and the new list of tables. Then it replaces the file `current`, which
@@ -18,24 +18,19 @@
 //! The storage library checks the checksum of each block that it reads. The submodules add more
 //! protection:
 //!
-//! - `manifest` checks the list of all tables before the library opens the store.
-//! - `archive` checks the section list at the end of each file.
+//! - `library` checks the list of tables and the end of each file, and finds the damaged file after an error.
 //! - `scrub` reads all data to find damage when the caller requests it.
-//! - `damage` finds the damaged file after an error of the library.
 //! - `failed_writes` removes the files of failed writes.
 
-mod archive;
 mod block_rows;
 mod block_starts;
 mod cleanup;
 mod cursor;
-mod damage;
 mod descent;
 mod failed_writes;
 mod hooks;
 mod key_index;
-mod lz4;
-mod manifest;
+mod library;
 mod merging;
 mod open_files;
 mod private;
@@ -64,18 +59,13 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use lsm_tree::config::{CompressionPolicy, PinningPolicy, RestartIntervalPolicy};
-use lsm_tree::{
-    AbstractTree, AnyTree, Cache, CompressionType, Config, SeqNo, SequenceNumberCounter,
-};
 
 pub use self::cleanup::Cleanup;
-use self::damage::{check_table, convert_error, locate_damage};
 use self::descent::Descents;
 use self::failed_writes::FailedWrites;
 use self::hooks::Hooks;
 use self::key_index::Indexing;
-use self::manifest::Manifest;
+use self::library::{Compaction, Manifest, Tree, check_table, convert_error, locate_damage};
 pub use self::merging::Pace;
 use self::read_ahead::ReadAhead;
 use self::scan::{with_lazy_values, with_values};
@@ -89,15 +79,6 @@ use crate::{
     Scrub,
 };
 
-/// Sequence number for all reads. It is higher than the number of any sorted run. Compaction uses
-/// it too, so that it removes all overwritten rows and the library releases unused files
-/// immediately.
-const NEWEST: SeqNo = SeqNo::MAX;
-
-/// Number of rows that share one full key in a block. A higher number saves little space, but makes
-/// reads and merges slower.
-const RESTART_INTERVAL: u8 = 2;
-
 /// Maximum number of sorted runs that are not merged yet. The storage library stores their number
 /// in one byte and would lose all of them at 256. So writes wait for compaction at this limit.
 const PENDING_RUNS_MAX: usize = 128;
@@ -107,8 +88,6 @@ const INDEXED_TABLES_MAX: usize = 64;
 
 /// One step of compaction copies large values with the size of at most this many tables.
 const SWEPT_TABLES_MAX: u64 = 2;
-
-type Strategy = Arc<dyn lsm_tree::compaction::CompactionStrategy>;
 
 /// Settings for memory and disk usage.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -139,7 +118,7 @@ impl Default for LsmOptions {
 /// An [`Engine`] that stores its data in a directory.
 pub struct LsmEngine {
     /// Only writes and the scrub may call the tree, because its calls can wait for syncs.
-    tree: AnyTree,
+    tree: Tree,
     views: Views,
     folder: Folder,
     sweeper: Sweeper,
@@ -171,35 +150,23 @@ impl LsmEngine {
             manifest.check_tables()?;
             remove_temporary_files(directory)?;
         }
-        let seqno = SequenceNumberCounter::default();
         let hooks = Arc::new(Hooks { directory: directory.to_owned(), ..Hooks::default() });
-        // The storage library numbers the levels from the first filled one. If any level were not compressed, a merge
-        // could decompress the whole store and fill the disk.
-        let compression = CompressionPolicy::all(CompressionType::Lz4);
-        let files = open_files::cache();
-        let cache = Arc::new(Cache::with_capacity_bytes(options.cache_bytes));
-        let tree = Config::new(directory, seqno.clone(), SequenceNumberCounter::default())
-            .use_cache(Arc::clone(&cache))
-            .use_descriptor_table(Some(Arc::clone(&files)))
-            .data_block_compression_policy(compression)
-            .data_block_restart_interval_policy(RestartIntervalPolicy::all(RESTART_INTERVAL))
-            .index_block_pinning_policy(PinningPolicy::all(true))
-            .filter_block_pinning_policy(PinningPolicy::new([true, true, true, false]))
-            .with_compaction_filter_factory(Some(Arc::clone(&hooks) as _))
-            .open()
-            .map_err(|error| open_error(error, manifest.as_ref()))?;
+        let tree = Tree::open(
+            directory,
+            options.cache_bytes,
+            open_files::cache(),
+            Arc::clone(&hooks) as _,
+        )
+        .map_err(|error| open_error(error, manifest.as_ref()))?;
         if manifest.is_none() {
             private::close_new_tree(&tree);
             sync_parent(directory)?;
         }
-        seqno.set(tree.get_highest_persisted_seqno().map_or(0, |highest| highest + 1));
         let seed = RandomState::new().hash_one(0);
         let indexing = Arc::new(Indexing {
             bound: OnceLock::new(),
             seed,
-            tree: tree.id(),
-            files,
-            cache,
+            caches: tree.caches(),
             last_tables: OnceLock::new(),
             reads_with_full_cache: AtomicU64::new(0),
         });
@@ -248,29 +215,25 @@ impl LsmEngine {
 
     /// Runs an operation that changes the tables but adds no rows, and shows the result to reads.
     fn rewrite<T>(&self, write: impl FnOnce() -> Result<T, EngineError>) -> Result<T, EngineError> {
-        let _files = open_files::MergeFiles::take(self.tree.l0_run_count());
+        let _files = open_files::MergeFiles::take(self.tree.new_runs());
         let result = self.failed_writes.write(&self.tree, write);
         self.views.refresh(&self.tree);
         result
     }
 
-    fn compact_with(&self, strategy: Strategy) -> Result<bool, EngineError> {
+    fn compact_with(&self, compaction: Compaction) -> Result<bool, EngineError> {
         self.rewrite(|| {
             self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
-            let before = self.tree.current_version().id();
-            let compacted = self.tree.compact(strategy, NEWEST);
+            let before = self.tree.list_number();
+            let compacted = self.tree.compact(compaction);
             compacted.map_err(|error| self.locate_damage(error))?;
-            Ok(self.tree.current_version().id() != before)
+            Ok(self.tree.list_number() != before)
         })
     }
 
     /// Merges all tables in one step. The caller holds the lock `compacting`.
     fn rewrite_tables(&self) -> Result<(), EngineError> {
-        self.rewrite(|| {
-            self.hooks.first_table.store(self.tree.next_table_id(), Ordering::Relaxed);
-            let compacted = self.tree.major_compact(self.options.table_bytes, NEWEST);
-            compacted.map_err(|error| self.locate_damage(error))
-        })
+        self.compact_with(Compaction::Whole { table_bytes: self.options.table_bytes }).map(drop)
     }
 
     /// See [`Engine::compact`]. The caller holds the lock `compacting`.
@@ -293,14 +256,13 @@ impl LsmEngine {
     }
 
     /// Finds the damaged table after an error of an operation that reads whole tables.
-    fn locate_damage(&self, error: lsm_tree::Error) -> EngineError {
-        let version = self.tree.current_version();
-        locate_damage(convert_error(error), version.iter_tables())
+    fn locate_damage(&self, error: library::Error) -> EngineError {
+        locate_damage(convert_error(error), &self.tree.tables())
     }
 }
 
 /// Finds the damaged table after an error at the start.
-fn open_error(error: lsm_tree::Error, manifest: Option<&Manifest>) -> EngineError {
+fn open_error(error: library::Error, manifest: Option<&Manifest>) -> EngineError {
     let tables = manifest.into_iter().flat_map(|manifest| &manifest.tables);
     match convert_error(error) {
         EngineError::Corrupt(what) => tables
@@ -334,8 +296,8 @@ fn sync_parent(directory: &Path) -> Result<(), EngineError> {
 
 impl fmt::Debug for LsmEngine {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let path = &self.tree.tree_config().path;
-        formatter.debug_struct("LsmEngine").field("path", path).finish_non_exhaustive()
+        let path = self.tree.directory();
+        formatter.debug_struct("LsmEngine").field("path", &path).finish_non_exhaustive()
     }
 }
 
@@ -370,7 +332,7 @@ impl Engine for LsmEngine {
         &self,
         fill: &mut dyn FnMut(&mut dyn RowSink) -> Result<(), EngineError>,
     ) -> Result<(), EngineError> {
-        if self.tree.l0_run_count() >= open_files::pending_runs_max() {
+        if self.tree.new_runs() >= open_files::pending_runs_max() {
             let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
             self.make_room_for_run()?;
         }
@@ -413,12 +375,7 @@ impl Engine for LsmEngine {
 
     fn drop_range(&self, start: &[u8], end: &[u8]) -> Result<(), EngineError> {
         let _compacting = self.compacting.lock().unwrap_or_else(PoisonError::into_inner);
-        self.rewrite(|| {
-            self.tree.drop_range(start..end).map_err(convert_error)?;
-            // The storage library would keep the files until the next compaction.
-            let mut versions = self.tree.get_version_history_lock();
-            versions.maintenance(&self.hooks.directory, NEWEST).map_err(convert_error)
-        })?;
+        self.rewrite(|| self.tree.drop_range(start, end).map_err(convert_error))?;
         self.plan_sweep(Thoroughness::Tight)
     }
 

@@ -1,11 +1,11 @@
 //! Keeps all engines of the process within their parts of the [`FileBudget`].
 
-use std::sync::{Arc, Condvar, LazyLock, Mutex, PoisonError};
+use std::sync::{Condvar, LazyLock, Mutex, PoisonError};
 
-use lsm_tree::{AbstractTree, DescriptorTable};
 use remex_input::open_files::FileBudget;
 
 use super::key_index::Indexing;
+use super::library::OpenFiles;
 use super::{LsmEngine, PENDING_RUNS_MAX};
 
 /// A merge has this many open files besides one for each new run: older tables, and its output.
@@ -15,15 +15,14 @@ const OTHER_MERGE_FILES: usize = 4;
 static BUDGET: LazyLock<FileBudget> = LazyLock::new(FileBudget::of_process);
 
 /// Its keys contain the id of the tree, which is unique in the process.
-static CACHE: LazyLock<Arc<DescriptorTable>> =
-    LazyLock::new(|| Arc::new(DescriptorTable::new(BUDGET.cached)));
+static CACHE: LazyLock<OpenFiles> = LazyLock::new(|| OpenFiles::new(BUDGET.cached));
 
 static MERGED_FILES: Mutex<usize> = Mutex::new(0);
 static MERGE_ENDED: Condvar = Condvar::new();
 
 /// Returns the tables and value files that stay open for reads.
-pub(super) fn cache() -> Arc<DescriptorTable> {
-    Arc::clone(&CACHE)
+pub(super) fn cache() -> OpenFiles {
+    CACHE.clone()
 }
 
 /// Returns the number of new runs at which writes wait for a merge, because that opens all of them at once.
@@ -60,16 +59,14 @@ impl Drop for LsmEngine {
         if std::thread::panicking() {
             return;
         }
-        let version = self.tree.current_version();
-        let tables = version.iter_tables().map(lsm_tree::Table::id);
-        self.indexing.last_tables.get_or_init(|| tables.collect());
+        self.indexing.last_tables.get_or_init(|| self.tree.table_ids());
     }
 }
 
 impl Drop for Indexing {
     fn drop(&mut self) {
         for table in self.last_tables.take().unwrap_or_default() {
-            self.files.remove_for_table(&(self.tree, table).into());
+            self.caches.close_table(table);
         }
     }
 }

@@ -7,25 +7,25 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use lsm_tree::{AbstractTree, AnyTree};
+use super::library::Tree;
 
 /// Makes the files of a new, empty tree private.
-pub(super) fn close_new_tree(tree: &AnyTree) {
-    let directory = &tree.tree_config().path;
+pub(super) fn close_new_tree(tree: &Tree) {
+    let directory = tree.directory();
     restrict(&directory.join("tables"));
-    restrict(&directory.join(format!("v{}", tree.current_version().id())));
+    restrict(&directory.join(format!("v{}", tree.list_number())));
 }
 
 /// Runs a write, and makes its tables and its lists of tables private.
-pub(super) fn close_after<T>(tree: &AnyTree, write: impl FnOnce() -> T) -> T {
+pub(super) fn close_after<T>(tree: &Tree, write: impl FnOnce() -> T) -> T {
     let first_table = tree.next_table_id();
-    let first_list = tree.current_version().id() + 1;
+    let first_list = tree.list_number() + 1;
     let result = write();
-    let directory = &tree.tree_config().path;
+    let directory = tree.directory();
     for table in first_table..tree.next_table_id() {
         restrict(&directory.join(format!("tables/{table}")));
     }
-    for list in first_list..=tree.current_version().id() {
+    for list in first_list..=tree.list_number() {
         restrict(&directory.join(format!("v{list}")));
     }
     result

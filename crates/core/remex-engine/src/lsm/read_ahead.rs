@@ -38,7 +38,7 @@ impl ReadAhead {
 fn request_row(view: &View, key: &[u8]) -> Option<bool> {
     let (table, block) = view.block(key)?;
     let Some(Reference { span, .. }) = table.reference(key, view.indexing.hash(key)?) else {
-        return Some(request(&*table.file(&view.indexing).ok()?, *block.offset(), block.size()));
+        return Some(request(&*table.file(&view.indexing).ok()?, block.offset, block.bytes));
     };
     let (file, offset) = view.values.locate(span.address).ok()??;
     Some(request(&*file.open().ok()?, offset, span.bytes))

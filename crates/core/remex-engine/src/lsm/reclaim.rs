@@ -9,16 +9,13 @@
 //! before it frees the old ones.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, PoisonError};
+use std::ops::{Bound, RangeInclusive};
+use std::sync::PoisonError;
 
-use lsm_tree::compaction::{Fifo, Leveled, MoveDown, PullDown};
-use lsm_tree::table::Writer;
-use lsm_tree::{AbstractTree, CompressionType, InternalValue, KeyRange, Table, UserKey};
-
-use super::damage::convert_error;
+use super::LsmEngine;
 use super::hooks::is_unneeded;
+use super::library::{self, Compaction, Table, TableRow, convert_error};
 use super::values::Thoroughness;
-use super::{LsmEngine, NEWEST, RESTART_INTERVAL, Strategy};
 use crate::{EngineError, RowSink};
 
 /// The lowest level of the store, the level above it, and a spare level that is used only while
@@ -51,13 +48,13 @@ impl LsmEngine {
     /// The part of [`Self::mark_unneeded`] for the tables. The caller holds the lock `compacting`.
     pub(super) fn mark_tables(&self, start: &[u8]) -> Result<(), EngineError> {
         let Some(filter) = self.hooks.drop_filter() else { return Ok(()) };
-        let tables = (0..=LOWEST).flat_map(|level| self.tables(level));
+        let tables = self.tree.tables().into_iter();
         let mut keys = BTreeSet::new();
-        for table in tables.filter(|table| &table.metadata.key_range.max()[..] >= start) {
-            for row in table.range(UserKey::from(start)..) {
+        for table in tables.filter(|table| table.last_key() >= start) {
+            for row in table.range((Bound::Included(start.into()), Bound::Unbounded)) {
                 let row = row.map_err(|error| self.locate_damage(error))?;
-                let key = &row.key.user_key[..];
-                if !row.is_tombstone() && is_unneeded(&*filter, key, &row.value) {
+                let key = row.key();
+                if !row.is_tombstone() && is_unneeded(&*filter, key, row.value()) {
                     keys.insert(key.to_vec());
                     break;
                 }
@@ -76,7 +73,7 @@ impl LsmEngine {
         self.pack_levels()?;
         match (self.is_filled(ABOVE), self.is_filled(0)) {
             (true, _) => self.merge_above(),
-            (false, true) => self.compact_with(self.merge_all()),
+            (false, true) => self.merge_downward(),
             (false, false) => Ok(false),
         }
     }
@@ -86,7 +83,7 @@ impl LsmEngine {
     pub(super) fn pack_levels(&self) -> Result<(), EngineError> {
         for level in (2..=LOWEST).rev().filter(|level| !self.is_filled(*level)) {
             let Some(above) = (1..level).rev().find(|above| self.is_filled(*above)) else { break };
-            self.compact_with(Arc::new(MoveDown(above, level)))?;
+            self.compact_with(Compaction::MoveLevel { from: above, to: level })?;
         }
         Ok(())
     }
@@ -96,15 +93,17 @@ impl LsmEngine {
         if self.views.current().upper_bytes() <= LONG_SPLIT_TABLES * self.options.table_bytes {
             return false;
         }
-        let lowest = self.tables(LOWEST);
-        !self.tables(ABOVE).iter().any(|table| is_narrow(table, &lowest, self.options.table_bytes))
+        let lowest = self.tree.level(LOWEST);
+        let above = self.tree.level(ABOVE);
+        !above.iter().any(|table| is_narrow(table, &lowest, self.options.table_bytes))
     }
 
     /// Merges a part of the level above the lowest one into the lowest level.
     fn merge_above(&self) -> Result<bool, EngineError> {
-        let (above, lowest) = (self.tables(ABOVE), self.tables(LOWEST));
+        let above = self.tree.level(ABOVE);
+        let lowest = self.tree.level(LOWEST);
         let is_narrow = |table: &Table| is_narrow(table, &lowest, self.options.table_bytes);
-        if above.iter().any(is_narrow) && self.compact_with(self.merge_all())? {
+        if above.iter().any(is_narrow) && self.merge_downward()? {
             return Ok(true);
         }
         if above.iter().all(is_narrow) {
@@ -114,7 +113,7 @@ impl LsmEngine {
         // tables would replace its newer rows.
         let _ingesting = self.ingesting.lock().unwrap_or_else(PoisonError::into_inner);
         while let Some(level) = (0..ABOVE).rev().find(|level| self.is_filled(*level)) {
-            self.compact_with(Arc::new(PullDown(level, ABOVE)))?;
+            self.compact_with(Compaction::MergeLevel { from: level, to: ABOVE })?;
         }
         self.split_above(&key_ranges(&lowest, SPLIT_TABLES * self.options.table_bytes))?;
         Ok(true)
@@ -123,102 +122,71 @@ impl LsmEngine {
     /// Splits the tables of the level above the lowest one. The storage library can only drop a
     /// whole level, so both versions of the tables exist for some time. A crash during this time
     /// costs only disk space.
-    fn split_above(&self, ranges: &[KeyRange]) -> Result<(), EngineError> {
+    fn split_above(&self, ranges: &[RangeInclusive<&[u8]>]) -> Result<(), EngineError> {
         self.rewrite(|| {
             let mut tables = Vec::new();
-            for table in self.tables(ABOVE) {
+            for table in self.tree.level(ABOVE) {
                 let mut rows = table.scan().map_err(convert_error)?.peekable();
                 while let Some(row) = rows.next() {
                     let row = row.map_err(|error| self.locate_damage(error))?;
-                    let range = range_of(ranges, &row.key.user_key);
-                    let is_in_range = |row: &lsm_tree::Result<InternalValue>| {
-                        row.as_ref().is_ok_and(|row| range_of(ranges, &row.key.user_key) == range)
+                    let range = range_of(ranges, row.key());
+                    let is_in_range = |row: &library::Result<TableRow>| {
+                        row.as_ref().is_ok_and(|row| range_of(ranges, row.key()) == range)
                     };
                     let rest = std::iter::from_fn(|| rows.next_if(is_in_range)?.ok());
-                    tables.push(self.write_table(std::iter::once(row).chain(rest))?);
+                    let part = self.tree.write_table(ABOVE, std::iter::once(row).chain(rest));
+                    tables.push(part.map_err(convert_error)?);
                 }
             }
-            self.tree.register_tables(&tables, None, None, &[], NEWEST).map_err(convert_error)
+            self.tree.add_run(tables).map_err(convert_error)
         })?;
-        self.compact_with(Arc::new(MoveDown(0, SPARE)))?;
-        self.compact_with(Arc::new(MoveDown(ABOVE, 0)))?;
-        self.compact_with(Arc::new(Fifo::new(0, None)))?;
+        self.compact_with(Compaction::MoveLevel { from: 0, to: SPARE })?;
+        self.compact_with(Compaction::MoveLevel { from: ABOVE, to: 0 })?;
+        self.compact_with(Compaction::DropFirstLevel)?;
         self.pack_levels()
     }
 
-    /// Writes a table that is not in any level yet.
-    fn write_table(&self, rows: impl Iterator<Item = InternalValue>) -> Result<Table, EngineError> {
-        let (config, id) = (self.tree.tree_config(), self.tree.get_next_table_id());
-        let path = config.path.join("tables").join(id.to_string());
-        let write = || {
-            let mut writer = Writer::new(path.clone(), id, ABOVE)?
-                .use_data_block_compression(CompressionType::Lz4)
-                .use_data_block_restart_interval(RESTART_INTERVAL);
-            for row in rows {
-                writer.write(row)?;
-            }
-            let (_id, checksum) = writer.finish()?.expect("a table has at least one row");
-            let (cache, files) = (config.cache.clone(), config.descriptor_table.clone());
-            Table::recover(path.clone(), checksum, 0, self.tree.id(), cache, files, true, true)
-        };
-        write().map_err(convert_error)
-    }
-
     pub(super) fn is_filled(&self, level: u8) -> bool {
-        !self.tables(level).is_empty()
+        !self.tree.level(level).is_empty()
     }
 
-    /// Returns the tables of a level. Tables of a merged level are ordered by their keys.
-    pub(super) fn tables(&self, level: u8) -> Vec<Table> {
-        let version = self.tree.current_version();
-        let runs = version.level(level.into()).into_iter().flat_map(|level| level.iter());
-        runs.flat_map(|run| run.iter().cloned()).collect()
-    }
-
-    /// Returns a strategy that merges all tables into the lowest level, with the cheapest merges
-    /// first.
-    fn merge_all(&self) -> Strategy {
-        Arc::new(
-            Leveled::default()
-                .with_l0_threshold(0)
-                .with_table_target_size(self.options.table_bytes),
-        )
+    fn merge_downward(&self) -> Result<bool, EngineError> {
+        self.compact_with(Compaction::Downward { table_bytes: self.options.table_bytes })
     }
 }
 
 /// Whether a merge of this table with the lowest level writes little data. The storage library also
 /// includes the neighboring tables in the merge.
 fn is_narrow(table: &Table, lowest: &[Table], table_bytes: u64) -> bool {
-    let range = &table.metadata.key_range;
-    let overlapped = lowest.partition_point(|other| other.metadata.key_range.max() < range.min())
-        ..lowest.partition_point(|other| other.metadata.key_range.min() <= range.max());
+    let overlapped = lowest.partition_point(|other| other.last_key() < table.first_key())
+        ..lowest.partition_point(|other| other.first_key() <= table.last_key());
     if overlapped.is_empty() {
         return true;
     }
-    let first = lowest.partition_point(|other| other.metadata.key_range.min() <= range.min());
-    let last = lowest.partition_point(|other| other.metadata.key_range.max() < range.max());
+    let first = lowest.partition_point(|other| other.first_key() <= table.first_key());
+    let last = lowest.partition_point(|other| other.last_key() < table.last_key());
     if first == 0 || last == lowest.len() {
         return false;
     }
     let merged = &lowest[first - 1..=last];
-    let bytes: u64 = merged.iter().map(|table| table.metadata.file_size).sum();
+    let bytes: u64 = merged.iter().map(Table::file_bytes).sum();
     merged.len() <= 2 || bytes <= WIDE_TABLES * table_bytes
 }
 
 /// Groups the tables into key ranges. Each range has at most `bytes_max` bytes, if its tables are
 /// not larger.
-fn key_ranges(tables: &[Table], bytes_max: u64) -> Vec<KeyRange> {
-    let mut ranges: Vec<KeyRange> = Vec::new();
+fn key_ranges(tables: &[Table], bytes_max: u64) -> Vec<RangeInclusive<&[u8]>> {
+    let mut ranges: Vec<RangeInclusive<&[u8]>> = Vec::new();
     let mut bytes = u64::MAX;
     for table in tables {
-        let (range, size) = (&table.metadata.key_range, table.metadata.file_size);
+        let size = table.file_bytes();
         bytes = bytes.saturating_add(size);
         match ranges.last_mut() {
             Some(last) if bytes <= bytes_max => {
-                *last = KeyRange::new((last.min().clone(), range.max().clone()));
+                *last = *last.start()..=table.last_key();
             }
             _ => {
-                ranges.push(range.clone());
+                ranges.push(table.first_key()..=table.last_key());
                 bytes = size;
             }
         }
@@ -228,7 +196,7 @@ fn key_ranges(tables: &[Table], bytes_max: u64) -> Vec<KeyRange> {
 
 /// Returns the index of the first range that ends at the key or after it, and whether this range
 /// contains the key.
-fn range_of(ranges: &[KeyRange], key: &UserKey) -> (usize, bool) {
-    let next = ranges.partition_point(|range| range.max() < key);
-    (next, ranges.get(next).is_some_and(|range| range.min() <= key))
+fn range_of(ranges: &[RangeInclusive<&[u8]>], key: &[u8]) -> (usize, bool) {
+    let next = ranges.partition_point(|range| *range.end() < key);
+    (next, ranges.get(next).is_some_and(|range| *range.start() <= key))
 }

@@ -4,11 +4,9 @@ use std::io;
 use std::sync::{Arc, PoisonError};
 use std::time::Instant;
 
-use lsm_tree::{AbstractTree, AnyIngestion, UserKey};
-
 use super::LsmEngine;
-use super::damage::convert_error;
 use super::failed_writes::is_list_unchanged;
+use super::library::{AnyIngestion, UserKey, convert_error};
 use super::tombstones::GapChanges;
 use super::values::{Appender, Content, Reference};
 use super::view::{View, Views};

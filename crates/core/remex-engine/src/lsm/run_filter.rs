@@ -5,9 +5,8 @@
 
 use std::sync::Arc;
 
-use lsm_tree::TableId;
-
 use super::key_index::{IndexedTable, short_hash};
+use super::library::TableId;
 
 const RUNS: usize = u8::BITS as usize;
 

@@ -5,11 +5,10 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lsm_tree::UserKey;
 
 use super::cursor::Versions;
-use super::damage::{convert_error, locate_damage};
 use super::key_index::IndexedTable;
+use super::library::{self, UserKey, convert_error, locate_damage};
 use super::values::{Reference, ValueSource, Windows};
 use super::view::View;
 use crate::engine::{END, is_empty};
@@ -65,7 +64,7 @@ impl Scan {
     }
 
     /// Returns the next row that is not deleted. Skips known gaps, and records new ones.
-    fn next_row(&mut self) -> lsm_tree::Result<Option<(Bytes, Bytes)>> {
+    fn next_row(&mut self) -> library::Result<Option<(Bytes, Bytes)>> {
         // The first and the last tombstone before the row.
         let mut deleted: Option<(Bytes, Bytes)> = None;
         let (cost_before, mut cost_at_seek) = (self.cost, self.cost);
@@ -97,7 +96,7 @@ impl Scan {
     }
 
     /// Returns the next key with its newest value, or without a value if it is deleted.
-    fn next_key(&mut self) -> lsm_tree::Result<Option<(Bytes, Option<Bytes>)>> {
+    fn next_key(&mut self) -> library::Result<Option<(Bytes, Option<Bytes>)>> {
         if self.versions.is_none() {
             let (start, end) = self.bounds();
             if is_empty(start, end) {
@@ -140,10 +139,8 @@ impl Scan {
     }
 
     /// Searches for damage in the tables that could contain the next row.
-    fn locate_damage(&self, error: lsm_tree::Error) -> EngineError {
-        let ahead = |it: &&Arc<IndexedTable>| {
-            it.table.metadata.key_range.overlaps_with_bounds(&self.bounds())
-        };
+    fn locate_damage(&self, error: library::Error) -> EngineError {
+        let ahead = |it: &&Arc<IndexedTable>| it.table.overlaps(self.bounds());
         let mut near = Vec::new();
         for run in &self.view.runs {
             // The last key, the next one and the row after it can each be in another table.

@@ -9,11 +9,9 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Weak};
 
-use lsm_tree::{AbstractTree, AnyTree, Table, TableId};
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::damage::check_table;
-use super::manifest::Manifest;
+use super::library::{Manifest, TableId, Tree, check_table};
 use super::values::{FileList, ValueFile};
 use crate::EngineError;
 use crate::error::{corrupt, read_error};
@@ -23,7 +21,7 @@ const SLICE_BYTES: usize = 1 << 20;
 
 /// Iterator that reads all files in parts.
 pub(super) struct ScrubParts {
-    tree: AnyTree,
+    tree: Tree,
     /// Tables that must still be read, in reverse order. `None` before the manifest was checked.
     left: Option<Vec<TableId>>,
     /// Value files that must still be read, unless a sweep deletes them first.
@@ -43,7 +41,7 @@ struct FileReader {
 }
 
 impl ScrubParts {
-    pub(super) fn new(tree: AnyTree, values: &FileList) -> Self {
+    pub(super) fn new(tree: Tree, values: &FileList) -> Self {
         let value_files = values.files.iter().map(Arc::downgrade).collect();
         Self { tree, left: None, value_files, current: None, buffer: Vec::new(), ended: false }
     }
@@ -57,8 +55,7 @@ impl ScrubParts {
                 }
             }
             let Some(left) = &mut self.left else {
-                let tables = self.tree.current_version().iter_tables().map(Table::id).collect();
-                self.left = Some(tables);
+                self.left = Some(self.tree.table_ids());
                 return self.check_list().map(Some);
             };
             if let Some(id) = left.pop() {
@@ -74,8 +71,8 @@ impl ScrubParts {
 
     /// Checks the manifest of the store for damage. Returns its size.
     fn check_list(&self) -> Result<u64, EngineError> {
-        let directory = &self.tree.tree_config().path;
-        let version = || self.tree.current_version().id();
+        let directory = self.tree.directory();
+        let version = || self.tree.list_number();
         loop {
             let before = version();
             match Manifest::read(directory) {
@@ -91,11 +88,10 @@ impl ScrubParts {
 
     /// Opens a table. Returns `None` if compaction has replaced it.
     fn open(&self, id: TableId) -> Result<Option<FileReader>, EngineError> {
-        let version = self.tree.current_version();
-        let Some(table) = version.iter_tables().find(|table| table.id() == id) else {
+        let Some(table) = self.tree.tables().into_iter().find(|table| table.id() == id) else {
             return Ok(None);
         };
-        FileReader::open(&table.path, table.checksum().into_u128(), true).map(Some)
+        FileReader::open(table.path(), table.checksum(), true).map(Some)
     }
 }
 

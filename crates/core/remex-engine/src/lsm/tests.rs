@@ -135,7 +135,7 @@ fn check_indexed_scans(cache_bytes: u64) {
                 Some((Bytes::from(key.to_be_bytes().to_vec()), Bytes::from(value.clone()?)))
             });
             assert!(rows.map(Result::unwrap).eq(existing), "{start} to {end}");
-            assert!(engine.indexing.cache.size() <= cache_bytes);
+            assert!(engine.indexing.caches.block_bytes() <= cache_bytes);
         }
     }
 }
@@ -143,7 +143,7 @@ fn check_indexed_scans(cache_bytes: u64) {
 /// Empties the files of all but the newest runs, so that each read of them fails.
 fn empty_files(engine: &LsmEngine, kept_runs: usize) {
     for table in engine.views.current().runs[kept_runs..].iter().flatten() {
-        fs::write(&*table.table.path, []).unwrap();
+        fs::write(table.table.path(), []).unwrap();
     }
 }
 
@@ -195,7 +195,7 @@ fn damaged_large_row_is_an_error_and_does_not_reveal_the_replaced_one() {
     for value in [1, 2] {
         write(&engine, [(0, Some(vec![value; 4096]))]);
     }
-    fs::write(&*engine.views.current().runs[0][0].table.path, []).unwrap();
+    fs::write(engine.views.current().runs[0][0].table.path(), []).unwrap();
     let rows = engine.scan(Bound::Unbounded, Bound::Excluded(&[0, 0, 0, 1]), Direction::Forward);
     assert!(matches!(rows.collect::<Vec<_>>()[..], [Err(EngineError::Corrupt(_))]));
 }
@@ -209,7 +209,7 @@ fn indexed_scan_names_a_file_that_was_damaged_after_it_was_indexed() {
         let end = KEYS.to_be_bytes();
         engine.expect_gets_below(&end);
         put(&engine, 0..KEYS);
-        let path = Arc::clone(&engine.views.current().runs[0][0].table.path);
+        let path = engine.views.current().runs[0][0].table.path().to_owned();
         let mut bytes = fs::read(&*path).unwrap();
         damage(&mut bytes);
         fs::write(&*path, bytes).unwrap();
@@ -330,7 +330,7 @@ fn reads_do_not_take_the_lock_of_the_storage_library() {
     let (_directory, engine) = drained();
     let (done, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let lock = engine.tree.get_version_history_lock();
+        let lock = engine.tree.lock_list();
         scope.spawn(|| {
             assert!(engine.get(&[0; 4]).unwrap().is_some());
             assert_cheap(&engine, 0..KEYS, &[0]);

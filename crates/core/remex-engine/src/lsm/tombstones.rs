@@ -9,9 +9,9 @@ use std::ops::{Bound, Range};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use lsm_tree::Table;
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::library::Table;
 use super::scan::Scan;
 use super::view::{View, Views};
 use crate::{Direction, Gaps, SEEK_COST};
@@ -91,8 +91,8 @@ pub(super) fn find_stored_gaps(views: &Views) {
         let rows = table.scan().into_iter().flatten().map_while(Result::ok);
         let tombstones = (0..table.tombstone_count()).zip(rows.filter(|row| row.is_tombstone()));
         for (position, (_, row)) in tombstones.enumerate() {
-            if is_sampled(position, &row.key.user_key) {
-                find_gap_around(&views.current(), &row.key.user_key);
+            if is_sampled(position, row.key()) {
+                find_gap_around(&views.current(), row.key());
             }
         }
     }

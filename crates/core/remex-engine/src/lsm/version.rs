@@ -3,7 +3,8 @@
 use std::ops::Range;
 
 use bytes::Bytes;
-use lsm_tree::{InternalValue, Slice};
+
+use super::library::{Slice, TableRow};
 
 /// Copies a short value, so that it does not keep its block in memory. A long value fills most of its block.
 pub(super) fn to_bytes(block: &Slice, value: Range<usize>) -> Bytes {
@@ -26,10 +27,11 @@ pub(super) struct Version {
 }
 
 impl Version {
-    pub(super) fn set(&mut self, row: InternalValue) {
-        row.key.user_key[..].clone_into(&mut self.key);
-        self.value = (!row.is_tombstone()).then(|| 0..row.value.len());
-        (self.data, self.is_unread) = (row.value, false);
+    pub(super) fn set(&mut self, row: TableRow) {
+        row.key().clone_into(&mut self.key);
+        self.value = (!row.is_tombstone()).then(|| 0..row.value().len());
+        self.data = row.into_value();
+        self.is_unread = false;
     }
 
     pub(super) fn set_unread(&mut self, key: &[u8]) {

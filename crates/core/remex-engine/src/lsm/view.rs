@@ -9,11 +9,9 @@ use std::hint::black_box;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
 
 use bytes::Bytes;
-use lsm_tree::table::BlockHandle;
-use lsm_tree::{AbstractTree, AnyTree, Table};
 
-use super::damage::{convert_error, locate_damage};
 use super::key_index::{IndexedTable, Indexing, Stored};
+use super::library::{self, BlockPlace, Table, Tree, convert_error, locate_damage};
 use super::run_filter::RunFilters;
 use super::values::{FileList, Folder, Reader, Reference, ValueSource};
 use super::version::to_bytes;
@@ -39,21 +37,21 @@ pub(crate) struct View {
 
 impl View {
     /// Returns a view of the current tables, with the indexes of this view. Waits for the lock of the storage library.
-    pub(super) fn next(&self, tree: &AnyTree, gaps: ViewGaps, values: Arc<FileList>) -> Arc<Self> {
+    pub(super) fn next(&self, tree: &Tree, gaps: ViewGaps, values: Arc<FileList>) -> Arc<Self> {
         let known: BTreeMap<_, _> = self.tables().map(|it| (it.table.id(), it)).collect();
         let indexed = |table: &Table| match known.get(&table.id()) {
             Some(known) => Arc::clone(known),
             None => Arc::new(IndexedTable::new(table.clone())),
         };
-        let version = tree.current_version();
-        let runs = version.iter_levels().flat_map(|level| level.iter());
-        let runs: Vec<Vec<_>> = runs.map(|run| run.iter().map(indexed).collect()).collect();
+        let list = tree.list();
+        let runs: Vec<Vec<_>> =
+            list.runs.iter().map(|run| run.iter().map(indexed).collect()).collect();
         Arc::new(Self {
-            number: version.id(),
-            filters: self.filters.next(&runs[..version.l0().run_count()]),
+            number: list.number,
+            filters: self.filters.next(&runs[..list.new_runs]),
             runs,
             indexing: Arc::clone(&self.indexing),
-            level_bytes: version.iter_levels().map(|level| level.size()).collect(),
+            level_bytes: list.level_bytes,
             gaps,
             value_bytes: values.disk_bytes(),
             values,
@@ -104,7 +102,7 @@ impl View {
         });
         runs.filter_map(move |run| {
             let (last, others) = run.split_last()?;
-            let next = others.partition_point(|it| &it.table.metadata.key_range.max()[..] < key);
+            let next = others.partition_point(|it| it.table.last_key() < key);
             Some(others.get(next).unwrap_or(last))
         })
     }
@@ -167,7 +165,7 @@ impl View {
         &self,
         key: &[u8],
         table: &Arc<IndexedTable>,
-    ) -> lsm_tree::Result<bool> {
+    ) -> library::Result<bool> {
         let hash = self.indexing.hash(key);
         for newer in self.candidates(key, hash).take_while(|it| !Arc::ptr_eq(it, table)) {
             if newer.get(key, hash, &self.indexing)?.is_some() {
@@ -178,7 +176,7 @@ impl View {
     }
 
     /// Returns the block that [`Self::get`] would read for a key, if an index knows it.
-    pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockHandle)> {
+    pub(super) fn block<'a>(&'a self, key: &'a [u8]) -> Option<(&'a IndexedTable, BlockPlace)> {
         let hash = self.indexing.hash(key)?;
         self.candidates(key, Some(hash)).find_map(|it| Some((&**it, it.block(hash)?)))
     }
@@ -199,7 +197,7 @@ pub(super) struct Publisher<'a> {
 }
 
 impl Views {
-    pub(super) fn open(tree: &AnyTree, folder: &Folder) -> Result<Self, EngineError> {
+    pub(super) fn open(tree: &Tree, folder: &Folder) -> Result<Self, EngineError> {
         let (runs, filters, level_bytes, gaps, values) = Default::default();
         let indexing = Arc::clone(&folder.indexing);
         let empty =
@@ -224,9 +222,9 @@ impl Views {
 
     /// Publishes the result of a compaction, which adds no rows and so keeps all gaps. Deletes the
     /// files that no read uses any more.
-    pub(super) fn refresh(&self, tree: &AnyTree) {
+    pub(super) fn refresh(&self, tree: &Tree) {
         let mut publisher = self.publisher();
-        if self.current().number != tree.current_version().id() {
+        if self.current().number != tree.list_number() {
             let old = self.current();
             publisher.publish(old.next(tree, old.gaps.clone(), Arc::clone(&old.values)));
         }

@@ -10,7 +10,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-use lsm_tree::TableId;
+use super::library::TableId;
 
 /// Number of bytes between two syncs. A disk with 100 MB/s writes them in 10 ms.
 const STEP_BYTES: u64 = 1 << 20;

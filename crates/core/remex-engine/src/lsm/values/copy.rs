@@ -6,14 +6,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lsm_tree::SeqNo;
-
 use super::file::{Folder, ValueFile};
 use super::list::FileList;
 use super::plan::Needed;
 use super::reader::Window;
 use super::writer::FileWriter;
 use crate::EngineError;
+use crate::lsm::library::SeqNo;
 
 /// A sibling gets at least this fraction of the usual size of a file (1/16). Smaller ones would be deleted sooner, but each
 /// costs a sync and an entry in the list.

@@ -16,7 +16,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use bytes::{Buf, BufMut};
-use lsm_tree::GlobalTableId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::head_file::HeadFile;
@@ -63,26 +62,21 @@ pub(super) fn stored_files(folder: &Path) -> io::Result<BTreeMap<u64, PathBuf>> 
 
 /// The place of one file in the cache of open files.
 pub(super) struct CachedFile {
-    id: GlobalTableId,
+    id: u64,
     indexing: Arc<Indexing>,
 }
 
 impl CachedFile {
     pub(super) fn new(folder: &Folder, id: u64) -> Self {
-        Self { id: (folder.indexing.tree, id).into(), indexing: Arc::clone(&folder.indexing) }
+        Self { id, indexing: Arc::clone(&folder.indexing) }
     }
 
     pub(super) fn open(&self, path: &Path) -> io::Result<Arc<File>> {
-        if let Some(file) = self.indexing.files.access_for_blob_file(&self.id) {
-            return Ok(file);
-        }
-        let file = Arc::new(File::open(path)?);
-        self.indexing.files.insert_for_blob_file(self.id, Arc::clone(&file));
-        Ok(file)
+        self.indexing.caches.open_file(self.id, path)
     }
 
     pub(super) fn close(&self) {
-        self.indexing.files.remove_for_blob_file(&self.id);
+        self.indexing.caches.close_file(self.id);
     }
 }
 

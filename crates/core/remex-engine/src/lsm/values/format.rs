@@ -11,10 +11,9 @@ use std::io;
 use std::ops::Range;
 
 use bytes::{Buf, BufMut, Bytes};
-use lsm_tree::Slice;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::lsm::lz4::Lz4;
+use crate::lsm::library::{Slice, decompress};
 
 const WHOLE: &[u8; 4] = b"\xffref";
 const PART: &[u8; 4] = b"\xffpar";
@@ -108,7 +107,7 @@ pub(super) fn decode_frame(frame: &[u8]) -> Option<Slice> {
     let mut rest = frame.get(size_of::<u64>()..)?;
     match rest.try_get_u32_le().ok()? {
         0 => Some(Slice::new(rest)),
-        bytes => Slice::from_reader(&mut Lz4(rest), bytes as usize).ok(),
+        bytes => decompress(rest, bytes as usize),
     }
 }
 

@@ -17,12 +17,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::{Buf, BufMut, Bytes};
-use lsm_tree::Slice;
 
 use super::file::{CachedFile, Extent, Folder, decode_extents, encode_extents, file_name};
 use super::format::{decode_frame, encode_frame, is_intact};
-use super::reader::FrameCache;
 use crate::lsm::key_index::Indexing;
+use crate::lsm::library::Slice;
 use crate::{HeadLength, ValueHead};
 
 /// Blocks are small, because a listing after random overwrites needs another one for each key.
@@ -101,8 +100,8 @@ impl HeadFile {
         let extents = self.extents()?;
         let position = extents.partition_point(|it| it.address <= address);
         let ([.., block], [next, ..]) = extents.split_at(position) else { return Ok(None) };
-        let cache = FrameCache { indexing: &self.indexing, table: self.id };
-        if let Some(content) = cache.get(block.address) {
+        let caches = &self.indexing.caches;
+        if let Some(content) = caches.frame(self.id, block.address) {
             return Ok(Some(content));
         }
         let frame = self.read(block.offset, next.offset)?;
@@ -110,7 +109,7 @@ impl HeadFile {
             return Err(damage());
         }
         let content = decode_frame(&frame).ok_or_else(damage)?;
-        cache.insert(block.address, &content);
+        caches.insert_frame(self.id, block.address, &content);
         Ok(Some(content))
     }
 

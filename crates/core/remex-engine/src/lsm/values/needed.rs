@@ -6,14 +6,13 @@
 
 use std::sync::Arc;
 
-use lsm_tree::SeqNo;
-
 use super::file::ValueFile;
 use super::format::Reference;
 use super::list::siblings;
 use super::plan::{Group, Needed};
 use crate::lsm::LsmEngine;
-use crate::lsm::key_index::{IndexedTable, write_key};
+use crate::lsm::key_index::IndexedTable;
+use crate::lsm::library::{self, SeqNo};
 use crate::lsm::view::View;
 use crate::{DropFilter, EngineError};
 
@@ -64,22 +63,22 @@ fn read_table(
     table: &Arc<IndexedTable>,
     filter: Option<&DropFilter>,
     add: &mut impl FnMut(Reference, SeqNo),
-) -> lsm_tree::Result<()> {
+) -> library::Result<()> {
     let mut key = Vec::new();
-    for block in table.read_blocks()? {
+    for block in table.table.read_blocks()? {
         let block = block?;
-        for row in block.iter() {
-            write_key(&row, block.as_slice(), &mut key);
+        for row in block.rows() {
+            row.write_key(block.data(), &mut key);
             if key.first() > Some(&view.values.first_byte_max) {
                 return Ok(());
             }
-            let value = row.value.and_then(|value| block.as_slice().get(value.0..value.1));
+            let value = block.value(&row);
             let Some(reference) = value.and_then(Reference::decode) else { continue };
             if filter.is_some_and(|drops| drops(&key, &[])) {
                 continue;
             }
             if !view.indexing.contains(&key) {
-                add(reference, table.table.global_seqno().saturating_add(row.seqno));
+                add(reference, table.table.seqno_of(&row));
             } else if !view.is_replaced(&key, table)? {
                 add(reference, SeqNo::MAX);
             }

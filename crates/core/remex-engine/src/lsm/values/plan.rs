@@ -2,9 +2,8 @@
 
 use std::collections::VecDeque;
 
-use lsm_tree::SeqNo;
-
 use super::format::Span;
+use crate::lsm::library::SeqNo;
 
 /// A file is small below this fraction of the usual size (1/8). So many small files in a row become one.
 const SMALL_FILE_PART: u64 = 8;

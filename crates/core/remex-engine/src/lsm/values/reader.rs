@@ -1,9 +1,6 @@
 //! Reads the values to which rows refer.
 
 use bytes::Bytes;
-use lsm_tree::table::block::{BlockType, Header};
-use lsm_tree::table::{Block, BlockOffset};
-use lsm_tree::{Checksum, Slice, TableId};
 
 use super::file::ValueFile;
 use super::format::{Reference, Span, decode_frame, into_value, is_intact};
@@ -11,6 +8,7 @@ use super::list::FileList;
 use crate::EngineError;
 use crate::lsm::block_rows::{READ_BYTES_MAX, admits};
 use crate::lsm::key_index::Indexing;
+use crate::lsm::library::{Slice, TableId};
 
 /// The block cache keeps values as the blocks of this table, with their addresses as offsets.
 const CACHED_TABLE: TableId = TableId::MAX;
@@ -124,8 +122,8 @@ impl Reader<'_> {
     ) -> Result<Option<Bytes>, EngineError> {
         let span = reference.span;
         let part = reference.part();
-        let cache = FrameCache { indexing: self.indexing, table: CACHED_TABLE };
-        let value = match cache.get(span.address) {
+        let caches = &self.indexing.caches;
+        let value = match caches.frame(CACHED_TABLE, span.address) {
             Some(value) => value,
             None => {
                 let Some((file, offset)) = self.files.locate(span.address)? else {
@@ -134,7 +132,7 @@ impl Reader<'_> {
                 let value = windows.select(file).value(file, offset, span)?;
                 // The scan soon needs the other values of a pack.
                 if part.is_some() || admits(self.indexing) {
-                    cache.insert(span.address, &value);
+                    caches.insert_frame(CACHED_TABLE, span.address, &value);
                 }
                 value
             }
@@ -147,32 +145,6 @@ impl Reader<'_> {
     fn removed(&self, key: &[u8], span: Span) -> Result<Option<Bytes>, EngineError> {
         // The drop filter keeps the indexed keys. Without this error, such a key would silently be lost.
         if self.indexing.contains(key) { Err(missing(span)) } else { Ok(None) }
-    }
-}
-
-/// Keeps decoded frames in the block cache, as the blocks of a table that does not exist.
-pub(super) struct FrameCache<'a> {
-    pub(super) indexing: &'a Indexing,
-    pub(super) table: TableId,
-}
-
-impl FrameCache<'_> {
-    pub(super) fn get(&self, address: u64) -> Option<Slice> {
-        let table = (self.indexing.tree, self.table).into();
-        Some(self.indexing.cache.get_block(table, BlockOffset(address))?.data)
-    }
-
-    pub(super) fn insert(&self, address: u64, content: &Slice) {
-        let bytes = u32::try_from(content.len()).unwrap_or(u32::MAX);
-        let header = Header {
-            block_type: BlockType::Data,
-            checksum: Checksum::from_raw(0),
-            data_length: bytes,
-            uncompressed_length: bytes,
-        };
-        let table = (self.indexing.tree, self.table).into();
-        let block = Block { header, data: content.clone() };
-        self.indexing.cache.insert_block(table, BlockOffset(address), block);
     }
 }
 

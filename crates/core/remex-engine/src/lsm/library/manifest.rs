@@ -30,13 +30,13 @@ const TABLE_BYTES: usize = 8 + 1 + 16 + 8;
 
 /// The current list of all tables of a store.
 #[derive(Debug)]
-pub(super) struct Manifest {
+pub(crate) struct Manifest {
     /// Version number of the manifest, which is also in its file name.
-    pub(super) number: u64,
+    pub(crate) number: u64,
     /// Total size of the manifest and of the file `current`, in bytes.
-    pub(super) bytes: u64,
+    pub(crate) bytes: u64,
     /// Paths of all tables.
-    pub(super) tables: Vec<PathBuf>,
+    pub(crate) tables: Vec<PathBuf>,
 }
 
 impl Manifest {
@@ -44,7 +44,7 @@ impl Manifest {
     ///
     /// # Errors
     /// [`EngineError::Corrupt`] if the manifest is damaged.
-    pub(super) fn read(directory: &Path) -> Result<Option<Self>, EngineError> {
+    pub(crate) fn read(directory: &Path) -> Result<Option<Self>, EngineError> {
         let name = directory.join("current");
         let Some(current) = read(&name)? else {
             if holds_tables(directory)? {
@@ -81,7 +81,7 @@ impl Manifest {
 
     /// Checks that all table files exist, and that the list of sections at the end of each file is
     /// valid.
-    pub(super) fn check_tables(&self) -> Result<(), EngineError> {
+    pub(crate) fn check_tables(&self) -> Result<(), EngineError> {
         for path in &self.tables {
             let file = File::open(path).map_err(|error| read_error(path, error))?;
             archive::sections(path, &file)?;

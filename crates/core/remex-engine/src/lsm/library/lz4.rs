@@ -2,8 +2,15 @@
 
 use std::io::{self, Read};
 
+use lsm_tree::Slice;
+
+/// Returns `None` unless the result has exactly this length.
+pub(crate) fn decompress(compressed: &[u8], bytes: usize) -> Option<Slice> {
+    Slice::from_reader(&mut Lz4(compressed), bytes).ok()
+}
+
 /// Compressed bytes, which a single read must take.
-pub(super) struct Lz4<'a>(pub(super) &'a [u8]);
+struct Lz4<'a>(&'a [u8]);
 
 impl Read for Lz4<'_> {
     fn read(&mut self, out: &mut [u8]) -> io::Result<usize> {

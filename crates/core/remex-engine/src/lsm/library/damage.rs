@@ -7,12 +7,12 @@ use std::fs::File;
 use std::io::{BufReader, ErrorKind, Read, Seek, SeekFrom};
 use std::path::Path;
 
-use lsm_tree::Table;
 use lsm_tree::coding::Decode;
 use lsm_tree::table::block::Header;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::archive::{self, Section};
+use super::table::Table;
 use crate::EngineError;
 use crate::error::{corrupt, read_error};
 
@@ -20,7 +20,7 @@ use crate::error::{corrupt, read_error};
 const BLOCK_BYTES_MAX: u64 = 64 << 20;
 
 /// Converts an error of the library. Distinguishes damaged files from failed reads and writes.
-pub(super) fn convert_error(error: lsm_tree::Error) -> EngineError {
+pub(crate) fn convert_error(error: lsm_tree::Error) -> EngineError {
     match error {
         lsm_tree::Error::Io(error) => match error.kind() {
             // A required file is missing, too short, or has invalid content.
@@ -34,12 +34,12 @@ pub(super) fn convert_error(error: lsm_tree::Error) -> EngineError {
 }
 
 /// Adds the damaged file and the position to the error, if one of these tables is damaged.
-pub(super) fn locate_damage<'a>(
+pub(crate) fn locate_damage<'a>(
     error: EngineError,
     tables: impl IntoIterator<Item = &'a Table>,
 ) -> EngineError {
     let EngineError::Corrupt(what) = error else { return error };
-    let paths = tables.into_iter().map(|table| table.path.as_path());
+    let paths = tables.into_iter().map(Table::path);
     match paths.map(check_table).find_map(Result::err) {
         Some(found) => found,
         None => EngineError::Corrupt(format!("{what}; a second read of the files found no damage")),
@@ -47,7 +47,7 @@ pub(super) fn locate_damage<'a>(
 }
 
 /// Checks all blocks of a table file.
-pub(super) fn check_table(path: &Path) -> Result<(), EngineError> {
+pub(crate) fn check_table(path: &Path) -> Result<(), EngineError> {
     let file = File::open(path).map_err(|error| read_error(path, error))?;
     let sections = archive::sections(path, &file)?;
     let mut input = BufReader::new(file);

@@ -47,6 +47,17 @@ const REVEALING_SEEDS: &[(&str, u64)] = &[
     ("deletes-left-out", 112),
 ];
 
+/// About every second seed reveals each of these bugs, so the search stays short when the simulator changes.
+const FREQUENT_BUGS: &[PlantedBug] = &[
+    PlantedBug::VoteNotSynced,
+    PlantedBug::TailCutTooFar,
+    PlantedBug::SessionReused,
+    PlantedBug::PieceMisplaced,
+    PlantedBug::ChangesLeftOut,
+    PlantedBug::Replica(Bug::FollowerAcksUnsynced),
+    PlantedBug::Replica(Bug::TrimmedTooFar),
+];
+
 /// Planted bugs, each with the invariant that must detect it.
 const PROVEN_INVARIANTS: &[(PlantedBug, &str)] = &[
     (PlantedBug::AuthorizedOnArrival, "authorization"),
@@ -63,14 +74,25 @@ fn run_seeds(first: u64, seeds: u64, bug: Option<PlantedBug>) -> Summary {
         .run(|_, _| {})
 }
 
-/// The counters include one for each kind of fault, and one for each variant of `Op`.
-#[test]
-fn seeds_have_all_faults_and_no_violation() {
-    let mut summary = run_seeds(0, 300, None);
+fn check_seeds(seeds: u64) -> Summary {
+    let summary = run_seeds(0, seeds, None);
     if let Some(report) = &summary.failed {
-        let violation = report.violation.as_ref().unwrap();
+        let violation = report.violation.as_ref().expect("a failed run has a violation");
         panic!("seed {}: {violation}\nreplay: cargo xtask sim {0} --trace", report.seed);
     }
+    summary
+}
+
+#[test]
+fn first_seeds_have_no_violation() {
+    assert!(check_seeds(20).operations > 0);
+}
+
+/// The counters include one for each kind of fault, and one for each variant of `Op`.
+#[test]
+#[ignore = "slow"]
+fn seeds_have_all_faults_and_no_violation() {
+    let mut summary = check_seeds(300);
     let rare = run(DAMAGED_SNAPSHOT_SEED, None, None);
     assert_eq!(rare.violation, None);
     summary.coverage += rare.coverage;
@@ -90,10 +112,9 @@ fn seeds_that_once_failed_have_no_violation() {
     }
 }
 
-#[test]
-fn run_of_same_seed_is_identical() {
+fn check_repeated_runs(seeds: usize) {
     let mut hashes = Vec::new();
-    for seed in 1_000..1_040 {
+    for seed in (1_000..).take(seeds) {
         let (first, second) = (run(seed, None, None), run(seed, None, None));
         assert_eq!(first.trace_hash, second.trace_hash, "two runs of seed {seed} differ");
         assert_eq!(first.coverage, second.coverage, "two runs of seed {seed} differ");
@@ -101,7 +122,18 @@ fn run_of_same_seed_is_identical() {
     }
     hashes.sort_unstable();
     hashes.dedup();
-    assert_eq!(hashes.len(), 40, "different seeds have different runs");
+    assert_eq!(hashes.len(), seeds, "different seeds have different runs");
+}
+
+#[test]
+fn runs_of_few_seeds_are_repeatable() {
+    check_repeated_runs(2);
+}
+
+#[test]
+#[ignore = "slow"]
+fn run_of_same_seed_is_identical() {
+    check_repeated_runs(40);
 }
 
 #[test]
@@ -111,6 +143,15 @@ fn trace_output_does_not_change_run() {
 }
 
 #[test]
+fn frequent_planted_bugs_are_found() {
+    for &bug in FREQUENT_BUGS {
+        let is_found = (0..SEEDS_MAX).any(|seed| run(seed, Some(bug), None).violation.is_some());
+        assert!(is_found, "{bug} was not found in {SEEDS_MAX} seeds");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
 fn every_planted_bug_is_found() {
     let is_missed = |bug: &PlantedBug| {
         let known = REVEALING_SEEDS.iter().filter(|(name, _)| *name == bug.to_string());
@@ -130,8 +171,9 @@ fn every_planted_bug_is_found() {
 
 #[test]
 fn campaign_continues_after_failure() {
-    let bug = Some(PlantedBug::Replica(Bug::FollowerAcksUnsynced));
-    let summary = Campaign { seeds: 50..70, threads: 1, bug, keep_going: true }.run(|_, _| {});
-    assert_eq!(summary.seeds, 20);
+    // This bug ends most runs early.
+    let bug = Some(PlantedBug::ChangesLeftOut);
+    let summary = Campaign { seeds: 50..62, threads: 1, bug, keep_going: true }.run(|_, _| {});
+    assert_eq!(summary.seeds, 12);
     assert!(summary.failures > 1, "{} seeds failed", summary.failures);
 }

@@ -287,11 +287,10 @@ fn keys_that_return_into_a_gap_are_found_and_the_rest_is_skipped() {
     assert_cheap(&engine, 1..KEYS, &[KEYS - 1]);
 }
 
-#[test]
-fn gaps_never_hide_a_key() {
+fn check_random_gaps(runs: u32) {
     let (mut rng, mut expected) = (fastrand::Rng::with_seed(1), BTreeSet::new());
     let (_directory, engine) = open();
-    for _ in 0..120 {
+    for _ in 0..runs {
         let first = rng.u32(..2000);
         let keys = (first..first + rng.u32(1..1000)).step_by([1, 1, 7, 200][rng.usize(..4)]);
         if rng.u8(..3) == 0 {
@@ -309,6 +308,17 @@ fn gaps_never_hide_a_key() {
         let found = scan(&engine, range.clone(), direction).0;
         assert!(found.iter().eq(expected.range(range)));
     }
+}
+
+#[test]
+fn gaps_hide_no_key_in_few_runs() {
+    check_random_gaps(30);
+}
+
+#[test]
+#[ignore = "slow"]
+fn gaps_never_hide_a_key() {
+    check_random_gaps(120);
 }
 
 #[test]

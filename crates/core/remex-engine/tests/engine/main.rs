@@ -158,9 +158,8 @@ fn random<E: Engine>(seed: u64, steps: u32, reopen: &mut dyn FnMut(Option<E>) ->
     }
 }
 
-#[test]
-fn memory_engine_equals_map() {
-    for seed in 0..20 {
+fn check_memory_engine(seeds: u64) {
+    for seed in 0..seeds {
         random(seed, 40, &mut |engine: Option<MemoryEngine>| {
             engine.map_or_else(MemoryEngine::new, |engine| engine.image())
         });
@@ -168,14 +167,35 @@ fn memory_engine_equals_map() {
 }
 
 #[test]
-fn disk_engine_equals_map() {
-    for seed in 0..8 {
+fn memory_engine_equals_map_for_few_seeds() {
+    check_memory_engine(2);
+}
+
+#[test]
+#[ignore = "slow"]
+fn memory_engine_equals_map() {
+    check_memory_engine(20);
+}
+
+fn check_disk_engine(seeds: u64) {
+    for seed in 0..seeds {
         let directory = tempfile::tempdir().unwrap();
         random(seed, 40, &mut |engine| {
             drop(engine);
             open(directory.path()).unwrap()
         });
     }
+}
+
+#[test]
+fn disk_engine_equals_map_for_one_seed() {
+    check_disk_engine(1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn disk_engine_equals_map() {
+    check_disk_engine(8);
 }
 
 #[test]
@@ -211,13 +231,12 @@ fn copy(from: &Path, to: &Path) {
 }
 
 /// A copy of the directory has the content that would exist after a crash at this moment.
-#[test]
-fn crash_leaves_only_whole_runs() {
+fn check_crashes(runs: u32) {
     let (directory, copies) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut rng = Rng::with_seed(3);
     let mut map = Map::new();
     let engine = open(directory.path()).unwrap();
-    for number in 0..12 {
+    for number in 0..runs {
         let before = map.clone();
         let rows = run(&mut rng, &mut map, number);
         let within = copies.path().join(format!("{number} within"));
@@ -253,6 +272,17 @@ fn crash_leaves_only_whole_runs() {
             engine.maintain().unwrap();
         }
     }
+}
+
+#[test]
+fn crash_in_first_runs_leaves_only_whole_runs() {
+    check_crashes(5);
+}
+
+#[test]
+#[ignore = "slow"]
+fn crash_leaves_only_whole_runs() {
+    check_crashes(12);
 }
 
 #[test]

@@ -32,11 +32,10 @@ fn busy_engine_merges_after_more_runs_or_a_scan_or_when_it_is_calm() {
     assert!(merges(Pace::Calm));
 }
 
-#[test]
-fn reads_find_the_newest_row_among_many_runs() {
+fn check_newest_rows(runs: u32) {
     let (directory, mut rng) = (tempfile::tempdir().unwrap(), Rng::with_seed(2));
     let (engine, mut map) = (crate::open(directory.path()).unwrap(), Map::new());
-    for number in 0..130 {
+    for number in 0..runs {
         // Like the run of a sweep, some runs have no key.
         let rows = (number % 7 > 0).then(|| run(&mut rng, &mut map, number));
         ingest(&engine, &rows.unwrap_or_default());
@@ -51,4 +50,15 @@ fn reads_find_the_newest_row_among_many_runs() {
             check(&engine, &map, &mut rng);
         }
     }
+}
+
+#[test]
+fn reads_find_the_newest_row_among_some_runs() {
+    check_newest_rows(30);
+}
+
+#[test]
+#[ignore = "slow"]
+fn reads_find_the_newest_row_among_many_runs() {
+    check_newest_rows(130);
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use remex_log::memory_disk::MemoryDisk;
 use remex_log::{Log, LogError, OpenError};
 
+use crate::STRIDE;
 use crate::faulty_disk::{Call, Fault, FaultyDisk};
 use crate::sequence::{CrashKind, Failure, Sequence, check_after_crash, options};
 
@@ -20,13 +21,12 @@ fn calls(segment_bytes: u64) -> (u64, u64) {
     sequence.disk.calls()
 }
 
-#[test]
-fn log_recovers_from_every_kind_of_crash_at_every_call() {
+fn check_crashes(stride: usize) {
     let mut ends = 0;
     for segment_bytes in SEGMENT_BYTES {
         let (changes, _) = calls(segment_bytes);
         assert!(changes > 250, "a sequence of {changes} changes");
-        for cut in 1..=changes {
+        for cut in (1..=changes).step_by(stride) {
             let disk = FaultyDisk::new(cut);
             disk.memory.cut_power_at(cut);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -41,7 +41,18 @@ fn log_recovers_from_every_kind_of_crash_at_every_call() {
             ends += ends_in_recovery(&torn, &sequence, segment_bytes);
         }
     }
-    assert!(ends > 15_000, "{ends}");
+    assert!(ends > 15_000 / stride as u64, "{ends}");
+}
+
+#[test]
+fn log_recovers_from_every_kind_of_crash_at_some_calls() {
+    check_crashes(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn log_recovers_from_every_kind_of_crash_at_every_call() {
+    check_crashes(1);
 }
 
 /// Repeats the recovery of a log with a crash at each of its file changes.
@@ -59,12 +70,11 @@ fn ends_in_recovery(disk: &MemoryDisk, sequence: &Sequence, segment_bytes: u64) 
     unreachable!("opening a log ends")
 }
 
-#[test]
-fn disk_error_at_every_call_is_reported() {
-    let mut hits: BTreeMap<Call, u32> = BTreeMap::new();
+fn check_disk_errors(stride: usize) {
+    let mut hits: BTreeMap<Call, usize> = BTreeMap::new();
     for segment_bytes in SEGMENT_BYTES {
         let (changes, _) = calls(segment_bytes);
-        for nth in 1..=changes {
+        for nth in (1..=changes).step_by(stride) {
             let disk = FaultyDisk::new(nth);
             disk.fail_change_at(nth, Fault::Broken);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -88,7 +98,18 @@ fn disk_error_at_every_call_is_reported() {
             }
         }
     }
-    assert!(hits.len() == 6 && hits.values().all(|count| *count > 5), "{hits:?}");
+    assert!(hits.len() == 6 && hits.values().all(|count| *count > 5 / stride), "{hits:?}");
+}
+
+#[test]
+fn disk_error_at_some_calls_is_reported() {
+    check_disk_errors(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn disk_error_at_every_call_is_reported() {
+    check_disk_errors(1);
 }
 
 /// After a failed background job, the log must be unchanged. After any other error, it must refuse
@@ -107,12 +128,11 @@ fn assert_poisoned_or_unchanged(sequence: &mut Sequence) {
     assert_eq!(sequence.disk.memory.changes(), changes, "the disk is not used again");
 }
 
-#[test]
-fn full_disk_at_every_call_is_handled() {
+fn check_full_disk(stride: usize) {
     let (mut refusals, mut poisoned) = (0, 0);
     for segment_bytes in SEGMENT_BYTES {
         let (changes, _) = calls(segment_bytes);
-        for nth in 1..=changes {
+        for nth in (1..=changes).step_by(stride) {
             let disk = FaultyDisk::new(nth);
             disk.fail_change_at(nth, Fault::Full);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -142,15 +162,25 @@ fn full_disk_at_every_call_is_handled() {
             }
         }
     }
-    assert!(refusals > 50 && poisoned > 50, "{refusals} {poisoned}");
+    assert!(refusals > 50 / stride && poisoned > 50 / stride, "{refusals} {poisoned}");
 }
 
 #[test]
-fn log_continues_after_disk_was_full() {
+fn full_disk_at_some_calls_is_handled() {
+    check_full_disk(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn full_disk_at_every_call_is_handled() {
+    check_full_disk(1);
+}
+
+fn check_progress_after_full_disk(stride: usize) {
     let mut refusals = 0;
     for segment_bytes in SEGMENT_BYTES {
         let (changes, _) = calls(segment_bytes);
-        for nth in 1..=changes {
+        for nth in (1..=changes).step_by(stride) {
             let disk = FaultyDisk::new(nth);
             disk.memory.set_full_at(nth);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -160,15 +190,25 @@ fn log_continues_after_disk_was_full() {
             check_after_crash(&disk.memory, &sequence.expected_log, segment_bytes);
         }
     }
-    assert!(refusals > 100, "{refusals}");
+    assert!(refusals > 100 / stride, "{refusals}");
 }
 
 #[test]
-fn every_failed_read_is_reported() {
+fn log_continues_after_disk_was_full_at_some_calls() {
+    check_progress_after_full_disk(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn log_continues_after_disk_was_full() {
+    check_progress_after_full_disk(1);
+}
+
+fn check_failed_reads(stride: usize) {
     let (mut in_open, mut in_read, mut spares) = (0, 0, 0);
     for segment_bytes in SEGMENT_BYTES {
         let (_, reads) = calls(segment_bytes);
-        for nth in 1..=reads {
+        for nth in (1..=reads).step_by(stride) {
             let disk = FaultyDisk::new(nth);
             disk.fail_read_at(nth);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -219,5 +259,19 @@ fn every_failed_read_is_reported() {
             );
         }
     }
-    assert!(in_open > 50 && in_read > 20 && spares > 5, "{in_open} {in_read} {spares}");
+    assert!(
+        in_open > 50 / stride && in_read > 20 / stride && spares > 5 / stride,
+        "{in_open} {in_read} {spares}"
+    );
+}
+
+#[test]
+fn failure_of_some_reads_is_reported() {
+    check_failed_reads(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn every_failed_read_is_reported() {
+    check_failed_reads(1);
 }

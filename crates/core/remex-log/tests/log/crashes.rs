@@ -30,14 +30,13 @@ fn drive(driver: &mut RandomDriver, log: &mut Log<MemoryDisk>, disk: &MemoryDisk
     }
 }
 
-#[test]
-fn log_recovers_from_crash_at_every_change() {
-    for seed in 0..12 {
+fn check_crash_at_every_change(seeds: u64) {
+    for seed in 0..seeds {
         // The first run has no power failure. It counts the file changes, so that each later run
         // can fail at another one.
         let disk = MemoryDisk::new(seed);
         let mut driver = RandomDriver::new(seed);
-        let (mut log, _) = open(&disk, seed).unwrap();
+        let (mut log, _) = open(&disk, seed).expect("the log opens");
         drive(&mut driver, &mut log, &disk, 60);
         let changes = disk.changes();
         assert!(changes > 60, "a run of {changes} changes");
@@ -51,10 +50,21 @@ fn log_recovers_from_crash_at_every_change() {
             assert!(disk.is_powered_off());
             disk.power_cut();
             crash_in_recovery(&disk, &driver.expected_log);
-            let (log, _) = open(&disk, seed + 1).unwrap();
+            let (log, _) = open(&disk, seed + 1).expect("the log opens");
             driver.expected_log.recovered(&log);
         }
     }
+}
+
+#[test]
+fn log_recovers_from_crash_at_every_change_of_one_run() {
+    check_crash_at_every_change(1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn log_recovers_from_crash_at_every_change() {
+    check_crash_at_every_change(12);
 }
 
 /// Repeats the recovery of a log with two power failures, at each of its file changes.
@@ -76,17 +86,16 @@ fn crash_in_recovery(disk: &MemoryDisk, expected_log: &ExpectedLog) {
     }
 }
 
-#[test]
-fn log_recovers_from_random_faults() {
+fn check_random_faults(seeds: u64) {
     let (mut lost, mut kept, mut lost_cache) = (0, 0, 0);
-    for seed in 0..300 {
+    for seed in 0..seeds {
         let disk = MemoryDisk::new(seed);
         let mut driver = RandomDriver::new(seed ^ 0x5eed);
         for sequence in 0..12 {
             plan_fault(&mut driver, &disk);
             if let Some(mut log) = try_open(&disk, seed * 100 + sequence) {
                 driver.expected_log.recovered(&log);
-                let steps = 10 + u32::try_from(driver.below(60)).unwrap();
+                let steps = 10 + u32::try_from(driver.below(60)).expect("a small number");
                 drive(&mut driver, &mut log, &disk, steps);
             }
             // Either the process is killed or the power fails.
@@ -101,7 +110,7 @@ fn log_recovers_from_random_faults() {
             }
             let unsynced = driver.expected_log.possible.len() > 1;
             let before = driver.expected_log.now().clone();
-            let (log, _) = open(&disk, seed * 100 + sequence + 50).unwrap();
+            let (log, _) = open(&disk, seed * 100 + sequence + 50).expect("the log opens");
             driver.expected_log.recovered(&log);
             if unsynced && driver.expected_log.now() == &before {
                 kept += 1
@@ -110,15 +119,26 @@ fn log_recovers_from_random_faults() {
             }
             if driver.chance(50) {
                 // All entries of an opened log must be durable, whatever the page cache contained.
-                lost_cache += u32::from(process_only);
+                lost_cache += u64::from(process_only);
                 drop(log);
                 disk.power_cut();
-                let (log, _) = open(&disk, seed * 100 + sequence + 70).unwrap();
+                let (log, _) = open(&disk, seed * 100 + sequence + 70).expect("the log opens");
                 driver.expected_log.recovered(&log);
             }
         }
     }
-    assert!(lost > 300 && kept > 300 && lost_cache > 300, "{lost} {kept} {lost_cache}");
+    assert!(lost > seeds && kept > seeds && lost_cache > seeds, "{lost} {kept} {lost_cache}");
+}
+
+#[test]
+fn log_recovers_from_few_random_faults() {
+    check_random_faults(30);
+}
+
+#[test]
+#[ignore = "slow"]
+fn log_recovers_from_random_faults() {
+    check_random_faults(300);
 }
 
 fn plan_fault(driver: &mut RandomDriver, disk: &MemoryDisk) {

@@ -5,7 +5,7 @@ use remex_log::{
     Corruption, Disk, HardState, Log, LogEntry, LogError, OpenError, Options, RecoverySummary,
 };
 
-use crate::{entry, everything, open, small};
+use crate::{STRIDE, entry, everything, open, small};
 
 const BLOCK: usize = 4096;
 
@@ -63,13 +63,12 @@ fn check_corruption(corruption: &Corruption, name: &str, offset: usize) {
     assert_eq!((corruption.file.as_str(), place), (name, offset / BLOCK * BLOCK), "{corruption}");
 }
 
-#[test]
-fn flipped_bit_in_marked_log_changes_no_entry() {
+fn check_flips_in_marked_log(stride: usize) {
     let disk = MemoryDisk::new(1);
     let entries = synced_log(&disk, true);
     assert!(segments(&disk).len() >= 3);
     let (mut detected, mut harmless) = (0, 0);
-    for (name, offset, bit) in bits(&disk) {
+    for (name, offset, bit) in bits(&disk).into_iter().step_by(stride) {
         let disk = disk.fork();
         assert!(disk.flip_bit(&name, offset, bit));
         let changes = disk.changes();
@@ -87,16 +86,26 @@ fn flipped_bit_in_marked_log_changes_no_entry() {
             Err(error) => panic!("{name} {offset} {bit}: {error}"),
         }
     }
-    assert!(detected > 5_000 && harmless > 5_000, "{detected} {harmless}");
+    assert!(detected > 5_000 / stride && harmless > 5_000 / stride, "{detected} {harmless}");
 }
 
 #[test]
-fn flipped_bit_in_last_group_truncates_only_that_group() {
+fn some_flipped_bits_in_marked_log_change_no_entry() {
+    check_flips_in_marked_log(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn flipped_bit_in_marked_log_changes_no_entry() {
+    check_flips_in_marked_log(1);
+}
+
+fn check_flips_in_last_group(stride: usize) {
     let disk = MemoryDisk::new(1);
     let entries = synced_log(&disk, false);
     let (last, group) = last_group(&disk);
     let mut cuts = 0;
-    for (name, offset, bit) in bits(&disk) {
+    for (name, offset, bit) in bits(&disk).into_iter().step_by(stride) {
         let disk = disk.fork();
         assert!(disk.flip_bit(&name, offset, bit));
         let (log, recovered) = match open(&disk, 2) {
@@ -117,7 +126,18 @@ fn flipped_bit_in_last_group_truncates_only_that_group() {
         assert_eq!(recovered.hard_state.term, 4);
         cuts += 1;
     }
-    assert!(cuts > 500, "{cuts}");
+    assert!(cuts > 500 / stride, "{cuts}");
+}
+
+#[test]
+fn some_flipped_bits_in_last_group_truncate_only_that_group() {
+    check_flips_in_last_group(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn flipped_bit_in_last_group_truncates_only_that_group() {
+    check_flips_in_last_group(1);
 }
 
 #[test]
@@ -164,15 +184,14 @@ fn check_tear(disk: &MemoryDisk, entries: &[LogEntry]) -> RecoverySummary {
     recovered
 }
 
-#[test]
-fn incomplete_last_group_keeps_earlier_groups() {
+fn check_incomplete_last_group(stride: usize) {
     let disk = MemoryDisk::new(1);
     let entries = synced_log(&disk, false);
     let (name, group) = last_group(&disk);
-    let bytes = disk.bytes(&name).unwrap();
+    let bytes = disk.bytes(&name).expect("it is there");
     let noise: Vec<u8> = bytes.iter().rev().copied().collect();
     let mut kept = 0;
-    for cut in 0..=BLOCK {
+    for cut in (0..=BLOCK).step_by(stride) {
         let (before, after) = (group..group + cut, group + cut..group + BLOCK);
         // The incomplete write loses the end of the block, leaves older data there, or loses the
         // start.
@@ -188,7 +207,18 @@ fn incomplete_last_group_keeps_earlier_groups() {
         }
     }
     // Only the padding after the payload can be lost without an effect.
-    assert!(kept > 2 * BLOCK * 9 / 10 && kept < 3 * BLOCK, "{kept}");
+    assert!(kept > 2 * BLOCK * 9 / 10 / stride && kept < 3 * BLOCK / stride, "{kept}");
+}
+
+#[test]
+fn last_group_cut_at_some_bytes_keeps_earlier_groups() {
+    check_incomplete_last_group(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn incomplete_last_group_keeps_earlier_groups() {
+    check_incomplete_last_group(1);
 }
 
 #[test]

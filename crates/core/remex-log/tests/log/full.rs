@@ -5,7 +5,7 @@ use remex_log::{Disk, FileDisk, HardState, Log, LogError, OpenError};
 
 use crate::faulty_disk::FaultyDisk;
 use crate::sequence::{Sequence, check_after_crash, options};
-use crate::{entry, everything};
+use crate::{STRIDE, entry, everything};
 
 const SEGMENT_BYTES: u64 = 256 * 1024;
 
@@ -170,11 +170,10 @@ fn new_log_needs_space_for_segment() {
 
 /// After a crash at any moment, an existing log opens on a disk without free space, even after more
 /// crashes.
-#[test]
-fn crashed_log_opens_on_full_disk() {
+fn check_start_on_full_disk(stride: usize) {
     let (mut opened, mut refused) = (0, 0);
     for segment_bytes in [16 * 1024, 40 * 1024] {
-        for cut in 1.. {
+        for cut in (1..).step_by(stride) {
             let disk = FaultyDisk::new(cut);
             disk.memory.cut_power_at(cut);
             let mut sequence = Sequence::new(disk.clone(), segment_bytes);
@@ -183,7 +182,12 @@ fn crashed_log_opens_on_full_disk() {
             }
             disk.memory.power_cut();
             disk.memory.set_full(true);
-            let is_there = disk.memory.list().unwrap().iter().any(|name| name.ends_with(".log"));
+            let is_there = disk
+                .memory
+                .list()
+                .expect("the disk has power")
+                .iter()
+                .any(|name| name.ends_with(".log"));
             match Log::open(disk.memory.fork(), options(segment_bytes, 600)) {
                 Ok((log, _)) => {
                     sequence.expected_log.clone().recovered(&log);
@@ -197,7 +201,18 @@ fn crashed_log_opens_on_full_disk() {
             check_after_crash(&disk.memory, &sequence.expected_log, segment_bytes);
         }
     }
-    assert!(opened > 2000 && refused > 2, "{opened} {refused}");
+    assert!(opened > 2000 / stride as u64 && refused > 2 / stride, "{opened} {refused}");
+}
+
+#[test]
+fn log_opens_on_full_disk_after_some_crashes() {
+    check_start_on_full_disk(STRIDE);
+}
+
+#[test]
+#[ignore = "slow"]
+fn crashed_log_opens_on_full_disk() {
+    check_start_on_full_disk(1);
 }
 
 /// Repeats the start on a full disk with a power failure at each of its changes.

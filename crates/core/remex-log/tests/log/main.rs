@@ -21,6 +21,10 @@ use remex_log::{Disk, Log, LogEntry, LogError, OpenError, Options, Owner, Recove
 
 const OWNER: Owner = Owner { cluster: 0xc1, node: 0x0e };
 
+/// The quick form of an exhaustive test takes one of this many cases. A prime does not fall into step with the
+/// operations of the log or the bits of a byte.
+const STRIDE: usize = 17;
+
 /// Returns options with small segments, so that a short test needs several.
 fn small(seed: u64) -> Options {
     Options { segment_bytes: Options::SEGMENT_BYTES_MIN, ..Options::new(OWNER, seed) }

@@ -104,7 +104,7 @@ pub(crate) struct Sequence {
     trimmed: Option<Trimmed>,
     spare: Option<Spare<FaultyDisk>>,
     /// Number of operations that failed on a full disk without changing the log.
-    pub(crate) refusals: u32,
+    pub(crate) refusals: usize,
 }
 
 impl Sequence {

@@ -207,12 +207,11 @@ fn list_during_writes_does_not_scan_the_history_of_deleted_keys() {
     assert!(rows.load(Ordering::Relaxed) <= ROWS_MAX);
 }
 
-#[test]
-fn gaps_never_hide_a_key_at_any_revision() {
+fn check_random_gaps(revisions: u32) {
     let mut rng = fastrand::Rng::with_seed(1);
     let mut state = State::open(Arc::new(Counting::default()), Options::default(), None).unwrap();
     let (mut keys, mut history, mut frozen) = (BTreeSet::new(), Vec::new(), None);
-    for _ in 0..400 {
+    for _ in 0..revisions {
         let first = rng.u32(..600);
         let numbers = (first..first + rng.u32(1..600)).step_by([1, 1, 1, 7, 200][rng.usize(..5)]);
         if rng.bool() {
@@ -245,4 +244,15 @@ fn gaps_never_hide_a_key_at_any_revision() {
             assert!(page.items.iter().map(|item| &item.key).eq(expected.iter().take(10)));
         }
     }
+}
+
+#[test]
+fn gaps_hide_no_key_in_a_short_history() {
+    check_random_gaps(80);
+}
+
+#[test]
+#[ignore = "slow"]
+fn gaps_never_hide_a_key_at_any_revision() {
+    check_random_gaps(400);
 }

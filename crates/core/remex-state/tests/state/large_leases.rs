@@ -123,6 +123,7 @@ fn large_lease_ends_at_once_and_loses_its_keys_in_steps() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn lease_with_many_small_keys_ends_in_steps() {
     let mut store = Store::new(ClusterVersion::LARGE_LEASES, 0);
     store.grant(2, 21_000, 1);

@@ -437,14 +437,24 @@ impl Disk<MemoryEngine> for Memory {
     }
 }
 
-#[test]
-fn state_in_memory_equals_the_model() {
+fn check_in_memory(seeds: u64) {
     let mut expired = 0;
-    for seed in 0..3000 {
-        let steps = if seed < 60 { 400 } else { 40 };
+    for seed in 0..seeds {
+        let steps = if seed < seeds / 50 { 400 } else { 40 };
         expired += u64::from(run(seed, steps, &mut Memory) > Revision(1));
     }
-    assert!(expired >= 10, "history expired in only {expired} runs");
+    assert!(expired >= seeds.div_ceil(300), "history expired in only {expired} runs");
+}
+
+#[test]
+fn state_in_memory_equals_the_model_in_few_runs() {
+    check_in_memory(200);
+}
+
+#[test]
+#[ignore = "slow"]
+fn state_in_memory_equals_the_model() {
+    check_in_memory(3000);
 }
 
 /// The directory of the current engine.
@@ -462,11 +472,21 @@ impl Disk<LsmEngine> for Files {
     }
 }
 
-#[test]
-fn state_on_disk_equals_the_model() {
-    for seed in 0..6 {
+fn check_on_disk(seeds: u64) {
+    for seed in 0..seeds {
         run(seed, 400, &mut Files(tempfile::tempdir().unwrap()));
     }
+}
+
+#[test]
+fn state_on_disk_equals_the_model_in_one_run() {
+    check_on_disk(1);
+}
+
+#[test]
+#[ignore = "slow"]
+fn state_on_disk_equals_the_model() {
+    check_on_disk(6);
 }
 
 fn open(directory: &Path) -> LsmEngine {

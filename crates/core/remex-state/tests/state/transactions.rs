@@ -122,24 +122,34 @@ fn range_in_both_write_buffers_has_each_key_once() {
     assert_eq!(results(outcome), [OperationResult::Write(deleted)]);
 }
 
+/// Grants `max` leases with ids from `first` on, and checks that another one fits only after a revoke.
+fn check_lease_limit(state: &mut State<MemoryEngine>, first: u64, max: usize, expected: Failure) {
+    let mut run = |writes| failure(apply(state, writes));
+    let grant = |lease| Write::GrantLease { lease, ttl_ms: 2_000 };
+    let end = first + max as u64;
+    for lease in first..end {
+        assert_eq!(run(vec![grant(lease)]), None);
+    }
+    assert_eq!(run(vec![grant(end)]), Some(expected));
+    assert_eq!(run(vec![Write::RenewLease { lease: first }]), None);
+    assert_eq!(run(vec![Write::RevokeLease { lease: first }]), None);
+    assert_eq!(run(vec![grant(end)]), None);
+}
+
 #[test]
+fn limit_of_sessions_does_not_apply_to_leases() {
+    let mut state = state(Options::default());
+    check_lease_limit(&mut state, SESSION_ID_MIN, SESSIONS_MAX, Failure::TooManySessions);
+    let grant = Write::GrantLease { lease: 1, ttl_ms: 2_000 };
+    assert_eq!(failure(apply(&mut state, vec![grant])), None);
+}
+
+#[test]
+#[ignore = "slow"]
 fn sessions_and_leases_have_separate_limits() {
     let mut state = state(Options::default());
-    let mut run = |writes| failure(apply(&mut state, writes));
-    let grant = |lease| Write::GrantLease { lease, ttl_ms: 2_000 };
-    for (first, max, expected) in [
-        (SESSION_ID_MIN, SESSIONS_MAX, Failure::TooManySessions),
-        (1, LEASES_MAX, Failure::TooManyLeases),
-    ] {
-        let end = first + max as u64;
-        for lease in first..end {
-            assert_eq!(run(vec![grant(lease)]), None);
-        }
-        assert_eq!(run(vec![grant(end)]), Some(expected));
-        assert_eq!(run(vec![Write::RenewLease { lease: first }]), None);
-        assert_eq!(run(vec![Write::RevokeLease { lease: first }]), None);
-        assert_eq!(run(vec![grant(end)]), None);
-    }
+    check_lease_limit(&mut state, SESSION_ID_MIN, SESSIONS_MAX, Failure::TooManySessions);
+    check_lease_limit(&mut state, 1, LEASES_MAX, Failure::TooManyLeases);
 }
 
 #[test]

@@ -149,12 +149,22 @@ fn long_history_is_checked_completely() {
 
 /// Most writes have an unknown outcome, because their responses are lost. The linearizability
 /// checker must finish without trying every subset of these writes.
-#[test]
-fn history_with_many_unknown_outcomes_is_decided() {
-    for seed in 0..20 {
+fn check_unknown_outcomes(seeds: u64) {
+    for seed in 0..seeds {
         let shape = Shape { clients: 16, keys: 1, operations: 1_000, unknown_per_mille: 600 };
         assert_accepted(seed, &history(seed, shape));
     }
+}
+
+#[test]
+fn few_histories_with_many_unknown_outcomes_are_decided() {
+    check_unknown_outcomes(3);
+}
+
+#[test]
+#[ignore = "slow"]
+fn history_with_many_unknown_outcomes_is_decided() {
+    check_unknown_outcomes(20);
 }
 
 /// Changes one random response. Returns false if this response cannot be changed.

@@ -69,10 +69,9 @@ fn embed(text: &str, arrays: usize) -> String {
     format!(r#"{}{{"{EMBEDDED}":"{escaped}"}}{}"#, "[".repeat(arrays), "]".repeat(arrays))
 }
 
-#[test]
-fn embedded_texts_compare_like_trees() {
+fn check_embedded_texts(rounds: u32) {
     let (mut rng, scalars) = (Rng::with_seed(2), Vec::from_iter(SCALARS.split_whitespace()));
-    for _ in (0..4000).filter(|_| library_embeds()) {
+    for _ in (0..rounds).filter(|_| library_embeds()) {
         let operand = generate(&mut rng, 1, &scalars, &NAMES);
         let stored = (0..rng.u8(1..12)).fold(operand.clone(), |text, _| {
             let arrays = [1, 126, 127].get(rng.usize(..30)).copied().unwrap_or_default();
@@ -81,6 +80,17 @@ fn embedded_texts_compare_like_trees() {
         check(stored.as_bytes(), operand.as_bytes());
         check(format!("[{stored},{operand}]").as_bytes(), stored.as_bytes());
     }
+}
+
+#[test]
+fn few_embedded_texts_compare_like_trees() {
+    check_embedded_texts(300);
+}
+
+#[test]
+#[ignore = "slow"]
+fn embedded_texts_compare_like_trees() {
+    check_embedded_texts(4000);
 }
 
 #[test]
@@ -116,11 +126,10 @@ fn long_numbers_compare_like_trees() {
     }
 }
 
-#[test]
-fn random_texts_compare_like_trees() {
+fn check_random_texts(rounds: u32) {
     let (mut rng, scalars) = (Rng::with_seed(1), Vec::from_iter(SCALARS.split_whitespace()));
     let names = &NAMES[..6 + usize::from(library_embeds())];
-    for _ in 0..60_000 {
+    for _ in 0..rounds {
         // Few scalars and names make equal values likely.
         let scalars = &scalars[rng.usize(..scalars.len() - 2)..][..3];
         let names = &names[rng.usize(..names.len() - 1)..][..2];
@@ -129,6 +138,17 @@ fn random_texts_compare_like_trees() {
         check(&damaged, operand.as_bytes());
         check(&damaged, stored.as_bytes());
     }
+}
+
+#[test]
+fn few_random_texts_compare_like_trees() {
+    check_random_texts(5_000);
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_texts_compare_like_trees() {
+    check_random_texts(60_000);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use remex_client::{
     List, OperationResult, Operations, Options, Outcome, Put, Relation, Transaction,
 };
 use remex_testkit::script::{Script, Step, header};
+use remex_testkit::wait::TEST_TIMEOUT;
 
 use crate::{client, unused_address};
 
@@ -419,7 +420,6 @@ async fn node_gets_shorter_timeout_than_client() {
     let node = Script::start(vec![Step::Reply("200 OK", "1")]);
     client(&node.address, 0).send(&Call::read("/")).await.unwrap();
     let seen = node.seen().await;
-    let timeout_ms: u64 = header(&seen[0].head, "remex-timeout-ms").unwrap().parse().unwrap();
-    // The timeout of the client in these tests is 30 seconds.
-    assert!(timeout_ms < 30_000, "{timeout_ms}");
+    let timeout_ms: u128 = header(&seen[0].head, "remex-timeout-ms").unwrap().parse().unwrap();
+    assert!(timeout_ms < TEST_TIMEOUT.as_millis(), "{timeout_ms}");
 }

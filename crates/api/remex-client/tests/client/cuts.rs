@@ -11,7 +11,6 @@ use remex_testkit::script::{header, read_request};
 
 use crate::client;
 
-const WRITES: usize = 100;
 const RESPONSE: &str = "HTTP/1.1 200 OK\r\ncontent-type: application/json\r\ncontent-length: 60\r\n\
     \r\n{\"key\":\"a\",\"revision\":7,\"create_revision\":3,\"version\":2}    ";
 const DRAINING: &str = "HTTP/1.1 503 Service Unavailable\r\ncontent-length: 44\r\n\r\n\
@@ -115,13 +114,12 @@ fn node(store: &Arc<Mutex<Store>>, seed: u64) -> String {
     address
 }
 
-#[tokio::test]
-async fn no_write_fails_or_is_applied_twice() {
+async fn check_writes(writes: usize) {
     let store = Arc::new(Mutex::new(Store::default()));
     let nodes: Vec<String> = (1..=3).map(|seed| node(&store, seed)).collect();
     // The number of retries is so large that only the timeout can end a request.
     let client = client(&nodes.join(","), 1_000);
-    for number in 0..WRITES {
+    for number in 0..writes {
         match number % 3 {
             0 => drop(client.put("a", format!("{number}"), &Put::default()).await.unwrap()),
             1 => {
@@ -135,8 +133,19 @@ async fn no_write_fails_or_is_applied_twice() {
     let mut applied: Vec<&String> = store.applied.values().collect();
     applied.sort();
     applied.dedup();
-    assert_eq!(applied.len(), WRITES, "the store applied every write");
-    assert_eq!(store.applied.len(), WRITES, "each write has one idempotency key");
+    assert_eq!(applied.len(), writes, "the store applied every write");
+    assert_eq!(store.applied.len(), writes, "each write has one idempotency key");
     assert!(store.replays > 0, "the client repeated some applied writes");
     assert!(CUTS.iter().all(|cut| store.cuts.contains_key(cut)), "{:?}", store.cuts);
+}
+
+#[tokio::test]
+async fn none_of_few_writes_fails_or_is_applied_twice() {
+    check_writes(30).await;
+}
+
+#[tokio::test]
+#[ignore = "slow"]
+async fn no_write_fails_or_is_applied_twice() {
+    check_writes(100).await;
 }

@@ -13,18 +13,13 @@ mod sessions;
 mod watch;
 
 use std::net::TcpListener;
-use std::time::Duration;
 
 use remex_client::{Client, Endpoint, Options};
+use remex_testkit::wait::TEST_TIMEOUT;
 
 /// Creates a client without sessions, so that a script needs only the responses to the calls of its test.
 fn client(endpoints: &str, retries: u32) -> Client {
-    let options = Options {
-        timeout: Duration::from_secs(30),
-        retries,
-        sessions: false,
-        ..Options::default()
-    };
+    let options = Options { timeout: TEST_TIMEOUT, retries, sessions: false, ..Options::default() };
     Client::new(Endpoint::parse_list(endpoints).unwrap(), options).unwrap()
 }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use remex_client::{Call, Lock, Method, Outcome, Put, Watch};
 use remex_testkit::script::{Script, Step, header, read_request};
+use remex_testkit::wait::TEST_TIMEOUT;
 
 use crate::client;
 
@@ -102,7 +103,7 @@ async fn maintenance_page_confirms_no_renewal() {
     let pages = vec![Step::Reply("200 OK", "<html>maintenance</html>"); 1000];
     let script = Script::start([vec![granted], pages].concat());
     let lease = client(&script.address, 0).keep_lease(Duration::from_secs(2)).await.unwrap();
-    let lost = tokio::time::timeout(Duration::from_secs(60), lease.lost()).await;
+    let lost = tokio::time::timeout(TEST_TIMEOUT, lease.lost()).await;
     lost.expect("the lease ends without a confirmed renewal");
 }
 

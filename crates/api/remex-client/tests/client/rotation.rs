@@ -5,6 +5,7 @@ use std::os::unix::fs::symlink;
 
 use remex_client::{Call, Client, Endpoint, Method, Options, Token, Watch};
 use remex_testkit::script::{Script, Step, header};
+use remex_testkit::wait::TEST_TIMEOUT;
 
 use crate::client;
 
@@ -73,7 +74,8 @@ async fn refusal_is_final_unless_a_rotation_can_explain_it() {
         let successes = steps.len() - 1;
         let script = Script::start(steps);
         let endpoint = script.address.parse::<Endpoint>().unwrap().with_token(token);
-        let client = Client::new(vec![endpoint], Options::default()).unwrap();
+        let options = Options { timeout: TEST_TIMEOUT, ..Options::default() };
+        let client = Client::new(vec![endpoint], options).unwrap();
         for _ in 0..successes {
             client.send(&write()).await.unwrap();
         }

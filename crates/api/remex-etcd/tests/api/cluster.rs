@@ -2,7 +2,7 @@
 
 use std::future::pending;
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use remex::{Config, Node, SpaceOptions};
@@ -13,11 +13,8 @@ use remex_model::{Command, Context, Get, ReadOptions, Value};
 use remex_testkit::cluster::ports::free_address;
 use remex_testkit::embedded;
 use remex_testkit::http::{HttpClient, Reply};
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait::{self, TEST_TIMEOUT};
 use tokio::net::TcpListener;
-
-/// Time after which a test stops waiting for something that must happen.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 const NAMES: [&str; 3] = ["n0", "n1", "n2"];
 
@@ -63,6 +60,7 @@ impl Cluster {
                 etcd: Options::default(),
                 space: SpaceOptions::default(),
             };
+            settings.http.request_timeout_ms = TEST_TIMEOUT.as_secs() * 1000;
             change(&mut settings);
             (address, settings)
         });
@@ -119,10 +117,10 @@ impl Cluster {
 
     pub(crate) async fn wait_until_ready(&self, number: usize) {
         let (service, context) =
-            (self.node(number).service(), Context::of_node(Instant::now() + TIMEOUT));
+            (self.node(number).service(), Context::of_node(Instant::now() + TEST_TIMEOUT));
         let get = Get { key: "ready".into(), options: ReadOptions::default() };
         let read = async || service.get(&context, get.clone()).await;
-        Deadline::after(TIMEOUT).until_async("a read", read).await;
+        wait::until_async("a read", read).await;
     }
 
     pub(crate) fn node(&self, number: usize) -> &Node {
@@ -144,7 +142,7 @@ impl Cluster {
     pub(crate) async fn put(&self, key: &str, value: impl Into<Bytes>) {
         let service = self.nodes.running().next().expect("a node runs").service();
         let (context, command) = (
-            Context::of_node(Instant::now() + TIMEOUT),
+            Context::of_node(Instant::now() + TEST_TIMEOUT),
             Command::put(key.into(), Value::raw(value)),
         );
         service.write(&context, command).await.expect("the write succeeds");
@@ -158,7 +156,7 @@ impl Cluster {
         target: &str,
         body: &str,
     ) -> Reply {
-        let mut connection = HttpClient::new(self.address(number), TIMEOUT);
+        let mut connection = HttpClient::new(self.address(number), TEST_TIMEOUT);
         let [method, target, body] = [method, target, body].map(str::to_owned);
         let request = tokio::task::spawn_blocking(move || {
             connection.request(&method, &target, &[], body.as_bytes())

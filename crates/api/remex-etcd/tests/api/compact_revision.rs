@@ -8,9 +8,9 @@ use remex_etcd::import::{EtcdSnapshot, Importer, Link};
 use remex_etcd::proto::{
     CompactionRequest, Empty, HashKvRequest, RangeRequest, WatchCreateRequest, event_type, method,
 };
-use remex_testkit::wait::{Deadline, soon};
+use remex_testkit::wait::{self, soon};
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 use crate::watch::{Stream, all};
 
 /// The revision after [`write_history`], and its events.
@@ -99,7 +99,7 @@ async fn mark_of_auto_compaction_survives_a_restart() {
     let mut cluster = Cluster::start_with(1, |it| it.space.compaction_age = Some(age)).await;
     write_history(&cluster).await;
     let is_compacted = async || cluster.node(0).admin().status().oldest_revision.get() == 4;
-    Deadline::after(TIMEOUT).until_async("a compaction", is_compacted).await;
+    wait::until_async("a compaction", is_compacted).await;
     assert_mark(&cluster, 0, LAST, EVENTS).await;
     cluster.reconfigure(0, |it| it.space.compaction_age = Some(Duration::from_secs(3600))).await;
     assert_mark(&cluster, 0, LAST, EVENTS).await;

@@ -6,15 +6,15 @@ use remex_etcd::proto::{
     CampaignRequest, LeaderRequest, LeaderResponse, LeaseId, LockRequest, ProclaimRequest,
     ResignRequest, UnlockRequest, method,
 };
-use remex_testkit::wait::{Deadline, soon};
+use remex_testkit::wait::{self, soon};
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 use crate::lease::grant;
 
 async fn wait_for_status(cluster: &Cluster, key: &str, status: u16) {
     let target = format!("/v1/kv/{key}");
     let has_status = async || cluster.http(0, "GET", &target, "").await.status == status;
-    Deadline::after(TIMEOUT).until_async(key, has_status).await;
+    wait::until_async(key, has_status).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -6,11 +6,11 @@ use remex_etcd::proto::{
     DeleteRangeRequest, Json, RangeRequest, RangeResponse, method, sort_order, sort_target,
 };
 use remex_etcd::{Code, Status};
-use remex_testkit::wait::{Deadline, soon};
+use remex_testkit::wait::{self, soon};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 use crate::transport::reserved_bytes;
 
 const MIB: usize = 1024 * 1024;
@@ -19,7 +19,7 @@ const MIB: usize = 1024 * 1024;
 async fn filled(keys: u8, history_bytes: u64) -> Cluster {
     let cluster = Cluster::start_with(1, |settings| {
         settings.node.history_bytes = history_bytes;
-        (settings.http.memory_bytes_max, settings.http.request_timeout_ms) = (8 * MIB, 30_000);
+        settings.http.memory_bytes_max = 8 * MIB;
     })
     .await;
     for number in 0..keys {
@@ -94,7 +94,7 @@ async fn slow_reader_gets_one_revision_and_holds_little_memory() {
 
     drop(begin(&client).await);
     let is_released = async || reserved_bytes(&cluster).await <= MIB / 4;
-    Deadline::after(TIMEOUT).until_async("released memory", is_released).await;
+    wait::until_async("released memory", is_released).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

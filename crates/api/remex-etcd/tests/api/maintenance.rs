@@ -10,9 +10,9 @@ use remex_etcd::proto::{
     MoveLeaderRequest, PutRequest, alarm_action, alarm_type, downgrade_action, method,
 };
 use remex_model::{Context, Revision};
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait::{self, TEST_TIMEOUT};
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::Cluster;
 
 /// Returns the revision in the header.
 async fn compact(client: &Client, revision: i64) -> Result<i64, Status> {
@@ -65,7 +65,8 @@ async fn compaction_mark_only_rises_and_keeps_the_native_history() {
     assert_eq!(client.call(method::HASH, &Empty::default()).await.unwrap().hash, newest.hash);
     assert!(cluster.http(0, "GET", "/v1/kv/a?rev=2", "").await.text().contains("two"));
 
-    let (admin, context) = (cluster.node(0).admin(), Context::of_node(Instant::now() + TIMEOUT));
+    let (admin, context) =
+        (cluster.node(0).admin(), Context::of_node(Instant::now() + TEST_TIMEOUT));
     let records = admin.read_audit(&context, 1).await.unwrap().records;
     assert_eq!(records.iter().filter(|(_, it)| it.action == "history.compact").count(), 2);
 }
@@ -77,7 +78,7 @@ async fn members_agree_on_marks_alarms_hashes_and_the_leader() {
     cluster.put("a", "1").await;
     // A node refuses to raise the cluster version until all members have reported theirs.
     let is_done = async || !compact(&clients[0], 1).await.is_err_and(|it| it != Status::COMPACTED);
-    Deadline::after(TIMEOUT).until_async("a compaction", is_done).await;
+    wait::until_async("a compaction", is_done).await;
     join_all((0..3).map(|number| cluster.wait_until_ready(number))).await;
     let results = join_all(clients.iter().map(|client| compact(client, 2))).await;
     assert_eq!(results.iter().filter(|it| **it == Ok(2)).count(), 1, "{results:?}");
@@ -204,5 +205,5 @@ async fn refusal_of_the_cluster_version_names_its_cause() {
     let client = cluster.client(0).await;
     let names_cause =
         async || compact(&client, 1).await.unwrap_err().message().contains("n2 has not reported");
-    Deadline::after(TIMEOUT).until_async("the cause", names_cause).await;
+    wait::until_async("the cause", names_cause).await;
 }

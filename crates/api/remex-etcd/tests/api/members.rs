@@ -8,9 +8,9 @@ use remex_etcd::proto::{
     method,
 };
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 
 async fn list(client: &Client) -> Vec<Member> {
     let request = MemberListRequest { linearizable: true };
@@ -99,7 +99,7 @@ async fn learner_keeps_its_id_whether_it_asks_to_join_or_is_invited() {
         let promoted = async || {
             promote(client, id).await.inspect_err(|it| assert_eq!(*it, Status::LEARNER_NOT_READY))
         };
-        Deadline::after(TIMEOUT).until_async("the promotion", promoted).await;
+        wait::until_async("the promotion", promoted).await;
         let members = list(client).await;
         let late = members.iter().find(|member| member.name == "late").unwrap();
         assert_eq!((members.len(), late.id, late.is_learner), (2, id, false));
@@ -120,7 +120,7 @@ async fn running_members_get_new_addresses() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn learner_refuses_reads_from_its_start_and_stays_a_learner_while_it_lags() {
-    let mut cluster = Cluster::start_with(2, |it| it.http.request_timeout_ms = 30_000).await;
+    let mut cluster = Cluster::start(2).await;
     let clients = [cluster.client(0).await, cluster.client(1).await];
     let id = add(&clients[0], &cluster.plan_node(), true).await.unwrap().id;
     cluster.restart(2).await;
@@ -143,6 +143,6 @@ async fn learner_refuses_reads_from_its_start_and_stays_a_learner_while_it_lags(
     let promoted = async || {
         promote(follower, id).await.inspect_err(|it| assert_eq!(*it, Status::LEARNER_NOT_READY))
     };
-    Deadline::after(TIMEOUT).until_async("the promotion", promoted).await;
+    wait::until_async("the promotion", promoted).await;
     assert!(list(follower).await.iter().all(|member| !member.is_learner));
 }

@@ -4,9 +4,9 @@ use remex_etcd::Code;
 use remex_etcd::proto::{Empty, HealthCheckRequest, WatchRequest, method};
 use remex_model::{MemberAction, MemberRole};
 use remex_testkit::embedded::context;
-use remex_testkit::wait::{Deadline, soon};
+use remex_testkit::wait::{self, soon};
 
-use crate::cluster::{Cluster, TIMEOUT};
+use crate::cluster::Cluster;
 use crate::watch::all;
 
 /// Sends the requests that need no leader to `n1`.
@@ -66,7 +66,7 @@ async fn invite(cluster: &Cluster) {
         let is_voter = view.quorum.voters == 2 && !view.changing;
         is_voter && status(cluster, 1).await == status(cluster, 0).await
     };
-    Deadline::after(TIMEOUT).until_async("the new member", has_joined).await;
+    wait::until_async("the new member", has_joined).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

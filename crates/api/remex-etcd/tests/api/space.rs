@@ -9,9 +9,9 @@ use remex_etcd::proto::{
     alarm_action, alarm_type, method,
 };
 use remex_model::Revision;
-use remex_testkit::wait::{Deadline, soon};
+use remex_testkit::wait::{self, soon};
 
-use crate::cluster::{Cluster, Settings, TIMEOUT, bytes};
+use crate::cluster::{Cluster, Settings, bytes};
 use crate::maintenance::alarm;
 
 const QUOTA: u64 = 256 << 10;
@@ -49,10 +49,10 @@ async fn overwrites_give_up_the_oldest_history_and_stay_within_the_quota() {
     assert_eq!(read_at(&client, 2).await, Err(Status::COMPACTED));
     assert_eq!(read_at(&client, 295).await, Ok(()));
     let is_within_quota = async || admin.status().engine.disk_bytes <= QUOTA;
-    Deadline::after(TIMEOUT).until_async("free space", is_within_quota).await;
+    wait::until_async("free space", is_within_quota).await;
     let findings = async || cluster.http(0, "GET", "/v1/doctor", "").await.text();
     let is_reported = async || findings().await.contains("to stay within its quota");
-    Deadline::after(TIMEOUT).until_async("a finding", is_reported).await;
+    wait::until_async("a finding", is_reported).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -95,7 +95,7 @@ async fn member_raises_the_alarm_for_puts_through_another_member() {
     put(&client, "a", vec![0; 300 << 10]).await.unwrap();
     let expected = [(cluster.node(1).admin().id().get(), alarm_type::NOSPACE)];
     let has_alarms = async || alarms(&client).await == expected;
-    Deadline::after(TIMEOUT).until_async("the alarms", has_alarms).await;
+    wait::until_async("the alarms", has_alarms).await;
     assert_eq!(put(&client, "b", vec![0]).await, Err(Status::NO_SPACE));
 }
 
@@ -113,7 +113,7 @@ async fn auto_compaction_that_a_restart_adds_needs_no_write() {
         cluster.reconfigure(0, change).await;
         let client = cluster.client(0).await;
         let is_compacted = async || read_at(&client, mark - 1).await == Err(Status::COMPACTED);
-        Deadline::after(TIMEOUT).until_async("a compaction", is_compacted).await;
+        wait::until_async("a compaction", is_compacted).await;
         assert_eq!(read_at(&client, mark).await, Ok(()));
         let oldest = cluster.node(0).admin().status().oldest_revision;
         assert_eq!(oldest, Revision(mark.cast_unsigned()));

@@ -22,7 +22,7 @@ const MIB: usize = 1024 * 1024;
 pub(crate) async fn cluster_with_little_memory() -> Cluster {
     Cluster::start_with(1, |settings| {
         settings.node.limits.value_bytes_max = MIB;
-        (settings.http.memory_bytes_max, settings.http.request_timeout_ms) = (16 * MIB, 30_000);
+        settings.http.memory_bytes_max = 16 * MIB;
     })
     .await
 }

@@ -11,9 +11,9 @@ use remex_etcd::proto::{
 };
 use remex_model::auth::{Name, Permission, RuleChange, TokenHash, Verb};
 use remex_model::{Command, Context, KeyRange, Value, Write};
-use remex_testkit::wait::soon;
+use remex_testkit::wait::{TEST_TIMEOUT, soon};
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 
 pub(crate) struct Stream(Sender<WatchRequest>, Receiver<WatchResponse>);
 
@@ -92,7 +92,7 @@ fn put(key: &str, value: impl Into<bytes::Bytes>) -> Write {
 }
 
 async fn write(cluster: &Cluster, writes: Vec<Write>) {
-    let context = Context::of_node(Instant::now() + TIMEOUT);
+    let context = Context::of_node(Instant::now() + TEST_TIMEOUT);
     let command = Command { writes, ..Command::default() };
     cluster.node(0).service().write(&context, command).await.unwrap();
 }
@@ -326,7 +326,7 @@ async fn watch_survives_the_loss_of_the_leader_and_of_the_quorum() {
 async fn gateway_sends_events_after_the_end_of_the_request() {
     let cluster = Cluster::start(1).await;
     let mut socket = std::net::TcpStream::connect(cluster.address(0)).unwrap();
-    socket.set_read_timeout(Some(TIMEOUT)).unwrap();
+    socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
     let body = r#"{"create_request":{"key":"YQ=="}}"#;
     let head =
         format!("POST /v3/watch HTTP/1.1\r\nhost: localhost\r\ncontent-length: {}", body.len());
@@ -376,7 +376,7 @@ async fn client_that_outlives_a_restore_must_list_again() {
     let (former, folder) = (Cluster::start(1).await, tempfile::tempdir().unwrap());
     let (file, data_dir) = (folder.path().join("snapshot"), folder.path().join("restored"));
     former.put("a", "saved").await;
-    let context = Context::of_node(Instant::now() + TIMEOUT);
+    let context = Context::of_node(Instant::now() + TEST_TIMEOUT);
     let mut snapshot = former.node(0).admin().snapshot(&context).await.unwrap();
     std::io::copy(&mut snapshot.read, &mut std::fs::File::create(&file).unwrap()).unwrap();
     let restored = remex::offline::restore(&file, &data_dir, Some("n0".into())).unwrap();

@@ -12,8 +12,9 @@ use remex_etcd::proto::{
     method, sort_order, sort_target,
 };
 use remex_model::{Command, Context, Value, Write};
+use remex_testkit::wait::TEST_TIMEOUT;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 
 async fn start() -> (Cluster, Client) {
     let cluster = Cluster::start_with(1, |it| {
@@ -84,7 +85,7 @@ async fn fill(cluster: &Cluster, count: usize, value_bytes: usize, lease: u64) {
     let writes: Vec<_> = (0..count).map(put).collect();
     for writes in writes.chunks((1_000_000 / value_bytes).clamp(1, 1000)) {
         let command = Command { writes: writes.to_vec(), ..Command::default() };
-        let context = Context::of_node(Instant::now() + TIMEOUT);
+        let context = Context::of_node(Instant::now() + TEST_TIMEOUT);
         cluster.node(0).service().write(&context, command).await.unwrap();
     }
 }

@@ -15,6 +15,7 @@ use hyper::client::conn::http2;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use remex_http::mount::{Availability, Protocol};
 use remex_model::{Error, ErrorCode, Limits};
+use remex_testkit::wait;
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpSocket, TcpStream};
 use tokio::task::JoinSet;
@@ -25,6 +26,9 @@ use crate::server::Server;
 /// Size of a response body that is larger than the buffers of the operating system for one
 /// connection, in bytes.
 const BODY_BYTES: usize = 32 * 1024 * 1024;
+
+/// A write that ignores `Retry-After`. The server delays it for half of its timeout.
+const EARLY_RETRY: &str = "PUT /v1/kv/a HTTP/1.1\nRemex-Timeout-Ms: 5000";
 
 /// A protocol with a very long response.
 static PROTOCOL: Protocol = Protocol {
@@ -115,12 +119,11 @@ async fn delete_of_range_stops_if_client_disconnects() {
     drop(client);
     let mut other = server.connect().await;
     // The server closes the connection only after it has stopped the request.
-    while !other
-        .request("GET /metrics HTTP/1.1", b"")
-        .await
-        .text()
-        .contains("\nremex_http_connections 1\n")
-    {}
+    wait::until_async("a closed connection", async || {
+        let metrics = other.request("GET /metrics HTTP/1.1", b"").await;
+        metrics.text().contains("\nremex_http_connections 1\n")
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -222,7 +225,7 @@ async fn connection_stays_open_after_rejected_long_write() {
     let long = vec![b'x'; 16 * 1024];
     assert_eq!(client.request("PUT /v1/kv/a HTTP/1.1", &long).await.status(), 429);
     // A short write waits only in the queue of the store, so clients with long values cannot block it.
-    assert_eq!(client.request("PUT /v1/kv/a HTTP/1.1", b"1").await.status(), 201);
+    assert_eq!(client.request(EARLY_RETRY, b"1").await.status(), 201);
 }
 
 #[tokio::test]
@@ -233,7 +236,7 @@ async fn client_that_ignores_retry_after_waits_longer_than_others() {
     let long = vec![b'x'; 16 * 1024];
     assert_eq!(hasty.request("PUT /v1/kv/a HTTP/1.1", &long).await.status(), 429);
     server.fake.state().is_full = false;
-    hasty.send(&encode_request("PUT /v1/kv/a HTTP/1.1", &long)).await;
+    hasty.send(&encode_request(EARLY_RETRY, &long)).await;
     let mut other = server.connect().await;
     assert_eq!(other.request("PUT /v1/kv/a HTTP/1.1", &long).await.status(), 201, "it is first");
     assert_eq!(hasty.response(false).await.unwrap().status(), 200);
@@ -247,7 +250,7 @@ async fn early_retry_of_short_write_waits_too() {
         Some(Error::new(ErrorCode::Overloaded, "full").retry_after(3_600_000));
     assert_eq!(hasty.request("PUT /v1/kv/a HTTP/1.1", b"1").await.status(), 429);
     server.fake.state().failure = None;
-    hasty.send(&encode_request("PUT /v1/kv/a HTTP/1.1", b"1")).await;
+    hasty.send(&encode_request(EARLY_RETRY, b"1")).await;
     assert_eq!(other.request("GET /livez HTTP/1.1", b"").await.status(), 200);
     assert_eq!(other.request("PUT /v1/kv/a HTTP/1.1", b"2").await.status(), 201, "it is first");
     assert_eq!(hasty.response(false).await.unwrap().status(), 200);
@@ -321,9 +324,9 @@ async fn http_2_requests_with_many_headers_cannot_use_all_memory() {
         let request = (0..headers).fold(request, |request, _| request.header("x", ""));
         request.body(String::new()).unwrap()
     };
-    // The headers of these requests need about 80 MB.
+    // The headers of these requests need about 37 MiB, and long heads may use 32 MiB.
     let send = |_| sender.send_request(get("/v1/kv/a?wait=10m", 3_000));
-    let mut responses: JoinSet<_> = (0..200).map(send).collect();
+    let mut responses: JoinSet<_> = (0..100).map(send).collect();
     assert_eq!(responses.join_next().await.unwrap().unwrap().unwrap().status(), 429);
     assert_eq!(sender.send_request(get("/v1/status", 10)).await.unwrap().status(), 200);
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use remex_http::ServerConfig;
 use remex_model::Limits;
 use remex_testkit::fake::Fake;
-use remex_testkit::wait;
+use remex_testkit::wait::{self, TEST_TIMEOUT};
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -20,7 +20,9 @@ pub(crate) fn fake_node() -> (Arc<Fake>, ServerConfig) {
         request_bytes_max: 64 * 1024,
         ..Limits::default()
     }));
-    (fake.clone(), ServerConfig::new(fake.clone(), fake))
+    let mut config = ServerConfig::new(fake.clone(), fake.clone());
+    config.options.request_timeout_ms = TEST_TIMEOUT.as_secs() * 1000;
+    (fake, config)
 }
 
 #[derive(Debug)]

@@ -179,11 +179,10 @@ fn check_bounds(stored: &[u8], seed: u64) {
     );
 }
 
-#[test]
-fn damaged_values_stay_within_bounds() {
+fn check_damaged_values(seeds: u64) {
     let whole = deployment(2, &[("web", "nginx")], 1);
     let samples = [decode(&whole).json.to_string().into_bytes(), whole, secret(PASSWORD)];
-    for seed in 0..2000 {
+    for seed in 0..seeds {
         let mut rng = Rng::with_seed(seed);
         let mut stored = rng.choice(&samples).unwrap().clone();
         for _ in 0..rng.usize(1..4) {
@@ -198,6 +197,17 @@ fn damaged_values_stay_within_bounds() {
     }
 }
 
+#[test]
+fn few_damaged_values_stay_within_bounds() {
+    check_damaged_values(200);
+}
+
+#[test]
+#[ignore = "slow"]
+fn damaged_values_stay_within_bounds() {
+    check_damaged_values(2000);
+}
+
 fn generate_fields(rng: &mut Rng, depth: usize) -> Vec<Vec<u8>> {
     let count = rng.usize(..=depth);
     let generate = |_| match (rng.u64(1..10), rng.u8(..8)) {
@@ -208,13 +218,23 @@ fn generate_fields(rng: &mut Rng, depth: usize) -> Vec<Vec<u8>> {
     (0..count).map(generate).collect()
 }
 
-#[test]
-fn random_messages_stay_within_bounds() {
-    for seed in 0..1000 {
+fn check_random_messages(seeds: u64) {
+    for seed in 0..seeds {
         let mut rng = Rng::with_seed(seed);
         let kind = rng.choice(["Pod", "Node", "Event", "Service", "Secret", "Novelty"]).unwrap();
         check_bounds(&store("v1", kind, &generate_fields(&mut rng, 6)), seed);
     }
+}
+
+#[test]
+fn few_random_messages_stay_within_bounds() {
+    check_random_messages(100);
+}
+
+#[test]
+#[ignore = "slow"]
+fn random_messages_stay_within_bounds() {
+    check_random_messages(1000);
 }
 
 #[test]

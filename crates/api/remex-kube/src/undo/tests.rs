@@ -2,6 +2,7 @@
 
 use remex_model::{Caller, Get, ReadOptions, Write};
 use remex_testkit::embedded::Cluster;
+use remex_testkit::wait::TEST_TIMEOUT;
 use serde_json::{Value, json};
 
 use super::*;
@@ -22,7 +23,7 @@ struct Store {
 impl Store {
     async fn new() -> Self {
         let cluster = Cluster::founded(&["a"]).await;
-        let call = Call::new(cluster.service("a"), Caller::Anonymous, Duration::from_secs(120));
+        let call = Call::new(cluster.service("a"), Caller::Anonymous, TEST_TIMEOUT);
         let store = Self { call, _cluster: cluster };
         store.put(SHOP, object("shop", json!({}))).await;
         store

@@ -307,7 +307,8 @@ async fn send(
     [&response, &response["result"], &response["error"]].into_iter().find_map(error_text)
 }
 
-async fn check(is_grpc: bool) {
+/// Sends all requests without a token, with an unknown one, as each of these users, and as root.
+async fn check(is_grpc: bool, users: &[&str]) {
     let cluster = Cluster::start(1).await;
     let client = cluster.client(0).await;
     for (name, perm_type, key, end, ..) in USERS {
@@ -317,7 +318,7 @@ async fn check(is_grpc: bool) {
     let refusals = [Status::USER_EMPTY, Status::INVALID_TOKEN, Status::PERMISSION_DENIED];
     let rows = rows(&format!("http://{}", cluster.node(0).admin().node().peer_address));
     let (mut wrong, mut has_changed) = (Vec::new(), true);
-    for caller in ["anonymous", "unknown"].into_iter().chain(USERS.map(|it| it.0)).chain(["root"]) {
+    for caller in [&["anonymous", "unknown"], users, &["root"]].concat() {
         let token = match caller {
             "anonymous" => String::new(),
             "unknown" => caller.to_owned(),
@@ -343,13 +344,25 @@ async fn check(is_grpc: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn matrix_of_rpc_and_caller_in_grpc() {
-    check(true).await;
+async fn matrix_with_one_user_in_grpc() {
+    check(true, &["reader"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
+async fn matrix_of_rpc_and_caller_in_grpc() {
+    check(true, &USERS.map(|it| it.0)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn matrix_with_one_user_in_the_gateway() {
+    check(false, &["writer"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow"]
 async fn matrix_of_rpc_and_caller_in_the_gateway() {
-    check(false).await;
+    check(false, &USERS.map(|it| it.0)).await;
 }
 
 #[test]

@@ -14,12 +14,12 @@ use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::*;
 use remex_model::{Command, Context, Outcome, Write};
-use remex_testkit::wait::soon;
+use remex_testkit::wait::{TEST_TIMEOUT, soon};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-use crate::cluster::{Cluster, TIMEOUT, bytes};
+use crate::cluster::{Cluster, bytes};
 
 /// A published test vector of bcrypt. Its low cost keeps the tests fast.
 const PASSWORD: &str = "U*U";
@@ -81,7 +81,7 @@ async fn login(client: &Client, name: &str) -> Client {
 
 /// Writes as the first node, to which no permissions apply.
 async fn write(cluster: &Cluster, write: Write) -> Outcome {
-    let context = Context::of_node(Instant::now() + TIMEOUT);
+    let context = Context::of_node(Instant::now() + TEST_TIMEOUT);
     let command = Command { writes: vec![write], ..Command::default() };
     cluster.node(0).service().write(&context, command).await.unwrap()
 }

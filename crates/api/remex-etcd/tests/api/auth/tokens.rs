@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use remex_etcd::Code;
 use remex_model::auth::{Name, RuleChange, Rules, Secret, TokenHash};
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait;
 
 use super::*;
 
@@ -30,7 +31,7 @@ async fn wait_for_renewal(cluster: &Cluster, token: &str, ttl_ms: u64) {
         let token = Arc::clone(&rules(cluster).tokens[&TokenHash::of(token.as_bytes())]);
         token.expires_ms > token.created_ms + ttl_ms
     };
-    Deadline::after(TIMEOUT).until_async("a renewal", is_renewed).await;
+    wait::until_async("a renewal", is_renewed).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -43,7 +44,8 @@ async fn use_renews_an_old_token_once_and_no_other_token() {
         add_token(&cluster, token, ttl_ms).await;
     }
     let fresh = authenticate(&client, "ada", PASSWORD).await.unwrap();
-    let (admin, context) = (cluster.node(0).admin(), Context::of_node(Instant::now() + TIMEOUT));
+    let (admin, context) =
+        (cluster.node(0).admin(), Context::of_node(Instant::now() + TEST_TIMEOUT));
     let before =
         (rules(&cluster).revision + 1, admin.read_audit(&context, 1).await.unwrap().newest);
     for token in ["native", &fresh, &old].repeat(10) {
@@ -74,16 +76,37 @@ async fn open_stream_keeps_its_token() {
     wait_for_renewal(&cluster, &token, 16_000).await;
 }
 
+/// A node that lacks a token waits up to 2 s for newer rules, whatever the timeout of the request. If it is too busy to get
+/// them, it asks for a retry. It must neither call the token invalid nor refuse without waiting.
+async fn read_with_new_token(client: &Client, token: &str) {
+    // The queue of the node refuses a request after half of its time.
+    const WAIT_MIN: Duration = Duration::from_secs(1);
+    let client = with_token(client, token);
+    let read = RangeRequest { key: bytes("a"), serializable: true, ..Default::default() };
+    wait::until_async("a confirmed token", async || {
+        let start = Instant::now();
+        let result = client.call(method::RANGE, &read).await;
+        if let Err(refusal) = &result {
+            assert!(
+                matches!(refusal.code(), Code::ResourceExhausted | Code::Unavailable),
+                "{refusal}"
+            );
+            assert!(start.elapsed() >= WAIT_MIN, "the node did not wait: {refusal}");
+        }
+        result
+    })
+    .await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn burst_of_logins_gives_tokens_that_work_at_once_on_other_nodes() {
     let cluster = Cluster::start(3).await;
     let clients = [cluster.client(0).await, cluster.client(1).await, cluster.client(2).await];
     enable(&clients[0]).await;
     let first = login(&clients[1], "ada").await;
-    let read = RangeRequest { key: bytes("a"), serializable: true, ..Default::default() };
     let uses = (0..200).map(async |number| {
         let token = authenticate(&clients[1], "ada", PASSWORD).await.unwrap();
-        with_token(&clients[number % 3], &token).call(method::RANGE, &read).await.unwrap();
+        read_with_new_token(&clients[number % 3], &token).await;
     });
     futures_util::future::join_all(uses).await;
     first.call(method::PUT, &put("a")).await.unwrap();

@@ -186,7 +186,7 @@ async fn passwords_tokens_audit_and_quotas_are_shared_with_the_native_api() {
     assert_eq!(authenticate(&client, "ada", PASSWORD).await, Err(Status::AUTHENTICATION_FAILED));
     authenticate(&client, "ada", "new").await.unwrap();
 
-    let context = Context::of_node(Instant::now() + TIMEOUT);
+    let context = Context::of_node(Instant::now() + TEST_TIMEOUT);
     let records = cluster.node(0).admin().read_audit(&context, 1).await.unwrap().records;
     let newest =
         records.iter().rev().take(2).map(|(_, it)| (&it.action[..], it.user, it.address.is_some()));

@@ -6,9 +6,9 @@ use remex_etcd::Status;
 use remex_etcd::client::Client;
 use remex_etcd::proto::{RangeRequest, method};
 use remex_testkit::cluster::{Logs, Process, ports};
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait;
 
-use crate::cluster::{TIMEOUT, bytes};
+use crate::cluster::bytes;
 
 const INSTALL: &str = "etcd is not in PATH; .ci/install-tools shows how to install it";
 
@@ -43,7 +43,7 @@ impl Etcd {
         let ready = async || {
             connect(&address.to_string()).await.map_err(|error| format!("{error}\n{}", logs.tail()))
         };
-        let client = Deadline::after(TIMEOUT).until_async("etcd", ready).await;
+        let client = wait::until_async("etcd", ready).await;
         Self { client, _process: process, directory }
     }
 

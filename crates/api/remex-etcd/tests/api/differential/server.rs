@@ -7,10 +7,10 @@ use remex_etcd::proto::{
     LeaseGrantRequest, LeaseLeasesResponse, LeaseResponse, LeaseTimeToLiveResponse, PutRequest,
     PutResponse, RangeResponse, ResponseHeader, TxnRequest, TxnResponse, method,
 };
-use remex_testkit::wait::Deadline;
+use remex_testkit::wait;
 
 use super::programs::{EXPIRING_LEASE, Request};
-use crate::cluster::{TIMEOUT, bytes};
+use crate::cluster::bytes;
 
 pub(super) struct Server(pub(super) Client);
 
@@ -83,7 +83,7 @@ impl Server {
         self.0.call(method::LEASE_GRANT, &LeaseGrantRequest { id: EXPIRING_LEASE, ttl: 2 }).await?;
         let response = self.0.call(method::TXN, puts).await?;
         let ended = async || self.leases().await.leases.iter().all(|it| it.id != EXPIRING_LEASE);
-        Deadline::after(TIMEOUT).until_async("the end of the lease", ended).await;
+        wait::until_async("the end of the lease", ended).await;
         Ok(response)
     }
 }

@@ -4,11 +4,10 @@ use remex_etcd::client::{Receiver, Sender};
 use remex_etcd::proto::{
     Empty, Event, WatchCreateRequest, WatchRequest, WatchResponse, event_type, method,
 };
-use remex_testkit::wait::soon;
+use remex_testkit::wait::{TEST_TIMEOUT, soon};
 
 use super::server::{Server, keep_revision};
 use super::{Stop, compare};
-use crate::cluster::TIMEOUT;
 
 #[derive(Default)]
 pub(super) struct Watches {
@@ -95,7 +94,7 @@ impl Watch {
             actual.extend(response.events.into_iter().filter(is_compared));
         }
         while expected.len() < actual.len()
-            && let Ok(response) = tokio::time::timeout(TIMEOUT, etcd.next()).await
+            && let Ok(response) = tokio::time::timeout(TEST_TIMEOUT, etcd.next()).await
         {
             expected.extend(response.events.into_iter().filter(is_compared));
         }

@@ -361,14 +361,24 @@ mod tests {
         }
     }
 
-    #[test]
-    fn deeply_nested_transaction_is_rejected() {
+    fn check_nesting(rejected_depth: usize) {
         let nested = |depth: usize| {
             let open = r#"{"then":[{"txn":"#.repeat(depth - 1);
             format!("{open}{{}}{}", "}]}".repeat(depth - 1))
         };
         assert!(convert(&nested(8)).is_ok());
-        let detail = convert(&nested(100_000)).unwrap_err().detail;
+        let detail = convert(&nested(rejected_depth)).unwrap_err().detail;
         assert!(detail.ends_with("more than 8 levels of nested transactions"), "{detail}");
+    }
+
+    #[test]
+    fn transaction_with_too_many_levels_is_rejected() {
+        check_nesting(5_000);
+    }
+
+    #[test]
+    #[ignore = "slow"]
+    fn deeply_nested_transaction_is_rejected() {
+        check_nesting(100_000);
     }
 }

@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use remex::{Config, Node, OpenError, SecurityOptions, SpaceOptions};
 use remex_model::{
-    ClusterVersion, ClusterView, Command, Context, Error, MemberAction, MemberRequest, MemberRole,
-    MemberView, Outcome, Revision, Service, Value,
+    ClusterView, Command, Context, Error, MemberAction, MemberRequest, MemberRole, MemberView,
+    Outcome, Revision, Service, Value,
 };
 use tokio::task::JoinSet;
 
@@ -44,23 +44,6 @@ impl Cluster {
             put(&cluster.service(name), &format!("hello-{name}"), "x").await;
         }
         cluster
-    }
-
-    /// Returns a cluster that keeps version 1 until a request needs more. A new cluster soon stores its first settings, which
-    /// raises the version, but a restarted one does not.
-    pub async fn at_first_version(names: &[&'static str]) -> Self {
-        loop {
-            let mut cluster = Self::founded(names).await;
-            for &name in names {
-                put(&cluster.service(name), "restarts", name).await;
-                cluster.stop(name).await;
-                cluster.start(name).await;
-            }
-            put(&cluster.service(names[0]), "restarts", "done").await;
-            if cluster.view(names[0]).version == ClusterVersion::FIRST {
-                return cluster;
-            }
-        }
     }
 
     /// Returns the data directory for this name.
@@ -202,17 +185,6 @@ impl Cluster {
             names == voters && all_vote && !view.changing
         })
         .await;
-    }
-
-    /// Writes until the log is trimmed.
-    pub async fn write_much(&self, name: &str) {
-        let service = self.service(name);
-        let value = "v".repeat(15_000);
-        for number in 0..600 {
-            put(&service, &format!("much/{number:04}"), &value).await;
-        }
-        let is_trimmed = async || self.nodes[name].admin().status().log.first_index.get() > 2;
-        wait::until_async("a trimmed log", is_trimmed).await;
     }
 }
 

@@ -204,7 +204,10 @@ async fn shutdown_ends_the_wait_and_the_permit_lasts_until_the_key_is_removed() 
 #[tokio::test(start_paused = true)]
 async fn long_queue_is_read_in_pages_without_values() {
     let jobs = Jobs::held();
-    (2..=LEASES).rev().for_each(|lease| jobs.put(lease, lease));
+    (1_400..=LEASES).rev().for_each(|lease| jobs.put(lease, lease));
+    // The end of the queue is one command, because the fake store copies all keys for each.
+    let put = |lease| Write::Put { key: jobs.name.key(lease), value: "late".into(), lease };
+    jobs.fake.apply(Command { writes: (2..1_400).map(put).collect(), ..Command::default() });
     let Jobs { call, reader, name, .. } = &jobs;
     let observed = wait_for_holder(call, reader, name, Revision(0), WAIT, pending());
     let (queue, value) = observed.await.unwrap();

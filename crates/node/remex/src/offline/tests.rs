@@ -200,18 +200,29 @@ fn log_that_continues_after_engine_is_applied_completely() {
     TestDirectory::holds(Content { engine: Some(&[1, 2]), log: (&[1, 2], 2), snapshot }, &[1, 2]);
 }
 
-#[test]
-fn old_log_is_not_applied_to_newer_snapshot() {
+fn check_old_log_and_newer_snapshot(engine: Option<Terms>) {
     let snapshot: Option<Terms> = Some(&[1, 2, 2]);
-    // The log is longer than the snapshot, equally long or shorter. The engine may already contain the
-    // snapshot.
-    for engine in [None, Some(&[1][..]), snapshot] {
-        for terms in [&[1, 1, 1, 1, 1][..], &[1, 1, 1], &[1, 1], &[1]] {
-            TestDirectory::holds(Content { engine, log: (terms, 0), snapshot }, &[1, 2, 2]);
-        }
-        // The crash came after the node had emptied its log, and before it deleted the snapshot.
-        TestDirectory::holds(Content { engine, log: (&[1, 2, 2], 3), snapshot }, &[1, 2, 2]);
+    // The log is longer than the snapshot, equally long or shorter.
+    for terms in [&[1, 1, 1, 1, 1][..], &[1, 1, 1], &[1, 1], &[1]] {
+        TestDirectory::holds(Content { engine, log: (terms, 0), snapshot }, &[1, 2, 2]);
     }
+    // The crash came after the node had emptied its log, and before it deleted the snapshot.
+    TestDirectory::holds(Content { engine, log: (&[1, 2, 2], 3), snapshot }, &[1, 2, 2]);
+}
+
+#[test]
+fn old_log_is_not_applied_to_newer_snapshot_without_engine() {
+    check_old_log_and_newer_snapshot(None);
+}
+
+#[test]
+fn old_log_is_not_applied_to_newer_snapshot_beside_old_engine() {
+    check_old_log_and_newer_snapshot(Some(&[1]));
+}
+
+#[test]
+fn old_log_is_not_applied_to_newer_snapshot_that_the_engine_contains() {
+    check_old_log_and_newer_snapshot(Some(&[1, 2, 2]));
 }
 
 #[test]

@@ -1,8 +1,9 @@
 //! Clusters of several embedded nodes: adding and removing members, and requests to any node.
 
+use std::path::Path;
 use std::time::Duration;
 
-use remex::{Effect, ErrorCode, Fatal, MemberRole, OpenError};
+use remex::{Effect, ErrorCode, Fatal, MemberRole, OpenError, Store};
 use remex_testkit::cluster::ports::free_address;
 use remex_testkit::wait;
 
@@ -80,16 +81,24 @@ async fn h7_join_works_through_any_member_and_two_nodes_are_a_cluster() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn nodes_create_cluster_in_any_start_order() {
-    let folder = tempfile::tempdir().unwrap();
-    let addresses: Vec<_> = (0..3).map(|_| free_address().unwrap().to_string()).collect();
+/// Starts three nodes that create a cluster, in the reverse order of their list of addresses.
+async fn create_together(folder: &Path) -> Vec<Store> {
+    let addresses: Vec<_> =
+        (0..3).map(|_| free_address().expect("a free port").to_string()).collect();
     let mut stores = Vec::new();
     for (number, address) in addresses.iter().enumerate().rev() {
         let name = format!("n{number}");
-        let builder = builder(&folder.path().join(&name)).name(name).listen(address);
-        stores.push(builder.join(addresses.clone()).expect(3).open().await.unwrap());
+        let builder = builder(&folder.join(&name)).name(name).listen(address);
+        stores
+            .push(builder.join(addresses.clone()).expect(3).open().await.expect("the node opens"));
     }
+    stores
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn nodes_create_cluster_in_any_start_order() {
+    let folder = tempfile::tempdir().unwrap();
+    let stores = create_together(folder.path()).await;
     stores[0].put("k", "1").await.unwrap();
     assert_eq!(text(stores[2].get("k").await.unwrap()).as_deref(), Some("1"));
     for store in stores {
@@ -146,12 +155,13 @@ async fn h6_write_without_quorum_is_an_error_at_deadline() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn e12_h8_node_restored_from_snapshot_has_no_deleted_keys() {
     let folder = tempfile::tempdir().unwrap();
-    let mut stores = cluster(folder.path(), 3).await;
+    let mut stores = create_together(folder.path()).await;
     stores[0].put("gone", "1").await.unwrap();
     stores[0].put("changed", "1").await.unwrap();
     let behind = (leader(&stores).await + 1) % 3;
     assert!(stores[behind].get("gone").await.unwrap().is_some());
-    let (name, address) = (format!("n{}", behind + 1), stores[behind].peer_address());
+    let name = stores[behind].status().node.name;
+    let address = stores[behind].peer_address();
     stores.remove(behind).close().await.unwrap();
     stores[0].delete("gone").await.unwrap();
     stores[0].put("changed", "2").await.unwrap();

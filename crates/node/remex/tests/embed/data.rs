@@ -6,12 +6,12 @@ use remex::{
 };
 use serde::{Deserialize, Serialize};
 
-use super::{alone, text};
+use super::{TEST_TIMEOUT, alone, text};
 
 #[tokio::test]
 async fn h1_program_needs_directory_and_six_calls() {
     let folder = tempfile::tempdir().unwrap();
-    let store = Store::builder(folder.path()).open().await.unwrap();
+    let store = Store::builder(folder.path()).timeout(TEST_TIMEOUT).open().await.unwrap();
     let put = store.put("yes", "no").await.unwrap();
     assert_eq!((put.revision, put.previous), (Revision(2), None));
     let entry = store.get("yes").await.unwrap().unwrap();

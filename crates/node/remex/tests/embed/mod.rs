@@ -80,9 +80,12 @@ async fn until_voters(store: &Store, names: &[&str]) {
 /// members that have just fetched a snapshot.
 async fn write_much(store: &Store) {
     let value = "v".repeat(15_000);
+    let is_trimmed = || store.status().state.log.first_index.get() > 100;
     for number in 0..600 {
         store.put(format!("much/{number:04}"), &value).await.expect("a write");
+        if is_trimmed() {
+            break;
+        }
     }
-    wait::until_async("a trimmed log", async || store.status().state.log.first_index.get() > 100)
-        .await;
+    wait::until_async("a trimmed log", async || is_trimmed()).await;
 }

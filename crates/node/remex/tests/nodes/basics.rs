@@ -9,6 +9,7 @@ use remex_model::{
     Revision, Value,
 };
 use remex_testkit::embedded::Cluster;
+use remex_testkit::wait;
 
 use super::{config, context, get, put, value, write};
 
@@ -69,10 +70,8 @@ async fn two_of_three_nodes_serve_and_third_catches_up() {
     let trio = Cluster::new(&TRIO);
     let mut nodes = vec![open(&trio, 0).await, open(&trio, 1).await, open(&trio, 2).await];
     put(&nodes[0].service(), "before", "1").await;
-    let position = nodes
-        .iter()
-        .position(|node| node.admin().leader() == Some(node.admin().node().id))
-        .expect("some node leads");
+    let leads = |node: &Node| node.admin().leader() == Some(node.admin().node().id);
+    let position = wait::until_async("a leader", async || nodes.iter().position(leads)).await;
     drop(nodes.remove(position));
     put(&nodes[0].service(), "during", "2").await;
     put(&nodes[1].service(), "during", "3").await;

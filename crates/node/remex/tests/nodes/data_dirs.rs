@@ -11,8 +11,8 @@ use remex_model::{MetricValue, NodeId};
 use remex_testkit::embedded::Cluster;
 use tempfile::TempDir;
 
-use super::put;
-use super::repair::{copy, other, rot, until_equal};
+use super::repair::{copy, rot, until_equal};
+use super::{leader_and_follower, put, wait_for_leader, write_much};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -81,11 +81,10 @@ async fn snapshot_is_installed_across_file_systems_and_restart_needs_no_settings
         assert!(disks.differ(), "this test needs two file systems");
     }
     let mut cluster = disks.founded().await;
-    let behind = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, behind) = leader_and_follower(&cluster).await;
     let before = id(&cluster, behind);
     cluster.kill(behind);
-    cluster.write_much(leader).await;
+    write_much(&cluster, leader).await;
     put(&cluster.service(leader), "last", "1").await;
     // The node starts without the settings, because it has stored the paths.
     cluster.start(behind).await;
@@ -109,8 +108,7 @@ async fn snapshot_is_installed_across_file_systems_and_restart_needs_no_settings
 async fn node_does_not_start_while_disk_is_not_mounted() {
     let disks = Disks::new();
     let mut cluster = disks.founded().await;
-    let victim = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, victim) = leader_and_follower(&cluster).await;
     let before = id(&cluster, victim);
     cluster.stop(victim).await;
     let (place, away) = (disks.fast(victim), disks.fast("away"));
@@ -137,8 +135,7 @@ async fn node_does_not_start_while_disk_is_not_mounted() {
 async fn lost_disk_is_replaced_after_operator_confirms() {
     let disks = Disks::new();
     let mut cluster = disks.founded().await;
-    let victim = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, victim) = leader_and_follower(&cluster).await;
     let before = id(&cluster, victim);
     cluster.stop(victim).await;
     fs::remove_dir_all(disks.fast(victim)).expect("it can be removed");
@@ -162,8 +159,7 @@ async fn lost_disk_is_replaced_after_operator_confirms() {
 async fn damaged_log_moves_to_quarantine_on_same_disk() {
     let disks = Disks::new();
     let mut cluster = disks.founded().await;
-    let damaged = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, damaged) = leader_and_follower(&cluster).await;
     for number in 0..50 {
         put(&cluster.service(leader), "key", &number.to_string()).await;
     }
@@ -179,7 +175,7 @@ async fn damaged_log_moves_to_quarantine_on_same_disk() {
 async fn survivor_with_several_disks_is_recovered_through_data_directory() {
     let disks = Disks::new();
     let mut cluster = disks.founded().await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     put(&cluster.service(leader), "key", "kept").await;
     for name in TRIO {
         cluster.stop(name).await;

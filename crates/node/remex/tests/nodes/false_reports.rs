@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::watch;
 
-use super::{put, value};
+use super::{put, value, wait_for_leader};
 
 const REPLICATE: u8 = 0;
 pub(super) const ASK: u8 = 1;
@@ -125,7 +125,7 @@ async fn lie(address: &str, cluster: u64, (liar, to): (&Member, NodeId), members
 async fn cluster_restarts_after_false_reports() {
     let trio = ["n1", "n2", "n3"];
     let mut cluster = Cluster::founded(&trio).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let others: Vec<&'static str> = trio.into_iter().filter(|name| *name != leader).collect();
     let (follower, stopped) = (others[0], others[1]);
     let ids = trio.map(|name| cluster.node(name).admin().node().id);
@@ -179,7 +179,7 @@ async fn refuse_all(listener: TcpListener, refusals: watch::Sender<usize>) {
 async fn node_with_a_leader_does_not_believe_that_it_has_lost_entries() {
     let trio = ["n1", "n2", "n3"];
     let mut cluster = Cluster::founded(&trio).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let others: Vec<&'static str> = trio.into_iter().filter(|name| *name != leader).collect();
     let (follower, stopped) = (others[0], others[1]);
     let ids = [leader, follower].map(|name| cluster.node(name).admin().node().id);

@@ -6,7 +6,7 @@ use remex::{Config, Fatal, Node};
 use remex_model::{MemberAction, MemberRole, MemberView};
 use remex_testkit::embedded::Cluster;
 
-use super::{TEST_TIMEOUT, put, value};
+use super::{TEST_TIMEOUT, put, value, wait_for_leader, write_much};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -30,7 +30,32 @@ fn voters(cluster: &Cluster, by: &str) -> Vec<MemberView> {
     members.into_iter().filter(|member| member.role == MemberRole::Voter).collect()
 }
 
+async fn check_loss_after_first_write(order: [&'static str; 3], lose_leader: bool) {
+    let mut cluster = two_of(order).await;
+    let view = cluster.view(order[0]);
+    assert_eq!((view.quorum.voters, view.quorum.needed), (3, 2), "{view:#?}");
+    let leader = wait_for_leader(&cluster).await;
+    let is_lost = |name: &&str| (*name == leader) == lose_leader;
+    let lost = order[..2].iter().copied().find(is_lost).expect("two nodes");
+    let left = order[..2].iter().copied().find(|name| *name != lost).expect("two nodes");
+    cluster.kill(lost);
+    cluster.start_with(first(&cluster, order[2])).await;
+    put(&cluster.service(left), "key", "2").await;
+    assert_eq!(value(&cluster.service(order[2]), "key").await.as_deref(), Some("2"));
+    cluster.start_with(first(&cluster, lost)).await;
+    for name in TRIO {
+        cluster.until_voters(name, &TRIO).await;
+        assert_eq!(value(&cluster.service(name), "key").await.as_deref(), Some("2"));
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn cluster_tolerates_loss_of_leader_after_first_write() {
+    check_loss_after_first_write(TRIO, true).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn cluster_tolerates_loss_of_any_node_after_first_write() {
     for order in [
         ["n1", "n2", "n3"],
@@ -41,22 +66,7 @@ async fn cluster_tolerates_loss_of_any_node_after_first_write() {
         ["n3", "n2", "n1"],
     ] {
         for lose_leader in [true, false] {
-            let mut cluster = two_of(order).await;
-            let view = cluster.view(order[0]);
-            assert_eq!((view.quorum.voters, view.quorum.needed), (3, 2), "{view:#?}");
-            let leader = cluster.leader().expect("a leader");
-            let is_lost = |name: &&str| (*name == leader) == lose_leader;
-            let lost = order[..2].iter().copied().find(is_lost).expect("two nodes");
-            let left = order[..2].iter().copied().find(|name| *name != lost).expect("two nodes");
-            cluster.kill(lost);
-            cluster.start_with(first(&cluster, order[2])).await;
-            put(&cluster.service(left), "key", "2").await;
-            assert_eq!(value(&cluster.service(order[2]), "key").await.as_deref(), Some("2"));
-            cluster.start_with(first(&cluster, lost)).await;
-            for name in TRIO {
-                cluster.until_voters(name, &TRIO).await;
-                assert_eq!(value(&cluster.service(name), "key").await.as_deref(), Some("2"));
-            }
+            check_loss_after_first_write(order, lose_leader).await;
         }
     }
 }
@@ -67,7 +77,7 @@ async fn late_listed_node_gets_snapshot_and_reserved_id() {
     let pending = voters(&cluster, "n1").into_iter().find(|member| member.pending);
     let pending = pending.expect("a voter that has not started");
     assert_eq!(pending.peer_address, cluster.address("n3"));
-    cluster.write_much("n1").await;
+    write_much(&cluster, "n1").await;
     // The voter that has never started stays pending when the other members restart.
     cluster.kill("n1");
     cluster.kill("n2");

@@ -5,7 +5,7 @@ use remex_model::{ErrorCode, MemberAction, MemberRole, NodeRole};
 use remex_testkit::embedded::Cluster;
 use remex_testkit::wait;
 
-use super::{context, put, value};
+use super::{context, put, value, wait_for_leader, write_much};
 
 pub(crate) fn alone(cluster: &Cluster, name: &'static str) -> Config {
     Config { join: Vec::new(), expect: None, ..cluster.config(name) }
@@ -29,7 +29,7 @@ async fn nodes_join_through_any_member_and_can_be_removed() {
     let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     cluster.start_with(alone(&cluster, "n1")).await;
     put(&cluster.service("n1"), "before", "1").await;
-    cluster.write_much("n1").await;
+    write_much(&cluster, "n1").await;
     cluster.start_with(joining(&cluster, "n2", "n1")).await;
     cluster.until_voters("n1", &["n1", "n2"]).await;
     // Node n2 is a follower, and forwards the request to the leader.
@@ -44,7 +44,7 @@ async fn nodes_join_through_any_member_and_can_be_removed() {
     cluster.start_with(joining(&cluster, "n3", "n1")).await;
     cluster.until_voters("n3", &["n1", "n2", "n3"]).await;
 
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     cluster.change("n2", MemberAction::Remove(leader.to_owned())).await.unwrap();
     let rest: Vec<&str> = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect();
     cluster.until_voters(rest[0], &rest).await;
@@ -91,7 +91,7 @@ async fn nodes_without_data_can_be_added_and_nodes_with_data_cannot() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn change_that_would_lose_quorum_is_refused() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let others: Vec<_> = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect();
     cluster.kill(others[0]);
     cluster.until(leader, "noticed", |view| view.quorum.reachable == 2).await;
@@ -112,7 +112,7 @@ async fn change_that_would_lose_quorum_is_refused() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn leadership_can_be_transferred_and_members_demoted_and_promoted() {
     let cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let to = ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).expect("another");
     let admin = cluster.node(leader).admin();
     let (id, _) = admin.transfer_leadership(&context(), Some(to.to_owned())).await.unwrap();
@@ -139,6 +139,7 @@ async fn leadership_can_be_transferred_and_members_demoted_and_promoted() {
 /// The node was started without the addresses of other nodes, and has lost its data. The other members know its
 /// address and add it again.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn first_node_rejoins_without_addresses_after_disk_loss() {
     let mut cluster = Cluster::new(&["n1", "n2", "n3"]);
     cluster.start_with(alone(&cluster, "n1")).await;

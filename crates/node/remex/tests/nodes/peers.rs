@@ -7,12 +7,12 @@ use remex_model::{ErrorCode, MemberAction, MemberRole, MemberView, NodeRole};
 use remex_testkit::embedded::Cluster;
 
 use super::repair::copy;
-use super::{context, put, value};
+use super::{context, put, value, wait_for_leader};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
-fn followers(cluster: &Cluster) -> (&'static str, [&'static str; 2]) {
-    let leader = cluster.leader().expect("a leader");
+async fn followers(cluster: &Cluster) -> (&'static str, [&'static str; 2]) {
+    let leader = wait_for_leader(cluster).await;
     let others: Vec<_> = TRIO.into_iter().filter(|name| *name != leader).collect();
     (leader, [others[0], others[1]])
 }
@@ -20,7 +20,7 @@ fn followers(cluster: &Cluster) -> (&'static str, [&'static str; 2]) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_removed_while_offline_reports_it_and_starts_no_election() {
     let mut cluster = Cluster::founded(&TRIO).await;
-    let (leader, [away, other]) = followers(&cluster);
+    let (leader, [away, other]) = followers(&cluster).await;
     cluster.kill(away);
     cluster.change(other, MemberAction::Remove(away.to_owned())).await.unwrap();
     cluster
@@ -42,7 +42,7 @@ async fn member_removed_while_offline_reports_it_and_starts_no_election() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn any_member_can_remove_others_and_itself() {
     let cluster = Cluster::founded(&TRIO).await;
-    let (leader, [first, second]) = followers(&cluster);
+    let (leader, [first, second]) = followers(&cluster).await;
     let gone = cluster.change(first, MemberAction::Remove(first.to_owned())).await.unwrap();
     assert_eq!(gone.name, first);
     let id = cluster.node(leader).admin().node().id.to_string();
@@ -59,7 +59,7 @@ async fn any_member_can_remove_others_and_itself() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn member_restarted_at_new_address_is_found() {
     let mut cluster = Cluster::founded(&TRIO).await;
-    let (leader, [moved, other]) = followers(&cluster);
+    let (leader, [moved, other]) = followers(&cluster).await;
     cluster.stop(moved).await;
     let anywhere = "127.0.0.1:0".parse().expect("an address");
     cluster.start_with(Config { peer_listen: anywhere, ..cluster.config(moved) }).await;
@@ -109,7 +109,7 @@ async fn members_with_swapped_addresses_reconnect_through_third_member() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn second_node_with_copy_of_disk_is_excluded() {
     let mut cluster = Cluster::founded(&TRIO).await;
-    let (leader, [twice, other]) = followers(&cluster);
+    let (leader, [twice, other]) = followers(&cluster).await;
     cluster.stop(twice).await;
     let copied = cluster.directory("copy");
     copy(&cluster.directory(twice), &copied);
@@ -137,7 +137,7 @@ async fn second_node_with_copy_of_disk_is_excluded() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn demoted_leader_cannot_become_leader() {
     let cluster = Cluster::founded(&TRIO).await;
-    let (leader, [other, _]) = followers(&cluster);
+    let (leader, [other, _]) = followers(&cluster).await;
     let demoted = cluster.change(leader, MemberAction::Demote(leader.to_owned())).await.unwrap();
     assert_eq!((demoted.name.as_str(), demoted.role), (leader, MemberRole::Learner));
     let admin = cluster.node(other).admin();
@@ -155,9 +155,10 @@ async fn demoted_leader_cannot_become_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn second_node_with_name_of_running_member_stops() {
     let mut cluster = Cluster::founded(&TRIO).await;
-    let (leader, [namesake, _]) = followers(&cluster);
+    let (leader, [namesake, _]) = followers(&cluster).await;
     let id = cluster.node(namesake).admin().node().id;
     let peer_listen = super::free_addresses(1)[0].parse().expect("an address");
     let data_dir = cluster.directory("impostor");

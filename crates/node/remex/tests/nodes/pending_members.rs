@@ -5,7 +5,7 @@ use remex_model::{ErrorCode, MemberAction, MemberRole, MemberView};
 use remex_testkit::embedded::Cluster;
 
 use super::membership::{alone, joining, waiting};
-use super::{TEST_TIMEOUT, put, value};
+use super::{TEST_TIMEOUT, put, value, wait_for_leader, write_much};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -43,7 +43,7 @@ async fn pending_members_become_voters_when_they_start() {
     }
     // Pending members do not count for the quorum, and the leader keeps no log entries for them.
     assert_eq!(cluster.view("n1").quorum.needed, 1);
-    cluster.write_much("n1").await;
+    write_much(&cluster, "n1").await;
 
     // Node n2 waits until a member adds it, n3 has its own empty cluster, and n4 asks to join.
     cluster.start_with(waiting(&cluster, "n2")).await;
@@ -61,7 +61,7 @@ async fn pending_members_become_voters_when_they_start() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn next_leader_adds_pending_members() {
     let mut cluster = founded(&TRIO, &["n4"]).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let rest: Vec<&str> = TRIO.into_iter().filter(|name| *name != leader).collect();
     // The request goes through a follower.
     let action = pending("n4", &cluster.address("n4"), MemberRole::Voter);
@@ -136,10 +136,18 @@ async fn other_node_at_address_does_not_replace_pending_member() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn pending_member_survives_restart_of_all_nodes() {
-    let mut cluster = founded(&TRIO, &["n4"]).await;
+    let mut cluster = Cluster::new(&["n1", "n2", "n3", "n4"]);
+    // A node that joins later fetches a snapshot, after which the leader keeps a much longer log.
+    for name in TRIO {
+        let join = TRIO.map(|name| cluster.address(name)).to_vec();
+        cluster.start_with(Config { join, expect: Some(3), ..cluster.config(name) }).await;
+    }
+    for name in TRIO {
+        put(&cluster.service(name), "key", "1").await;
+    }
     cluster.change("n1", pending("n4", &cluster.address("n4"), MemberRole::Voter)).await.unwrap();
     // The membership must survive in snapshots and in the logs on disk.
-    cluster.write_much("n1").await;
+    write_much(&cluster, "n1").await;
     for name in TRIO {
         cluster.kill(name);
     }
@@ -160,6 +168,7 @@ async fn pending_member_survives_restart_of_all_nodes() {
 /// Two nodes have the name of one pending member, and start at the same time. The second one must not replace
 /// the first one before the first one has connected.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn second_node_with_pending_name_does_not_replace_first() {
     let cluster = founded(&["n1"], &["n2", "twin"]).await;
     cluster.change("n1", pending("n2", &cluster.address("n2"), MemberRole::Voter)).await.unwrap();

@@ -19,9 +19,22 @@ fn key(number: u64) -> Key {
     format!("k{number:06}").as_str().into()
 }
 
-async fn fill(service: &Arc<dyn Service>, batch: usize) {
+/// Starts the nodes `a`, `b` and `c` with the default limits, which allow large batches.
+async fn start_cluster() -> Cluster {
+    let names = ["a", "b", "c"];
+    let mut cluster = Cluster::new(&names);
+    for name in names {
+        cluster.start_with(cluster.default_config(name)).await;
+    }
+    for name in names {
+        put(&cluster.service(name), "hello", name).await;
+    }
+    cluster
+}
+
+async fn fill(service: &Arc<dyn Service>) {
     let numbers: Vec<u64> = (0..KEYS).collect();
-    for chunk in numbers.chunks(batch) {
+    for chunk in numbers.chunks(1000) {
         let put = |&number: &u64| Write::Put { key: key(number), value: Value::raw("v"), lease: 0 };
         let command = Command { writes: chunk.iter().map(put).collect(), ..Command::default() };
         write(service, command).await.expect("the write succeeds");
@@ -67,7 +80,7 @@ async fn retried_range_delete_keeps_newer_writes() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::open(config(folder.path())).await.unwrap();
     let service = node.service();
-    fill(&service, 1000).await;
+    fill(&service).await;
 
     assert_eq!(delete(&service, Some("r1")).await, (KEYS, false));
     put(&service, "k000007", "new").await;
@@ -81,9 +94,9 @@ async fn retried_range_delete_keeps_newer_writes() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn other_node_completes_range_delete_and_keeps_newer_writes() {
-    let mut cluster = Cluster::founded(&["a", "b", "c"]).await;
+    let mut cluster = start_cluster().await;
     let service = cluster.service("a");
-    fill(&service, 60).await;
+    fill(&service).await;
 
     // The node that deletes the keys has stopped after the first 500 keys.
     let through = list(&service, 0).await.revision;
@@ -108,8 +121,7 @@ async fn other_node_completes_range_delete_and_keeps_newer_writes() {
     assert_eq!(value(&service, "k010000").await.as_deref(), Some("newer"));
 }
 
-/// Sends the writes of a command in several requests, because one request would exceed the limits of the
-/// node.
+/// Sends the writes of a command in several steps, whose counts must add up.
 async fn propose(service: &Arc<dyn Service>, command: Command) -> Outcome {
     let mut outcome = None;
     for writes in command.writes.chunks(50) {
@@ -124,7 +136,7 @@ async fn list_counts_keys_up_to_limit() {
     let folder = tempfile::tempdir().unwrap();
     let node = Node::open(config(folder.path())).await.unwrap();
     let service = node.service();
-    fill(&service, 1000).await;
+    fill(&service).await;
     let page = list(&service, KEYS).await;
     assert_eq!((page.count, page.items.len(), page.more), (Some(KEYS), 3, true));
     assert_eq!(page.items[0].key, key(KEYS - 1));
@@ -148,9 +160,9 @@ async fn range_delete_with_other_writes_is_rejected() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn queued_delete_outlasts_its_client_and_its_node() {
-    let mut cluster = Cluster::founded(&["a", "b", "c"]).await;
+    let mut cluster = start_cluster().await;
     let service = cluster.service("a");
-    fill(&service, 60).await;
+    fill(&service).await;
     let (request, command) = (context(), ExtendedCommand::queued_delete(KeyRange::prefix("k")));
     let has_begun = async || value(&service, "k000000").await.is_none();
     tokio::select! {

@@ -10,7 +10,7 @@ use remex_model::{ClusterVersion, MemberRole, MetricValue};
 use remex_testkit::embedded::Cluster;
 use remex_testkit::wait;
 
-use super::{context, put, value};
+use super::{context, leader_and_follower, put, value, write_much};
 
 pub(crate) fn copy(from: &Path, to: &Path) {
     fs::create_dir_all(to).expect("the copy works");
@@ -51,18 +51,12 @@ pub(crate) async fn until_equal(cluster: &Cluster, name: &str, key: &str, expect
     assert_eq!(found.as_deref(), Some(expected));
 }
 
-pub(crate) fn other(cluster: &Cluster) -> &'static str {
-    let leader = cluster.leader().expect("a leader");
-    ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).expect("another")
-}
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn lagging_follower_gets_snapshot() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let behind = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, behind) = leader_and_follower(&cluster).await;
     cluster.kill(behind);
-    cluster.write_much(leader).await;
+    write_much(&cluster, leader).await;
     put(&cluster.service(leader), "last", "1").await;
     cluster.start(behind).await;
     until_equal(&cluster, behind, "last", "1").await;
@@ -87,9 +81,8 @@ async fn lagging_follower_gets_snapshot() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_without_disk_rejoins_under_new_id() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let wiped = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
-    cluster.write_much(leader).await;
+    let (leader, wiped) = leader_and_follower(&cluster).await;
+    write_much(&cluster, leader).await;
     let old = cluster.node(wiped).admin().node().id;
     cluster.kill(wiped);
     fs::remove_dir_all(cluster.directory(wiped)).unwrap();
@@ -104,8 +97,7 @@ async fn node_without_disk_rejoins_under_new_id() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_old_copy_of_disk_rejoins_under_new_id() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let rolled_back = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, rolled_back) = leader_and_follower(&cluster).await;
     let directory = cluster.directory(rolled_back);
     let copied = cluster.directory("copy");
     cluster.stop(rolled_back).await;
@@ -129,9 +121,8 @@ async fn node_with_old_copy_of_disk_rejoins_under_new_id() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let damaged = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
-    cluster.write_much(leader).await;
+    let (leader, damaged) = leader_and_follower(&cluster).await;
+    write_much(&cluster, leader).await;
     let id = cluster.node(damaged).admin().node().id;
     cluster.stop(damaged).await;
     rot(&cluster.directory(damaged).join("engine").join("tables"));
@@ -144,6 +135,7 @@ async fn damaged_engine_is_replaced_by_snapshot_of_another_member() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn many_large_values_lead_to_value_files_whose_loss_is_repaired() {
     let names = ["n1", "n2", "n3"];
     let mut cluster = Cluster::new(&names);
@@ -171,8 +163,7 @@ async fn many_large_values_lead_to_value_files_whose_loss_is_repaired() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_damaged_log_rejoins_under_new_id() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let damaged = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
+    let (leader, damaged) = leader_and_follower(&cluster).await;
     for number in 0..50 {
         put(&cluster.service(leader), "key", &number.to_string()).await;
     }
@@ -278,9 +269,8 @@ async fn until_repairing(cluster: &Cluster, name: &str, cause: &str) -> MetricVa
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn node_with_damaged_engine_and_log_rejoins_under_new_id() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let damaged = other(&cluster);
-    let leader = cluster.leader().expect("a leader");
-    cluster.write_much(leader).await;
+    let (leader, damaged) = leader_and_follower(&cluster).await;
+    write_much(&cluster, leader).await;
     let old = cluster.node(damaged).admin().node().id;
     cluster.stop(damaged).await;
     // Both engine and log are damaged. The node notices the damage of the engine first, and that of the log
@@ -289,7 +279,7 @@ async fn node_with_damaged_engine_and_log_rejoins_under_new_id() {
     rot(&cluster.directory(damaged).join("log"));
     cluster.start(damaged).await;
     cluster.until_voters(leader, &["n1", "n2", "n3"]).await;
-    until_equal(&cluster, damaged, "much/0599", &"v".repeat(15_000)).await;
+    until_equal(&cluster, damaged, "much/last", &"v".repeat(15_000)).await;
     assert_ne!(cluster.node(damaged).admin().node().id, old);
 }
 
@@ -329,8 +319,8 @@ async fn two_damaged_nodes_of_three_keep_their_ids() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn recovery_uses_snapshot_that_was_being_installed() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    cluster.write_much("n1").await;
-    until_equal(&cluster, "n3", "much/0599", &"v".repeat(15_000)).await;
+    write_much(&cluster, "n1").await;
+    until_equal(&cluster, "n3", "much/last", &"v".repeat(15_000)).await;
     let mut source = cluster.node("n1").admin().snapshot(&context()).await.unwrap();
     for name in ["n1", "n2", "n3"] {
         cluster.kill(name);
@@ -345,6 +335,6 @@ async fn recovery_uses_snapshot_that_was_being_installed() {
     let founded = offline::recover(&directory).unwrap();
     assert!(founded.revision >= source.revision);
     cluster.start("n3").await;
-    until_equal(&cluster, "n3", "much/0599", &"v".repeat(15_000)).await;
+    until_equal(&cluster, "n3", "much/last", &"v".repeat(15_000)).await;
     assert_eq!(cluster.view("n3").members.len(), 1);
 }

@@ -12,7 +12,7 @@ use remex_testkit::embedded::Cluster;
 use remex_testkit::wait;
 
 use super::membership::{alone, joining, waiting};
-use super::{TEST_TIMEOUT, context, put, value, write};
+use super::{TEST_TIMEOUT, context, leader_and_follower, put, value, write};
 
 /// The leader has lost its quorum, but does not notice it for minutes because of a long election timeout.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -113,11 +113,31 @@ async fn waiting_node_rejects_requests_with_command_to_add_it() {
     cluster.until_voters("n2", &["n1", "n2", "n3"]).await;
 }
 
+/// Returns a cluster that keeps version 1 until a request needs more. A leader that has started without data stores the
+/// first settings after a second, which raises the version. So each node restarts as soon as it has a key.
+async fn cluster_at_first_version() -> Cluster {
+    let names = ["n1", "n2", "n3"];
+    wait::until_async("a cluster without settings", async || {
+        let mut cluster = Cluster::new(&names);
+        for name in names {
+            let config =
+                if name == "n1" { alone(&cluster, name) } else { joining(&cluster, name, "n1") };
+            cluster.start_with(config.clone()).await;
+            put(&cluster.service(name), "restarts", name).await;
+            cluster.stop(name).await;
+            cluster.start_with(config).await;
+        }
+        cluster.until_voters("n1", &names).await;
+        put(&cluster.service("n1"), "restarts", "done").await;
+        (cluster.view("n1").version == ClusterVersion::FIRST).then_some(cluster)
+    })
+    .await
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn request_that_needs_newer_cluster_version_raises_it() {
-    let cluster = Cluster::at_first_version(&["n1", "n2", "n3"]).await;
-    let leader = cluster.leader().unwrap();
-    let follower = ["n1", "n2", "n3"].into_iter().find(|name| *name != leader).unwrap();
+    let cluster = cluster_at_first_version().await;
+    let (_, follower) = leader_and_follower(&cluster).await;
     let service = cluster.service(follower);
     write(&service, Command::put("key".into(), Value::raw("old"))).await.unwrap();
     assert_eq!(cluster.view(follower).version, ClusterVersion::FIRST, "nothing needed more");

@@ -13,7 +13,7 @@ use remex_model::{
 use remex_testkit::embedded::Cluster;
 
 use super::membership::alone;
-use super::{context, put, value};
+use super::{TEST_TIMEOUT, context, put, value};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -94,7 +94,7 @@ async fn lost_revisions_are_compacted_on_every_node_of_every_generation() {
     }
 
     cluster.stop("n3").await;
-    let builder = remex::Store::builder(cluster.directory("n3"));
+    let builder = remex::Store::builder(cluster.directory("n3")).timeout(TEST_TIMEOUT);
     let store = builder.config(|config| *config = cluster.config("n3")).open().await.unwrap();
     let ended = store.changes(lost[0].next()).next().await.unwrap().unwrap_err();
     assert_eq!(ended.code, ErrorCode::Compacted);

@@ -8,7 +8,7 @@ use remex_testkit::embedded::Cluster;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-use super::{put, value};
+use super::{put, value, write_much};
 
 const TRIO: [&str; 3] = ["n1", "n2", "n3"];
 
@@ -65,10 +65,10 @@ async fn nodes_with_shared_ports_create_cluster_and_restart() {
     cluster.until_voters("n3", &TRIO).await;
     // A snapshot uses the shared port too.
     shared.stop(&mut cluster, "n2").await;
-    cluster.write_much("n1").await;
+    write_much(&cluster, "n1").await;
     shared.start(&mut cluster, "n2").await;
     assert_eq!(
-        value(&cluster.service("n2"), "much/0599").await.map(|text| text.len()),
+        value(&cluster.service("n2"), "much/last").await.map(|text| text.len()),
         Some(15_000)
     );
 

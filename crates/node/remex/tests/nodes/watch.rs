@@ -9,7 +9,7 @@ use remex_model::{
 };
 use remex_testkit::embedded::Cluster;
 
-use super::{TEST_TIMEOUT, config, context, put, write};
+use super::{TEST_TIMEOUT, config, context, put, wait_for_leader, write};
 
 async fn watch(
     service: &Arc<dyn Service>,
@@ -73,7 +73,7 @@ fn of_ranges(all: &[Arc<RevisionChanges>], ranges: &[KeyRange]) -> Vec<RevisionC
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn watchers_see_every_change_once_despite_leader_crash() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
-    let leader = cluster.leader().expect("a leader");
+    let leader = wait_for_leader(&cluster).await;
     let alive: Vec<_> = ["n1", "n2", "n3"].into_iter().filter(|name| *name != leader).collect();
     let ranges = [
         vec![KeyRange::all()],

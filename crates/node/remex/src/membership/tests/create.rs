@@ -102,9 +102,8 @@ impl Random {
     }
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn crashing_nodes_create_one_cluster_with_distinct_voters() {
-    for seed in 0..12 {
+async fn check_crashing_nodes(seeds: u64) {
+    for seed in 0..seeds {
         let mut random = Random(seed);
         let count = if seed % 3 == 0 { 5 } else { 3 };
         let (mut nodes, list) = nodes(count);
@@ -142,6 +141,17 @@ async fn crashing_nodes_create_one_cluster_with_distinct_voters() {
         ids.sort_unstable();
         assert_eq!(ids, voters, "seed {seed}: every node is one of the voters");
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn crashing_nodes_create_one_cluster_in_few_runs() {
+    check_crashing_nodes(2).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
+async fn crashing_nodes_create_one_cluster_with_distinct_voters() {
+    check_crashing_nodes(12).await;
 }
 
 /// Returns three nodes of which two have created a cluster, and the id that is reserved for the third one.

@@ -158,7 +158,19 @@ fn grow_and_shrink(nodes: usize, removals: &[usize], writes: u64) -> HistoryCoun
 
 /// Starts three nodes that hold no election just because a busy machine delays some heartbeats.
 pub(super) fn start_with_steady_leader() -> Cluster {
-    Cluster::start(&Plan::new(crate::binary(), 3, &["--election-timeout=10s"])).unwrap()
+    // Nodes that create a cluster together would wait for the election timeout. A single node leads at once.
+    let plan = Plan::new(crate::binary(), 1, &["--election-timeout=10s"]);
+    let mut cluster = Cluster::start(&plan).unwrap();
+    let first = cluster.nodes()[0].peer_address().to_string();
+    for _ in 0..2 {
+        let added = cluster.add(&["--join", &first]).unwrap();
+        cluster.node(added).start().unwrap();
+    }
+    for node in 0..3 {
+        cluster.wait_voters(node, &["n1", "n2", "n3"]);
+    }
+    cluster.wait_ready().unwrap();
+    cluster
 }
 
 fn term(cluster: &Cluster, node: usize) -> u64 {

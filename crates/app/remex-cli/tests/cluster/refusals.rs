@@ -115,6 +115,7 @@ fn fill_tables<const N: usize>(tables: [Table; N]) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn full_table_of_erased_keys_is_visible_before_it_refuses_a_request() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];

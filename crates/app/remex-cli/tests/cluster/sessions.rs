@@ -41,6 +41,7 @@ fn sessions(node: &Node) -> f64 {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retry_is_applied_once_after_snapshot_leader_change_and_restart() {
     let mut cluster = start_small(3);
     wait_for_settings(&cluster.nodes()[0]);

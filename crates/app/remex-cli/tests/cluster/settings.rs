@@ -1,6 +1,7 @@
 //! Settings of the cluster are equal on all nodes, whatever options the nodes have.
 
 use std::thread;
+use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
@@ -48,7 +49,7 @@ fn limit_is_equal_on_nodes_with_different_options() {
 
 #[test]
 fn retention_applies_to_prefix_or_to_store() {
-    // Each case mostly waits for the maintenance of its node.
+    // Each case has its own node, and mostly waits.
     thread::scope(|scope| {
         for limit in ["history-revisions 2", "history-age 1s", "history-bytes 1KiB"] {
             scope.spawn(move || check_retention(limit));
@@ -64,10 +65,20 @@ fn check_retention(limit: &str) {
         ["log/a", "other"].iter().for_each(|key| put(node, key, &"v".repeat(1000)));
         node.get(&format!("/v1/kv/{key}?rev=3")).unwrap().status
     };
-    wait::until(&format!("effect of {limit} on the prefix"), || status("log/a") == 410);
+    // One write ages the history by only a small part of `history-age`, so the writes must be more frequent than the probes.
+    let is_dropped = |key: &str| {
+        for _ in 0..32 {
+            if status(key) == 410 {
+                return true;
+            }
+            thread::sleep(Duration::from_millis(10));
+        }
+        false
+    };
+    wait::until(&format!("effect of {limit} on the prefix"), || is_dropped("log/a"));
     assert_eq!(status("other"), 200, "{limit}");
     settings(node, limit);
-    wait::until(&format!("effect of {limit} on the store"), || status("other") == 410);
+    wait::until(&format!("effect of {limit} on the store"), || is_dropped("other"));
 }
 
 #[test]

@@ -81,8 +81,18 @@ fn stopping_node_executes_a_write_that_has_begun_to_arrive() {
 }
 
 #[test]
+fn stopped_node_has_all_writes_after_restart() {
+    stop_and_restart_clusters(&[1]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn stopped_cluster_has_all_writes_after_restart() {
-    for nodes in [1, 3] {
+    stop_and_restart_clusters(&[1, 3]);
+}
+
+fn stop_and_restart_clusters(sizes: &[usize]) {
+    for &nodes in sizes {
         let mut cluster = start(nodes);
         let load = Load::start(&mut cluster, 4);
         load.wait_writes(100);

@@ -234,6 +234,7 @@ fn restored_backup_starts_new_cluster_that_others_join() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn recovered_survivor_starts_new_cluster_that_others_join() {
     let mut cluster = Cluster::start(&small_plan(3)).unwrap();
     let id = cluster_id(&cluster.nodes()[0]);

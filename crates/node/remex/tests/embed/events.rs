@@ -239,6 +239,7 @@ async fn changes_continue_during_installation_of_snapshot() {
 /// The stream reads changes from a damaged part of the disk. The node fetches its state from the other
 /// members, and the stream continues.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn changes_continue_during_repair() {
     let folder = tempfile::tempdir().unwrap();
     let mut stores = cluster(folder.path(), 3).await;

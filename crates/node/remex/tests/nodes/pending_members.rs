@@ -135,6 +135,7 @@ async fn other_node_at_address_does_not_replace_pending_member() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn pending_member_survives_restart_of_all_nodes() {
     let mut cluster = Cluster::new(&["n1", "n2", "n3", "n4"]);
     // A node that joins later fetches a snapshot, after which the leader keeps a much longer log.

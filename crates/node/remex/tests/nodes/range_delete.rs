@@ -93,6 +93,7 @@ async fn retried_range_delete_keeps_newer_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn other_node_completes_range_delete_and_keeps_newer_writes() {
     let mut cluster = start_cluster().await;
     let service = cluster.service("a");

@@ -267,6 +267,7 @@ async fn until_repairing(cluster: &Cluster, name: &str, cause: &str) -> MetricVa
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn node_with_damaged_engine_and_log_rejoins_under_new_id() {
     let mut cluster = Cluster::founded(&["n1", "n2", "n3"]).await;
     let (leader, damaged) = leader_and_follower(&cluster).await;

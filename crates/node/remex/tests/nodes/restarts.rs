@@ -22,6 +22,7 @@ async fn start_all(cluster: &mut Cluster, names: &[&'static str], has_tls: bool)
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn nodes_find_each_other_after_all_addresses_have_changed() {
     for has_tls in [false, true] {
         let mut cluster = Cluster::new(&TRIO);

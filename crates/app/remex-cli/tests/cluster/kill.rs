@@ -9,12 +9,19 @@ use remex_testkit::cluster::Cluster;
 use crate::cluster::load::{HistoryCounts, Load};
 use crate::cluster::start;
 
+const FEW_KILLS: usize = 3;
 const KILLS: usize = 32;
 
 /// Number of writes that must succeed for each kill, so that the next round hits a working cluster.
 const WRITES_BETWEEN: u64 = 40;
 
 #[test]
+fn three_nodes_keep_every_acknowledged_write_over_a_few_kills() {
+    kill_nodes_under_load(&mut start(3), FEW_KILLS);
+}
+
+#[test]
+#[ignore = "slow"]
 fn three_nodes_keep_every_acknowledged_write_over_thirty_kills() {
     kill_nodes_under_load(&mut start(3), KILLS);
 }
@@ -23,13 +30,14 @@ fn three_nodes_keep_every_acknowledged_write_over_thirty_kills() {
 pub(crate) fn kill_nodes_under_load(cluster: &mut Cluster, wanted: usize) {
     let mut random = fastrand::Rng::with_seed(3);
     let load = Load::start(cluster, 6);
+    load.keep_full_speed();
     let (mut kills, mut leaders_killed) = (0, 0);
     load.wait_writes(WRITES_BETWEEN);
-    while kills < wanted {
+    while needs_another_kill(&load, kills, wanted) {
         let earlier_kills = kills;
-        let leader = cluster.leader();
+        let leader = cluster.wait_leader().unwrap();
         let victims = choose_victims(&mut random, leader, kills);
-        leaders_killed += usize::from(leader.is_some_and(|leader| victims.contains(&leader)));
+        leaders_killed += usize::from(victims.contains(&leader));
         for victim in &victims {
             cluster.node(*victim).kill().unwrap();
         }
@@ -52,6 +60,12 @@ pub(crate) fn kill_nodes_under_load(cluster: &mut Cluster, wanted: usize) {
     assert_enough_requests(&load.check_history(), wanted);
 }
 
+/// A few kills can miss all writes in progress, so a short test continues until one has lost its response.
+fn needs_another_kill(load: &Load, kills: usize, wanted: usize) -> bool {
+    let goal = if load.has_lost_response() { wanted } else { wanted.max(KILLS) };
+    kills < goal
+}
+
 /// Checks that the history contains enough requests of every kind. The result does not depend on the speed of the
 /// machine, because the test waits for writes between kills.
 fn assert_enough_requests(counts: &HistoryCounts, kills: usize) {
@@ -63,12 +77,10 @@ fn assert_enough_requests(counts: &HistoryCounts, kills: usize) {
 
 /// Chooses the nodes to kill: usually one, in every second round the leader. One of eight rounds kills two nodes, and one
 /// kills all three.
-fn choose_victims(random: &mut fastrand::Rng, leader: Option<usize>, kills: usize) -> Vec<usize> {
+fn choose_victims(random: &mut fastrand::Rng, leader: usize, kills: usize) -> Vec<usize> {
     let mut victims = vec![0, 1, 2];
     random.shuffle(&mut victims);
-    if let Some(leader) = leader
-        && kills.is_multiple_of(2)
-    {
+    if kills.is_multiple_of(2) {
         victims.retain(|victim| *victim != leader);
         victims.insert(0, leader);
     }
@@ -81,11 +93,24 @@ fn choose_victims(random: &mut fastrand::Rng, leader: Option<usize>, kills: usiz
 }
 
 #[test]
+fn t6_one_node_keeps_every_acknowledged_write_over_a_few_kills() {
+    kill_single_node_under_load(FEW_KILLS);
+}
+
+#[test]
+#[ignore = "slow"]
 fn t6_one_node_keeps_every_acknowledged_write_over_thirty_kills() {
+    kill_single_node_under_load(KILLS);
+}
+
+fn kill_single_node_under_load(wanted: usize) {
     let mut random = fastrand::Rng::with_seed(1);
     let mut cluster = start(1);
     let load = Load::start(&mut cluster, 4);
-    for _ in 0..KILLS {
+    load.keep_full_speed();
+    let mut kills = 0;
+    while needs_another_kill(&load, kills, wanted) {
+        kills += 1;
         load.wait_writes(WRITES_BETWEEN);
         cluster.node(0).kill().unwrap();
         restart(&mut cluster, 0);
@@ -97,7 +122,7 @@ fn t6_one_node_keeps_every_acknowledged_write_over_thirty_kills() {
         }
     }
     load.wait_writes(WRITES_BETWEEN);
-    assert_enough_requests(&load.check_history(), KILLS);
+    assert_enough_requests(&load.check_history(), wanted);
 }
 
 fn restart(cluster: &mut Cluster, node: usize) {

@@ -18,6 +18,12 @@ const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Pause of a client between two requests. The pause limits the size of the history and leaves CPU time for the nodes.
 const THINK_TIME: Duration = Duration::from_millis(2);
 
+/// The pause while the test waits for something other than writes. At full speed, the clients would delay that event.
+const BACKGROUND_THINK_TIME: Duration = Duration::from_millis(40);
+
+/// Number of writes at full speed after [`Load::wait_writes`], so that the next fault hits requests in progress.
+const WRITES_AFTER_WAIT: u64 = 20;
+
 /// Number of keys that all clients share. The number is small so that clients often write the same key.
 const SHARED_KEYS: usize = 24;
 
@@ -48,11 +54,23 @@ pub(crate) struct HistoryCounts {
 struct Progress {
     stop: AtomicBool,
     acknowledged: AtomicU64,
+    /// The value of `acknowledged` at which the clients slow down.
+    full_speed_until: AtomicU64,
+    has_lost_response: AtomicBool,
     /// The nodes that clients send requests to.
     nodes: Mutex<Vec<usize>>,
 }
 
 impl Progress {
+    fn think_time(&self) -> Duration {
+        let acknowledged = self.acknowledged.load(Ordering::Relaxed);
+        if acknowledged < self.full_speed_until.load(Ordering::Relaxed) {
+            THINK_TIME
+        } else {
+            BACKGROUND_THINK_TIME
+        }
+    }
+
     fn nodes(&self) -> MutexGuard<'_, Vec<usize>> {
         self.nodes.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -81,6 +99,16 @@ impl Load {
         Self { history, progress, clients, addresses }
     }
 
+    /// Keeps the clients at full speed, also while the test does not wait for writes.
+    pub(crate) fn keep_full_speed(&self) {
+        self.progress.full_speed_until.store(u64::MAX, Ordering::Relaxed);
+    }
+
+    /// Returns whether the outcome of any write is unknown.
+    pub(crate) fn has_lost_response(&self) -> bool {
+        self.progress.has_lost_response.load(Ordering::Relaxed)
+    }
+
     /// Restricts the clients to these nodes.
     pub(crate) fn use_nodes(&self, nodes: &[usize]) {
         *self.progress.nodes() = nodes.to_vec();
@@ -89,6 +117,7 @@ impl Load {
     /// Waits until this many more writes have been acknowledged.
     pub(crate) fn wait_writes(&self, writes: u64) {
         let goal = self.progress.acknowledged.load(Ordering::Relaxed) + writes;
+        self.progress.full_speed_until.fetch_max(goal + WRITES_AFTER_WAIT, Ordering::Relaxed);
         wait::until(&format!("{writes} writes"), || {
             let dead = self.clients.iter().any(JoinHandle::is_finished);
             assert!(!dead, "a client received an invalid response");
@@ -211,9 +240,10 @@ impl Client {
                         seen[number] = found;
                     }
                 }
-                Outcome::Read(_) | Outcome::Unknown | Outcome::Failed => {}
+                Outcome::Unknown => self.progress.has_lost_response.store(true, Ordering::Relaxed),
+                Outcome::Read(_) | Outcome::Failed => {}
             }
-            thread::sleep(THINK_TIME);
+            thread::sleep(self.progress.think_time());
         }
         kept
     }

@@ -42,7 +42,8 @@ fn get_sends_revision_consistency_and_meta() {
 #[test]
 fn get_missing_key_exits_with_3() {
     let server = Script::without_sessions(vec![reply("404 Not Found", MISSING)]);
-    let output = run(&["get", "a", "-e", &server.url]);
+    // The server is gone when the command asks for the history of the key.
+    let output = run(&["get", "a", "--retries", "0", "-e", &server.url]);
     output.expect(3, "");
     assert_eq!(output.stderr, "error: the key `a` does not exist\n");
 }
@@ -377,7 +378,8 @@ fn status_without_quorum_exits_with_8_and_prints_json() {
 #[test]
 fn bench_without_reachable_node_exits_with_6() {
     let unused_address = free_address().unwrap().to_string();
-    let arguments = ["bench", "get", "--duration", "100ms", "--warmup", "0", "-e", &unused_address];
+    // On a busy machine, a shorter benchmark can end before its first request.
+    let arguments = ["bench", "get", "--duration", "2s", "--warmup", "0", "-e", &unused_address];
     let output = run(&arguments);
     assert_eq!(output.code, Some(6), "{output:?}");
     let report: serde_json::Value = serde_json::from_str(output.stdout.as_str()).unwrap();

@@ -203,7 +203,7 @@ fn tilde_in_settings_file_is_the_home_directory_unless_the_path_exists() {
 #[test]
 fn quotes_and_line_ends_of_an_environment_file_are_not_part_of_a_value() {
     let directory = tempfile::tempdir().unwrap();
-    let variables = [("REMEX_DATA_DIR", "\"data\"\r"), ("REMEX_REQUEST_TIMEOUT", "'9s'")];
+    let variables = [("REMEX_DATA_DIR", "\"data\"\r"), ("REMEX_REQUEST_TIMEOUT", "'60s'")];
     let start = || Node::start(directory.path(), &[], &variables);
     let node = start();
     run(&["put", "a", "1", "-e", &node.url]).expect(0, "");

@@ -3,16 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::Path;
-use std::time::Duration;
 
 use remex_testkit::cluster::{Logs, Process, TEST_TIMEOUT};
 use remex_testkit::http::HttpClient;
 use tempfile::TempDir;
 
 use crate::cli::{binary, launch_node, run, run_with_input};
-
-/// Time limit of one request.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A node on a free port. Dropping the value kills the node.
 pub(super) struct Node {
@@ -38,7 +34,7 @@ impl Node {
         body: impl AsRef<[u8]>,
     ) -> (u16, String) {
         let address = self.url.strip_prefix("http://").unwrap();
-        let mut client = HttpClient::new(address.parse().unwrap(), REQUEST_TIMEOUT);
+        let mut client = HttpClient::new(address.parse().unwrap(), TEST_TIMEOUT);
         let reply = client.request(method, path, &[], body.as_ref()).unwrap();
         (reply.status, reply.text())
     }

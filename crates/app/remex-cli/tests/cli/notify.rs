@@ -4,15 +4,11 @@ use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
-use std::time::Duration;
 
-use remex_testkit::cluster::Process;
+use remex_testkit::cluster::{Process, TEST_TIMEOUT};
 use tempfile::TempDir;
 
 use crate::cli::launch_node;
-
-/// Time limit for receiving one message.
-const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A service manager with one service. Dropping the value kills the service.
 struct ServiceManager {
@@ -25,7 +21,7 @@ impl ServiceManager {
     fn start(directory: &Path, arguments: &[&str]) -> Self {
         let path = directory.join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
-        socket.set_read_timeout(Some(RECEIVE_TIMEOUT)).unwrap();
+        socket.set_read_timeout(Some(TEST_TIMEOUT)).unwrap();
         let variables = [("NOTIFY_SOCKET", path.to_str().unwrap())];
         let (service, _logs) = launch_node(directory, arguments, &variables);
         Self { socket, service, _logs }

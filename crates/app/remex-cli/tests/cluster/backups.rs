@@ -4,19 +4,18 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use remex_client::Client;
 use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::cluster::users::User;
 use crate::cluster::{
-    CommandOutput, expect_success, get, put, run, run_on, start, wait_for_settings,
+    CommandOutput, expect_success, get, put, run, run_on, rust_client, start, wait_for_settings,
 };
 
 /// Runs `remex backup` with the words of a line.
 pub(super) fn backup(node: &Node, line: &str) -> CommandOutput {
-    run_on(node, &format!("backup {line} --timeout 60s").split(' ').collect::<Vec<_>>())
+    run_on(node, &format!("backup {line}").split(' ').collect::<Vec<_>>())
 }
 
 fn offline(line: &str) -> CommandOutput {
@@ -76,6 +75,7 @@ fn restore(cluster: &mut Cluster, arguments: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow"]
 fn schedule_continues_with_users_after_a_killed_leader_and_a_restart() {
     let (mut cluster, folder) = scheduled(3, "--every 1s --keep 10000");
     let leader = cluster.wait_leader().unwrap();
@@ -315,7 +315,7 @@ fn rust_client_manages_backups() {
     let cluster = start(1);
     let folder = cluster.directory().join("backups").display().to_string();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let client = Client::connect(&format!("http://{}", cluster.nodes()[0].address())).unwrap();
+    let client = rust_client(&[&cluster.nodes()[0]]);
     let job = runtime.block_on(client.create_backup(Some(&folder))).unwrap();
     let file = || runtime.block_on(client.backup_job(job.id)).unwrap().file;
     wait::until("the end of the job", || file().is_some());

@@ -20,7 +20,7 @@ fn bench(cluster: &Cluster, load: &str) -> Value {
     let addresses: Vec<String> =
         cluster.nodes().iter().map(|it| it.address().to_string()).collect();
     let warmup = if load.contains("--warmup") { "" } else { " --warmup 0" };
-    let line = format!("{load}{warmup} --timeout 60s -e {}", addresses.join(","));
+    let line = format!("{load}{warmup} -e {}", addresses.join(","));
     let (code, report, messages) = run(&line);
     assert_eq!(code, Some(0), "{line}: {messages}");
     assert_eq!(report["errors"], json!({}), "{report}");
@@ -39,6 +39,7 @@ fn bench_fills_reads_swaps_and_watches_through_both_apis() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn bench_notices_whether_pages_and_streams_have_all_keys() {
     let cluster = start(1);
     for (protocol, keys) in [("grpc", 50), ("http", 5), ("http", 50)] {
@@ -55,6 +56,7 @@ fn bench_notices_whether_pages_and_streams_have_all_keys() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn heartbeats_update_every_key_in_turn_and_reach_every_watcher() {
     let cluster = start(3);
     for protocol in ["grpc", "http"] {
@@ -82,6 +84,7 @@ fn heartbeats_without_a_connection_suggest_the_status() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn heartbeats_that_wait_since_the_warmup_have_a_delivery_time() {
     // One client cannot send the 200,000 updates of the warm-up.
     let load = "heartbeat --keys 1 --rate 1000000 --warmup 200ms --duration 2s";
@@ -92,7 +95,7 @@ fn heartbeats_that_wait_since_the_warmup_have_a_delivery_time() {
 #[test]
 fn watcher_of_heartbeats_moves_to_a_node_that_responds() {
     let cluster = start(1);
-    let options = format!("--timeout 60s -e 127.0.0.1:1,{}", cluster.nodes()[0].address());
+    let options = format!("-e 127.0.0.1:1,{}", cluster.nodes()[0].address());
     for protocol in ["grpc", "http"] {
         let load = format!("heartbeat --protocol {protocol} --keys 20 --rate 100 --duration 1s");
         let (code, report, messages) = run(&format!("{load} {options}"));

@@ -44,11 +44,13 @@ fn step_forward_causes_no_burst_of_backups_and_new_tokens_work() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn step_back_causes_no_burst_of_backups_and_new_tokens_work() {
     check_step("-7200");
 }
 
 #[test]
+#[ignore = "slow"]
 fn members_decide_by_the_clock_of_each_leader() {
     let (shim, mut cluster) = (Shim::build(), prepare(2));
     cluster.node(1).set_variables(shim.shift_clock(7200));

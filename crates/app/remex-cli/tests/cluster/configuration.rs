@@ -45,7 +45,7 @@ impl FileCluster {
     }
 
     fn request(&self, index: usize, method: &str, path: &str, body: &str) -> Option<(u16, String)> {
-        let mut client = HttpClient::new(self.0.nodes()[index].address(), TEST_TIMEOUT);
+        let mut client = self.0.nodes()[index].client();
         let reply = client.request(method, path, &[], body.as_bytes()).ok()?;
         Some((reply.status, reply.text()))
     }

@@ -62,7 +62,17 @@ fn retry_of_a_move_gets_the_first_result() {
 }
 
 #[test]
+fn move_loses_none_of_a_few_concurrent_writes() {
+    increment_during_moves(5);
+}
+
+#[test]
+#[ignore = "slow"]
 fn move_loses_no_concurrent_write() {
+    increment_during_moves(30);
+}
+
+fn increment_during_moves(increments: usize) {
     let cluster = start(1);
     let (user, is_done) = (User(&cluster.nodes()[0], ""), AtomicBool::new(false));
     std::thread::scope(|scope| {
@@ -71,12 +81,12 @@ fn move_loses_no_concurrent_write() {
                 user.send(&format!(r#"POST /v1/move {{"from":"n","to":"n{number}"}}"#));
             }
         });
-        let codes: Vec<_> = (0..30).map(|_| user.run("incr n", "").code).collect();
+        let codes: Vec<_> = (0..increments).map(|_| user.run("incr n", "").code).collect();
         is_done.store(true, Ordering::Relaxed);
-        assert_eq!(codes, [Some(0); 30]);
+        assert_eq!(codes, vec![Some(0); increments]);
     });
     let values = expect_success(user.run("get --prefix n --print-value-only", ""));
-    assert_eq!(values.lines().map(|it| it.parse::<u32>().unwrap()).sum::<u32>(), 30);
+    assert_eq!(values.lines().map(|it| it.parse::<usize>().unwrap()).sum::<usize>(), increments);
 }
 
 #[test]

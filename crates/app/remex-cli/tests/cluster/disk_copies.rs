@@ -4,14 +4,14 @@
 //! entries.
 
 use std::fs;
-use std::time::Duration;
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
-use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 
 use crate::cluster::load::Load;
-use crate::cluster::{binary, copy_folder, get, node_id, put, start, wait_for_log_line};
+use crate::cluster::{
+    SHORT_TIMEOUT, binary, copy_folder, get, node_id, put, send, start, wait_for_log_line,
+};
 
 fn follower(cluster: &Cluster) -> usize {
     let leader = cluster.wait_leader().unwrap();
@@ -25,6 +25,7 @@ fn roll_back(node: &Node, copy: &std::path::Path) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_with_old_disk_copy_rejoins_under_load_without_lost_writes() {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 4);
@@ -57,7 +58,18 @@ fn node_with_old_disk_copy_rejoins_under_load_without_lost_writes() {
 }
 
 #[test]
+fn node_with_old_disk_copy_neither_acknowledges_nor_votes() {
+    check_quorum_with_old_copy(SHORT_TIMEOUT);
+}
+
+#[test]
+#[ignore = "slow"]
 fn node_with_old_disk_copy_does_not_count_for_quorum() {
+    check_quorum_with_old_copy(("remex-timeout-ms", "5000"));
+}
+
+/// The header `timeout` sets how long each request waits for a quorum that must not form.
+fn check_quorum_with_old_copy(timeout: (&str, &str)) {
     let mut cluster = start(3);
     let leader = cluster.wait_leader().unwrap();
     let (old, other) = ((leader + 1) % 3, (leader + 2) % 3);
@@ -76,8 +88,8 @@ fn node_with_old_disk_copy_does_not_count_for_quorum() {
     cluster.node(old).start().unwrap();
     wait_for_log_line(&[&cluster.nodes()[old]], &["rolled_back"]);
     // Two of three nodes run, but the node with the old disk does not count for the quorum.
-    let mut client = HttpClient::new(cluster.nodes()[leader].address(), TEST_TIMEOUT);
-    let reply = client.request("PUT", "/v1/kv/color", &[], b"red").unwrap();
+    let mut client = cluster.nodes()[leader].client();
+    let reply = client.request("PUT", "/v1/kv/color", &[timeout], b"red").unwrap();
     assert!(matches!(reply.status, 503 | 504), "{}: {}", reply.status, reply.text());
 
     // The node with the old disk must not vote for `other`, which lacks the last write.
@@ -86,8 +98,8 @@ fn node_with_old_disk_copy_does_not_count_for_quorum() {
     cluster.node(other).wait_reply("/livez", |reply| reply.status == 200).unwrap();
     for _ in 0..3 {
         // This request takes until its time limit, because the node waits for a leader.
-        let mut client = HttpClient::new(cluster.nodes()[other].address(), TEST_TIMEOUT);
-        let reply = client.get("/v1/kv/color").unwrap();
+        let mut client = cluster.nodes()[other].client();
+        let reply = send(&mut client, "GET", "/v1/kv/color", &[timeout]);
         assert_eq!(reply.status, 503, "{}", reply.text());
     }
     cluster.node(leader).start().unwrap();
@@ -100,6 +112,7 @@ fn node_with_old_disk_copy_does_not_count_for_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn two_nodes_with_the_same_disk_never_both_serve() {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 4);
@@ -140,13 +153,14 @@ fn two_nodes_with_the_same_disk_never_both_serve() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn cluster_restored_from_old_copies_serves_the_old_state() {
     let mut cluster = start(3);
     put(&cluster.nodes()[0], "color", "blue");
     let copies = cluster.directory().join("copies");
     for node in cluster.nodes_mut() {
         node.terminate().unwrap();
-        node.wait_exit(Duration::from_secs(10)).unwrap();
+        node.wait_exit(TEST_TIMEOUT).unwrap();
     }
     for node in cluster.nodes() {
         copy_folder(node.data_directory(), &copies.join(node.name()));

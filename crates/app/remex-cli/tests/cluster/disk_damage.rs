@@ -8,7 +8,6 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
-use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 
 use crate::cluster::{
@@ -173,6 +172,7 @@ fn log_damage_of_stopped_member_is_repaired_from_other_members() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn engine_damage_of_running_member_is_repaired_from_other_members() {
     let mut cluster = start_small(3);
     write_filler_keys(&cluster.nodes()[0]);
@@ -182,7 +182,7 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
     // A read of damaged data returns an error or the correct value, never a wrong value. Recent data is cached in memory,
     // so a backup is fetched too, which reads all tables.
     let mut number = 0;
-    let mut client = HttpClient::new(cluster.nodes()[victim].address(), TEST_TIMEOUT);
+    let mut client = cluster.nodes()[victim].client();
     wait::until("repair of the engine", || {
         let target = format!("/v1/kv/filler/{:04}?consistency=stale", number % FILLER_KEYS);
         number += 1;
@@ -219,7 +219,8 @@ fn engine_damage_of_running_member_is_repaired_from_other_members() {
 }
 
 #[test]
-fn engine_damage_is_repaired_in_cluster_but_stops_single_node() {
+#[ignore = "slow"]
+fn engine_damage_of_stopped_member_is_repaired_from_other_members() {
     let mut cluster = start_small(3);
     write_filler_keys(&cluster.nodes()[0]);
     let victim = (cluster.wait_leader().unwrap() + 1) % 3;
@@ -230,7 +231,10 @@ fn engine_damage_is_repaired_in_cluster_but_stops_single_node() {
     cluster.node(victim).start().unwrap();
     wait_repaired(&mut cluster, victim, "engine");
     assert_eq!(get(&cluster.nodes()[victim], "color"), "blue");
+}
 
+#[test]
+fn engine_damage_stops_single_node() {
     let mut alone = start_small(1);
     write_filler_keys(&alone.nodes()[0]);
     alone.node(0).kill().unwrap();

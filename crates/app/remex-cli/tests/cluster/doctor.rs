@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use remex_client::{Diagnosis, Finding};
 use remex_testkit::cluster::{Cluster, Logs, Node, Process, new_command};
+use remex_testkit::http::HttpClient;
 use remex_testkit::shim::{Shim, SlowDisk};
 use remex_testkit::wait;
 
@@ -64,6 +65,7 @@ fn restart(node: &mut Node, variables: Vec<(String, String)>) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn stopped_member_is_awaited_and_a_removed_one_is_replaced() {
     let mut cluster = start(3);
     let doctor = Doctor::of(&cluster.nodes()[0]);
@@ -141,6 +143,7 @@ fn hung_disk_is_found_although_nothing_waits_for_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn leader_whose_disk_hangs_streams_the_next_leader() {
     let (shim, mut cluster) = (Shim::build(), prepare(3));
     let nodes = cluster.nodes_mut().iter_mut();
@@ -154,7 +157,8 @@ fn leader_whose_disk_hangs_streams_the_next_leader() {
     disks[first].hang();
     // The write blocks the thread that writes the log, and may get no response.
     let authorization = format!("Bearer {token}");
-    drop(node.client().request("PUT", "/v1/kv/a", &[("authorization", &authorization)], b"1"));
+    let mut impatient = HttpClient::new(node.address(), Duration::from_secs(5));
+    drop(impatient.request("PUT", "/v1/kv/a", &[("authorization", &authorization)], b"1"));
     let mut events = Events::open(&[node], Some(&token));
     events.cluster(|it| it.members.iter().any(|it| it.state == "leader" && it.name != node.name()));
     events.sample(|sample| sample.members.len() == 3);

@@ -27,7 +27,7 @@ fn run_curl_commands(page: &str, cluster: &Cluster) {
             continue;
         }
         // A watch never ends by itself.
-        let seconds = if arguments.starts_with("-N") { 3 } else { 60 };
+        let seconds = if arguments.starts_with("-N") { 3 } else { wait::TEST_TIMEOUT.as_secs() };
         let command = format!("curl -s -m {seconds} -w '%{{stderr}}%{{http_code}}' {arguments}");
         let command = ids.iter().fold(command, |text, (printed, real)| text.replace(printed, real));
         let output = new_command("sh")

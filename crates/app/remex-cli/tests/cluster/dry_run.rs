@@ -111,11 +111,7 @@ const DENIED: [&str; 15] = [
 /// Runs a command in a folder. Returns its exit code, and both outputs.
 fn run_in(folder: &Path, User(node, token): &User<'_>, line: &str) -> (i32, String) {
     let mut command = new_command(binary());
-    command
-        .args(line.split(' '))
-        .args(["--timeout", "60s"])
-        .stdin(Stdio::null())
-        .current_dir(folder);
+    command.args(line.split(' ')).stdin(Stdio::null()).current_dir(folder);
     command.env("REMEX_TOKEN", token).env("REMEX_ENDPOINTS", node.address().to_string());
     let output = command.env("XDG_CONFIG_HOME", folder).output().unwrap();
     (
@@ -221,7 +217,7 @@ fn check_lost_members(cluster: &mut Cluster, token: &str, folder: &Path) {
     expect(node, "cluster remove n3", 0, "would leave 2 voters");
 
     cluster.node(1).kill().unwrap();
-    expect(&cluster.nodes()[0], "cluster remove n3 --retries 0", 6, "error:");
+    expect(&cluster.nodes()[0], "cluster remove n3 --retries 0 --timeout 1s", 6, "error:");
 
     cluster.node(0).kill().unwrap();
     let node = &cluster.nodes()[0];
@@ -284,6 +280,7 @@ const AGREEING: &[(&str, i32, i32)] = &[
 ];
 
 #[test]
+#[ignore = "slow"]
 fn dry_run_and_real_run_agree() {
     let (cluster, folder) = (start(1), tempfile::tempdir().unwrap());
     let (node, folder) = (&cluster.nodes()[0], folder.path());

@@ -1,12 +1,12 @@
 //! `GET /v1/cluster/events`, through the Rust client.
 
-use remex_client::{Client, ClusterEvent, ClusterEvents, Error, LiveCluster, Sample};
+use remex_client::{ClusterEvent, ClusterEvents, Error, LiveCluster, Sample};
 use remex_testkit::cluster::{Node, TEST_TIMEOUT};
 use remex_testkit::wait;
 use tokio::runtime::{Builder, Runtime};
 
 use crate::cluster::users::User;
-use crate::cluster::{get, put, start, text_at};
+use crate::cluster::{get, put, rust_client, start, text_at};
 
 pub(super) struct Events {
     runtime: Runtime,
@@ -17,8 +17,7 @@ pub(super) struct Events {
 
 impl Events {
     pub(super) fn open(nodes: &[&Node], token: Option<&str>) -> Self {
-        let endpoints: Vec<_> = nodes.iter().map(|node| node.address().to_string()).collect();
-        let client = Client::connect(&endpoints.join(",")).unwrap();
+        let client = rust_client(nodes);
         let client = token.map_or(client.clone(), |token| client.with_token(token).unwrap());
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let stream = runtime.block_on(client.cluster_events()).unwrap();

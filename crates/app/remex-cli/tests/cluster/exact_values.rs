@@ -7,7 +7,7 @@ use remex_testkit::cluster::{Logs, Process, new_command};
 use remex_testkit::wait;
 use serde_json::{Value, json};
 
-use crate::cluster::{binary, expect_success, put, run_on, start, wait_for_settings};
+use crate::cluster::{binary, expect_success, put, run_on, rust_client, start, wait_for_settings};
 
 /// Returns keys in order, with values that look alike in JSON.
 fn values() -> Vec<(String, ExactValue)> {
@@ -30,7 +30,7 @@ fn batch() -> Batch {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_delivers_exact_values() {
     let cluster = start(1);
-    let client = Client::connect(&cluster.nodes()[0].address().to_string()).unwrap();
+    let client = rust_client(&[&cluster.nodes()[0]]);
     client.batch(&batch()).await.unwrap();
     let expected: Vec<_> = values().into_iter().map(|(_, value)| Some(value)).collect();
     let page = client.list_exact("v/", &List::default()).await.unwrap();
@@ -66,7 +66,7 @@ async fn client_delivers_exact_values() {
 async fn commands_deliver_exact_values() {
     let cluster = start(1);
     let (node, directory) = (&cluster.nodes()[0], cluster.directory());
-    Client::connect(&node.address().to_string()).unwrap().batch(&batch()).await.unwrap();
+    rust_client(&[node]).batch(&batch()).await.unwrap();
     let remex = |arguments: &[&str]| {
         let mut command = new_command(binary());
         command.args(arguments).args(["-e", &node.address().to_string()]).current_dir(directory);

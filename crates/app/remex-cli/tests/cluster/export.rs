@@ -5,16 +5,16 @@ use std::path::Path;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use remex_client::{Client, Export, Import};
+use remex_client::{Export, Import};
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::cluster::{Cluster, Logs, Node, Plan, Process, TEST_TIMEOUT, new_command};
-use remex_testkit::http::HttpClient;
+use remex_testkit::cluster::{Logs, Node, Process, new_command};
 use remex_testkit::wait;
 use serde_json::{Value, json};
 
 use crate::cluster::browsing::etcd_put;
 use crate::cluster::{
-    CommandOutput, expect_success, get, put, run_on, start, start_small, wait_for_settings,
+    CommandOutput, expect_success, get, put, run_on, rust_client, start, start_small,
+    wait_for_settings,
 };
 
 fn import(node: &Node, folder: &Path, lines: &str, options: &[&str]) -> CommandOutput {
@@ -36,36 +36,37 @@ fn portable(export: &str) -> Vec<Value> {
 }
 
 #[test]
+fn export_moves_values_and_leases_to_another_cluster() {
+    export_to_another_cluster(1 << 10);
+}
+
+#[test]
+#[ignore = "slow"]
 fn export_moves_largest_values_and_leases_to_another_cluster() {
-    // A debug build takes seconds for these values on a busy machine.
-    let plan = Plan::new(crate::binary(), 1, &["--request-timeout=60s"]);
-    let timeout = "--timeout=60s";
-    let first = Cluster::start(&plan).unwrap();
-    let second = Cluster::start(&plan).unwrap();
+    export_to_another_cluster(3 << 19);
+}
+
+fn export_to_another_cluster(bytes: usize) {
+    let first = start(1);
+    let second = start(1);
     let (folder, from, to) = (first.directory(), &first.nodes()[0], &second.nodes()[0]);
-    let bytes = 3 << 19;
     let lines = [
         json!({"key": {"base64": "/wA="}, "base64": STANDARD.encode(vec![1; bytes])}),
         json!({"key": "json", "json": true, "text": format!(" \"{}\" ", r"\\".repeat(bytes / 2 - 2))}),
         json!({"key": "leased", "text": "", "lease": "7b", "ttl_ms": 600_000}),
     ];
-    expect_success(import(
-        from,
-        folder,
-        &lines.map(|line| format!("{line}\n")).concat(),
-        &[timeout],
-    ));
-    let export = expect_success(run_on(from, &["export", timeout]));
-    expect_success(import(to, folder, &export, &[timeout]));
-    let copy = portable(&expect_success(run_on(to, &["export", timeout])));
+    expect_success(import(from, folder, &lines.map(|line| format!("{line}\n")).concat(), &[]));
+    let export = expect_success(run_on(from, &["export"]));
+    expect_success(import(to, folder, &export, &[]));
+    let copy = portable(&expect_success(run_on(to, &["export"])));
     assert!(copy == portable(&export) && copy.len() == 3);
     assert_eq!(
         (&copy[1]["lease"], &copy[1]["ttl_ms"]),
         (&json!("000000000000007b"), &json!(600_000))
     );
 
-    // Each line is valid in a request of its own, although it is longer than max-request-bytes.
-    let mut client = HttpClient::new(to.address(), TEST_TIMEOUT);
+    // Each line is valid in a request of its own, even if it is longer than max-request-bytes.
+    let mut client = to.client();
     for line in export.lines() {
         let reply = client.request("POST", "/v1/import", &[], line.as_bytes()).unwrap();
         assert_eq!(reply.json().unwrap()["unchanged"], 1, "{}", reply.text());
@@ -206,7 +207,7 @@ fn dry_run_reports_a_missing_permission() {
 async fn client_exports_one_revision_and_imports_it_with_pruning() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
-    let client = Client::connect(&node.address().to_string()).unwrap();
+    let client = rust_client(&[node]);
     let line = |number| {
         format!("{}\n", json!({"key": format!("app/{number:03}"), "text": "v".repeat(8_000)}))
     };

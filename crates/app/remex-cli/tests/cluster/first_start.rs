@@ -27,9 +27,13 @@ fn prepare_first_start() -> Cluster {
     cluster
 }
 
-/// The nodes start with pauses, like nodes that an operator starts by hand. After the first acknowledged write, the
-/// leader is killed.
 #[test]
+fn first_write_survives_leader_failure_before_third_node_starts() {
+    kill_leader_after_first_write([1, 0, 2], [0, 100]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn first_write_survives_leader_failure_for_any_start_order() {
     for (order, pauses_ms) in [
         ([0, 1, 2], [1000, 1000]),
@@ -39,31 +43,37 @@ fn first_write_survives_leader_failure_for_any_start_order() {
         ([2, 0, 1], [0, 0]),
         ([2, 1, 0], [2000, 500]),
     ] {
-        let mut cluster = prepare_first_start();
-        let [first, second, third] = order;
-        cluster.node(first).start().unwrap();
-        thread::sleep(Duration::from_millis(pauses_ms[0]));
-        cluster.node(second).start().unwrap();
-        let third_starts_before_write = pauses_ms[1] == 0;
-        if third_starts_before_write {
-            cluster.node(third).start().unwrap();
-        }
-        cluster.node(first).wait_ready().unwrap();
-        put(&cluster.nodes()[first], "color", "blue");
-        let leader = cluster.leader().unwrap_or(first);
-        cluster.node(leader).kill().unwrap();
-        if !third_starts_before_write {
-            thread::sleep(Duration::from_millis(pauses_ms[1]));
-            cluster.node(third).start().unwrap();
-        }
-        for node in order.into_iter().filter(|node| *node != leader) {
-            cluster.node(node).wait_ready().unwrap();
-            assert_eq!(get(&cluster.nodes()[node], "color"), "blue");
-            put(&cluster.nodes()[node], "color", "blue");
-        }
-        cluster.node(leader).start().unwrap();
-        cluster.wait_voters(leader, &NAMES);
+        kill_leader_after_first_write(order, pauses_ms);
     }
+}
+
+/// The nodes start with pauses, like nodes that an operator starts by hand. After the first acknowledged write, the
+/// leader is killed.
+fn kill_leader_after_first_write(order: [usize; 3], pauses_ms: [u64; 2]) {
+    let mut cluster = prepare_first_start();
+    let [first, second, third] = order;
+    cluster.node(first).start().unwrap();
+    thread::sleep(Duration::from_millis(pauses_ms[0]));
+    cluster.node(second).start().unwrap();
+    let third_starts_before_write = pauses_ms[1] == 0;
+    if third_starts_before_write {
+        cluster.node(third).start().unwrap();
+    }
+    cluster.node(first).wait_ready().unwrap();
+    put(&cluster.nodes()[first], "color", "blue");
+    let leader = cluster.leader().unwrap_or(first);
+    cluster.node(leader).kill().unwrap();
+    if !third_starts_before_write {
+        thread::sleep(Duration::from_millis(pauses_ms[1]));
+        cluster.node(third).start().unwrap();
+    }
+    for node in order.into_iter().filter(|node| *node != leader) {
+        cluster.node(node).wait_ready().unwrap();
+        assert_eq!(get(&cluster.nodes()[node], "color"), "blue");
+        put(&cluster.nodes()[node], "color", "blue");
+    }
+    cluster.node(leader).start().unwrap();
+    cluster.wait_voters(leader, &NAMES);
 }
 
 #[test]

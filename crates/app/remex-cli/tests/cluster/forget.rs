@@ -52,6 +52,7 @@ fn assert_unreadable(node: &Node) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn forgotten_value_is_unreadable_on_all_nodes_and_leaves_new_data_directories() {
     let mut cluster = start_small(3);
     let first = &cluster.nodes()[0];
@@ -71,7 +72,7 @@ fn forgotten_value_is_unreadable_on_all_nodes_and_leaves_new_data_directories() 
     assert_eq!(get(first, "app/db?rev=3"), LEAK);
 
     cluster.node(2).kill().unwrap();
-    let output = run_on(&cluster.nodes()[0], &["forget", "app/db", "--yes", "--timeout", "60s"]);
+    let output = run_on(&cluster.nodes()[0], &["forget", "app/db", "--yes"]);
     assert!(output.stderr.contains("the current value stays"), "{output:?}");
     assert!(expect_success(output).starts_with("erased "));
     cluster.node(2).start().unwrap();

@@ -1,11 +1,11 @@
 //! `remex history`, `remex diff` and reads of the past, with real processes.
 
-use remex_client::{Browse, ChangeKind, Client, Diff, History, List, Moment, Revert};
+use remex_client::{Browse, ChangeKind, Diff, History, List, Moment, Revert};
 use remex_testkit::wait;
 use serde_json::Value;
 
 use crate::cluster::users::User;
-use crate::cluster::{expect_success, put, run_on, start, text_at, wait_for_settings};
+use crate::cluster::{expect_success, put, run_on, rust_client, start, text_at, wait_for_settings};
 
 /// Returns the words of each line of a table, without the revision and the time.
 fn rows(table: &str) -> Vec<String> {
@@ -121,7 +121,7 @@ async fn client_reads_the_history_of_a_key_that_is_not_text() {
         assert_eq!(User(node, "").send(&request).status, 200);
     }
     put(node, "a", "1");
-    let client = Client::connect(&node.address().to_string()).unwrap();
+    let client = rust_client(&[node]);
     let changes = client.history(&History::key(key)).await.unwrap().items;
     let values: Vec<_> = changes.iter().map(|it| it.value().unwrap().bytes().clone()).collect();
     assert_eq!((values, changes[0].kind), (vec!["2".into(), "1.50".into()], ChangeKind::Put));
@@ -137,7 +137,7 @@ async fn client_reads_the_history_of_a_key_that_is_not_text() {
 async fn client_finds_reverts_and_erases_a_value() {
     let cluster = start(1);
     let node = &cluster.nodes()[0];
-    let client = Client::connect(&node.address().to_string()).unwrap();
+    let client = rust_client(&[node]);
     put(node, "app/db/url", "public");
     let good = client.get("app/db/url").await.unwrap().unwrap().revision;
     put(node, "app/db/url", "a secret");

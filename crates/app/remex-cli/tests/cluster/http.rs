@@ -3,7 +3,7 @@
 use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 
-use crate::cluster::{get, send, start, text_at};
+use crate::cluster::{SHORT_TIMEOUT, get, send, start, text_at};
 
 /// JSON that a server must store unchanged, with its white space, order of members and digits.
 const JSON: &str = "{ \"replicas\": 3,  \"big\": 12345678901234567890, \"a\": 1.50 }";
@@ -125,16 +125,18 @@ fn lost_quorum_allows_only_stale_reads() {
     for node in (0..3).filter(|node| *node != survivor) {
         cluster.node(node).kill().unwrap();
     }
-    let mut client =
-        HttpClient::new(cluster.nodes()[survivor].address(), remex_testkit::cluster::TEST_TIMEOUT);
+    let mut client = cluster.nodes()[survivor].client();
     let stale = client.get("/v1/kv/color?consistency=stale").unwrap();
     assert_eq!((stale.status, stale.text().as_str()), (200, "blue"));
 
-    let read = client.get("/v1/kv/color").unwrap();
+    wait::until("the loss of the leader", || {
+        client.get("/v1/cluster").unwrap().json().unwrap()["leader"].is_null()
+    });
+    let read = send(&mut client, "GET", "/v1/kv/color", &[SHORT_TIMEOUT]);
     assert_eq!(read.status, 503, "{}", read.text());
     assert_eq!(text_at(&read, "/code"), "no_leader");
     assert!(read.header("retry-after").unwrap().parse::<u32>().unwrap() >= 1);
-    let write = client.request("PUT", "/v1/kv/color", &[], b"red").unwrap();
+    let write = client.request("PUT", "/v1/kv/color", &[SHORT_TIMEOUT], b"red").unwrap();
     assert_eq!(write.status, 503, "{}", write.text());
     assert_eq!(text_at(&write, "/outcome"), "not_applied");
     assert!(write.header("retry-after").is_some());
@@ -155,14 +157,12 @@ fn resumed_leader_serves_no_stale_read() {
     cluster.nodes()[old].pause().unwrap();
     let other = (old + 1) % 3;
     // The other nodes elect a new leader while the paused node still considers itself the leader.
-    let mut client =
-        HttpClient::new(cluster.nodes()[other].address(), remex_testkit::cluster::TEST_TIMEOUT);
-    let mut written = false;
-    while !written {
-        let reply = client.request("PUT", "/v1/kv/color", &[], b"red").unwrap();
-        written = reply.status == 200;
-        assert!(written || matches!(reply.status, 503 | 504), "{}", reply.text());
-    }
+    let mut client = cluster.nodes()[other].client();
+    wait::until("a write without the old leader", || {
+        let reply = client.request("PUT", "/v1/kv/color", &[SHORT_TIMEOUT], b"red").unwrap();
+        assert!(matches!(reply.status, 200 | 503 | 504), "{}", reply.text());
+        reply.status == 200
+    });
     cluster.nodes()[old].resume().unwrap();
     let reply = cluster.nodes()[old].get("/v1/kv/color").unwrap();
     let is_current_or_error = match reply.status {

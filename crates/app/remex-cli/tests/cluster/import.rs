@@ -39,7 +39,8 @@ impl Etcd {
 
 fn try_etcdctl(address: SocketAddr, line: &str) -> Result<String, String> {
     let mut command = new_command("etcdctl");
-    command.args([format!("--endpoints={address}"), "--command-timeout=30s".into()]);
+    command.arg(format!("--endpoints={address}"));
+    command.arg(format!("--command-timeout={}s", TEST_TIMEOUT.as_secs()));
     let output = command.args(line.split(' ')).output().unwrap();
     let text = |bytes| String::from_utf8_lossy(bytes).into_owned();
     if output.status.success() { Ok(text(&output.stdout)) } else { Err(text(&output.stderr)) }

@@ -4,12 +4,11 @@
 use std::fs;
 
 use remex_testkit::cluster::{Cluster, Node, TEST_TIMEOUT};
-use remex_testkit::http::HttpClient;
 use remex_testkit::wait;
 
 use crate::cluster::{
-    cluster_id, expect_success, get, node_id, put, run_on, start, start_small, text_at,
-    wait_for_log_line, write_filler_keys,
+    SHORT_TIMEOUT, cluster_id, expect_success, get, node_id, put, run_on, start, start_small,
+    text_at, wait_for_log_line, write_filler_keys,
 };
 
 /// Returns the URL for clients.
@@ -32,6 +31,7 @@ fn wipe(cluster: &mut Cluster, node: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_joins_through_any_member_and_ignores_join_after_restart() {
     let mut cluster = start_small(1);
     put(&cluster.nodes()[0], "color", "blue");
@@ -69,7 +69,7 @@ fn node_exits_if_it_is_removed_before_its_first_connection() {
     cluster.node(waiting).start().unwrap();
     cluster.node(waiting).wait_reply("/livez", |reply| reply.status == 200).unwrap();
     let added = format!(r#"{{"peer_url":"http://{}"}}"#, cluster.nodes()[waiting].peer_address());
-    let mut client = HttpClient::new(cluster.nodes()[0].address(), TEST_TIMEOUT);
+    let mut client = cluster.nodes()[0].client();
     for (method, path, body) in [("POST", "", added.as_str()), ("DELETE", "/n2", "")] {
         let path = format!("/v1/cluster/members{path}");
         let reply = client.request(method, &path, &[], body.as_bytes()).unwrap();
@@ -87,8 +87,8 @@ fn waiting_node_joins_when_it_is_added() {
     cluster.node(waiting).wait_reply("/livez", |reply| reply.status == 200).unwrap();
     let status = cluster.nodes()[waiting].get("/v1/status").unwrap();
     assert_eq!(text_at(&status, "/role"), "waiting");
-    let mut client = HttpClient::new(cluster.nodes()[waiting].address(), TEST_TIMEOUT);
-    let refused = client.request("PUT", "/v1/kv/a", &[], b"1").unwrap();
+    let mut client = cluster.nodes()[waiting].client();
+    let refused = client.request("PUT", "/v1/kv/a", &[SHORT_TIMEOUT], b"1").unwrap();
     assert_eq!(refused.status, 503, "{}", refused.text());
 
     let peer = cluster.nodes()[waiting].peer_address().to_string();
@@ -186,6 +186,7 @@ fn node_with_lost_disk_does_not_count_for_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn first_node_rejoins_without_addresses_after_disk_loss() {
     let mut cluster = start(1);
     join(&mut cluster, 0);

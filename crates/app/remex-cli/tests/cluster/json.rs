@@ -26,14 +26,23 @@ fn failure(reply: &Reply) -> String {
 }
 
 #[test]
+fn short_burst_of_patches_on_three_nodes_loses_no_update_and_gets_no_error() {
+    patch_concurrently(2);
+}
+
+#[test]
+#[ignore = "slow"]
 fn concurrent_patches_on_three_nodes_lose_no_update_and_get_no_error() {
+    patch_concurrently(20);
+}
+
+fn patch_concurrently(rounds: usize) {
     const CLIENTS: usize = 32;
-    const ROUNDS: usize = 20;
     let cluster = start(3);
     put(&cluster.nodes()[0], "a", "{}");
     let work = |number: usize| {
         let (mut client, mut sums) = (cluster.nodes()[number % 3].client(), Vec::new());
-        for round in 0..ROUNDS {
+        for round in 0..rounds {
             let body = format!(r#"{{"{number}":{{"{round}":true}}}}"#);
             let reply = client.request("PATCH", "/v1/kv/a", &[MERGE], body.as_bytes()).unwrap();
             assert_eq!(reply.status, 200, "{}", reply.text());
@@ -48,8 +57,8 @@ fn concurrent_patches_on_three_nodes_lose_no_update_and_get_no_error() {
         let threads: Vec<_> = (0..CLIENTS).map(|it| scope.spawn(move || work(it))).collect();
         threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
     });
-    assert!(sums.into_iter().eq(1..=(CLIENTS * ROUNDS) as u64));
-    assert_eq!(get(&cluster.nodes()[1], "a").matches("true").count(), CLIENTS * ROUNDS);
+    assert!(sums.into_iter().eq(1..=(CLIENTS * rounds) as u64));
+    assert_eq!(get(&cluster.nodes()[1], "a").matches("true").count(), CLIENTS * rounds);
 }
 
 #[test]
@@ -85,6 +94,7 @@ fn retry_gets_first_result_on_every_node_after_leader_change_and_restart() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn increments_of_client_count_once_while_leader_is_killed() {
     let mut cluster = start(3);
     wait_for_settings(&cluster.nodes()[0]);

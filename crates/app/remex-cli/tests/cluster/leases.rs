@@ -3,7 +3,7 @@
 use remex_testkit::cluster::{Cluster, Node};
 use remex_testkit::wait;
 
-use crate::cluster::{expect_success, get, put, run_on, start, text_at};
+use crate::cluster::{SHORT_TIMEOUT, expect_success, get, put, run_on, start, text_at};
 
 /// The remaining time of a lease can increase by this much after a change of the leader.
 const LOST_MS: u64 = 1_500;
@@ -57,6 +57,7 @@ fn leased_keys_are_deleted_on_all_nodes_after_their_time() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
     let mut cluster = start(3);
     let lease = grant(&cluster, "20s", "a");
@@ -94,15 +95,19 @@ fn paused_leader_ends_no_renewed_lease() {
     cluster.nodes()[old].pause().unwrap();
     let node = &cluster.nodes()[(old + 1) % 3];
     let keepalive = format!("/v1/leases/{renewed}/keepalive");
+    let renew = || {
+        let reply = node.client().request("POST", &keepalive, &[SHORT_TIMEOUT], b"").unwrap();
+        assert!(matches!(reply.status, 200 | 503 | 504), "{}", reply.text());
+    };
     // The other lease shows when the time to live has passed without a renewal.
     wait::until("end of the other lease", || {
-        let reply = node.client().request("POST", &keepalive, &[], b"").unwrap();
-        assert!(matches!(reply.status, 200 | 503 | 504), "{}", reply.text());
+        renew();
         remaining_ms(node, &other).is_none() && node.get("/v1/kv/other").unwrap().status == 404
     });
     cluster.nodes()[old].resume().unwrap();
     for node in cluster.nodes() {
         wait::until("key of the renewed lease", || {
+            renew();
             node.get("/v1/kv/renewed").is_ok_and(|reply| reply.status == 200)
         });
         assert!(!exists(node, "other"));
@@ -110,6 +115,7 @@ fn paused_leader_ends_no_renewed_lease() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn node_without_quorum_ends_no_lease() {
     let mut cluster = start(3);
     let leader = cluster.wait_leader().unwrap();

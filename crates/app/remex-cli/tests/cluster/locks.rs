@@ -4,10 +4,11 @@ use std::fs;
 use std::io::Write;
 use std::net::TcpStream;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
+use std::process::{Command, Stdio};
 
-use remex_testkit::cluster::{Cluster, Logs, Node, Process, Signal, TEST_TIMEOUT, new_command};
-use remex_testkit::http::HttpClient;
+use remex_testkit::cluster::{
+    Cluster, Logs, Node, Plan, Process, Signal, TEST_TIMEOUT, new_command,
+};
 use remex_testkit::wait;
 use serde_json::Value;
 
@@ -15,9 +16,17 @@ use crate::cluster::{CommandOutput, binary, expect_success, run, start};
 
 /// Starts `remex` with all nodes of the cluster as endpoints. Its output is in the directory of the cluster.
 fn spawn(cluster: &Cluster, name: &str, arguments: &[&str]) -> Process {
+    spawn_command(new_command(binary()), cluster, name, arguments)
+}
+
+fn spawn_command(
+    mut command: Command,
+    cluster: &Cluster,
+    name: &str,
+    arguments: &[&str],
+) -> Process {
     let endpoints: Vec<String> =
         cluster.nodes().iter().map(|node| node.address().to_string()).collect();
-    let mut command = new_command(binary());
     command.args(["--endpoint", &endpoints.join(",")]).args(arguments).stdin(Stdio::null());
     Process::launch(command, &Logs::new(cluster.directory(), name)).unwrap()
 }
@@ -40,7 +49,7 @@ fn waiters(node: &Node, name: &str) -> usize {
 }
 
 fn post(node: &Node, name: &str, headers: &[(&str, &str)], body: &str) -> (u16, Value) {
-    let mut client = HttpClient::new(node.address(), TEST_TIMEOUT);
+    let mut client = node.client();
     let reply = client.request("POST", &format!("/v1/locks/{name}"), headers, body.as_bytes());
     let reply = reply.unwrap();
     (reply.status, reply.json().unwrap())
@@ -205,13 +214,22 @@ fn critical_section(directory: &Path) -> String {
 }
 
 #[test]
+fn only_one_client_holds_lock_while_a_leader_is_killed() {
+    take_turns_while_leaders_are_killed(2, 1);
+}
+
+#[test]
+#[ignore = "slow"]
 fn only_one_client_holds_lock_while_leaders_are_killed() {
+    take_turns_while_leaders_are_killed(5, 3);
+}
+
+fn take_turns_while_leaders_are_killed(turns: usize, kills: usize) {
     const CLIENTS: usize = 4;
-    const TURNS: usize = 5;
     let mut cluster = start(3);
     let directory = cluster.directory().to_owned();
     let script = format!(
-        "for turn in $(seq {TURNS}); do {} {} -- sh -c '{}' || exit; done",
+        "for turn in $(seq {turns}); do {} {} -- sh -c '{}' || exit; done",
         binary().display(),
         "lock counter --wait 10m",
         critical_section(&directory)
@@ -233,7 +251,7 @@ fn only_one_client_holds_lock_while_leaders_are_killed() {
         let text = fs::read_to_string(&log).unwrap_or_default();
         text.lines().map(|line| line.parse().unwrap()).collect()
     };
-    for killed in 1..=3 {
+    for killed in 1..=kills {
         wait::until("critical sections", || revisions().len() >= killed * CLIENTS);
         let leader = cluster.wait_leader().unwrap();
         cluster.node(leader).kill().unwrap();
@@ -245,7 +263,7 @@ fn only_one_client_holds_lock_while_leaders_are_killed() {
         assert!(status.success(), "{status}\n{}", client.logs().tail());
     }
     let revisions = revisions();
-    assert_eq!(revisions.len(), CLIENTS * TURNS);
+    assert_eq!(revisions.len(), CLIENTS * turns);
     assert!(revisions.is_sorted_by(|a, b| a < b), "fencing revisions must rise: {revisions:?}");
 }
 
@@ -318,6 +336,7 @@ fn lock_returns_exit_code_of_command_and_forwards_signals() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[ignore = "slow"]
 fn memory_of_waiting_client_does_not_grow_with_queue() {
     const CLIENTS: u32 = 600;
     let cluster = start(1);
@@ -352,46 +371,63 @@ fn memory_of_waiting_client_does_not_grow_with_queue() {
 #[test]
 #[cfg(target_os = "linux")]
 fn all_processes_of_command_end_before_next_holder_starts() {
-    let cluster = start(1);
+    let cluster = &start(1);
+    // The first lock raises the cluster version. On a terminal, the note about that would mix with the process ids.
+    expect_success(run_lock(&cluster.nodes()[0], &["first", "--", "true"]));
+    std::thread::scope(|scope| {
+        // The program `script` provides a terminal.
+        for (shell, option) in [("sh", "-c"), ("script", "-qec")] {
+            for signal in [Some(Signal::KILL), Some(Signal::TERM), None] {
+                scope.spawn(move || replace_holder(cluster, shell, option, signal));
+            }
+        }
+    });
+}
+
+/// Ends the holder of a lock with a signal, or else by revoking its lease. The next holder must not find its worker.
+#[cfg(target_os = "linux")]
+fn replace_holder(cluster: &Cluster, shell: &str, option: &str, signal: Option<Signal>) {
+    let name = format!("{shell}-{}", signal.map_or(0, Signal::as_raw));
     let node = &cluster.nodes()[0];
     // The worker loses its parent, leaves the process group and ignores SIGTERM.
     let work = r#"(setsid sh -c 'trap "" TERM; echo $$; exec sleep 120' &); sleep 120"#;
-    let script = r#"echo $$; exec "$PROGRAM" lock jobs --ttl 3s -- sh -c "$WORK""#;
-    // The program `script` provides a terminal.
-    for (shell, option) in [("sh", "-c"), ("script", "-qec")] {
-        for signal in [Some(Signal::KILL), Some(Signal::TERM), None] {
-            let mut command = new_command(shell);
-            command.args([option, script, "/dev/null"]).stdin(Stdio::piped());
-            command.env("SHELL", "/bin/sh").env("PROGRAM", binary()).env("WORK", work);
-            command.env("REMEX_ENDPOINTS", node.address().to_string());
-            let logs = Logs::new(cluster.directory(), &format!("{shell}-{signal:?}"));
-            let mut holder = Process::launch(command, &logs).unwrap();
-            wait::until("worker", || logs.stdout().unwrap().lines().count() == 2);
-            let ids: Vec<i32> =
-                logs.stdout().unwrap().lines().map(|id| id.trim().parse().unwrap()).collect();
-            if let Some(signal) = signal {
-                let id = rustix::process::Pid::from_raw(ids[0]).unwrap();
-                rustix::process::kill_process(id, signal).unwrap();
-            } else {
-                let state = lock_state(node, "jobs");
-                let lease = state["holder"]["lease"].as_str().unwrap();
-                assert_eq!(delete(node, &format!("/v1/leases/{lease}")), 200);
-                assert_eq!(holder.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
-                let output = logs.stdout().unwrap() + &logs.stderr().unwrap();
-                assert!(output.contains("revoked") && !output.contains("--ttl"), "{output}");
-            }
-            let worker = format!("/proc/{}", ids[1]);
-            let next = run_lock(node, &["jobs", "--wait", "1m", "--", "test", "!", "-e", &worker]);
-            assert_eq!(next.code, Some(0), "{shell}, {signal:?}: {next:?}");
-        }
+    let script = format!(r#"echo $$; exec "$PROGRAM" lock {name} --ttl 3s -- sh -c "$WORK""#);
+    let mut command = new_command(shell);
+    command.args([option, &script, "/dev/null"]).stdin(Stdio::piped());
+    command.env("SHELL", "/bin/sh").env("PROGRAM", binary()).env("WORK", work);
+    command.env("REMEX_ENDPOINTS", node.address().to_string());
+    let logs = Logs::new(cluster.directory(), &name);
+    let mut holder = Process::launch(command, &logs).unwrap();
+    wait::until("worker", || logs.stdout().unwrap().lines().count() == 2);
+    let ids: Vec<i32> =
+        logs.stdout().unwrap().lines().map(|id| id.trim().parse().unwrap()).collect();
+    if let Some(signal) = signal {
+        let id = rustix::process::Pid::from_raw(ids[0]).unwrap();
+        rustix::process::kill_process(id, signal).unwrap();
+    } else {
+        let state = lock_state(node, &name);
+        let lease = state["holder"]["lease"].as_str().unwrap();
+        assert_eq!(delete(node, &format!("/v1/leases/{lease}")), 200);
+        assert_eq!(holder.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(1));
+        let output = logs.stdout().unwrap() + &logs.stderr().unwrap();
+        assert!(output.contains("revoked") && !output.contains("--ttl"), "{output}");
     }
+    let worker = format!("/proc/{}", ids[1]);
+    let next = run_lock(node, &[&name, "--wait", "1m", "--", "test", "!", "-e", &worker]);
+    assert_eq!(next.code, Some(0), "{shell}, {signal:?}: {next:?}");
 }
 
 #[test]
+#[ignore = "slow"]
 fn lock_waits_for_quorum() {
-    let mut cluster = start(2);
+    // The waits must last longer than the time limit of a request.
+    let mut cluster = Cluster::start(&Plan::new(binary(), 2, &["--request-timeout=5s"])).unwrap();
     cluster.node(1).kill().unwrap();
-    let lock = |name, wait| spawn(&cluster, name, &["lock", name, "--wait", wait, "--", "true"]);
+    let lock = |name, wait| {
+        let mut command = new_command(binary());
+        command.env("REMEX_REQUEST_TIMEOUT", "5s");
+        spawn_command(command, &cluster, name, &["lock", name, "--wait", wait, "--", "true"])
+    };
     let mut long = lock("long", "10m");
     assert!(!lock("short", "8s").wait_exit(TEST_TIMEOUT).unwrap().success());
     cluster.node(1).start().unwrap();

@@ -90,6 +90,7 @@ fn stop_does_not_warn_about_requests_of_the_node_itself() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn unreachable_member_is_logged_as_warning_with_address() {
     let mut cluster = start(3);
     let address = cluster.nodes()[2].peer_address().to_string();
@@ -196,9 +197,11 @@ fn node_serves_while_standard_error_is_blocked() {
     let mut node = Process::start(Path::new("/bin/sh"), &["-c", &script], &logs).unwrap();
     wait::until("ready node", || is_ready(address));
     let mut client = HttpClient::new(address, TEST_TIMEOUT);
-    // The node logs each of these requests in more than 100 bytes, which is more than the pipe and the queue can hold.
-    for _ in 0..6_000 {
-        assert_eq!(client.get("/readyz?unknown").unwrap().status, 400);
+    // With this id, the node logs a request in more than 220 bytes. The pipe and the queue hold 320 KiB together.
+    let id = "i".repeat(128);
+    for _ in 0..2_000 {
+        let reply = client.request("GET", "/readyz?unknown", &[("request-id", &id)], b"");
+        assert_eq!(reply.unwrap().status, 400);
     }
     let pipe = File::open(directory.path().join("log")).unwrap();
     let reader = thread::spawn(move || read_to_string(pipe).unwrap());

@@ -44,7 +44,7 @@ fn commands_survive_rotation_of_their_token() {
     let mut watch = spawn("watch", "watch a --initial -o json");
     let mut audit = spawn("audit", "audit --follow");
     let mut observer = spawn("observer", "elect jobs --observe");
-    let mut holder = spawn("holder", "lock jobs --ttl 12s -- sleep 600");
+    let mut holder = spawn("holder", "lock jobs --ttl 24s -- sleep 600");
     wait_for_output(&mut observer, "process");
     let mut candidate = spawn("candidate", "elect jobs --value next");
     wait_for_waiter(&root, "jobs");
@@ -55,7 +55,9 @@ fn commands_survive_rotation_of_their_token() {
     let old = tokens["tokens"].as_array().unwrap().iter().find(|it| it["user"] == "ops").unwrap();
     let new = root.auth("token create ops");
     fs::write(&file, "").unwrap();
-    root.auth(&format!("token revoke {}", old["id"].as_str().unwrap()));
+    // The holder cannot renew its lock until the file has the new token, so no process is started in between.
+    let revoked = root.send(&format!("DELETE /v1/auth/tokens/{}", old["id"].as_str().unwrap()));
+    assert!(revoked.status < 300, "{}", revoked.text());
     root.send("PUT /v1/kv/a second");
     wait::until("refusal", || watch.logs().stderr().unwrap().contains("revoked"));
     fs::write(&file, new).unwrap();
@@ -70,7 +72,8 @@ fn commands_survive_rotation_of_their_token() {
         left_ms > std::mem::replace(&mut last_ms, left_ms)
     });
     holder.signal(Signal::TERM).unwrap();
-    assert_eq!(holder.wait_exit(TEST_TIMEOUT).unwrap().code(), Some(143));
+    let status = holder.wait_exit(TEST_TIMEOUT).unwrap();
+    assert_eq!(status.code(), Some(143), "{}", holder.logs().tail());
     assert_eq!(holder.logs().stderr().unwrap(), "");
     wait_for_output(&mut candidate, "next");
     wait_for_output(&mut observer, "next");

@@ -1,6 +1,6 @@
 //! Client commands when the cluster has no quorum, or when a node hangs.
 
-use std::fs;
+use std::{fs, thread};
 
 use remex_testkit::wait;
 
@@ -26,7 +26,7 @@ fn commands_report_lost_quorum_with_next_steps() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("a.snapshot");
     let file = file.to_str().unwrap();
-    for (command, code) in [
+    let cases = [
         (&["get", "color"][..], 6),
         (&["put", "color", "red"], 6),
         (&["ls"], 6),
@@ -36,8 +36,9 @@ fn commands_report_lost_quorum_with_next_steps() {
         (&["cluster", "transfer"], 6),
         (&["snapshot", "save", file], 6),
         (&["status"], 8),
-        (&["bench", "put", "--duration", "100ms", "--warmup", "0"], 6),
-    ] {
+        (&["bench", "put", "--duration", "2s", "--warmup", "0"], 6),
+    ];
+    let check = |command: &[&str], code| {
         let output = run(&[command, &TIMEOUT, &["--endpoint", &endpoints]].concat());
         assert_eq!(output.code, Some(code), "{command:?}: {output:?}");
         for part in ["quorum lost: 1 of 3 voters", "start n2 or n3", "remex cluster recover --help"]
@@ -45,7 +46,13 @@ fn commands_report_lost_quorum_with_next_steps() {
             assert!(output.stderr.contains(part), "{command:?}: no {part:?} in {}", output.stderr);
         }
         assert!(!output.stderr.contains("refused"), "{command:?}: {}", output.stderr);
-    }
+    };
+    // Most commands wait until their time limit, so they run side by side.
+    thread::scope(|scope| {
+        for (command, code) in cases {
+            scope.spawn(move || check(command, code));
+        }
+    });
     // With `--consistency stale`, a snapshot of the surviving node needs no quorum.
     expect_success(run_on(survivor, &["snapshot", "save", file, "--consistency", "stale"]));
     expect_success(run(&["snapshot", "verify", file]));
@@ -79,20 +86,27 @@ fn status_names_members_that_run_without_data() {
 
 #[test]
 fn hanging_node_does_not_block_commands() {
+    let cluster = start(1);
+    let hung = &cluster.nodes()[0];
+    hung.pause().unwrap();
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("a.snapshot");
+    let file = file.to_str().unwrap();
+    for command in [&["get", "a"][..], &["status"], &["snapshot", "save", file]] {
+        let output = run_on(hung, &[command, &["--timeout", "500ms"]].concat());
+        assert_eq!(output.code, Some(6), "{command:?}: {output:?}");
+        assert!(output.stderr.contains("no response from"), "{command:?}: {output:?}");
+    }
+}
+
+#[test]
+#[ignore = "slow"]
+fn transfer_skips_hanging_node() {
     let cluster = start(3);
     let leader = cluster.wait_leader().unwrap();
     let (hung, other) = ((leader + 1) % 3, (leader + 2) % 3);
     let address = |node: usize| cluster.nodes()[node].address().to_string();
     cluster.nodes()[hung].pause().unwrap();
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("a.snapshot");
-    let file = file.to_str().unwrap();
-    for command in [&["get", "a"][..], &["status"], &["snapshot", "save", file]] {
-        let output =
-            run(&[command, &["--timeout", "500ms", "--endpoint", &address(hung)]].concat());
-        assert_eq!(output.code, Some(6), "{command:?}: {output:?}");
-        assert!(output.stderr.contains("no response from"), "{command:?}: {output:?}");
-    }
     // The client must not repeat a transfer, so it sends the request only to a node that responds.
     let endpoints = [address(hung), address(other)].join(",");
     let other = cluster.nodes()[other].name().to_owned();

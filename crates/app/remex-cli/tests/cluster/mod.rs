@@ -79,6 +79,7 @@ mod watch;
 use std::fs;
 use std::path::Path;
 
+use remex_client::{Client, Options};
 use remex_testkit::cluster::{
     Cluster, CommandOutput, Node, Plan, TEST_TIMEOUT, new_command, wait_for_log_line,
 };
@@ -125,6 +126,16 @@ fn start_small(nodes: usize) -> Cluster {
     Cluster::start(&small_plan(nodes)).unwrap()
 }
 
+/// The header for a request that must fail at its time limit.
+const SHORT_TIMEOUT: (&str, &str) = ("remex-timeout-ms", "1000");
+
+/// Returns a Rust client of these nodes, with the time limit of the harness.
+fn rust_client(nodes: &[&Node]) -> Client {
+    let endpoints = nodes.iter().map(|node| node.address().to_string().parse().unwrap());
+    let options = Options { timeout: TEST_TIMEOUT, ..Options::default() };
+    Client::new(endpoints.collect(), options).unwrap()
+}
+
 /// Runs a client command with this node as its endpoint.
 fn run_on(node: &Node, arguments: &[&str]) -> CommandOutput {
     let endpoint = format!("http://{}", node.address());
@@ -162,7 +173,7 @@ pub(crate) fn enable_value_files(node: &Node) {
 
 /// Makes a node flush its changes and rewrite its engine.
 fn defragment(node: &Node) {
-    let mut client = HttpClient::new(node.address(), TEST_TIMEOUT);
+    let mut client = node.client();
     let reply = client.request("POST", "/v3/maintenance/defragment", &[], b"{}").unwrap();
     assert_eq!(reply.status, 200, "{}", reply.text());
 }
@@ -182,13 +193,16 @@ fn node_id(node: &Node) -> String {
 fn write_filler_keys(node: &Node) {
     let value = "v".repeat(15_000);
     let mut client = node.client();
-    for number in 0..FILLER_KEYS {
-        let target = format!("/v1/kv/filler/{number:04}");
-        let reply = client.request("PUT", &target, &[], value.as_bytes()).unwrap();
-        assert!(matches!(reply.status, 200 | 201), "{}: {}", reply.status, reply.text());
+    let to_put = |number| format!(r#"{{"put":{{"key":"filler/{number:04}","text":"{value}"}}}}"#);
+    let puts: Vec<String> = (0..FILLER_KEYS).map(to_put).collect();
+    // A request costs more than its bytes. Four values fit into a request of `SMALL_LIMITS`.
+    for batch in puts.chunks(4) {
+        let body = format!("[{}]", batch.join(","));
+        let reply = client.request("POST", "/v1/batch", &[], body.as_bytes()).unwrap();
+        assert_eq!(reply.status, 200, "{}", reply.text());
     }
     let first = |node: &Node| node.metric("remex_log_first_index", "").unwrap().unwrap_or(0.0);
-    wait::until("removed log segments", || first(node) > 100.0);
+    wait::until("removed log segments", || first(node) > 25.0);
 }
 
 /// Number of keys that [`write_filler_keys`] writes.

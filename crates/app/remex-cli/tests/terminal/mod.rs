@@ -17,6 +17,7 @@ impl Terminal {
         let programs = format!("{}:{}", folder.display(), std::env::var("PATH").unwrap());
         let mut start = terminal.tmux();
         start.env_clear().env("PATH", programs).env("HOME", home).env("LANG", "C.UTF-8");
+        start.env("REMEX_REQUEST_TIMEOUT", format!("{}s", wait::TEST_TIMEOUT.as_secs()));
         start.args([
             "new-session",
             "-d",

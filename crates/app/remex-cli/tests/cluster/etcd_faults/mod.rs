@@ -43,7 +43,7 @@ enum Fault {
     KillAll,
 }
 
-/// The faults of one run, which the seed shuffles.
+/// The faults of a long run, which the seed shuffles.
 const FAULTS: [Fault; 7] = [
     Fault::KillLeader,
     Fault::KillLeader,
@@ -55,30 +55,41 @@ const FAULTS: [Fault; 7] = [
 ];
 
 #[test]
-#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn reads_writes_and_watches_stay_correct_while_a_leader_is_killed_and_paused() {
+    check_faults(1, &[Fault::KillLeader, Fault::PauseLeader]);
+}
+
+#[test]
+#[ignore = "slow"]
 fn reads_writes_and_watches_stay_correct_while_nodes_are_killed_and_paused() {
     let number = |name| env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     let first = number("REMEX_FAULTS_SEED");
     for seed in first..first + number("REMEX_FAULTS_RUNS") {
-        let (mut random, mut faults) = (Rng::with_seed(seed), FAULTS);
-        random.shuffle(&mut faults);
-        println!("REMEX_FAULTS_SEED={seed}: {faults:?}");
+        check_faults(seed, &FAULTS);
+    }
+}
 
-        let mut cluster = start_as_etcd(NODES);
-        let clients = Clients::start(&cluster, &mut random);
-        // The first compaction raises the cluster version, which needs all members.
-        clients.wait_for_more(&Sighting::ROUTINE, 1);
-        for fault in faults {
-            fault.inject(&mut cluster, &clients, &mut random);
-        }
-        clients.wait_for_more(&Sighting::ROUTINE, 1);
-        println!("{:?}", clients.wait_for_any(&Sighting::AFTER_FAULTS));
+#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
+fn check_faults(seed: u64, faults: &[Fault]) {
+    let mut random = Rng::with_seed(seed);
+    let mut faults = faults.to_vec();
+    random.shuffle(&mut faults);
+    println!("REMEX_FAULTS_SEED={seed}: {faults:?}");
 
-        let recording = clients.finish();
-        if let Err(violation) = checks::check_all(&recording) {
-            fs::write(cluster.directory().join("recording.txt"), recording.to_string()).unwrap();
-            panic!("{violation}");
-        }
+    let mut cluster = start_as_etcd(NODES);
+    let clients = Clients::start(&cluster, &mut random);
+    // The first compaction raises the cluster version, which needs all members.
+    clients.wait_for_more(&Sighting::ROUTINE, 1);
+    for fault in faults {
+        fault.inject(&mut cluster, &clients, &mut random);
+    }
+    clients.wait_for_more(&Sighting::ROUTINE, 1);
+    println!("{:?}", clients.wait_for_any(&Sighting::AFTER_FAULTS));
+
+    let recording = clients.finish();
+    if let Err(violation) = checks::check_all(&recording) {
+        fs::write(cluster.directory().join("recording.txt"), recording.to_string()).unwrap();
+        panic!("{violation}");
     }
 }
 

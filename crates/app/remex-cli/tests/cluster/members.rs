@@ -129,6 +129,7 @@ fn grow_and_shrink(nodes: usize, removals: &[usize], writes: u64) -> HistoryCoun
     }
     put(&cluster.nodes()[0], "color", "blue");
     let load = Load::start(&mut cluster, 4);
+    load.keep_full_speed();
     load.use_nodes(&[0]);
     load.wait_writes(writes);
     let random = fastrand::Rng::with_seed(5);
@@ -182,6 +183,7 @@ fn term(cluster: &Cluster, node: usize) -> u64 {
 fn removed_leader_transfers_leadership_and_no_write_fails() {
     let mut cluster = start_with_steady_leader();
     let load = Load::start(&mut cluster, 4);
+    load.keep_full_speed();
     load.wait_writes(50);
     let leader = cluster.wait_leader().unwrap();
     let before = term(&cluster, leader);

@@ -28,6 +28,7 @@ fn u18_stopping_leader_transfers_leadership_without_lost_writes() {
 fn stop_leaders_under_load(stops: usize) -> HistoryCounts {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 6);
+    load.keep_full_speed();
     for _ in 0..stops {
         load.wait_writes(50);
         let leader = cluster.wait_leader().unwrap();
@@ -95,6 +96,7 @@ fn stop_and_restart_clusters(sizes: &[usize]) {
     for &nodes in sizes {
         let mut cluster = start(nodes);
         let load = Load::start(&mut cluster, 4);
+        load.keep_full_speed();
         load.wait_writes(100);
         for node in cluster.nodes() {
             node.terminate().unwrap();

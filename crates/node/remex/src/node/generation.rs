@@ -211,14 +211,14 @@ impl Generation {
     }
 
     /// Writes the state to the storage engine, and stops the replica. The first value is false if a
-    /// compaction is still running.
-    pub(crate) fn close(mut self) -> (bool, Result<(), Fatal>) {
+    /// compaction is still running, which is only possible with `has_limit`.
+    pub(crate) fn close(mut self, has_limit: bool) -> (bool, Result<(), Fatal>) {
         let closed = match self.stop_driver(false) {
             Step::Fail(fatal) => Err(fatal),
             Step::Repair(damage) => Err(Fatal::Failed(damage.to_string())),
             _ => Ok(()),
         };
-        (self.background.stop(true), closed)
+        (self.background.stop(has_limit), closed)
     }
 
     /// Stops the driver thread. Before that, writes the state to the storage engine, unless `at_once` is set.

@@ -230,7 +230,18 @@ impl Node {
     ///
     /// # Errors
     /// Returns an error if the node failed before or during the shutdown.
-    pub async fn shutdown(mut self) -> Result<(), Fatal> {
+    pub async fn shutdown(self) -> Result<(), Fatal> {
+        self.close(true).await
+    }
+
+    /// Like [`Node::shutdown`], but waits for a running step of compaction, so that the same process can open the
+    /// directory again.
+    pub(crate) async fn shutdown_and_wait(self) -> Result<(), Fatal> {
+        self.close(false).await
+    }
+
+    /// `has_limit` limits the wait for the background threads.
+    async fn close(mut self, has_limit: bool) -> Result<(), Fatal> {
         let node_context = Arc::clone(&self.node_context);
         node_context.requests.drain();
         let status = &node_context.status;
@@ -262,7 +273,7 @@ impl Node {
                 // runtime shuts down first.
                 let change_guard = self.slot.begin_change().await;
                 let closing = tokio::task::spawn_blocking(move || {
-                    let closed = generation.close();
+                    let closed = generation.close(has_limit);
                     drop(change_guard);
                     closed
                 });

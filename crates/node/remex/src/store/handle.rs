@@ -185,7 +185,9 @@ impl Store {
 
     /// Shuts the node down, for all clones of the handle. The node rejects new requests, transfers
     /// leadership, completes pending requests, writes all data to disk, and releases port and directory. That
-    /// takes a few seconds at most. The shutdown continues if the returned future is dropped. Further calls
+    /// takes a few seconds, or longer if a compaction runs on a slow disk.
+    ///
+    /// The shutdown continues if the returned future is dropped. Further calls
     /// wait for the same shutdown.
     ///
     /// # Errors
@@ -197,7 +199,7 @@ impl Store {
         let node = lock(&self.shared.node).take();
         let mut closed = self.shared.closed.subscribe();
         if let Some(node) = node {
-            let closing = tokio::spawn(node.shutdown());
+            let closing = tokio::spawn(node.shutdown_and_wait());
             let shared = Arc::clone(&self.shared);
             drop(tokio::spawn(async move {
                 let ended = closing.await;

@@ -1,6 +1,5 @@
 use remex::model::{MetricValue, Series};
 use remex::{Batch, Change, ChangeSet, ChangeStream, ErrorCode, Revision, Store};
-use remex_testkit::wait;
 
 use super::{TEST_TIMEOUT, alone, builder, cluster, leader, write_much};
 
@@ -242,21 +241,19 @@ async fn changes_continue_during_installation_of_snapshot() {
 #[ignore = "slow"]
 async fn changes_continue_during_repair() {
     let folder = tempfile::tempdir().unwrap();
-    let mut stores = cluster(folder.path(), 3).await;
+    let stores = cluster(folder.path(), 3).await;
     stores[0].put("first", "1").await.unwrap();
     write_much(&stores[0]).await;
     let damaged = (leader(&stores).await + 1) % 3;
     // Closing the store writes all data to disk.
     let (name, address) = (format!("n{}", damaged + 1), stores[damaged].peer_address().to_string());
-    stores.remove(damaged).close().await.unwrap();
+    stores[damaged].close().await.unwrap();
     let directory = folder.path().join(&name);
-    // A compaction can outlast the shutdown, and keeps the directory locked.
-    let lock = async || std::fs::File::open(directory.join("lock")).unwrap().try_lock();
-    wait::until_async("an unlocked directory", lock).await;
     rot(&directory.join("engine").join("tables"));
     let store = builder(&directory).name(&name).listen(address).open().await.unwrap();
     store.ready().await.unwrap();
-    let last = stores[0].put("last", "2").await.unwrap().revision.get();
+    let other = &stores[(damaged + 1) % 3];
+    let last = other.put("last", "2").await.unwrap().revision.get();
     let seen = follow(store.clone(), last).await;
     let revisions: Vec<_> = seen.iter().map(|changed| changed.revision.get()).collect();
     assert_eq!(revisions, (2..=last).collect::<Vec<_>>(), "each once, in order");

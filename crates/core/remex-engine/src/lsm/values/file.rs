@@ -15,9 +15,8 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use bytes::{Buf, BufMut};
-use xxhash_rust::xxh3::xxh3_64;
-
+use super::cached_file::CachedFile;
+use super::extent::{Extent, decode_extents};
 use super::head_file::HeadFile;
 use super::head_folder::HeadFolder;
 use crate::EngineError;
@@ -40,10 +39,6 @@ impl Folder {
     }
 }
 
-pub(super) fn file_name(id: u64) -> String {
-    format!("{id:016x}")
-}
-
 /// Returns the files in a folder whose names are ids.
 pub(super) fn stored_files(folder: &Path) -> io::Result<BTreeMap<u64, PathBuf>> {
     let mut files = BTreeMap::new();
@@ -58,39 +53,6 @@ pub(super) fn stored_files(folder: &Path) -> io::Result<BTreeMap<u64, PathBuf>> 
         }
     }
     Ok(files)
-}
-
-/// The place of one file in the cache of open files.
-pub(super) struct CachedFile {
-    id: u64,
-    indexing: Arc<Indexing>,
-}
-
-impl CachedFile {
-    pub(super) fn new(folder: &Folder, id: u64) -> Self {
-        Self { id, indexing: Arc::clone(&folder.indexing) }
-    }
-
-    pub(super) fn open(&self, path: &Path) -> io::Result<Arc<File>> {
-        self.indexing.caches.open_file(self.id, path)
-    }
-
-    pub(super) fn close(&self) {
-        self.indexing.caches.close_file(self.id);
-    }
-}
-
-impl Drop for CachedFile {
-    fn drop(&mut self) {
-        self.close();
-    }
-}
-
-/// Frames with consecutive addresses, up to the offset of the next extent.
-#[derive(Clone, Copy)]
-pub(super) struct Extent {
-    pub(super) address: u64,
-    pub(super) offset: u64,
 }
 
 /// What the list stores about a file.
@@ -118,11 +80,12 @@ pub(crate) struct ValueFile {
 
 impl ValueFile {
     pub(super) fn new(folder: &Folder, entry: Entry, is_listed: bool) -> Self {
+        let name = format!("{:016x}", entry.id);
         Self {
             entry,
-            path: folder.path.join(file_name(entry.id)),
-            descriptor: CachedFile::new(folder, entry.id),
-            heads: HeadFile::new(folder, entry.id),
+            path: folder.path.join(&name),
+            descriptor: CachedFile::new(&folder.indexing, entry.id),
+            heads: HeadFile::new(folder.heads.path.join(name), &folder.indexing, entry.id),
             extents: OnceLock::new(),
             is_listed: is_listed.into(),
         }
@@ -198,18 +161,4 @@ impl Drop for ValueFile {
             self.heads.delete();
         }
     }
-}
-
-pub(super) fn encode_extents(extents: &[Extent]) -> Vec<u8> {
-    let numbers = extents.iter().flat_map(|extent| [extent.address, extent.offset]);
-    let mut stored: Vec<u8> = numbers.flat_map(u64::to_le_bytes).collect();
-    stored.put_u64_le(xxh3_64(&stored));
-    stored
-}
-
-pub(super) fn decode_extents(stored: &[u8]) -> Option<Box<[Extent]>> {
-    let (extents, checksum) = stored.split_last_chunk()?;
-    let decode = |mut it: &[u8]| Extent { address: it.get_u64_le(), offset: it.get_u64_le() };
-    (xxh3_64(extents) == u64::from_le_bytes(*checksum))
-        .then(|| extents.chunks_exact(2 * size_of::<u64>()).map(decode).collect())
 }

@@ -18,7 +18,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::file::{CachedFile, Extent, Folder, decode_extents, encode_extents, file_name};
+use super::cached_file::CachedFile;
+use super::extent::{Extent, decode_extents, encode_extents};
 use super::format::{decode_frame, encode_frame, is_intact};
 use crate::lsm::key_index::Indexing;
 use crate::lsm::library::Slice;
@@ -42,13 +43,13 @@ pub(super) struct HeadFile {
 
 impl HeadFile {
     /// Returns the file for the value file with this id. It counts as missing at first.
-    pub(super) fn new(folder: &Folder, id: u64) -> Self {
+    pub(super) fn new(path: PathBuf, indexing: &Arc<Indexing>, id: u64) -> Self {
         Self {
             id,
-            path: folder.heads.path.join(file_name(id)),
+            path,
             // Ids are random, so no value file has the inverted one.
-            descriptor: CachedFile::new(folder, !id),
-            indexing: Arc::clone(&folder.indexing),
+            descriptor: CachedFile::new(indexing, !id),
+            indexing: Arc::clone(indexing),
             bytes: AtomicU64::new(0),
             extents: Mutex::default(),
         }

@@ -35,11 +35,14 @@ impl FileList {
             list.ok_or_else(|| corrupt(&folder.path, "the list of value files is invalid"))?;
         list.files.iter().try_for_each(|file| file.check_length())?;
         let mut unlisted = stored_files(&folder.path)?;
+        let mut unlisted_heads = stored_files(&folder.heads.path)?;
         for file in &list.files {
             unlisted.remove(&file.entry.id);
+            if let Some(path) = unlisted_heads.remove(&file.entry.id) {
+                file.heads.reset(fs::metadata(path)?.len());
+            }
         }
-        unlisted.values().try_for_each(fs::remove_file)?;
-        folder.heads.open(&list.files)?;
+        unlisted.values().chain(unlisted_heads.values()).try_for_each(fs::remove_file)?;
         Ok(list)
     }
 

@@ -17,7 +17,10 @@
 
 #![warn(clippy::indexing_slicing)]
 
+mod build_heads;
+mod cached_file;
 mod copy;
+mod extent;
 mod file;
 mod format;
 mod head_file;

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::file::{Entry, Extent, Folder, ValueFile, encode_extents};
+use super::extent::{Extent, encode_extents};
+use super::file::{Entry, Folder, ValueFile};
 use super::format::{Span, encode_frame};
 use super::head_file::Heads;
 use super::list::FileList;

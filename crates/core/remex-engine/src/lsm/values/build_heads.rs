@@ -1,0 +1,45 @@
+//! Builds the missing head files from the values.
+
+use std::sync::PoisonError;
+
+use super::reader::Window;
+use crate::EngineError;
+use crate::lsm::LsmEngine;
+
+impl LsmEngine {
+    /// Builds one missing head file. Returns whether it has built one.
+    pub(crate) fn build_heads(&self) -> Result<bool, EngineError> {
+        match self.build_head_file() {
+            // Reads work without the file, so it can wait for free space.
+            Err(error) if error.is_full() => Ok(false),
+            built => built,
+        }
+    }
+
+    fn build_head_file(&self) -> Result<bool, EngineError> {
+        let view = self.views.current();
+        let mut planned = self.folder.heads.planned.lock().unwrap_or_else(PoisonError::into_inner);
+        // The newest files have the most current values.
+        let Some(file) = view.values.files.iter().rfind(|file| file.heads.is_missing()) else {
+            planned.clear();
+            return Ok(false);
+        };
+        let Some(mut heads) = self.folder.heads.begin_file()? else { return Ok(false) };
+        if !planned.contains_key(&file.entry.id) {
+            let groups = self.find_needed(&view)?.files.into_iter().flatten();
+            for (file, group) in view.values.files.iter().zip(groups) {
+                if file.heads.is_missing() {
+                    planned.insert(file.entry.id, group.needed.iter().map(|it| it.span).collect());
+                }
+            }
+        }
+        let mut window = Window::default();
+        for &span in planned.get(&file.entry.id).into_iter().flatten() {
+            let offset = file.offset_of(span.address)?.expect("a value file never changes");
+            heads.add_frame(span.address, window.frame(file, offset, span)?)?;
+        }
+        file.heads.write(heads)?;
+        planned.remove(&file.entry.id);
+        Ok(true)
+    }
+}

@@ -44,7 +44,7 @@ pub struct Page {
     pub revision: u64,
     /// The keys, in order.
     pub items: Vec<Item>,
-    /// Number of keys with the prefix, on all pages. `None` for more than 10,000 keys, and with
+    /// Number of keys with the prefix, on all pages. `None` if the node would have to scan too many keys, and with
     /// [`List::without_count`].
     pub count: Option<u64>,
     /// Cursor of the next page. `None` on the last page.

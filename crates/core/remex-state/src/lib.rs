@@ -48,7 +48,7 @@
 //!   node. It must stop, or replace its state if [`Fatal::is_damage`] is true.
 //! - Memory is limited by the buffers ([`Options::buffer_bytes_max`]), the record cache
 //!   ([`Options::recent_bytes_max`]) and the stored idempotency keys. All changes of one command are in
-//!   memory at once, so the [`work`] of a command has a limit too.
+//!   memory at once, so the [`work`] of a command has a limit too. The index of counts grows with the number of keys.
 
 mod apply;
 mod error;
@@ -67,10 +67,12 @@ pub use flush::{FlushedBuffer, FrozenBuffer};
 pub use layers::rows::FIRST_EXPIRING_ROW;
 pub use options::{Options, Retention, SpaceOptions};
 pub use read::{
-    Change, ChangePage, ChangedKeys, RangeScan, history, list, list_short, revision_at,
+    Change, ChangePage, ChangedKeys, RangeScan, extend_count_index, history, list, list_short,
+    revision_at,
 };
 pub use state::State;
 pub use tables::backups::BackupsView;
+pub use tables::count_index::CountIndexLoad;
 pub use tables::deletes::QueuedDelete;
 pub use tables::forgotten::ForgottenView;
 pub use tables::leases::LeaseTime;

@@ -1,5 +1,6 @@
 //! The options of the state on one node.
 
+use std::num::NonZeroU64;
 use std::time::Duration;
 
 use remex_model::expendable::ExpendableKeys;
@@ -27,6 +28,9 @@ pub struct Options {
     /// The session of this node. A node responds only to its own proposals, so it does not execute the
     /// reads in transactions of other sessions. `None` executes all reads.
     pub session: Option<u64>,
+    /// The average number of keys in a bucket of the index of counts, for tests with few keys. With `None`, it follows from
+    /// the length of the keys.
+    pub bucket_keys: Option<NonZeroU64>,
 }
 
 impl Default for Options {
@@ -40,6 +44,7 @@ impl Default for Options {
             request_keys_max: 65_536,
             request_bytes_max: 32 << 20,
             session: None,
+            bucket_keys: None,
         }
     }
 }

@@ -12,6 +12,7 @@ mod batches;
 mod command;
 mod committed_log;
 mod compaction_mark;
+mod counts;
 mod delete_steps;
 mod election_safety;
 mod equal_records;
@@ -396,7 +397,8 @@ impl Checks {
         self.imports.check(node, state)?;
         self.backups.check(node, state)?;
         self.queued_deletes.check(node, state)?;
-        self.erasures.check(node, state)
+        self.erasures.check(node, state)?;
+        counts::check(node, state)
     }
 
     /// Checks the committed entries of a node, and that its progress never goes back.

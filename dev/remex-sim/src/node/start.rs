@@ -224,6 +224,8 @@ impl Node {
                 buffer_bytes_max: env.settings.disk.buffer_bytes,
                 retention: env.settings.retention,
                 session: Some(session),
+                // A simulated store has few keys.
+                bucket_keys: std::num::NonZeroU64::new(1 + session % 2),
                 ..remex_state::Options::default()
             },
             log: self.log_options(id, env),

@@ -82,7 +82,7 @@ test('a key is copied and a prefix is moved, but only as the preview showed', as
 test('a large folder reads one page, and search finds keys and values', async (t) => {
   await addHuge(cluster, 11_000);
   const { page, requests } = await openView(t, 'keys?prefix=events/');
-  await sees(page.locator('.detail'), 'more than 10,000 keys');
+  await sees(page.locator('.detail'), '11,000 keys');
   await sees(page.locator('.tree'), '0000099');
   assert.ok(requests.filter((url) => url.includes('/v1/kv')).length <= 4, requests.join('\n'));
   assert.ok(await page.locator('a').count() < 200);

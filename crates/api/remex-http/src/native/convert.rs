@@ -21,9 +21,6 @@ use crate::parse::key_text;
 /// Default number of keys in a page.
 const PAGE_KEYS_DEFAULT: usize = 100;
 
-/// Maximum number of keys that a listing counts.
-const COUNT_MAX: u64 = 10_000;
-
 /// Converts the body of a put to a value.
 ///
 /// # Errors
@@ -115,7 +112,7 @@ pub(crate) fn listing(query: &Query<'_>, limits: &Limits) -> Result<Listing, Err
             limit,
             order: order.unwrap_or_default(),
             keys_only,
-            count_max: if is_counted { COUNT_MAX } else { 0 },
+            count_max: if is_counted { List::COUNT_UNLESS_SLOW } else { 0 },
             options,
         };
         return Ok(Listing { list, consistency, counted: None });

@@ -39,6 +39,12 @@ pub struct List {
     pub options: ReadOptions,
 }
 
+impl List {
+    /// A value for [`List::count_max`] that counts any number of keys, unless the node would have to scan very many.
+    #[doc(hidden)]
+    pub const COUNT_UNLESS_SLOW: u64 = u64::MAX - 1;
+}
+
 /// Order of the keys in a listing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Order {

@@ -11,7 +11,6 @@ use super::write::RevisionWriter;
 use crate::error::Fatal;
 use crate::layers::Fetched;
 use crate::layers::buffer::{ChangeKind, ChangeLine, Version};
-use crate::layers::counts::Counts;
 use crate::layers::record::StoredRecord;
 use crate::read::Change;
 use crate::state::State;
@@ -90,7 +89,6 @@ fn overwrite(
     let State { layers, tables, .. } = state;
     tables.meta.revision = revision;
     tables.meta.drop_history();
-    layers.counts = Counts::default();
     let (owner, time_ms) = (0, tables.meta.time_ms);
     for ImportedChange { key, revision: changed, record, .. } in imported {
         let mod_revision = revision.min(*changed);

@@ -5,7 +5,6 @@
 
 pub(crate) mod bounds;
 pub(crate) mod buffer;
-pub(crate) mod counts;
 pub(crate) mod deleted_keys;
 pub(crate) mod lazy_record;
 mod lower;
@@ -26,7 +25,6 @@ use remex_engine::{Direction, Engine};
 use remex_model::{KeyRange, Order, Revision};
 
 use self::buffer::{Buffer, Effect, Lookup, ValueArena, Version};
-use self::counts::Counts;
 use self::lazy_record::LazyRecord;
 use self::lower::LowerLayers;
 use self::merge::{Merge, existing_records};
@@ -49,7 +47,6 @@ pub(crate) struct Layers<E> {
     /// The write buffer that receives the changes of applied entries.
     pub(crate) active: Buffer,
     pub(crate) lower: LowerLayers<E>,
-    pub(crate) counts: Counts,
     /// The size at which the active buffer is full.
     pub(crate) flush_bytes: usize,
     pub(crate) buffer_bytes_max: usize,
@@ -72,7 +69,6 @@ impl<E: Engine> Layers<E> {
         Self {
             active: Buffer::default().reserved(flush_bytes),
             lower: LowerLayers { engine, frozen: None, record_cache },
-            counts: Counts::default(),
             flush_bytes,
             buffer_bytes_max,
             spare: SpareBuffer::default(),

@@ -89,10 +89,6 @@ impl ChangedKeys {
         Ok(Some(Self { lines, through: revision }))
     }
 
-    pub(super) fn count(&self) -> usize {
-        self.lines.len()
-    }
-
     /// Returns whether the page is one revision that takes long to read.
     pub fn is_long(&self) -> bool {
         self.lines.get(LONG_CHANGES_MIN).is_some_and(|line| line.revision == self.lines[0].revision)

@@ -44,7 +44,7 @@ pub(super) struct Cursor {
     /// The memory of the keys and values that a short cursor may still return.
     short_bytes_left: Option<usize>,
     /// Number of keys that were read, including deleted ones.
-    pub(super) visited: usize,
+    visited: usize,
 }
 
 impl Cursor {
@@ -103,7 +103,7 @@ impl Cursor {
         }
     }
 
-    pub(super) fn is_short(&self) -> bool {
+    fn is_short(&self) -> bool {
         self.short_bytes_left.is_some()
     }
 

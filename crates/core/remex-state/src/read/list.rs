@@ -3,8 +3,9 @@
 use std::ops::Deref;
 
 use remex_engine::Engine;
-use remex_model::{Key, List, ListResponse, Revision};
+use remex_model::{Key, KeyRange, List, ListResponse, Revision};
 
+use super::count::Count;
 use super::cursor::{BUFFERED_GROWTH, BUFFERED_KEYS, Cursor};
 use crate::error::ReadError;
 use crate::state::State;
@@ -14,6 +15,9 @@ pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 /// Maximum number of items for which memory is allocated before the first key is read.
 const ITEMS_RESERVED_MAX: usize = 256;
+
+/// Number of keys that a count with [`List::COUNT_UNLESS_SLOW`] reads at most.
+const SCANNED_KEYS_MAX: u64 = 1_000_000;
 
 /// Lists a page of a range at one revision, and counts the keys of the range if requested.
 ///
@@ -56,8 +60,8 @@ pub fn list_short<E: Engine, S: Deref<Target = State<E>>>(
         let (revision, None) = access.tables.timeline().listed_revision(request).ok()? else {
             return None;
         };
-        let begin = |after| Cursor::short(&access, (&request.range, after), request.order);
-        (revision, cursors(request, begin))
+        let begin = |range: &KeyRange, after| Cursor::short(&access, (range, after), request.order);
+        (revision, cursors(&access, request, None, begin))
     };
     read_page(&state, request, &|| true, revision, cursors).ok()
 }
@@ -71,22 +75,32 @@ fn page<E: Engine, S: Deref<Target = State<E>>>(
     let (revision, cursors) = {
         let access = state();
         let revisions = access.tables.timeline().listed_revision(request)?;
-        let begin = |after| {
-            Cursor::new(&access, (&request.range, after), request.order, revisions, buffered_max)
+        let begin = |range: &KeyRange, after| {
+            Cursor::new(&access, (range, after), request.order, revisions, buffered_max)
         };
-        (revisions.0, cursors(request, begin))
+        (revisions.0, cursors(&access, request, revisions.1, begin))
     };
     read_page(state, request, should_continue, revision, cursors)
 }
 
-/// One cursor reads the page, and the other one counts all keys. Both need the same revision, which the state may have
-/// removed before the next access.
-fn cursors<'a>(
+/// Begins the page, and the count if the cursor of the page should not make it. Both need the same revision, which the state
+/// may have removed before the next access.
+fn cursors<'a, E: Engine>(
+    state: &State<E>,
     request: &'a List,
-    begin: impl Fn(Option<&'a Key>) -> Cursor,
-) -> (Cursor, Option<Cursor>) {
-    let is_counted_apart = request.after.is_some() && request.count_max > 0;
-    (begin(request.after.as_ref()), is_counted_apart.then(|| begin(None)))
+    at: Option<Revision>,
+    begin: impl Fn(&KeyRange, Option<&'a Key>) -> Cursor,
+) -> (Cursor, Option<Count>) {
+    let List { range, after, .. } = request;
+    let page = begin(range, after.as_ref());
+    if request.count_max == 0 {
+        return (page, None);
+    }
+    let indexed = Count::with_index(state, range, at, |part| begin(part, None));
+    if indexed.is_none() && after.is_some() {
+        return (page, Some(Count::with_scan(begin(range, None), 0)));
+    }
+    (page, indexed)
 }
 
 fn read_page<E: Engine, S: Deref<Target = State<E>>>(
@@ -94,9 +108,9 @@ fn read_page<E: Engine, S: Deref<Target = State<E>>>(
     request: &List,
     should_continue: &impl Fn() -> bool,
     revision: Revision,
-    (mut cursor, whole): (Cursor, Option<Cursor>),
+    (mut cursor, count): (Cursor, Option<Count>),
 ) -> Result<ListResponse, ReadError> {
-    let (limit, count_max) = (request.limit.max(1), request.count_max);
+    let limit = request.limit.max(1);
     let mut items = Vec::with_capacity(limit.min(ITEMS_RESERVED_MAX));
     let (mut more, mut bytes) = (false, 0);
     while let Some(found) = cursor.next(state, should_continue)? {
@@ -108,17 +122,15 @@ fn read_page<E: Engine, S: Deref<Target = State<E>>>(
         bytes += item.record.value.bytes.len();
         items.push(item);
     }
-    let count_on = |cursor: &mut Cursor, counted: u64| {
-        let keys_max = count_max.saturating_add(1).saturating_sub(counted);
-        let count = counted + cursor.skip(state, should_continue, keys_max)?;
-        cursor.check_kept(state).map(|()| Some(count).filter(|count| *count <= count_max))
-    };
-    let count = match whole {
-        _ if count_max == 0 => None,
-        // If there are more keys, `cursor` has already read the first key after the page.
-        None => count_on(&mut cursor, items.len() as u64 + u64::from(more))?,
-        Some(mut whole) => count_on(&mut whole, 0)?,
-    };
     cursor.check_kept(state)?;
-    Ok(ListResponse { revision, items, more, count })
+    let scanned_max = match request.count_max {
+        0 => return Ok(ListResponse { revision, items, more, count: None }),
+        List::COUNT_UNLESS_SLOW => SCANNED_KEYS_MAX,
+        count_max => count_max,
+    };
+    // If there are more keys, `cursor` has already read the first key after the page.
+    let read_keys = items.len() as u64 + u64::from(more);
+    let mut count = count.unwrap_or_else(|| Count::with_scan(cursor, read_keys));
+    let count = count.step(state, should_continue, scanned_max.saturating_add(1))?;
+    Ok(ListResponse { revision, items, more, count: count.filter(|it| *it <= request.count_max) })
 }

@@ -5,9 +5,11 @@
 //! and the read of the engine uses a consistent view.
 
 mod changes;
+mod count;
 mod cursor;
 mod filtered;
 mod history;
+mod indexing;
 mod list;
 mod scan;
 mod time;
@@ -30,6 +32,7 @@ use crate::tables::change_log::ChangeLog;
 
 pub use changes::{Change, ChangePage, ChangedKeys};
 pub use history::history;
+pub use indexing::extend_count_index;
 pub use list::{list, list_short};
 pub use scan::RangeScan;
 pub use time::revision_at;

@@ -4,29 +4,17 @@ use std::fmt;
 use std::ops::Deref;
 
 use remex_engine::Engine;
-use remex_model::{Item, Key, KeyRange, Order, Revision, Scan, ScanPage};
+use remex_model::{Item, KeyRange, Revision, Scan, ScanPage};
 
+use super::count::Count;
 use super::cursor::{BUFFERED_KEYS, BUFFERED_KEYS_MAX, Cursor};
 use super::filtered::FilteredScan;
 use super::list::PAGE_BYTES_MAX;
 use crate::error::ReadError;
-use crate::layers::counts::Counted;
 use crate::state::State;
 
-/// Number of keys that one step counts.
+/// Number of keys that one step reads for the count.
 const COUNTED_KEYS_MAX: u64 = 16 * 1024;
-
-/// Number of changes that [`count_at`] reads in one page.
-const PAGE_CHANGES: usize = 256;
-
-/// [`count_at`] reads at most this number of pages.
-const PAGES_MAX: usize = 256;
-
-/// [`count_at`] reads the records of at most this number of changes, because each can need a search in the history.
-const CHANGES_MAX: usize = 1024;
-
-/// Reading a change costs about as much as counting this number of keys.
-const KEYS_PER_CHANGE: u64 = 4;
 
 /// The progress of a [`Scan`].
 pub struct RangeScan {
@@ -44,11 +32,9 @@ struct Attempt {
     cursor: Cursor,
     filtered: Option<FilteredScan>,
     returned: usize,
-    /// The last returned key.
-    last: Option<Key>,
-    /// The count of a larger range, and the keys by which that range is larger.
-    larger: Option<(u64, Cursor)>,
-    /// Number of keys that were skipped, in `larger` or else in `cursor`.
+    /// If this is `None`, `cursor` counts the keys after the returned ones.
+    indexed: Option<Count>,
+    /// Number of keys that `cursor` has skipped.
     skipped: u64,
 }
 
@@ -102,7 +88,9 @@ impl RangeScan {
         };
         let mut attempt = {
             let access = state();
-            Attempt::new(access.revision(), Cursor::short(&access, (range, None), *order), None)
+            let cursor = |range: &KeyRange| Cursor::short(&access, (range, None), *order);
+            let indexed = Count::with_index(&access, range, None, cursor);
+            Attempt::new(access.revision(), cursor(range), indexed)
         };
         attempt.step(&self.request, &state, &|| true).ok().filter(|page| page.count.is_some())
     }
@@ -110,26 +98,20 @@ impl RangeScan {
     fn begin<E: Engine>(&self, state: &State<E>) -> Result<Attempt, ReadError> {
         let Scan { range, order, limit, at, .. } = &self.request;
         let revisions = state.tables.timeline().readable(*at, range)?;
-        let cursor = |range: &KeyRange, buffered_max| {
-            Cursor::new(state, (range, None), *order, revisions, buffered_max)
-        };
-        let larger = at.and_then(|at| {
-            let counted = state.layers.counts.find(range, at)?;
-            let is_readable = state.tables.timeline().check_stored(&counted.range, at).is_ok();
-            let difference = counted.without(range).filter(|_| is_readable)?;
-            Some((counted.count, cursor(&difference, BUFFERED_KEYS)))
-        });
         let buffered_max = match self.copies_all {
             true => usize::MAX,
             false => BUFFERED_KEYS.saturating_add(*limit).min(BUFFERED_KEYS_MAX),
         };
-        Ok(Attempt::new(state.revision(), cursor(range, buffered_max), larger))
+        let cursor =
+            |range: &KeyRange| Cursor::new(state, (range, None), *order, revisions, buffered_max);
+        let indexed = Count::with_index(state, range, revisions.1, cursor);
+        Ok(Attempt::new(state.revision(), cursor(range), indexed))
     }
 }
 
 impl Attempt {
-    fn new(newest: Revision, cursor: Cursor, larger: Option<(u64, Cursor)>) -> Self {
-        Self { newest, cursor, filtered: None, returned: 0, last: None, larger, skipped: 0 }
+    fn new(newest: Revision, cursor: Cursor, indexed: Option<Count>) -> Self {
+        Self { newest, cursor, filtered: None, returned: 0, indexed, skipped: 0 }
     }
 
     fn step<E: Engine, S: Deref<Target = State<E>>>(
@@ -156,33 +138,11 @@ impl Attempt {
             self.returned += 1;
             page.items.push(item);
         }
-        if let Some(item) = page.items.last() {
-            self.last = Some(item.key.clone());
-        }
         if self.returned == request.limit {
-            page.count = match self.update_count(request, state) {
-                Some(count) => Some(count),
-                None => self.count(state, should_continue)?,
-            };
+            page.count = self.count(state, should_continue)?;
         }
         self.cursor.check_kept(state)?;
-        if let Some(count) = page.count {
-            self.remember(request, state, count);
-        }
         Ok(page)
-    }
-
-    /// Derives the count from that of the previous page, if the request has no revision and counting has not begun.
-    fn update_count<E: Engine, S: Deref<Target = State<E>>>(
-        &self,
-        request: &Scan,
-        state: &impl Fn() -> S,
-    ) -> Option<u64> {
-        if request.at.is_some() || self.skipped > 0 || self.cursor.is_short() {
-            return None;
-        }
-        let earlier = state().layers.counts.find_earlier(&request.range, self.newest)?;
-        count_at(&earlier, state, self.newest)
     }
 
     /// Counts some keys. Returns the number of keys in the range once it is known.
@@ -191,37 +151,15 @@ impl Attempt {
         state: &impl Fn() -> S,
         should_continue: &impl Fn() -> bool,
     ) -> Result<Option<u64>, ReadError> {
-        let cursor = self.larger.as_mut().map_or(&mut self.cursor, |(_, difference)| difference);
-        let skipped = cursor.skip(state, should_continue, COUNTED_KEYS_MAX)?;
-        self.skipped += skipped;
-        Ok(match &self.larger {
-            _ if skipped == COUNTED_KEYS_MAX => None,
-            Some((count, difference)) => {
-                difference.check_kept(state)?;
-                Some(count.saturating_sub(self.skipped))
-            }
-            None => Some(self.returned as u64 + self.skipped),
-        })
-    }
-
-    /// Stores the counts for the next page. It usually begins after the last key, but a client that did not use all
-    /// keys continues earlier.
-    fn remember<E: Engine, S: Deref<Target = State<E>>>(
-        &self,
-        request: &Scan,
-        state: &impl Fn() -> S,
-        count: u64,
-    ) {
-        let remaining = count.saturating_sub(self.returned as u64);
-        let Some(last) = self.last.as_ref().filter(|_| remaining > 0) else { return };
-        let mut rest = request.range.clone();
-        match request.order {
-            Order::Ascending => rest.start = [last.as_bytes(), &[0]].concat().into(),
-            Order::Descending => rest.end = Some(last.bytes().clone()),
+        if let Some(indexed) = &mut self.indexed {
+            return indexed.step(state, should_continue, COUNTED_KEYS_MAX);
         }
-        let (state, revision) = (state(), request.at.unwrap_or(self.newest));
-        state.layers.counts.add(&request.range, revision, count);
-        state.layers.counts.add(&rest, revision, remaining);
+        let skipped = self.cursor.skip(state, should_continue, COUNTED_KEYS_MAX)?;
+        self.skipped += skipped;
+        if skipped == COUNTED_KEYS_MAX {
+            return Ok(None);
+        }
+        Ok(Some(self.returned as u64 + self.skipped))
     }
 }
 
@@ -231,39 +169,6 @@ impl fmt::Debug for RangeScan {
     }
 }
 
-/// Returns the number of keys at the same or a later revision. `None` if the changes since the count are too many, too
-/// large, or not readable.
-fn count_at<E: Engine, S: Deref<Target = State<E>>>(
-    counted: &Counted,
-    state: &impl Fn() -> S,
-    revision: Revision,
-) -> Option<u64> {
-    if revision.get() - counted.revision.get() > counted.count / KEYS_PER_CHANGE {
-        return None;
-    }
-    let (ranges, mut after, mut count) = ([counted.range.clone()], counted.revision, counted.count);
-    let (mut changes, mut bytes) = (0, 0);
-    for _ in 0..PAGES_MAX {
-        if after >= revision {
-            return Some(count);
-        }
-        let keys = state().changed_keys(&ranges, after, PAGE_CHANGES).ok()?;
-        if changes + keys.count() > CHANGES_MAX || bytes > PAGE_BYTES_MAX {
-            return None;
-        }
-        let page = keys.read(state, true).ok()?;
-        for change in page.changes.iter().take_while(|change| change.revision <= revision) {
-            count += u64::from(change.record.is_some());
-            count = count.checked_sub(u64::from(change.previous.is_some()))?;
-            let records = change.record.iter().chain(&change.previous);
-            bytes += records.map(|record| record.value.bytes.len()).sum::<usize>();
-        }
-        changes += page.changes.len();
-        after = page.through;
-    }
-    None
-}
-
 #[cfg(test)]
 mod tests {
     use std::cell::RefCell;
@@ -271,13 +176,14 @@ mod tests {
 
     use remex_command::{EncodedProposal, Op, Proposal};
     use remex_engine::MemoryEngine;
-    use remex_model::{BatchBuilder, BatchTime, ClusterVersion, ProposalId, Term, Value, Write};
+    use remex_model::{
+        BatchBuilder, BatchTime, ClusterVersion, Key, Order, ProposalId, Term, Value, Write,
+    };
 
     use super::*;
     use crate::{Options, Retention};
 
     const KEYS: usize = 20_000;
-    const PAGE: usize = 100;
 
     fn key(number: usize) -> Key {
         format!("k{number:05}").into()
@@ -312,15 +218,14 @@ mod tests {
         scan
     }
 
-    /// Returns the keys, the count, and the number of visited keys.
-    fn run(state: &State<MemoryEngine>, request: Scan) -> (Vec<Item>, u64, usize) {
+    /// Returns the keys and the count.
+    fn run(state: &State<MemoryEngine>, request: Scan) -> (Vec<Item>, u64) {
         let (mut scan, mut items) = (RangeScan::new(request), Vec::new());
         loop {
             let page = scan.step(|| state, || true).unwrap();
             items.extend(page.items);
             if let Some(count) = page.count {
-                let Attempt { cursor, larger, .. } = scan.attempt.unwrap();
-                return (items, count, cursor.visited + larger.map_or(0, |(_, it)| it.visited));
+                return (items, count);
             }
         }
     }
@@ -332,7 +237,7 @@ mod tests {
             |prefix, limit, at| request(KeyRange::prefix(prefix), Order::Ascending, limit, at);
         for limit in [0, 10, 500] {
             let page = RangeScan::new(scan("k000", limit, None)).read_short(|| &state).unwrap();
-            let (items, count, _) = run(&state, scan("k000", limit, None));
+            let (items, count) = run(&state, scan("k000", limit, None));
             assert_eq!(
                 (page.revision, page.items, page.count),
                 (state.revision(), items, Some(count))
@@ -343,79 +248,6 @@ mod tests {
         {
             assert_eq!(RangeScan::new(long).read_short(|| &state), None);
         }
-    }
-
-    #[test]
-    fn only_the_first_page_counts_the_whole_range() {
-        let mut state = filled(Retention::default());
-        let at = Some(state.revision());
-        state.flush().unwrap();
-        put(&mut state, (0..KEYS).step_by(2), "flushed");
-        state.flush().unwrap();
-        put(&mut state, (0..KEYS + PAGE / 2).step_by(3), "buffered");
-        // A client continues after a page, within it, or after other nodes have served two pages.
-        for (order, steps) in [
-            (Order::Ascending, [PAGE, PAGE, PAGE / 2, 3 * PAGE]),
-            (Order::Descending, [PAGE, PAGE / 2, 3 * PAGE, PAGE]),
-        ] {
-            let (mut range, mut done) = (KeyRange::prefix("k"), 0);
-            for step in steps.into_iter().cycle().take(20) {
-                let (items, count, visited) = run(&state, request(range.clone(), order, PAGE, at));
-                assert_eq!((items.len(), count), (PAGE, (KEYS - done) as u64));
-                assert!(items.iter().all(|item| item.record.value.bytes == "old"));
-                assert!(done == 0 || visited < 4 * PAGE, "{visited} keys after {done}");
-                done += step;
-                match order {
-                    Order::Ascending => range.start = KeyRange::single(&key(done - 1)).end.unwrap(),
-                    Order::Descending => range.end = Some(key(KEYS - done).bytes().clone()),
-                }
-            }
-        }
-        let newest = request(KeyRange::prefix("k"), Order::Ascending, 0, Some(state.revision()));
-        assert_eq!(run(&state, newest).1, KEYS as u64 + 17, "another revision has its own count");
-    }
-
-    #[test]
-    fn pages_without_a_revision_count_only_the_changes_between_them() {
-        let mut state = filled(Retention::default());
-        let (mut range, mut remaining) = (KeyRange::prefix("k"), KEYS);
-        for page in 0..10 {
-            let scan = request(range.clone(), Order::Ascending, PAGE, None);
-            let (items, count, visited) = run(&state, scan);
-            assert_eq!(count, remaining as u64);
-            assert!(page == 0 || visited < 2 * PAGE, "{visited} keys for page {page}");
-            range.start = KeyRange::single(&items[PAGE - 1].key).end.unwrap();
-            // The rest of the range gains 300 keys and loses one. The other changes do not count.
-            let added = KEYS + 300 * page..KEYS + 300 * (page + 1);
-            put(&mut state, added.clone().chain([0, KEYS / 2, added.start]), "new");
-            let deleted = [page + 1, KEYS - 1 - page, 99_999];
-            apply(&mut state, deleted.map(|it| Write::Delete { key: key(it) }).into());
-            remaining = remaining - PAGE + 300 - 1;
-            if page % 3 == 0 {
-                state.flush().unwrap();
-            }
-        }
-    }
-
-    #[test]
-    fn range_is_counted_again_after_many_or_large_changes() {
-        let mut state = filled(Retention::default());
-        let first_key = || request(KeyRange::prefix("k"), Order::Ascending, 1, None);
-        let is_counted_again = |state: &State<MemoryEngine>| {
-            let (_, count, visited) = run(state, first_key());
-            assert_eq!(count, KEYS as u64);
-            visited > KEYS / 2
-        };
-        assert!(is_counted_again(&state));
-        put(&mut state, 0..10, "new");
-        assert!(!is_counted_again(&state));
-        put(&mut state, 0..2000, "new");
-        assert!(is_counted_again(&state));
-        let large = "x".repeat(PAGE_BYTES_MAX / 8);
-        for number in 0..12 {
-            put(&mut state, number..=number, &large);
-        }
-        assert!(is_counted_again(&state));
     }
 
     #[test]

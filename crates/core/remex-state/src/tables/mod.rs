@@ -6,6 +6,7 @@
 pub(crate) mod audit;
 pub(crate) mod backups;
 pub(crate) mod change_log;
+pub(crate) mod count_index;
 pub(crate) mod deletes;
 pub(crate) mod digest;
 pub(crate) mod droppable;
@@ -28,7 +29,7 @@ pub(crate) mod timeline;
 pub(crate) mod unwritten;
 pub(crate) mod usage;
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 use remex_engine::Engine;
@@ -37,6 +38,7 @@ use remex_model::{ClusterVersion, Revision};
 
 use self::audit::AuditIndex;
 use self::backups::StoredBackups;
+use self::count_index::CountIndex;
 use self::deletes::Deletes;
 use self::droppable::Droppable;
 use self::forgotten::StoredForgotten;
@@ -78,6 +80,8 @@ pub(crate) struct Tables {
     pub(crate) stamps: Stamps,
     pub(crate) space: Space,
     pub(crate) droppable: Arc<Droppable>,
+    /// Readers of the state complete the index.
+    count_index: Mutex<CountIndex>,
 }
 
 impl Tables {
@@ -88,6 +92,7 @@ impl Tables {
         let settings = StoredSettings::read(engine, options.space.expendable, meta.revision)?;
         let mut tables = Self {
             requests: Requests::read(engine, request_keys_max, request_bytes_max, meta.requests)?,
+            count_index: Mutex::new(CountIndex::new(meta.revision, options)),
             meta,
             leases: Leases::read(engine)?,
             sessions: Sessions::read(engine)?,
@@ -117,7 +122,11 @@ impl Tables {
         Timeline { meta, settings, forgotten: &forgotten.current, space }
     }
 
-    /// Adds the change of a key at the revision of the store to the state hash and to the usage.
+    pub(crate) fn lock_count_index(&self) -> MutexGuard<'_, CountIndex> {
+        self.count_index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds the change of a key at the revision of the store to the state hash, the usage and the index of counts.
     pub(crate) fn count_change(
         &mut self,
         key: &Bytes,
@@ -132,6 +141,10 @@ impl Tables {
         }
         self.usage.replace(key, old, new);
         self.space.replace(key, old, new);
+        if old.is_some() != new.is_some() {
+            let index = self.count_index.get_mut().unwrap_or_else(PoisonError::into_inner);
+            index.record(key, self.meta.revision, new.is_some());
+        }
     }
 
     /// Adds the size of a change at the revision of the store to the history.

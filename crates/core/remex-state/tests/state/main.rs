@@ -4,6 +4,7 @@
 #![expect(clippy::unwrap_used, reason = "an unwrap on an error fails the test")]
 
 mod auth;
+mod counts;
 mod deleted_keys;
 mod expendable;
 mod faults;

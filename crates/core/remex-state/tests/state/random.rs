@@ -29,7 +29,8 @@ fn options(rng: &mut Rng) -> Options {
     };
     // The cache is disabled, too small, or large enough for all records.
     let recent_bytes_max = [0, 20_000, 1 << 20][rng.usize(..3)];
-    Options { retention, request_keys_max: 5, recent_bytes_max, ..Options::default() }
+    let bucket_keys = std::num::NonZeroU64::new(1);
+    Options { retention, bucket_keys, request_keys_max: 5, recent_bytes_max, ..Options::default() }
 }
 
 /// A log entry with its term.
@@ -309,6 +310,7 @@ impl<E: Engine> Run<'_, E> {
 
     /// Lists a range page by page.
     fn check_list(&mut self) {
+        remex_state::extend_count_index(|| self.state.as_ref().unwrap()).unwrap();
         let at = self.at();
         let range = range(&mut self.rng);
         let order = if self.rng.bool() { Order::Ascending } else { Order::Descending };

@@ -32,6 +32,7 @@ use crate::replica::compactor::Compactor;
 use crate::replica::driver::{Driver, LogRunner, OutputHandler};
 use crate::replica::forward_timeout::ForwardTimeout;
 use crate::replica::handle::ReplicaHandle;
+use crate::replica::indexer::Indexer;
 use crate::replica::recovery::{
     self, RecoveredReplica, RecoveryFailure, RecoveryParameters, StorageSizes,
 };
@@ -141,7 +142,7 @@ impl Generation {
         ));
         let measured = Arc::clone(measurements);
         parts.engine.observe_commits(move |took| measured.disk.engine_commit.record(took));
-        let (background, jobs, rewrites) = BackgroundThreads::start(
+        let (mut background, jobs, rewrites) = BackgroundThreads::start(
             Compactor::new(cluster.local_member.id, &parts, status, &inbox),
             parts.storage,
             &parts.sizes,
@@ -151,6 +152,8 @@ impl Generation {
             &inbox,
         )
         .map_err(thread_error)?;
+        let indexer = Indexer::new(Arc::clone(&parts.state));
+        background.start_indexer(indexer, &inbox).map_err(thread_error)?;
         let (fetcher, started) = (Arc::new(SnapshotFetcher::default()), Instant::now());
         let settings = replica_settings(config, &parts.sizes, &cluster);
         let (engine, state) = (Arc::clone(&parts.engine), Arc::clone(&parts.state));

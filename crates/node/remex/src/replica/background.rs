@@ -1,5 +1,5 @@
-//! Background threads of a node: one writes the state to the storage engine, one compacts the engine, and one
-//! verifies the engine's checksums.
+//! Background threads of a node: one writes the state to the storage engine, one compacts the engine, one
+//! verifies the engine's checksums, and one completes the index of counts.
 //!
 //! The checksum thread reads all engine files again, to find damage on the disk. Client requests do not wait
 //! for the background threads, unless compaction or flushes fall far behind the writes.
@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 
 use crate::disk::replica_storage::NodeStorage;
 use crate::replica::compactor::Compactor;
+use crate::replica::indexer::Indexer;
 use crate::replica::recovery::StorageSizes;
 use crate::replica::snapshots::SnapshotServer;
 use crate::shared::driver_inbox::{DriverInbox, Input};
@@ -106,6 +107,15 @@ impl BackgroundThreads {
             verify_checksums(&scrubbed, &mut scrub)
         })?;
         Ok((background, jobs, rewrites))
+    }
+
+    /// Starts the thread for the index of counts. It keeps the normal priority, because writes wait for its lock on the state.
+    pub(crate) fn start_indexer(
+        &mut self,
+        mut indexer: Indexer,
+        inbox: &Arc<DriverInbox>,
+    ) -> std::io::Result<()> {
+        self.spawn("remex-index", None, inbox, move || Ok(indexer.step())).map(drop)
     }
 
     /// Starts a thread that repeats `step` until the threads are stopped or `step` fails. `step` returns the

@@ -10,5 +10,6 @@ pub(crate) mod compactor;
 pub(crate) mod driver;
 pub(crate) mod forward_timeout;
 pub(crate) mod handle;
+pub(crate) mod indexer;
 pub(crate) mod recovery;
 pub(crate) mod snapshots;

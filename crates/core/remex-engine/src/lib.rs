@@ -31,6 +31,6 @@ mod memory;
 pub use engine::{Direction, DropFilter, Engine, Row, RowSink, Rows, Scrub};
 pub use error::EngineError;
 pub use gaps::{Gaps, SEEK_COST, range_through, row_cost};
-pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, ValueHead};
-pub use lsm::{Cleanup, LsmEngine, LsmOptions, Pace, UnreadValue};
+pub use lazy_value::{HeadLength, LazyRow, LazyRows, LazyValue, UnreadValue, ValueHead};
+pub use lsm::{Cleanup, LsmEngine, LsmOptions, Pace};
 pub use memory::MemoryEngine;

@@ -71,7 +71,6 @@ use self::read_ahead::ReadAhead;
 use self::scan::{with_lazy_values, with_values};
 use self::scrub::ScrubParts;
 use self::tombstones::find_stored_gaps;
-pub use self::values::UnreadValue;
 use self::values::{Folder, Sweeper, Thoroughness};
 use self::view::Views;
 use crate::{

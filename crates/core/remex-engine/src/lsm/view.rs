@@ -13,11 +13,11 @@ use bytes::Bytes;
 use super::key_index::{IndexedTable, Indexing, Stored};
 use super::library::{self, BlockPlace, Table, Tree, convert_error, locate_damage};
 use super::run_filter::RunFilters;
-use super::values::{FileList, Folder, Reader, Reference, ValueSource};
+use super::values::{FileList, Folder, Reader, Reference};
 use super::version::to_bytes;
 use super::view_gaps::ViewGaps;
+use crate::EngineError;
 use crate::engine::END;
-use crate::{EngineError, LazyValue};
 
 /// The tables and value files of the store at one moment. Their files exist as long as the view does.
 pub(crate) struct View {
@@ -128,14 +128,6 @@ impl View {
         }
     }
 
-    pub(super) fn get_lazy(self: Arc<Self>, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
-        Ok(match self.row(key)? {
-            Stored::Value(value) => Some(LazyValue::Loaded(to_bytes(&value, 0..value.len()))),
-            Stored::Reference(reference) => Some(ValueSource::new(self).value(reference)),
-            Stored::Deleted => None,
-        })
-    }
-
     /// Returns the reference of a key with a large value.
     pub(super) fn reference(&self, key: &[u8]) -> Result<Option<Reference>, EngineError> {
         let Stored::Reference(reference) = self.row(key)? else { return Ok(None) };
@@ -143,7 +135,7 @@ impl View {
     }
 
     /// Returns what the tables store for a key.
-    fn row(&self, key: &[u8]) -> Result<Stored, EngineError> {
+    pub(super) fn row(&self, key: &[u8]) -> Result<Stored, EngineError> {
         let hash = self.indexing.hash(key);
         let candidates = self.candidates(key, hash);
         // In this short loop, the processor waits for all cache misses at the same time.

@@ -11,7 +11,7 @@ pub(crate) enum LazyRecord {
     /// A record of a write buffer, or one that the engine has read together with its key.
     Loaded(StoredRecord),
     /// A record with a large value.
-    Unread { table: &'static str, mod_revision: Revision, row: UnreadValue },
+    Unread { table: &'static str, mod_revision: Revision, row: Box<dyn UnreadValue> },
 }
 
 /// A record that may lack its value.

@@ -39,6 +39,5 @@ pub(super) use self::list::FileList;
 pub(super) use self::plan::Thoroughness;
 pub(super) use self::reader::{Reader, Windows};
 pub(super) use self::sweep::Sweeper;
-pub use self::unread::UnreadValue;
 pub(super) use self::unread::ValueSource;
 pub(super) use self::writer::Appender;

@@ -1,4 +1,4 @@
-//! [`UnreadValue`]: a reference, together with the files in which it is valid.
+//! [`ReferencedValue`]: a reference, together with the files in which it is valid.
 
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,8 +7,20 @@ use bytes::Bytes;
 
 use super::format::{Content, Reference};
 use super::reader::{Windows, missing};
+use crate::lsm::key_index::Stored;
+use crate::lsm::version::to_bytes;
 use crate::lsm::view::View;
-use crate::{EngineError, LazyValue, ValueHead};
+use crate::{EngineError, LazyValue, UnreadValue, ValueHead};
+
+impl View {
+    pub(crate) fn get_lazy(self: Arc<Self>, key: &[u8]) -> Result<Option<LazyValue>, EngineError> {
+        Ok(match self.row(key)? {
+            Stored::Value(value) => Some(LazyValue::Loaded(to_bytes(&value, 0..value.len()))),
+            Stored::Reference(reference) => Some(ValueSource::new(self).value(reference)),
+            Stored::Deleted => None,
+        })
+    }
+}
 
 /// What the unread values of one scan share.
 pub(crate) struct ValueSource {
@@ -22,48 +34,34 @@ impl ValueSource {
     }
 
     pub(crate) fn value(self: &Arc<Self>, reference: Reference) -> LazyValue {
-        LazyValue::Unread(UnreadValue { source: Arc::clone(self), reference })
+        LazyValue::Unread(Box::new(ReferencedValue { source: Arc::clone(self), reference }))
     }
 }
 
-/// A value that is stored apart from its key. Like a scan, it keeps the files of the store until it is dropped.
-pub struct UnreadValue {
+struct ReferencedValue {
     source: Arc<ValueSource>,
     reference: Reference,
 }
 
-impl UnreadValue {
-    /// Returns the tag of a [large](crate::RowSink::put_large) value.
-    pub fn tag(&self) -> Option<u64> {
+impl UnreadValue for ReferencedValue {
+    fn tag(&self) -> Option<u64> {
         match self.reference.content {
             Content::Whole { tag } => Some(tag),
             Content::Part { .. } => None,
         }
     }
 
-    /// Returns whether the value was removed ahead of its row, which the [`DropFilter`](crate::DropFilter) has accepted.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read or is damaged.
-    pub fn is_removed(&self) -> Result<bool, EngineError> {
+    fn is_removed(&self) -> Result<bool, EngineError> {
         Ok(self.source.view.values.locate(self.reference.span.address)?.is_none())
     }
 
-    /// Reads the whole value.
-    ///
-    /// # Errors
-    /// Fails if the store cannot be read or is damaged, or if the value [is removed](Self::is_removed).
-    pub fn read(&self) -> Result<Bytes, EngineError> {
+    fn read(&self) -> Result<Bytes, EngineError> {
         let mut windows = self.source.windows.lock().unwrap_or_else(PoisonError::into_inner);
         let value = self.source.view.reader().read_cached(self.reference, &mut windows)?;
         value.ok_or_else(|| missing(self.reference.span))
     }
 
-    /// Returns the head of the value. Reads the value only if the engine has no [copy](crate::Engine::keep_heads) of it.
-    ///
-    /// # Errors
-    /// See [`Self::read`].
-    pub fn head(&self) -> Result<ValueHead, EngineError> {
+    fn head(&self) -> Result<ValueHead, EngineError> {
         let address = self.reference.span.address;
         if self.reference.part().is_none()
             && let Some((file, _)) = self.source.view.values.locate(address)?
@@ -75,7 +73,7 @@ impl UnreadValue {
     }
 }
 
-impl fmt::Debug for UnreadValue {
+impl fmt::Debug for ReferencedValue {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.reference.fmt(formatter)
     }

@@ -9,6 +9,7 @@ import argparse
 import os
 import re
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
@@ -153,6 +154,7 @@ def main() -> int:
     mode = parser.add_mutually_exclusive_group(required=True)
     mode.add_argument("--program", type=Path, help="use this `remex` instead of the commands of cargo")
     mode.add_argument("--build", action="store_true", help="build and install in a clone of the last commit")
+    parser.add_argument("--save-program", type=Path, help="copy the tested `remex` to this file")
     parser.add_argument("--prepared", type=Path, help=argparse.SUPPRESS)
     options = parser.parse_args()
     # The nodes have their own process groups, so a stopped run must end them.
@@ -174,6 +176,8 @@ def main() -> int:
         for variable in [it for it in os.environ if it.startswith(settings)]:
             del os.environ[variable]
         prepare(steps, Path(name), options.program)
+        if options.save_program:
+            shutil.copy(Path(name, "bin/remex"), options.save_program)
         os.environ["XDG_CONFIG_HOME"] = name
         again = [sys.executable, "-Bum", "dev.acceptance.readme", *sys.argv[1:], "--prepared", name]
         return subprocess.run([".ci/isolated", *again], cwd=REPOSITORY).returncode

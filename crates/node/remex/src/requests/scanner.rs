@@ -18,7 +18,7 @@ struct OpenScan {
     replica: Arc<ReplicaHandle>,
     caller: Caller,
     /// Moves to the thread during a step. `None` after an error.
-    open: Option<(RangeScan, OwnedSemaphorePermit)>,
+    open: Option<(RangeScan, Option<OwnedSemaphorePermit>)>,
 }
 
 impl RequestHandler {
@@ -34,8 +34,16 @@ impl RequestHandler {
             Error::new(ErrorCode::Overloaded, "this node is busy with other reads of large ranges")
                 .retry_after(1000)
         };
-        let permit = self.wait(context, Arc::clone(&self.scans).acquire_owned(), late).await?;
-        let open = Some((RangeScan::new(scan), permit.expect("the semaphore is never closed")));
+        // A check whether one key exists costs as little as a get, so it must not wait for large ranges.
+        let is_like_get = scan.range.as_key().is_some() && scan.at.is_none();
+        let permit = if is_like_get {
+            None
+        } else {
+            let acquired =
+                self.wait(context, Arc::clone(&self.scans).acquire_owned(), late).await?;
+            Some(acquired.expect("the semaphore is never closed"))
+        };
+        let open = Some((RangeScan::new(scan), permit));
         Ok(Box::new(OpenScan { replica, caller: context.caller, open }))
     }
 }

@@ -417,6 +417,8 @@ fn fake_tmux(directory: &TempDir, code: u8) -> String {
 fn run_with_path(path: &str, variables: &[(&str, &str)], arguments: &[&str]) -> CommandOutput {
     let mut command = new_command(binary());
     command.args(arguments).env("PATH", path).envs(variables.iter().copied());
+    // The tests compare the variables that the panes get.
+    command.env_remove("REMEX_REQUEST_TIMEOUT");
     // `remex dev` must not see `TMUX`, although the test itself may run in a tmux session.
     command.env_remove("TMUX").stdin(Stdio::null());
     command.output().unwrap().into()

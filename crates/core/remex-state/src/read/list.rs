@@ -16,8 +16,9 @@ pub(super) const PAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Maximum number of items for which memory is allocated before the first key is read.
 const ITEMS_RESERVED_MAX: usize = 256;
 
-/// Number of keys that a count with [`List::COUNT_UNLESS_SLOW`] reads at most.
-const SCANNED_KEYS_MAX: u64 = 1_000_000;
+/// Number of keys that a count with [`List::COUNT_UNLESS_SLOW`] reads at most. A much longer scan could make the
+/// page miss its deadline.
+const SCANNED_KEYS_MAX: u64 = 100_000;
 
 /// Lists a page of a range at one revision, and counts the keys of the range if requested.
 ///

@@ -156,7 +156,7 @@ function showFolder(prefix, signal) {
   const total = h('span', { class: 'muted' });
   if (may('read', { prefix })) {
     get('/v1/kv', { prefix, keys: true, limit: 1 }, signal).then((/** @type {Listing} */ page) =>
-      fill(total, page.count === null ? 'over a million keys' : count(page.count, 'key')), () => null);
+      fill(total, page.count === null ? 'more than 100,000 keys' : count(page.count, 'key')), () => null);
   }
   const example = `curl -X PUT ${quote(`${ENDPOINT}/v1/kv/app/config`)} -d '{"replicas": 3}'`;
   const nothing = () => (prefix || !may('write', { prefix }) ? empty('No keys that you may read are here')

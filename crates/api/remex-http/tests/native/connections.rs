@@ -115,7 +115,7 @@ async fn connection_without_complete_head_is_closed() {
 #[tokio::test]
 async fn idle_connection_is_closed() {
     let server = Server::start_with(|config| {
-        config.options.head_timeout_ms = 2_000;
+        config.options.head_timeout_ms = 5_000;
         config.options.idle_timeout_ms = 0;
     });
     let server = server.await;

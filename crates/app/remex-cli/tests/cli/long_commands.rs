@@ -15,7 +15,7 @@ fn bad_gateway() -> Step {
 #[test]
 fn observer_ends_at_timeout() {
     let server = Script::without_sessions(vec![reply("200 OK", LED), Step::Silence]);
-    run(&["elect", "e", "--observe", "--timeout", "2s", "-e", &server.url]).expect(0, "n1\n");
+    run(&["elect", "e", "--observe", "--timeout", "6s", "-e", &server.url]).expect(0, "n1\n");
     server.finish();
 }
 

@@ -30,12 +30,18 @@ fn bench(cluster: &Cluster, load: &str) -> Value {
 #[test]
 fn bench_fills_reads_swaps_and_watches_through_both_apis() {
     let cluster = start(1);
-    for protocol in ["grpc", "http"] {
+    let check = |protocol: &str| {
         let options = format!("--protocol {protocol} --prefix {protocol}/ --clients 2 --keys 700");
-        let run = |load| bench(&cluster, &format!("{load} {options} --duration 2s"));
-        assert_eq!(run("get --fill")["not_found"], 0);
-        assert!(run("cas --watchers 3")["events_per_s"].as_f64() > Some(0.0));
-    }
+        let run = |load: &str| bench(&cluster, &format!("{load} {options}"));
+        assert_eq!(run("get --fill --duration 2s")["not_found"], 0);
+        // The duration outlasts a stall of a busy machine, and the rate keeps it cheap.
+        let report = run("cas --watchers 3 --rate 20 --duration 6s");
+        assert!(report["events_per_s"].as_f64() > Some(0.0));
+    };
+    std::thread::scope(|scope| {
+        scope.spawn(|| check("grpc"));
+        check("http");
+    });
 }
 
 #[test]

@@ -29,6 +29,7 @@ fn roll_back(node: &Node, copy: &std::path::Path) {
 fn node_with_old_disk_copy_rejoins_under_load_without_lost_writes() {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 4);
+    load.keep_full_speed();
     load.wait_writes(50);
     let victim = follower(&cluster);
     let old_id = node_id(&cluster.nodes()[victim]);
@@ -116,6 +117,7 @@ fn check_quorum_with_old_copy(timeout: (&str, &str)) {
 fn two_nodes_with_the_same_disk_never_both_serve() {
     let mut cluster = start(3);
     let load = Load::start(&mut cluster, 4);
+    load.keep_full_speed();
     load.wait_writes(50);
     let victim = follower(&cluster);
     // The cluster may accept the copied node instead of the original one. Then the original node would not respond to clients.

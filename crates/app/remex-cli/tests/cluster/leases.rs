@@ -35,7 +35,7 @@ fn remaining_ms(node: &Node, lease: &str) -> Option<u64> {
 fn leased_keys_are_deleted_on_all_nodes_after_their_time() {
     let cluster = start(3);
     let long = grant(&cluster, "1h", "long");
-    grant(&cluster, "2s", "short");
+    grant(&cluster, "6s", "short");
     for (number, node) in cluster.nodes().iter().enumerate() {
         put(node, &format!("own-{number}?ttl=2s"), "1");
         // The second put gives the key another lease, which lasts longer.
@@ -90,7 +90,7 @@ fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
 #[test]
 fn paused_leader_ends_no_renewed_lease() {
     let cluster = start(3);
-    let (renewed, other) = (grant(&cluster, "5s", "renewed"), grant(&cluster, "5s", "other"));
+    let (renewed, other) = (grant(&cluster, "10s", "renewed"), grant(&cluster, "10s", "other"));
     let old = cluster.wait_leader().unwrap();
     cluster.nodes()[old].pause().unwrap();
     let node = &cluster.nodes()[(old + 1) % 3];

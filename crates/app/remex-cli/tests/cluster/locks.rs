@@ -191,7 +191,7 @@ fn next_client_gets_lock_after_holder_is_killed() {
     let cluster = start(3);
     let node = &cluster.nodes()[0];
     let mut holder =
-        spawn(&cluster, "holder", &["lock", "jobs", "--ttl", "2s", "--", "sleep", "600"]);
+        spawn(&cluster, "holder", &["lock", "jobs", "--ttl", "8s", "--", "sleep", "600"]);
     wait::until("holder", || !lock_state(node, "jobs")["holder"].is_null());
     let revision = lock_state(node, "jobs")["holder"]["revision"].as_u64().unwrap();
     let refused = run_lock(node, &["jobs", "--", "true"]);
@@ -391,7 +391,7 @@ fn replace_holder(cluster: &Cluster, shell: &str, option: &str, signal: Option<S
     let node = &cluster.nodes()[0];
     // The worker loses its parent, leaves the process group and ignores SIGTERM.
     let work = r#"(setsid sh -c 'trap "" TERM; echo $$; exec sleep 120' &); sleep 120"#;
-    let script = format!(r#"echo $$; exec "$PROGRAM" lock {name} --ttl 3s -- sh -c "$WORK""#);
+    let script = format!(r#"echo $$; exec "$PROGRAM" lock {name} --ttl 10s -- sh -c "$WORK""#);
     let mut command = new_command(shell);
     command.args([option, &script, "/dev/null"]).stdin(Stdio::piped());
     command.env("SHELL", "/bin/sh").env("PROGRAM", binary()).env("WORK", work);

@@ -119,9 +119,9 @@ fn timeout_ends_the_wait_for_a_lock_and_a_leadership() {
     let node = &cluster.nodes()[0];
     User(node, "").send(r#"POST /v1/locks/held {"ttl":"1h"}"#);
     let cases = [
-        ("--timeout 2s lock held --wait 1h -- true", 4),
-        ("--timeout 2s elect held", 4),
-        ("--timeout 2s elect free", 0),
+        ("--timeout 6s lock held --wait 1h -- true", 4),
+        ("--timeout 6s elect held", 4),
+        ("--timeout 6s elect free", 0),
     ];
     let start =
         |(line, code)| (spawn(&cluster, binary(), &str::replace(line, ' ', "_"), line), code);

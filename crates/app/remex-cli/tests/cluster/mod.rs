@@ -78,8 +78,9 @@ mod watch;
 
 use std::fs;
 use std::path::Path;
+use std::time::Duration;
 
-use remex_client::{Client, Options};
+use remex_client::{Client, Endpoint, Options};
 use remex_testkit::cluster::{
     Cluster, CommandOutput, Node, Plan, TEST_TIMEOUT, new_command, wait_for_log_line,
 };
@@ -131,9 +132,14 @@ const SHORT_TIMEOUT: (&str, &str) = ("remex-timeout-ms", "1000");
 
 /// Returns a Rust client of these nodes, with the time limit of the harness.
 fn rust_client(nodes: &[&Node]) -> Client {
-    let endpoints = nodes.iter().map(|node| node.address().to_string().parse().unwrap());
-    let options = Options { timeout: TEST_TIMEOUT, ..Options::default() };
-    Client::new(endpoints.collect(), options).unwrap()
+    let endpoints: Vec<String> = nodes.iter().map(|node| node.address().to_string()).collect();
+    connect(&endpoints.join(","), TEST_TIMEOUT)
+}
+
+/// Like [`Client::connect`], with this time limit for each request.
+fn connect(endpoints: &str, timeout: Duration) -> Client {
+    let options = Options { timeout, ..Options::default() };
+    Client::new(Endpoint::parse_list(endpoints).unwrap(), options).unwrap()
 }
 
 /// Runs a client command with this node as its endpoint.

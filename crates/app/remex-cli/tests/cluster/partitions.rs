@@ -59,18 +59,18 @@ const PARTITIONS: [Partition; 7] = [
 
 #[test]
 fn connected_majority_serves_without_its_leader_or_a_follower() {
-    serve_during(&PARTITIONS[1..3], 2, 5);
+    serve_during(&PARTITIONS[1..3], 2, 5, false);
 }
 
 #[test]
 #[ignore = "slow"]
 fn connected_majority_serves_during_every_partition() {
-    serve_during(&PARTITIONS, 6, 40);
+    serve_during(&PARTITIONS, 6, 40, true);
 }
 
 /// Each node with a majority must acknowledge `writes` during a partition, and all nodes after it.
 #[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
-fn serve_during(partitions: &[Partition], clients: u64, writes: u64) {
+fn serve_during(partitions: &[Partition], clients: u64, writes: u64, is_long: bool) {
     let mut cluster = prepare(3);
     let network = PeerNetwork::attach(&mut cluster).unwrap();
     for node in cluster.nodes_mut() {
@@ -78,6 +78,9 @@ fn serve_during(partitions: &[Partition], clients: u64, writes: u64) {
     }
     cluster.wait_ready().unwrap();
     let load = Load::start(&mut cluster, clients);
+    if is_long {
+        load.keep_full_speed();
+    }
     for partition in partitions {
         let leader = cluster.wait_leader().unwrap();
         let node = |role: usize| (leader + role) % 3;

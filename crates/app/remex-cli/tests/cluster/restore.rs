@@ -9,8 +9,7 @@ use remex_testkit::wait;
 use tokio::runtime::{Builder, Runtime};
 use tokio::task::JoinHandle;
 
-use crate::cluster::rolling_restart::connect;
-use crate::cluster::{binary, expect_success, put, run, run_on, start};
+use crate::cluster::{binary, expect_success, put, run, run_on, rust_client, start};
 
 fn revision(node: &Node) -> u64 {
     node.get("/v1/kv/app/color?meta").unwrap().json().unwrap()["revision"].as_u64().unwrap()
@@ -32,7 +31,7 @@ fn clients_of_former_cluster_notice_the_restore() {
     let (file, node) = (folder.join("backup").display().to_string(), cluster.node(0));
     let url = format!("http://{}", node.address());
     let runtime = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let client = connect(&url);
+    let client = rust_client(&[&*node]);
     let lock = |name| {
         let options = Lock { ttl: Duration::from_secs(600), ..Lock::default() };
         runtime.block_on(client.lock(name, &options)).unwrap()

@@ -8,12 +8,12 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread;
 use std::time::Duration;
 
-use remex_client::{Client, Endpoint, Options, Put};
-use remex_testkit::cluster::{Cluster, Plan, SECRET, TEST_TIMEOUT};
+use remex_client::Put;
+use remex_testkit::cluster::{Cluster, Plan, SECRET, TEST_TIMEOUT, new_command};
 use remex_testkit::wait;
 use tokio::runtime::Builder;
 
-use crate::cluster::{binary, defragment, get, plan, put, run, start};
+use crate::cluster::{CommandOutput, binary, connect, defragment, get, plan, put, start};
 
 /// Documented time limit of a graceful stop.
 const EXIT_LIMIT: Duration = Duration::from_secs(10);
@@ -28,10 +28,15 @@ pub(crate) struct Pace {
     requests: u64,
     /// Pause of each client after a write and a read.
     pause: Duration,
+    /// Time limit of a request.
+    timeout: Duration,
 }
 
-pub(crate) const FULL_LOAD: Pace = Pace { requests: 100, pause: Duration::ZERO };
-const LIGHT_LOAD: Pace = Pace { requests: 12, pause: Duration::from_millis(200) };
+/// Has the default time limit of clients, within which every request must succeed.
+pub(crate) const FULL_LOAD: Pace =
+    Pace { requests: 100, pause: Duration::ZERO, timeout: Duration::from_secs(5) };
+const LIGHT_LOAD: Pace =
+    Pace { requests: 12, pause: Duration::from_millis(200), timeout: TEST_TIMEOUT };
 
 /// Numbers of successful requests: with the client library, and with the commands `remex put` and `remex get`.
 #[derive(Default)]
@@ -56,15 +61,9 @@ impl Progress {
     }
 }
 
-/// Like [`Client::connect`], with the time limit of the harness.
-pub(super) fn connect(endpoints: &str) -> Client {
-    let options = Options { timeout: TEST_TIMEOUT, ..Options::default() };
-    Client::new(Endpoint::parse_list(endpoints).unwrap(), options).unwrap()
-}
-
 /// Writes and reads one key through the client library, in a loop. Returns the failed requests.
 async fn run_library_client(endpoints: String, id: usize, progress: Arc<Progress>) -> Vec<String> {
-    let client = connect(&endpoints);
+    let client = connect(&endpoints, progress.pace.timeout);
     let (mut failed, mut number) = (Vec::new(), 0_u64);
     let key = format!("client/{id}");
     while progress.is_running() {
@@ -89,6 +88,11 @@ async fn run_library_client(endpoints: String, id: usize, progress: Arc<Progress
 
 /// Writes and reads one key with `remex put` and `remex get`, in a loop. Returns the failed requests.
 fn run_command_client(endpoints: &str, progress: &Progress) -> Vec<String> {
+    let run = |arguments: &[&str]| -> CommandOutput {
+        let mut command = new_command(binary());
+        command.env("REMEX_REQUEST_TIMEOUT", format!("{}s", progress.pace.timeout.as_secs()));
+        command.args(arguments).output().unwrap().into()
+    };
     let (mut failed, mut number) = (Vec::new(), 0_u64);
     while progress.is_running() {
         number += 1;

@@ -54,13 +54,13 @@ fn rolling_restart_with_slow_disks_fails_no_request() {
 
 #[test]
 fn cluster_serves_while_the_disk_of_its_leader_hangs() {
-    hang_disks(&[Victim::Leader], 2, 10);
+    hang_disks(&[Victim::Leader], 2, 10, false);
 }
 
 #[test]
 #[ignore = "slow"]
 fn cluster_serves_while_any_disk_hangs() {
-    hang_disks(&[Victim::Leader, Victim::Follower], 6, 300);
+    hang_disks(&[Victim::Leader, Victim::Follower], 6, 300, true);
 }
 
 enum Victim {
@@ -70,9 +70,12 @@ enum Victim {
 
 /// Lets one disk after the other hang, while each other node must acknowledge `writes`. Without a leader, or with a full
 /// queue, no write succeeds.
-fn hang_disks(victims: &[Victim], clients: u64, writes: u64) {
+fn hang_disks(victims: &[Victim], clients: u64, writes: u64, is_long: bool) {
     let SlowCluster { mut cluster, disks, _shim } = start_slow();
     let load = Load::start(&mut cluster, clients);
+    if is_long {
+        load.keep_full_speed();
+    }
     load.wait_writes(writes);
     for victim in victims {
         let leader = cluster.wait_leader().unwrap();

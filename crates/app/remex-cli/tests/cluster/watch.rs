@@ -14,8 +14,7 @@ use tokio::net::TcpListener;
 use tokio::runtime::Builder;
 
 use crate::cluster::load::Load;
-use crate::cluster::rolling_restart::connect;
-use crate::cluster::{binary, expect_success, put, run_on, start};
+use crate::cluster::{SHORT_TIMEOUT, binary, connect, expect_success, put, run_on, start};
 
 /// Key of the last write.
 const LAST_KEY: &str = "last";
@@ -28,7 +27,7 @@ type Endpoint = Arc<Mutex<String>>;
 
 /// Returns all events up to the write of [`LAST_KEY`].
 async fn read_events(endpoints: String, endpoint: Endpoint) -> Vec<Seen> {
-    let client = connect(&endpoints);
+    let client = connect(&endpoints, TEST_TIMEOUT);
     let watch = Watch { from: Some(2), ..Watch::default() };
     let mut stream = client.watch(watch).await.unwrap();
     let mut seen = Vec::new();
@@ -74,17 +73,17 @@ fn serving_node(cluster: &Cluster, endpoint: &Endpoint) -> usize {
 
 #[test]
 fn watches_get_every_revision_once_despite_one_failure_of_each_kind() {
-    watch_during_failures(1, 10);
+    watch_during_failures(1, 10, false);
 }
 
 #[test]
 #[ignore = "slow"]
 fn watches_get_every_revision_once_despite_failures() {
-    watch_during_failures(3, 100);
+    watch_during_failures(3, 100, true);
 }
 
 /// Kills the nodes of up to three watches, stops a node, and changes the leader. `writes` lie between two failures.
-fn watch_during_failures(kills: usize, writes: u64) {
+fn watch_during_failures(kills: usize, writes: u64, is_long: bool) {
     let mut cluster = start(3);
     let urls: Vec<String> =
         cluster.nodes().iter().map(|node| format!("http://{}", node.address())).collect();
@@ -101,6 +100,9 @@ fn watch_during_failures(kills: usize, writes: u64) {
     let endpoints = urls.join(",");
     let command = thread::spawn(move || read_command_output(&endpoints));
     let load = Load::start(&mut cluster, 3);
+    if is_long {
+        load.keep_full_speed();
+    }
     load.wait_writes(writes);
     for (_, endpoint) in &readers[..kills] {
         let node = serving_node(&cluster, endpoint);
@@ -149,7 +151,7 @@ async fn read_late(history_bytes: u64) -> (Vec<u64>, Option<String>) {
     let mut config = ServerConfig::new(node.service(), node.admin());
     config.options.request_timeout_ms = TEST_TIMEOUT.as_millis().try_into().unwrap();
     let server = tokio::spawn(remex_http::serve([listener.into()], config, std::future::pending()));
-    let client = connect(&address);
+    let client = connect(&address, TEST_TIMEOUT);
     let mut stream = client.watch(Watch::prefix("key")).await.unwrap();
     let value = format!("{SECRET}{}", "v".repeat(16_000));
     for _ in 0..64 {
@@ -195,8 +197,7 @@ async fn watch_does_not_return_to_silent_node() {
     let mut stream = client.watch(Watch::key("a")).await.unwrap();
     nodes[0].pause().unwrap();
     // A write that is forwarded to the paused node gets no response.
-    let limit = [("remex-timeout-ms", "1000")];
-    let write = || nodes[1].client().request("PUT", "/v1/kv/a", &limit, b"1");
+    let write = || nodes[1].client().request("PUT", "/v1/kv/a", &[SHORT_TIMEOUT], b"1");
     wait::until("write", || write().is_ok_and(|reply| reply.status < 300));
     let event = tokio::time::timeout(TEST_TIMEOUT, stream.next()).await.unwrap().unwrap();
     assert_eq!(event.changes[0].value_bytes(), "1");

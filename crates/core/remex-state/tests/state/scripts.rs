@@ -1,5 +1,5 @@
 //! Golden scripts: `scripts/<topic>/<name>` contains commands, and after `---` their output.
-//! `REMEX_GOLDEN=1 cargo test -p remex-state` rewrites the output.
+//! `REMEX_GOLDEN=1 cargo test --workspace scripts::` rewrites the output.
 //!
 //! Each line of a golden script is a log entry or a query:
 //!

@@ -12,14 +12,26 @@ const TTL: Duration = Duration::from_secs(2);
 async fn key_with_time_to_live_is_deleted_and_dropped_lease_ends() {
     let folder = tempfile::tempdir().unwrap();
     let store = alone(folder.path()).await;
-    store.put_with_ttl("a", "1", Duration::ZERO).await.unwrap();
-    let entry = store.get("a").await.unwrap().unwrap();
-    let lease = store.lease(entry.lease).await.unwrap().unwrap();
-    assert_eq!((lease.ttl_ms, lease.keys), (2_000, vec!["a".into()]), "short times are raised");
+    // On a busy machine, such a short lease can end before it is read.
+    wait::until_async("a read of the shortest lease", async || {
+        store.put_with_ttl("short", "1", Duration::ZERO).await.unwrap();
+        let Some(entry) = store.get("short").await.unwrap() else { return false };
+        let Some(lease) = store.lease(entry.lease).await.unwrap() else { return false };
+        assert_eq!(
+            (lease.ttl_ms, lease.keys),
+            (2_000, vec!["short".into()]),
+            "short times are raised"
+        );
+        true
+    })
+    .await;
 
-    let kept = store.keep_lease(TTL).await.unwrap();
+    let ttl = Duration::from_secs(6);
+    let kept = store.keep_lease(ttl).await.unwrap();
+    // The end of this key shows when the kept lease would have ended without renewals.
+    store.put_with_ttl("a", "1", ttl).await.unwrap();
     store.batch(Batch::new().put_leased("b", "2", kept.id())).await.unwrap();
-    let other = store.grant_lease(TTL).await.unwrap();
+    let other = store.grant_lease(TEST_TIMEOUT).await.unwrap();
     store.batch(Batch::new().set_lease("b", other).put("c", "3")).await.unwrap();
     store.batch(Batch::new().set_lease("b", kept.id()).set_lease("c", kept.id())).await.unwrap();
     store.renew_lease(other).await.unwrap();
@@ -27,6 +39,7 @@ async fn key_with_time_to_live_is_deleted_and_dropped_lease_ends() {
     let error = store.renew_lease(other).await.unwrap_err();
     assert_eq!(error.code, ErrorCode::LeaseNotFound);
 
+    wait_for_end(&store, "short").await;
     wait_for_end(&store, "a").await;
     assert_eq!(text(store.get("b").await.unwrap()).as_deref(), Some("2"), "the lease is renewed");
     drop(kept);

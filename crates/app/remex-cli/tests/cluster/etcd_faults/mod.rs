@@ -61,10 +61,12 @@ fn reads_writes_and_watches_stay_correct_while_a_leader_is_killed_and_paused() {
 
 #[test]
 #[ignore = "slow"]
+#[expect(clippy::print_stdout, reason = "the test harness shows the output of a failed test")]
 fn reads_writes_and_watches_stay_correct_while_nodes_are_killed_and_paused() {
     let number = |name| env::var(name).map_or(1, |text| text.parse::<u64>().unwrap());
     let first = number("REMEX_FAULTS_SEED");
     for seed in first..first + number("REMEX_FAULTS_RUNS") {
+        println!("REMEX_FAULTS_SEED={seed}");
         check_faults(seed, &FAULTS);
     }
 }
@@ -74,7 +76,7 @@ fn check_faults(seed: u64, faults: &[Fault]) {
     let mut random = Rng::with_seed(seed);
     let mut faults = faults.to_vec();
     random.shuffle(&mut faults);
-    println!("REMEX_FAULTS_SEED={seed}: {faults:?}");
+    println!("{faults:?}");
 
     let mut cluster = start_as_etcd(NODES);
     let clients = Clients::start(&cluster, &mut random);

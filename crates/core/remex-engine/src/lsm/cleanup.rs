@@ -146,6 +146,14 @@ impl LsmEngine {
     /// See [`Engine::maintain`].
     pub fn erase(&self, number: u64) -> Result<(), EngineError> {
         self.compact()?;
+        self.mark_erased(number)
+    }
+
+    /// Stores `number` as [`Self::erase`] does, for an engine that needs no rewrite.
+    ///
+    /// # Errors
+    /// Returns an error if the file cannot be written.
+    pub fn mark_erased(&self, number: u64) -> Result<(), EngineError> {
         // The file needs no sync, because its loss only repeats the work.
         let path = self.hooks.directory.join(ERASED_FILE);
         let mut file =

@@ -67,7 +67,11 @@ pub(crate) fn replace_engine(
     remove_folder(&fresh)?;
     check_space(directory, snapshot_bytes, 0)?;
     remove_folder(&engine)?;
-    drop(import_engine(&fresh, reader, membership)?);
+    let index = reader.header().index;
+    let imported = import_engine(&fresh, reader, membership)?;
+    // A snapshot has no erased values, so the cleaner need not rewrite this engine.
+    imported.mark_erased(index.get())?;
+    drop(imported);
     fs::rename(&fresh, &engine)?;
     Ok(File::open(directory.engine_parent())?.sync_all()?)
 }
@@ -148,6 +152,8 @@ mod tests {
         assert!(install(1 << 60).unwrap_err().is_full());
         assert!(remex_input::lookup::exists(&old).unwrap(), "the old engine is still needed");
         install(1).unwrap();
+        let marker = fs::read(storage.directory.engine().join("erased")).unwrap();
+        assert_eq!(marker, 1_u64.to_le_bytes());
         assert!(
             !remex_input::lookup::exists(&old).unwrap(),
             "the new engine has replaced the old one"

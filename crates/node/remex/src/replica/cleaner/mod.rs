@@ -58,7 +58,7 @@ pub(crate) struct Cleaner {
     written_bytes: u64,
     /// The turnover at the start of the last cleanup. `None` if that was interrupted, or ran before the node started.
     cleaned: Option<Turnover>,
-    /// The last erasure whose values have left the engine.
+    /// The engine has no values that this entry or an earlier one has erased.
     erased: Index,
     next_rewrite_at: Instant,
 }
@@ -159,7 +159,7 @@ impl Cleaner {
 
     fn should_rewrite(&self, erasure: Index, now: Instant, available_bytes: u64) -> bool {
         // The copy must not fill the disk, because puts would be refused meanwhile.
-        erasure != self.erased
+        erasure > self.erased
             && now >= self.next_rewrite_at
             && self.engine.disk_bytes() <= available_bytes
     }

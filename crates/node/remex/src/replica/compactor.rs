@@ -131,6 +131,7 @@ impl Compactor {
         let disk = self.disk();
         // Half of the space stays for the writes that arrive during a copy.
         let available_bytes = disk.map_or(0, Capacity::available_bytes) / 2;
+        self.cleaner.set_position(position.unwrap_or(0));
         let next = self.cleaner.step(Instant::now(), pace, available_bytes)?;
         if next == Next::Flush {
             self.inbox.push(Input::Flush);

@@ -28,6 +28,9 @@ const UNKNOWN_BYTES_MIN: u64 = 256 << 20;
 /// However often clients erase keys, the node rewrites no more than this on average.
 const REWRITTEN_BYTES_PER_SECOND: u64 = 1 << 20;
 
+/// A member assumes that the others rewrite at least this fast, which is 4 MiB per second.
+const STAGGER_BYTES_PER_MS: u64 = 4 << 10;
+
 /// What the caller must do after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
@@ -61,6 +64,10 @@ pub(crate) struct Cleaner {
     /// The engine has no values that this entry or an earlier one has erased.
     erased: Index,
     next_rewrite_at: Instant,
+    /// The number of members that rewrite before this one.
+    position: usize,
+    /// How long a rewrite has been due. Heavy writes do not count, or all members would start when they end.
+    waited: Duration,
 }
 
 impl Cleaner {
@@ -78,7 +85,13 @@ impl Cleaner {
             cleaned: None,
             erased: Index(engine.last_erasure().unwrap_or(0)),
             next_rewrite_at: now,
+            position: 0,
+            waited: Duration::ZERO,
         }
+    }
+
+    pub(crate) fn set_position(&mut self, position: usize) {
+        self.position = position;
     }
 
     /// Does the next piece of work, if any is due. `available_bytes` is the disk space that copies may take.
@@ -139,6 +152,9 @@ impl Cleaner {
         let flushing =
             Phase::Flushing { applied: state.applied(), oldest: state.oldest_revision(), erasure };
         drop(state);
+        if self.is_rewrite_due(erasure, now, available_bytes) {
+            self.waited += INTERVAL;
+        }
         if !self.should_clean(&turnover, written_bytes)
             && !self.should_rewrite(erasure, now, available_bytes)
         {
@@ -158,6 +174,13 @@ impl Cleaner {
     }
 
     fn should_rewrite(&self, erasure: Index, now: Instant, available_bytes: u64) -> bool {
+        // A rewrite cannot be interrupted and can delay writes, so the members take turns.
+        let turn_ms = self.engine.disk_bytes() / STAGGER_BYTES_PER_MS;
+        let delay = Duration::from_millis(turn_ms.saturating_mul(self.position as u64));
+        self.waited > delay && self.is_rewrite_due(erasure, now, available_bytes)
+    }
+
+    fn is_rewrite_due(&self, erasure: Index, now: Instant, available_bytes: u64) -> bool {
         // The copy must not fill the disk, because puts would be refused meanwhile.
         erasure > self.erased
             && now >= self.next_rewrite_at
@@ -168,6 +191,7 @@ impl Cleaner {
         let result = self.engine.erase(erasure.get());
         self.next_rewrite_at =
             now + Duration::from_secs(self.engine.disk_bytes() / REWRITTEN_BYTES_PER_SECOND);
+        self.waited = Duration::ZERO;
         result?;
         self.erased = erasure;
         tracing::info!(index = erasure.get(), "removed erased values from the storage engine");

@@ -346,6 +346,11 @@ fn erased_value_leaves_the_engine_once_a_copy_fits() {
 
         node = node.restart();
         node.available_bytes = u64::MAX;
+        // The high position has the effect of a large store.
+        node.cleaner.set_position(1000);
+        node.pass(30);
+        assert_eq!(node.cleaner.erased, Index(0), "other members rewrite first");
+        node.cleaner.set_position(2);
         node.pass(60);
         assert!(!node.stores(&secret) && node.stores(&current), "{bytes}");
 

@@ -229,14 +229,16 @@ impl SnapshotServer {
         lock(&self.holds).needed(self.started.elapsed())
     }
 
-    /// Deletes a snapshot that no member has fetched for a while. If the disk is full, deletes an unused
-    /// snapshot at once.
+    /// Deletes a snapshot that no member has fetched for a while. Deletes an unused snapshot at once
+    /// if the disk is full, or if it contains erased values.
     pub(crate) fn remove_unused(&self, is_disk_full: bool) {
         let Ok(mut newest) = self.newest.try_lock() else { return };
         let Some((built, used)) = newest.as_mut() else { return };
         if Arc::strong_count(built) > 1 {
             *used = Instant::now();
-        } else if !keeps_unused_snapshot(used.elapsed(), is_disk_full) {
+        } else if !keeps_unused_snapshot(used.elapsed(), is_disk_full)
+            || built.index() < read(&self.state).last_erasure()
+        {
             *newest = None;
         }
     }

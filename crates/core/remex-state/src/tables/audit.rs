@@ -17,6 +17,8 @@ use crate::layers::{Layers, rows};
 
 /// A batch removes about this size from a class at most, in addition to the size that the batch has added.
 const STEP_BYTES: u64 = 128 << 10;
+/// An idle leader waits this long after a record has expired, so that one entry removes a group of records.
+const IDLE_DELAY_MS: u64 = 30_000;
 /// A page ends after this size of encoded records.
 const PAGE_BYTES: usize = 64 << 10;
 /// Memory of a buffered record without its encoding, in bytes.
@@ -230,14 +232,14 @@ impl AuditIndex {
         self.classes.iter().map(|kept| kept.bytes).fold(0, u64::saturating_add)
     }
 
-    /// Returns whether [`Self::trim`] would remove records from a class of at least `bytes_min`.
+    /// Returns whether an idle leader should cause a [`Self::trim`] for a class of at least `bytes_min`.
     pub(crate) fn needs_trim(
         &self,
         settings: &ClusterSettings,
         now_ms: u64,
         bytes_min: u64,
     ) -> bool {
-        let limits = Limits::at(now_ms, settings);
+        let limits = Limits::at(now_ms.saturating_sub(IDLE_DELAY_MS), settings);
         self.classes.iter().any(|kept| kept.bytes >= bytes_min && limits.are_exceeded_by(*kept))
     }
 

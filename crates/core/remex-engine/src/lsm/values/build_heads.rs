@@ -1,17 +1,29 @@
 //! Builds the missing head files from the values.
 
 use std::sync::PoisonError;
+use std::time::{Duration, Instant};
 
 use super::reader::Window;
 use crate::EngineError;
 use crate::lsm::LsmEngine;
 
+/// Each attempt reads a whole value file, so the next one waits this long on a full disk.
+const RETRY_PAUSE: Duration = Duration::from_secs(300);
+
 impl LsmEngine {
     /// Builds one missing head file. Returns whether it has built one.
     pub(crate) fn build_heads(&self) -> Result<bool, EngineError> {
+        let mut failed_at =
+            self.folder.heads.failed_at.lock().unwrap_or_else(PoisonError::into_inner);
+        if failed_at.is_some_and(|at| at.elapsed() < RETRY_PAUSE) {
+            return Ok(false);
+        }
         match self.build_head_file() {
             // Reads work without the file, so it can wait for free space.
-            Err(error) if error.is_full() => Ok(false),
+            Err(error) if error.is_full() => {
+                *failed_at = Some(Instant::now());
+                Ok(false)
+            }
             built => built,
         }
     }

@@ -75,7 +75,8 @@ impl HeadFile {
         let stored = heads.finish()?;
         let mut file =
             File::options().write(true).create(true).truncate(true).mode(0o600).open(&self.path)?;
-        file.write_all(&stored)?;
+        // A partial file would keep the last free bytes of a full disk.
+        file.write_all(&stored).inspect_err(|_| self.delete())?;
         self.reset(stored.len() as u64);
         Ok(())
     }

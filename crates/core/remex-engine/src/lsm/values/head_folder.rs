@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock};
+use std::time::Instant;
 use std::{fs, io};
 
 use super::format::Span;
@@ -18,11 +19,18 @@ pub(crate) struct HeadFolder {
     pub(crate) length: OnceLock<HeadLength>,
     /// The needed frames of the value files without a head file, by id. One pass over the tables finds them for all files.
     pub(super) planned: Mutex<BTreeMap<u64, Vec<Span>>>,
+    /// When the disk last had no space for a missing head file.
+    pub(super) failed_at: Mutex<Option<Instant>>,
 }
 
 impl HeadFolder {
     pub(super) fn new(path: PathBuf) -> Self {
-        Self { path, length: OnceLock::new(), planned: Mutex::default() }
+        Self {
+            path,
+            length: OnceLock::new(),
+            planned: Mutex::default(),
+            failed_at: Mutex::default(),
+        }
     }
 
     /// Prepares a new head file, if the engine keeps heads.

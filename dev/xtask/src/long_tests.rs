@@ -112,7 +112,7 @@ fn run_ignored_tests(arguments: &[&str]) -> anyhow::Result<()> {
     // A later value of an option replaces this default.
     let arguments = [&["--operations", FUZZER_OPERATIONS], arguments].concat();
     let (mut filter, variables) = parse_options(&arguments, &options)?;
-    filter.extend(["--ignored", "--skip", UPGRADE_TEST]);
+    filter.extend(["--ignored", "--skip", UPGRADE_TEST, "--test-threads", "6"]);
     test("ignored tests", &filter, &variables)
 }
 

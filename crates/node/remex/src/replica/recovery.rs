@@ -72,7 +72,7 @@ pub(crate) struct StorageSizes {
     pub(crate) history_bytes: u64,
     /// Settings of the engine's compaction.
     pub(crate) engine: LsmOptions,
-    /// Whether the disk is so small that flushes often wait for compaction.
+    /// Whether the disk or the write buffer is so small that flushes often wait for compaction.
     pub(crate) compacts_before_flushes: bool,
 }
 
@@ -82,6 +82,10 @@ const FIRST_SEGMENT_BYTES: u64 = 4 << 20;
 /// On a disk smaller than this, compaction starts earlier, so that it needs less disk space.
 const SMALL_DISK_BYTES: u64 = 4 << 30;
 const PENDING_TABLES_SMALL: u8 = 4;
+
+/// A flush waits for compaction once about a hundred earlier ones are unmerged. With a smaller write buffer, that takes
+/// only seconds of writes.
+const SMALL_BUFFER_BYTES: usize = 4 << 20;
 
 impl StorageSizes {
     /// Returns the configured sizes of log segments, write buffer and engine tables, or smaller ones on a
@@ -105,7 +109,8 @@ impl StorageSizes {
             log_keep_bytes: log.scale(config.log_keep_bytes, 0),
             history_bytes: engine.history(u64::MAX),
             engine: options,
-            compacts_before_flushes: engine.total_bytes < SMALL_DISK_BYTES,
+            compacts_before_flushes: engine.total_bytes < SMALL_DISK_BYTES
+                || config.buffer_bytes < SMALL_BUFFER_BYTES,
         })
     }
 }

@@ -68,6 +68,8 @@ pub(crate) struct Cleaner {
     position: usize,
     /// How long a rewrite has been due. Heavy writes do not count, or all members would start when they end.
     waited: Duration,
+    /// The last erasure for which the operator was warned about the disk.
+    warned_about: Index,
 }
 
 impl Cleaner {
@@ -87,6 +89,7 @@ impl Cleaner {
             next_rewrite_at: now,
             position: 0,
             waited: Duration::ZERO,
+            warned_about: Index(0),
         }
     }
 
@@ -155,6 +158,7 @@ impl Cleaner {
         if self.is_rewrite_due(erasure, now, available_bytes) {
             self.waited += INTERVAL;
         }
+        self.warn_if_rewrite_lacks_space(erasure, available_bytes);
         if !self.should_clean(&turnover, written_bytes)
             && !self.should_rewrite(erasure, now, available_bytes)
         {
@@ -185,6 +189,19 @@ impl Cleaner {
         erasure > self.erased
             && now >= self.next_rewrite_at
             && self.engine.disk_bytes() <= available_bytes
+    }
+
+    /// `remex forget` has reported success, so only the log can tell that the bytes are still there.
+    fn warn_if_rewrite_lacks_space(&mut self, erasure: Index, available_bytes: u64) {
+        let engine_bytes = self.engine.disk_bytes();
+        if erasure <= self.erased.max(self.warned_about) || engine_bytes <= available_bytes {
+            return;
+        }
+        self.warned_about = erasure;
+        tracing::warn!(
+            engine_bytes,
+            "erased values stay in the storage engine until twice its size is free on the disk"
+        );
     }
 
     fn rewrite(&mut self, erasure: Index, now: Instant) -> Result<(), EngineError> {

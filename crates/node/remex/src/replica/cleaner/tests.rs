@@ -343,6 +343,7 @@ fn erased_value_leaves_the_engine_once_a_copy_fits() {
         node.available_bytes = 0;
         node.pass(60);
         assert!(node.stores(&secret), "{bytes}");
+        assert_eq!(node.cleaner.warned_about, read(&node.cleaner.state).last_erasure());
 
         node = node.restart();
         node.available_bytes = u64::MAX;

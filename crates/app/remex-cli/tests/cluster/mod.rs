@@ -28,6 +28,7 @@ mod export;
 pub(crate) mod file_modes;
 mod first_start;
 mod forget;
+mod free_space;
 mod history;
 mod http;
 mod import;

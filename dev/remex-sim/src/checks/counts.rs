@@ -4,10 +4,10 @@
 //! incomplete indexes too.
 
 use remex_engine::Engine;
-use remex_model::{KeyRange, List, NodeId, Revision};
+use remex_model::{Key, KeyRange, List, NodeId, Revision};
 use remex_state::{ReadError, State, extend_count_index};
 
-use crate::violation::CheckResult;
+use crate::violation::{BrokenInvariant, CheckResult};
 
 const NAME: &str = "counts";
 
@@ -24,13 +24,27 @@ pub(super) fn check<E: Engine>(node: NodeId, state: &State<E>) -> CheckResult {
         .map_err(|error| (NAME, format!("node {node} cannot extend its index: {error}")))?;
     // The position in the log selects the revision, because a random number would change the run.
     let at = Revision(state.revision().get().saturating_sub((applied % 5).pow(2)));
-    let mut request = List {
-        range: KeyRange::all(),
-        limit: usize::MAX,
-        keys_only: true,
-        count_max: u64::MAX,
-        ..List::default()
-    };
+    let keys = count_and_list(node, state, KeyRange::all(), at)?;
+    if keys.is_empty() {
+        return Ok(());
+    }
+    // The ends of this range fall into buckets, which the count must scan.
+    let select = |number: u64| keys[(number % keys.len() as u64) as usize].bytes().clone();
+    let first = select(applied / ENTRIES_APART);
+    let second = select(applied / 7);
+    let range = KeyRange { start: first.clone().min(second.clone()), end: Some(first.max(second)) };
+    count_and_list(node, state, range, at).map(drop)
+}
+
+/// Returns the keys of a range if their number equals its count. Returns no keys for an unreadable revision.
+fn count_and_list<E: Engine>(
+    node: NodeId,
+    state: &State<E>,
+    range: KeyRange,
+    at: Revision,
+) -> Result<Vec<Key>, BrokenInvariant> {
+    let mut request =
+        List { range, limit: usize::MAX, keys_only: true, count_max: u64::MAX, ..List::default() };
     request.options.at = Some(at);
     let page = match state.list(&request) {
         Ok(page) => page,
@@ -38,10 +52,10 @@ pub(super) fn check<E: Engine>(node: NodeId, state: &State<E>) -> CheckResult {
             return Err((NAME, format!("node {node} cannot count at revision {at}: {error}")));
         }
         // Other checks decide which revisions must be readable.
-        Err(_) => return Ok(()),
+        Err(_) => return Ok(Vec::new()),
     };
     let listed = page.items.len() as u64;
     let count = page.count;
     ensure!(count == Some(listed), NAME, "node {node} counts {count:?} of {listed} keys at {at}");
-    Ok(())
+    Ok(page.items.into_iter().map(|item| item.key).collect())
 }

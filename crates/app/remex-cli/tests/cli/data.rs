@@ -3,9 +3,9 @@
 use std::io::Read;
 use std::process::Stdio;
 
-use remex_testkit::cluster::new_command;
 use remex_testkit::cluster::ports::free_address;
-use remex_testkit::script::{Script, Step, reply};
+use remex_testkit::cluster::{CommandOutput, new_command};
+use remex_testkit::script::{Script, Step, header, reply};
 
 use crate::cli::{binary, remex_command, run, run_with_input};
 
@@ -418,4 +418,23 @@ fn txn_rejects_text_that_is_probably_a_mistake() {
     let server = Script::without_sessions(vec![reply("200 OK", body)]);
     let valid = b"then\nput a \"@b # c --d\"\nput color #fff\nput b now and then";
     run_with_input(&["txn", "-e", &server.url], valid).expect(0, "");
+}
+
+#[test]
+fn variable_raises_the_time_limit_of_requests_but_never_lowers_it() {
+    let cases = [(None, 5), (Some("30s"), 30), (Some("1s"), 5), (Some("soon"), 5)];
+    for (text, seconds) in cases {
+        let server = Script::without_sessions(vec![reply("200 OK", "blue")]);
+        let mut command = remex_command(&["get", "color", "-e", &server.url]);
+        match text {
+            Some(text) => command.env("REMEX_REQUEST_TIMEOUT", text),
+            None => command.env_remove("REMEX_REQUEST_TIMEOUT"),
+        };
+        let output = CommandOutput::from(command.output().unwrap());
+        assert_eq!(output.stderr.contains("is ignored"), text == Some("soon"), "{output:?}");
+        let request = server.finish().remove(0);
+        let limit_ms: u64 = header(&request, "remex-timeout-ms").unwrap().parse().unwrap();
+        // The header has the time that is left.
+        assert!(limit_ms > seconds * 200 && limit_ms <= seconds * 1000, "{text:?}: {limit_ms}");
+    }
 }

@@ -157,10 +157,10 @@ fn grow_and_shrink(nodes: usize, removals: &[usize], writes: u64) -> HistoryCoun
     counts
 }
 
-/// Starts three nodes that hold no election just because a busy machine delays some heartbeats.
+/// Starts three nodes whose election timeout is longer than any wait of a test, so only a transfer changes the leader.
 pub(super) fn start_with_steady_leader() -> Cluster {
     // Nodes that create a cluster together would wait for the election timeout. A single node leads at once.
-    let plan = Plan::new(crate::binary(), 1, &["--election-timeout=10s"]);
+    let plan = Plan::new(crate::binary(), 1, &["--election-timeout=600s"]);
     let mut cluster = Cluster::start(&plan).unwrap();
     let first = cluster.nodes()[0].peer_address().to_string();
     for _ in 0..2 {

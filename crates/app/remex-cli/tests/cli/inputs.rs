@@ -88,7 +88,8 @@ fn habits_from_etcdctl_work_and_patterns_get_a_note() {
     let endpoints = format!("--endpoints={0};{0}", node.url);
     run(&[&endpoints, "get", "other"]).expect(0, "3");
     run(&["get", "other", &endpoints]).expect(0, "3");
-    let both = run(&["health", "-e", &node.url, "-e", &node.url.replace("127.0.0.1", "localhost")]);
+    let by_name = node.url.replace("127.0.0.1", "localhost");
+    let both = run(&["health", "--wait", "-e", &node.url, "-e", &by_name]);
     assert_eq!((both.code, both.stdout.lines().count()), (Some(0), 2), "{both:?}");
     assert!(remex("lease grant 60 -o json").stdout.contains("\"ttl_ms\":60000"));
 

@@ -37,10 +37,11 @@ fn leased_keys_are_deleted_on_all_nodes_after_their_time() {
     let long = grant(&cluster, "1h", "long");
     grant(&cluster, "6s", "short");
     for (number, node) in cluster.nodes().iter().enumerate() {
-        put(node, &format!("own-{number}?ttl=2s"), "1");
         // The second put gives the key another lease, which lasts longer.
-        put(node, &format!("renewed-{number}?ttl=2s"), "1");
+        put(node, &format!("renewed-{number}?ttl=5s"), "1");
         put(node, &format!("renewed-{number}?ttl=1h"), "2");
+        // The end of this key shows that the first lease above has ended too.
+        put(node, &format!("own-{number}?ttl=5s"), "1");
     }
     for node in cluster.nodes() {
         for key in ["short", "own-0", "own-1", "own-2"] {

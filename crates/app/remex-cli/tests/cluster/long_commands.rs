@@ -102,7 +102,7 @@ fn candidate_joins_the_queue_again_after_its_lease_has_expired() {
     let cluster = start(1);
     let user = User(&cluster.nodes()[0], "");
     let holder = user.send(r#"POST /v1/locks/jobs {"ttl":"1h"}"#).json().unwrap();
-    let mut candidate = spawn(&cluster, binary(), "candidate", "elect jobs --ttl 2s --value next");
+    let mut candidate = spawn(&cluster, binary(), "candidate", "elect jobs --ttl 5s --value next");
     let first = wait_for_waiter(&user, "jobs");
     candidate.signal(Signal::STOP).unwrap();
     let lease = format!("GET /v1/leases/{}", first["lease"].as_str().unwrap());

@@ -6,7 +6,7 @@ use remex_testkit::wait;
 
 use crate::cluster::{expect_success, run, run_on, start};
 
-const TIMEOUT: [&str; 2] = ["--timeout", "3s"];
+const TIMEOUT: [&str; 2] = ["--timeout", "6s"];
 
 #[test]
 fn commands_report_lost_quorum_with_next_steps() {

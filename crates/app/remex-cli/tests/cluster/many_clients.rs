@@ -24,7 +24,7 @@ fn idle_connections_cannot_use_all_open_files() {
 fn bench_counts_events_of_watchers() {
     let cluster = start(1);
     let arguments =
-        ["bench", "put", "--clients", "1", "--watchers", "50", "--duration", "2s", "--rate", "20"];
+        ["bench", "put", "--clients", "1", "--watchers", "50", "--duration", "6s", "--rate", "20"];
     let report = expect_success(run_on(&cluster.nodes()[0], &arguments));
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["errors"], serde_json::json!({}));

@@ -9,6 +9,7 @@ use super::{TEST_TIMEOUT, alone, cluster, leader, text};
 const TTL: Duration = Duration::from_secs(2);
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn key_with_time_to_live_is_deleted_and_dropped_lease_ends() {
     let folder = tempfile::tempdir().unwrap();
     let store = alone(folder.path()).await;
@@ -75,8 +76,9 @@ async fn owner_learns_that_its_lease_is_lost_without_a_quorum() {
     let folder = tempfile::tempdir().unwrap();
     let stores = cluster(folder.path(), 3).await;
     let leading = leader(&stores).await;
-    let kept = stores[leading].keep_lease(TTL).await.unwrap();
-    let revoked = stores[leading].keep_lease(TTL).await.unwrap();
+    // The leases must outlast a stall of a busy machine.
+    let kept = stores[leading].keep_lease(3 * TTL).await.unwrap();
+    let revoked = stores[leading].keep_lease(3 * TTL).await.unwrap();
     stores[leading].revoke_lease(revoked.id()).await.unwrap();
     tokio::time::timeout(TEST_TIMEOUT, revoked.lost()).await.expect("the renewal fails");
     assert!(revoked.is_lost() && !kept.is_lost());

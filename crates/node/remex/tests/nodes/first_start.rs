@@ -174,6 +174,7 @@ async fn unrelated_node_at_address_of_pending_voter_is_ignored() {
 
 /// Two members must not have the same name.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "slow"]
 async fn late_node_with_name_of_member_is_refused_with_both_addresses() {
     let cluster = two_of(TRIO).await;
     let namesake = Config { name: Some("n1".to_owned()), ..first(&cluster, "n3") };

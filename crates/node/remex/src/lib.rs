@@ -157,7 +157,6 @@ pub use remex_state::SpaceOptions;
 /// Certificates, join tokens and the peer secret.
 pub use remex_tls as tls;
 pub use requests::users::new_token;
-pub use shared::yielding::yield_before_sleep;
 #[expect(deprecated, reason = "released names stay available")]
 pub use store::deprecated::{Changed, Changes};
 pub use store::{

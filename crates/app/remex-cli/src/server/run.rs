@@ -119,7 +119,7 @@ fn run_server(
     });
     let mut builder = Builder::new_multi_thread();
     // Before a worker sleeps, it lets other threads run, so that it wakes up once for several requests.
-    builder.worker_threads(workers).on_thread_park(remex::yield_before_sleep).enable_all();
+    builder.worker_threads(workers).on_thread_park(std::thread::yield_now).enable_all();
     let runtime = runtime::build(&mut builder)?;
     let result = runtime.block_on(serve(server, Arc::new(logs), options, quiet));
     runtime.shutdown_background();

@@ -39,7 +39,6 @@ use crate::replica::recovery::{
 use crate::replica::snapshots::{SnapshotFetcher, SnapshotServer};
 use crate::requests::context::NodeContext;
 use crate::shared::driver_inbox::{DriverInbox, Input};
-use crate::shared::yielding::yield_before_sleep;
 use crate::unpoisoned::read;
 use crate::{Config, Fatal, OpenError};
 
@@ -320,9 +319,11 @@ fn replica_settings(config: &Config, sizes: &StorageSizes, cluster: &Cluster) ->
 /// Starts the driver thread, and returns the handle of its runtime. If the driver panics, the receiver gets an
 /// error. Otherwise the node would seem to run.
 fn spawn_driver(driver: Driver) -> std::io::Result<(JoinHandle<Step>, Handle, Ended)> {
-    // Other threads often add more inputs for the next call of `Replica::turn`.
+    // Before the driver sleeps, it lets other threads run. They often add more inputs for the next call of
+    // `Replica::turn`. That saves most thread switches under load, and costs less than 1 µs
+    // otherwise.
     let runtime =
-        Builder::new_current_thread().on_thread_park(yield_before_sleep).enable_all().build()?;
+        Builder::new_current_thread().on_thread_park(thread::yield_now).enable_all().build()?;
     let handle = runtime.handle().clone();
     let (sender, ended) = oneshot::channel();
     let thread = thread::Builder::new().name("remex-driver".to_owned()).spawn(move || {

@@ -19,4 +19,3 @@ pub(crate) mod samples;
 pub(crate) mod status;
 pub(crate) mod traffic;
 pub(crate) mod watch_hub;
-pub(crate) mod yielding;

@@ -239,6 +239,10 @@ async fn read_pages<E: From<Error>>(
         }
         if items.len() / 2 > query.limit {
             query.cut(&mut items);
+            // A value can share its memory with its neighbors in a file, which the cut has dropped.
+            for item in &mut items {
+                item.record.value.bytes = Bytes::copy_from_slice(&item.record.value.bytes);
+            }
             bytes = memory_bytes(&items);
         }
         claim(bytes)?;

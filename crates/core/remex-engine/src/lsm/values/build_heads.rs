@@ -48,7 +48,7 @@ impl LsmEngine {
         let mut window = Window::default();
         for &span in planned.get(&file.entry.id).into_iter().flatten() {
             let offset = file.offset_of(span.address)?.expect("a value file never changes");
-            heads.add_frame(span.address, window.frame(file, offset, span)?)?;
+            heads.add_frame(span.address, &window.frame(file, offset, span)?)?;
         }
         file.heads.write(heads)?;
         planned.remove(&file.entry.id);

@@ -40,7 +40,7 @@ pub(super) fn copy(
             windows.clear();
         }
         let window = windows.entry(file.entry.id).or_default();
-        writer.push(span.address, window.frame(file, offset, span)?)?;
+        writer.push(span.address, &window.frame(file, offset, span)?)?;
     }
     // Reads try siblings in this order, so the current values come first.
     Ok(writers.into_values().rev().map(FileWriter::finish).collect::<Result<_, _>>()?)

@@ -10,10 +10,13 @@ use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
 use std::ops::Range;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
+
+use bytes::Bytes;
+use rustix::buffer::spare_capacity;
+use rustix::io::{pread, retry_on_intr};
 
 use super::cached_file::CachedFile;
 use super::extent::{Extent, decode_extents};
@@ -108,15 +111,13 @@ impl ValueFile {
         self.descriptor.open(&self.path).map_err(|error| read_error(&self.path, error))
     }
 
-    /// Replaces the content of `out` by a part of the file.
-    pub(super) fn read(
-        &self,
-        offset: u64,
-        bytes: u64,
-        out: &mut Vec<u8>,
-    ) -> Result<(), EngineError> {
-        out.resize(usize::try_from(bytes).map_err(io::Error::other)?, 0);
-        self.open()?.read_exact_at(out, offset).map_err(|error| read_error(&self.path, error))
+    /// Returns a part of the file.
+    pub(super) fn read(&self, offset: u64, bytes: u64) -> Result<Bytes, EngineError> {
+        let bytes = usize::try_from(bytes).map_err(io::Error::other)?;
+        let file = self.open()?;
+        let stored =
+            read_at(&file, offset, bytes).map_err(|error| read_error(&self.path, error))?;
+        Ok(stored.into())
     }
 
     /// Returns the position of a frame, if the file contains it.
@@ -142,8 +143,8 @@ impl ValueFile {
         if let Some(extents) = self.extents.get() {
             return Ok(extents);
         }
-        let (offset, mut stored) = (self.entry.frame_bytes, Vec::new());
-        self.read(offset, self.entry.file_bytes.saturating_sub(offset), &mut stored)?;
+        let offset = self.entry.frame_bytes;
+        let stored = self.read(offset, self.entry.file_bytes.saturating_sub(offset))?;
         let extents = decode_extents(&stored).ok_or_else(|| self.damage("index", offset))?;
         Ok(self.extents.get_or_init(|| extents))
     }
@@ -161,4 +162,17 @@ impl Drop for ValueFile {
             self.heads.delete();
         }
     }
+}
+
+/// Like `read_exact_at`, but does not fill the buffer with zeros first.
+fn read_at(file: &File, offset: u64, bytes: usize) -> io::Result<Vec<u8>> {
+    let mut stored = Vec::with_capacity(bytes);
+    while stored.len() < bytes {
+        let position = offset + stored.len() as u64;
+        if retry_on_intr(|| pread(file, spare_capacity(&mut stored), position))? == 0 {
+            return Err(io::ErrorKind::UnexpectedEof.into());
+        }
+    }
+    stored.truncate(bytes);
+    Ok(stored)
 }

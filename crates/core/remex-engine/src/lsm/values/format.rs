@@ -112,11 +112,10 @@ pub(super) fn decode_frame(frame: &[u8]) -> Option<Slice> {
 }
 
 /// Like [`decode_frame`], but does not copy a value that is not compressed.
-pub(super) fn into_value(frame: Vec<u8>) -> Option<Bytes> {
+pub(super) fn into_value(mut frame: Bytes) -> Option<Bytes> {
     if frame.get(size_of::<u64>()..HEADER_BYTES)? != [0; 4] {
         return decode_frame(&frame).map(Bytes::from_owner);
     }
-    let mut value = Bytes::from(frame);
-    value.advance(HEADER_BYTES);
-    Some(value)
+    frame.advance(HEADER_BYTES);
+    Some(frame)
 }

@@ -8,7 +8,7 @@ use super::list::FileList;
 use crate::EngineError;
 use crate::lsm::block_rows::{READ_BYTES_MAX, admits};
 use crate::lsm::key_index::Indexing;
-use crate::lsm::library::{Slice, TableId};
+use crate::lsm::library::TableId;
 
 /// The block cache keeps values as the blocks of this table, with their addresses as offsets.
 const CACHED_TABLE: TableId = TableId::MAX;
@@ -18,40 +18,38 @@ const CACHED_TABLE: TableId = TableId::MAX;
 pub(super) struct Window {
     file: u64,
     start: u64,
-    stored: Vec<u8>,
+    stored: Bytes,
     /// The size of the frames that were taken from `stored`.
     used_bytes: u64,
 }
 
 impl Window {
-    /// Returns a frame with a correct checksum.
+    /// Returns a frame with a correct checksum. It shares its memory with the window.
     pub(super) fn frame(
         &mut self,
         file: &ValueFile,
         offset: u64,
         span: Span,
-    ) -> Result<&[u8], EngineError> {
+    ) -> Result<Bytes, EngineError> {
         let (bytes, end) = (u64::from(span.bytes), self.start + self.stored.len() as u64);
         let continues = self.file == file.entry.id && (self.start..=end).contains(&offset);
         if !continues || offset + bytes > end {
             let wanted = if continues { READ_BYTES_MAX.min(2 * self.used_bytes) } else { 0 };
             let available = file.entry.frame_bytes - offset;
-            file.read(offset, wanted.min(available).max(bytes), &mut self.stored)?;
+            self.stored = file.read(offset, wanted.min(available).max(bytes))?;
             (self.file, self.start, self.used_bytes) = (file.entry.id, offset, 0);
         }
         self.used_bytes += bytes;
         let start = usize::try_from(offset - self.start).map_err(std::io::Error::other)?;
-        let frame = self.stored.get(start..start + span.bytes as usize);
-        frame.filter(|it| is_intact(span.address, it)).ok_or_else(|| file.damage("value", offset))
-    }
-
-    fn value(&mut self, file: &ValueFile, offset: u64, span: Span) -> Result<Slice, EngineError> {
-        let value = decode_frame(self.frame(file, offset, span)?);
-        // This was one large frame, which should not be in memory twice.
+        let frame = match self.stored.get(start..start + span.bytes as usize) {
+            Some(frame) if is_intact(span.address, frame) => self.stored.slice_ref(frame),
+            Some(_) | None => return Err(file.damage("value", offset)),
+        };
+        // This was one large frame, which should not stay in memory beside its decoded value.
         if self.stored.len() as u64 > READ_BYTES_MAX {
-            self.stored = Vec::new();
+            self.stored = Bytes::new();
         }
-        value.ok_or_else(|| file.damage("value", offset))
+        Ok(frame)
     }
 }
 
@@ -96,9 +94,8 @@ impl Reader<'_> {
         let Some((file, offset)) = self.files.locate(reference.span.address)? else {
             return self.removed(key, reference.span);
         };
-        let mut window = Window::default();
-        window.frame(file, offset, reference.span)?;
-        into_value(window.stored).ok_or_else(|| file.damage("value", offset)).map(Some)
+        let frame = Window::default().frame(file, offset, reference.span)?;
+        into_value(frame).ok_or_else(|| file.damage("value", offset)).map(Some)
     }
 
     /// Reads the value of a row of a scan.
@@ -129,11 +126,16 @@ impl Reader<'_> {
                 let Some((file, offset)) = self.files.locate(span.address)? else {
                     return Ok(None);
                 };
-                let value = windows.select(file).value(file, offset, span)?;
+                let frame = windows.select(file).frame(file, offset, span)?;
+                let damage = || file.damage("value", offset);
                 // The scan soon needs the other values of a pack.
-                if part.is_some() || admits(self.indexing) {
-                    caches.insert_frame(CACHED_TABLE, span.address, &value);
+                let is_cached = part.is_some() || admits(self.indexing);
+                if !is_cached {
+                    return into_value(frame).ok_or_else(damage).map(Some);
                 }
+                // The cache gets a copy, because it would not count the rest of the window.
+                let value = decode_frame(&frame).ok_or_else(damage)?;
+                caches.insert_frame(CACHED_TABLE, span.address, &value);
                 value
             }
         };

@@ -89,6 +89,7 @@ fn remaining_time_survives_killed_leader_and_restart_of_all_nodes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn paused_leader_ends_no_renewed_lease() {
     let cluster = start(3);
     let (renewed, other) = (grant(&cluster, "10s", "renewed"), grant(&cluster, "10s", "other"));

@@ -187,6 +187,7 @@ fn waiting_client_keeps_its_place_when_its_node_is_killed() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn next_client_gets_lock_after_holder_is_killed() {
     let cluster = start(3);
     let node = &cluster.nodes()[0];

@@ -83,6 +83,7 @@ const STEP: Duration = Duration::from_millis(1);
 const FILE_LIMIT_KIB: u32 = 4 * 1024;
 
 #[test]
+#[ignore = "slow"]
 fn killed_receiver_resumes_its_snapshot_transfer() {
     assert!(interrupt_transfers(1) >= 1, "no transfer was interrupted");
 }

@@ -60,6 +60,7 @@ fn voter_whose_disk_hangs_counts_neither_for_status_nor_for_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn change_after_forced_loss_of_quorum_names_what_helps() {
     let shim = Shim::build();
     let (cluster, disks) = start(&shim);

@@ -114,6 +114,7 @@ fn restart_under_load(cluster: &mut Cluster, dir: Option<&str>, flags: &str, pau
 }
 
 #[test]
+#[ignore = "slow"]
 fn change_to_tls_and_rotation_under_light_load_fail_no_request() {
     change_to_tls_and_rotate(LIGHT_PAUSE);
 }

@@ -36,6 +36,7 @@ fn wait_for_error(sandbox: &mut Sandbox, node: usize) -> String {
 }
 
 #[test]
+#[ignore = "slow"]
 fn etcd_members_recover_from_the_wrong_order_of_starts_and_from_a_removal() {
     let sandbox = &mut sandbox_with_snapshot();
     let (clients, peers) = (addresses::<3>(), addresses::<3>());

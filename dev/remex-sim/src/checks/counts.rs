@@ -29,9 +29,9 @@ pub(super) fn check<E: Engine>(node: NodeId, state: &State<E>) -> CheckResult {
         return Ok(());
     }
     // The ends of this range fall into buckets, which the count must scan.
-    let select = |number: u64| keys[(number % keys.len() as u64) as usize].bytes().clone();
-    let first = select(applied / ENTRIES_APART);
-    let second = select(applied / 7);
+    let mut random = fastrand::Rng::with_seed(applied);
+    let first = keys[random.usize(..keys.len())].bytes().clone();
+    let second = keys[random.usize(..keys.len())].bytes().clone();
     let range = KeyRange { start: first.clone().min(second.clone()), end: Some(first.max(second)) };
     count_and_list(node, state, range, at).map(drop)
 }

@@ -5,11 +5,15 @@
 //! - If the node at the new address has another name than the request, `/join` removes no member.
 //! - If the member to replace still runs, `/join` removes it only if another node responds at the new address.
 
+use std::time::{Duration, Instant};
+
 use remex_http::mount::{Call, ServerState};
 use remex_model::{Error, ErrorCode, MemberAction, MemberRole, MemberView};
 
 use super::convert::JoiningNode;
 use crate::api;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Makes a node a member. Waits until the node votes, but not after the deadline of the request.
 pub(crate) async fn join(
@@ -31,7 +35,7 @@ pub(crate) async fn join(
             // Another member has the address of the new member. That member cannot run there any more, so it is
             // removed.
             old.retain(has_only_address);
-            return remove(server, call, &old).await.map_err(|error| {
+            return remove_replaced(server, call, &old).await.map_err(|error| {
                 let detail = format!("{name} has joined the cluster, but {}", error.detail);
                 Error { detail, ..error }
             });
@@ -72,6 +76,24 @@ async fn answers(server: &ServerState, call: &Call, node: &JoiningNode) -> bool 
     };
     let result = server.change_members(call, action, call.deadline()).await;
     !matches!(result, Err(error) if error.code == ErrorCode::NotReady)
+}
+
+/// Like [`remove`], directly after a node has joined. The removal needs the vote of that node, but the leader may not have
+/// heard from it yet. So a removal that would lose the quorum is retried until the deadline.
+async fn remove_replaced(
+    server: &ServerState,
+    call: &Call,
+    members: &[MemberView],
+) -> Result<(), Error> {
+    let deadline = call.deadline();
+    loop {
+        match remove(server, call, members).await {
+            Err(error) if error.code == ErrorCode::WouldLoseQuorum && Instant::now() < deadline => {
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+            result => return result,
+        }
+    }
 }
 
 /// Removes members one after the other. Refuses to remove this node, which would exit before it could
